@@ -1,4 +1,4 @@
-# Five members with TLS and tokens. README.md says how to make the files that they read.
+# Five members with TLS and tokens. src/manual/security.md says how to make the files that they read.
 #
 # One machine is one point of failure. To use several, run one of these services on each, with the names n1 to n5 known to all of
 # them and port 7501 open between them.

@@ -1,4 +1,4 @@
-# Five members with TLS and tokens, in the namespace default. README.md says how to make the secret.
+# Five members with TLS and tokens, in the namespace default. src/manual/deployment.md says how to make the secret.
 # This is what `helm template rollcall scripts/deploy/chart` prints.
 
 apiVersion: policy/v1

@@ -4,7 +4,7 @@
 #   docker run --publish 127.0.0.1:7401:7401 --env ROLLCALL_ID=n1 --env ROLLCALL_MEMBERS=n1=http://127.0.0.1:7501 \
 #     --env ROLLCALL_INSECURE=yes rollcall
 #
-# Every option is an environment variable: src/config/options.md lists them.
+# Every option is an environment variable: src/manual/options.md lists them.
 #
 # Debian and not Alpine: LevelDB's prebuilt binary exists for Debian's C library on every platform.
 

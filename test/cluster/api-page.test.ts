@@ -1,4 +1,4 @@
-// Runs every example of src/http/api.md against a cluster, and compares what it prints with the page.
+// Runs every example of src/manual/http-api.md against a cluster, and compares what it prints with the page.
 
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -13,7 +13,7 @@ interface Example {
   readonly output: string;
 }
 
-const page = readFileSync(new URL("../../src/http/api.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../src/manual/http-api.md", import.meta.url), "utf8");
 const sections = [...page.matchAll(/^### (.*?)\n(.*?)(?=^### |$(?![^]))/gms)];
 const examples = sections.map(([, call = "", text = ""]): Example => {
   const [, command = ""] = /^```sh\n(.*?)\n```$/ms.exec(text) ?? [];
@@ -31,7 +31,7 @@ const before: Readonly<Record<string, string>> = {
   "DELETE /v1/services/{service}": `DELETE ${one}`,
 };
 
-test("every example in api.md prints what the page shows", async () => {
+test("every example in http-api.md prints what the page shows", async () => {
   const cluster = await TestCluster.start({ flags: steadyLeader });
   // Only a leader measures how long a commit takes.
   const leader = cluster.member(await cluster.leader());

@@ -25,6 +25,7 @@ import { waitFor } from "../support/wait-for.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const readme = readFileSync(join(root, "README.md"), "utf8");
+const gettingStarted = readFileSync(join(root, "src/manual/getting-started.md"), "utf8");
 const exampleReadme = readFileSync(join(root, "scripts/example/README.md"), "utf8");
 
 interface Block {
@@ -36,7 +37,9 @@ interface Block {
 
 /** All fenced blocks with commands, and the output that they are said to have. */
 function blocks(): readonly Block[] {
-  const fences = [...`${readme}\n${exampleReadme}`.matchAll(/^```(\w*)(?: (\w+))?\n(.*?)^```$/gms)];
+  const fences = [
+    ...`${gettingStarted}\n${readme}\n${exampleReadme}`.matchAll(/^```(\w*)(?: (\w+))?\n(.*?)^```$/gms),
+  ];
   return fences.flatMap(([, language, kind = "", body = ""], i) => {
     if (language !== "sh") return [];
     const [, next, , shown = ""] = fences[i + 1] ?? [];

@@ -34,10 +34,10 @@ test("a member takes rollcall.json as it is", () => {
   expect(readConfig({ flags: {}, env: {}, file }).insecure).toBe("no");
 });
 
-test("the commands in README.md make every certificate, key and token that it and compose.yml name", () => {
+test("the commands in the manual make every certificate, key and token that it and compose.yml name", () => {
   const folder = mkdtempSync(join(tmpdir(), "rollcall-deploy-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const readme = read("README.md");
+  const readme = read("../../src/manual/security.md") + read("../../src/manual/deployment.md");
   const commands = readme.match(/^\.\/scripts\/rollcall certificates .*/gm) ?? [];
   expect(commands).toHaveLength(2);
   const root = fileURLToPath(new URL("../..", import.meta.url));

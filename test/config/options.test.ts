@@ -39,8 +39,8 @@ test("the page has a valid line for every option", () => {
 });
 
 test("options.md is what the command prints", () => {
-  const page = readFileSync(new URL("../../src/config/options.md", import.meta.url), "utf8");
-  expect(page, "./scripts/rollcall options --markdown > src/config/options.md").toBe(
+  const page = readFileSync(new URL("../../src/manual/options.md", import.meta.url), "utf8");
+  expect(page, "./scripts/rollcall options --markdown > src/manual/options.md").toBe(
     `${optionsAsMarkdown()}\n`,
   );
 });

@@ -1,4 +1,4 @@
-// src/http/api.md has the guide and every call of the API. It is made here:
+// src/manual/http-api.md has the guide and every call of the API. It is made here:
 // npm run unit -- api-page --update
 
 import { expect, test } from "vitest";
@@ -10,7 +10,7 @@ import { readParameters, writeParameters } from "../../src/http/schema/parameter
 /** The guide explains them. */
 const general = new Set([...Object.keys(readParameters), ...Object.keys(writeParameters), "Idempotency-Key"]);
 
-test("src/http/api.md is what the endpoints and the guide say", async () => {
+test("src/manual/http-api.md is what the endpoints and the guide say", async () => {
   const calls = callsOf(openApiDocument()).filter(({ path }) => !/^\/(?:console|docs\/)/.test(path));
   const page = [
     introduction,
@@ -22,7 +22,7 @@ test("src/http/api.md is what the endpoints and the guide say", async () => {
     "## All calls",
     ...calls.map((call) => section(call, calls)),
   ];
-  await expect(`${page.join("\n\n")}\n`).toMatchFileSnapshot("../../src/http/api.md");
+  await expect(`${page.join("\n\n")}\n`).toMatchFileSnapshot("../../src/manual/http-api.md");
 });
 
 const introduction = `# The HTTP API

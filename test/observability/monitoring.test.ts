@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { Metrics } from "../../src/observability/metrics.ts";
 import { renderServices } from "../../src/observability/service-metrics.ts";
 
-test.each(["alerts.yml", "grafana.json", "README.md"])(
-  "every metric in scripts/monitoring/%s exists",
+test.each(["scripts/monitoring/alerts.yml", "scripts/monitoring/grafana.json", "src/manual/monitoring.md"])(
+  "every metric in %s exists",
   async (file) => {
-    const text = readFileSync(new URL(`../../scripts/monitoring/${file}`, import.meta.url), "utf8");
+    const text = readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
     const used = [...text.matchAll(/\b((?:rollcall|process)_[a-z_]+?)(?:_bucket|_count)?\b(?=[{[`])/g)];
     const ofMember = await new Metrics({ member: "n1", version: "0.0.0-test" }).render();
     const exposed = ofMember + (await renderServices("n1", []));

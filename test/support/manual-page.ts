@@ -1,0 +1,113 @@
+/**
+ * Runs the commands of a page of the manual: every line of every `sh` block, in order, in a temporary folder and on
+ * free ports. A command must succeed.
+ *
+ * - `rollcall serve` and `rollcall dev` run in the background until the test ends. `dev` is waited for.
+ * - Assignments and `export` hold for the lines that follow. A line that ends in a backslash continues.
+ * - A `text` block right after a block is its output: each of its lines must be printed, with any numbers.
+ *
+ * The words after `sh` change this:
+ *
+ * - `stops n1 n2`, `loses n3`: these members are stopped first, and `loses` also deletes their folders.
+ * - `fails`: the commands must end with a status other than 0. It takes names of members to stop, too.
+ * - `install`, `elsewhere`: not run here, because they need a package, another machine, root or a container.
+ */
+
+import { execFile } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { expect, onTestFinished } from "vitest";
+import { freePortRun } from "./free-ports.ts";
+import { ShellProcess } from "./shell-process.ts";
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
+const blockPattern = /^```sh(?: (\w+) ?([^\n]*))?\n(.*?)^```$(?:\n\n```text\n(.*?)^```$)?/gms;
+const addressPattern = /(?<=127\.0\.0\.1:|localhost:)\d{4}\b/g;
+
+export interface PageRun {
+  /** Where the commands ran. */
+  readonly folder: string;
+  /** The text with the ports of this run instead of those of the page. */
+  here(text: string): string;
+  /** Runs one more command as the page would, and returns its output. */
+  run(command: string): Promise<string>;
+}
+
+/** Members that the page has started still run when this returns. */
+export async function runPage(name: string): Promise<PageRun> {
+  const page = readFileSync(join(root, "src/manual", name), "utf8");
+  const folder = mkdtempSync(join(tmpdir(), "rollcall-page-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const bin = join(folder, "bin");
+  mkdirSync(bin);
+  writeFileSync(join(bin, "rollcall"), `#!/bin/sh\nexec "${root}scripts/rollcall" "$@"\n`, { mode: 0o755 });
+
+  const { base, here } = await freePortsFor(page);
+  const environment = [
+    `cd ${folder}`,
+    `export PATH=${bin}:$PATH ROLLCALL_SERVER=http://127.0.0.1:${base + 1}`,
+  ];
+  const scriptOf = (command: string): string => [...environment, here(command)].join("\n");
+  const run = async (command: string): Promise<string> =>
+    (await promisify(execFile)("bash", ["-e", "-o", "pipefail", "-c", scriptOf(command)])).stdout;
+  const start = (command: string): ShellProcess =>
+    new ShellProcess(`bash -c '${scriptOf(`exec ${command}`).replaceAll("'", `'\\''`)}'`);
+  const members = new Map<string, ShellProcess>();
+
+  const blocks = [...page.matchAll(blockPattern)];
+  expect(blocks, `commands in ${name}`).not.toEqual([]);
+  for (const [, kind = "", names = "", body = "", shown = ""] of blocks) {
+    if (kind === "install" || kind === "elsewhere") continue;
+    for (const member of names.split(" ").filter((one) => one !== "")) {
+      members.get(member)?.signal("SIGTERM");
+      await members.get(member)?.ended();
+      if (kind === "loses") rmSync(join(folder, member), { recursive: true });
+    }
+    let printed = "";
+    for (const command of body.replaceAll("\\\n", " ").trim().split("\n")) {
+      if (/^(?:export )?\w+=/.test(command)) {
+        environment.push(here(command));
+      } else if (command.startsWith("rollcall serve")) {
+        members.set(/--id (\w+)/.exec(command)?.[1] ?? "", start(command));
+      } else if (command.startsWith("rollcall dev")) {
+        const cluster = start(`${command} --port ${base}`);
+        await cluster.printed("Ctrl-C stops all members");
+        printed += cluster.output;
+      } else {
+        printed += await run(kind === "fails" ? `if ${command} 2>&1; then exit 1; fi` : command);
+      }
+    }
+    expect(shapeOf(printed), `the output of ${body}`).toEqual(expect.arrayContaining(shapeOf(shown)));
+  }
+  return { folder, here, run };
+}
+
+/** The members' ports keep their distances, which `dev` relies on. Others leave room for Nacos' port + 1000. */
+async function freePortsFor(page: string): Promise<{ base: number; here: (text: string) => string }> {
+  const distances = [1, 2, 3, 4, 5, 101, 102, 103, 104, 105];
+  const base = await freePortRun(distances);
+  const ports = new Map(distances.map((distance) => [String(7400 + distance), base + distance]));
+  for (const port of page.match(addressPattern) ?? []) {
+    if (!ports.has(port)) ports.set(port, await freePortRun([0, 1000]));
+  }
+  return { base, here: (text) => text.replaceAll(addressPattern, (port) => String(ports.get(port) ?? port)) };
+}
+
+/** The lines without what differs from run to run, or between a terminal and a pipe. */
+function shapeOf(output: string): string[] {
+  return output
+    .replaceAll("./scripts/rollcall", "rollcall")
+    .replaceAll(/\b(?:leader|follower)\b/g, "(role)")
+    .replaceAll(/\d+(?:[.:T-]\d+)*Z?/g, "#")
+    .split("\n")
+    .map((line) =>
+      line
+        .replaceAll(/\s+/g, " ")
+        .replaceAll(/ -(?= |$)/g, "")
+        .trim(),
+    )
+    .filter((line) => line !== "");
+}
