@@ -1,3 +1,5 @@
+import { isInForce } from "../state/versions.ts";
+
 /** All limits of the keyspace. They are part of the state machine: changing one raises commandVersion. */
 export const keyspaceLimits = {
   /** The largest request to ZooKeeper. */
@@ -38,5 +40,5 @@ const limitsBefore4: KeyspaceLimits = {
 
 /** The limits while this version of the commands is in force. */
 export function keyspaceLimitsOf(commandVersion: number): KeyspaceLimits {
-  return commandVersion < 4 ? limitsBefore4 : keyspaceLimits;
+  return isInForce("wideLimits", { commandVersion }) ? keyspaceLimits : limitsBefore4;
 }

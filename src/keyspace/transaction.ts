@@ -24,6 +24,7 @@ import type {
 } from "./model.ts";
 import type { StoredKey } from "./stored-key.ts";
 import { transactionFault } from "./transaction-fault.ts";
+import { isInForce } from "../state/versions.ts";
 
 export function applyTransaction(context: KeyspaceContext, command: Transaction): KeyspaceResult {
   const { state, keyspace } = context;
@@ -136,7 +137,8 @@ class Run {
     if (put.lease !== undefined && lease !== "" && this.#keyspace.lease(lease) === null)
       throw new Refused(failure("not_found", `there is no lease ${JSON.stringify(lease)}; grant one`));
     const shown = put.withBefore === true && before !== null ? this.#answer(before) : null;
-    if (this.#commandVersion < 4 && before !== null && isRenewal(put, before, lease)) {
+    const counts = isInForce("everyPutCounts", { commandVersion: this.#commandVersion });
+    if (!counts && before !== null && isRenewal(put, before, lease)) {
       this.#changes.renew(lease);
       return { kind: "put", key: factsOf(before), before: shown };
     }

@@ -1,15 +1,14 @@
 /** Applies one entry: its commands in order, with nothing in between, and then the removal of old data. */
 
 import { kindNumbers, UnknownCommandError } from "./command-codec.ts";
-import {
-  commandVersion,
-  type Batch,
-  type Command,
-  type CommandBatch,
-  type CommandResult,
-  type Envelope,
-  type InstanceCommand,
-  type RegistryEvent,
+import type {
+  Batch,
+  Command,
+  CommandBatch,
+  CommandResult,
+  Envelope,
+  InstanceCommand,
+  RegistryEvent,
 } from "./commands.ts";
 import type { KeyspaceContext } from "../keyspace/context.ts";
 import { deleteKeyOf } from "../keyspace/key-changes.ts";
@@ -31,6 +30,7 @@ import { applyRenewOne } from "../registry/apply/renew.ts";
 import type { RegistryState } from "../registry/state/registry-state.ts";
 import { ServiceChange } from "../registry/state/service-change.ts";
 import { applySetSettings } from "../registry/apply/settings.ts";
+import { commandVersion, isInForce } from "../state/versions.ts";
 
 /** The results and events of one entry. */
 export interface AppliedBatch {
@@ -158,7 +158,7 @@ function deregister(context: KeyspaceContext, command: Deregister): RegistryResu
  */
 function removeOldData({ registry: state, events, keptResults }: MachineState): void {
   const limit = registryLimits.tidiedPerEntry;
-  if (state.counters.commandVersion < 4) events.dropOld(state.now, limit);
+  if (!isInForce("eventsOfAnyAge", state.counters)) events.dropOld(state.now, limit);
   keptResults.tidy(state.now, limit);
   state.parkedOverrides.tidy(state.now, limit);
   state.leases.tidy(state.now, limit);
@@ -172,8 +172,8 @@ function forgetEmptyServices(state: RegistryState, limit: number): void {
     const { emptySince } = service ?? { emptySince: null };
     if (service === null || emptySince === null) return;
     const isOld = emptySince <= state.now - registryLimits.emptyServiceKeptMs;
-    // Entries of the first version keep them all, or members of the first release would differ.
-    const areMany = counters.commandVersion >= 2 && catalog.emptyCount > registryLimits.emptyServicesKept;
+    const areMany =
+      isInForce("emptyServicesBounded", counters) && catalog.emptyCount > registryLimits.emptyServicesKept;
     if (!isOld && !areMany) return;
     forget(state, service);
   }

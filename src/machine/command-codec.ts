@@ -5,15 +5,7 @@
  * addition raises commandVersion.
  */
 
-import {
-  commandVersion,
-  type Batch,
-  type Command,
-  type CommandBatch,
-  type CommandKind,
-  type Envelope,
-  type Renew,
-} from "./commands.ts";
+import type { Batch, Command, CommandBatch, CommandKind, Envelope, Renew } from "./commands.ts";
 import type {
   Deregister,
   Patch,
@@ -36,6 +28,7 @@ import {
   readSplit,
 } from "../registry/codec.ts";
 import { instanceStatuses, type ServiceSettings } from "../registry/model.ts";
+import { commandVersion } from "../state/versions.ts";
 
 /**
  * The log or the state holds something that this release does not know. Skipping it would make this member differ

@@ -29,22 +29,6 @@ import type {
 import type { Failure } from "../state/failure.ts";
 import type { Sender } from "../state/shared-state.ts";
 
-/**
- * The newest version of the commands that this release knows. Raise it when you add a command or a field, or
- * when entries gain an effect that older releases would not apply alike. Keep the old meaning: an entry is
- * applied as its own version means it.
- *
- * | Version | Adds |
- * |---|---|
- * | 1 | everything else |
- * | 2 | `removeService`; a bound on the number of empty services; loads in renewals |
- * | 3 | keys: `transaction`, `grantLease`, `renewLease`, `revokeLease`; health rules of instances |
- * | 4 | any printable characters in the names of services and instances; wider limits of instances and keys; events of any age; the session of a transaction; each put of a key counts, and none outlives its lease |
- * | 5 | traffic splits; the state hash over the bytes of records; one record for each change of a service |
- * | 6 | the record of an instance keeps its last change, also after watches and history have dropped it |
- */
-export const commandVersion = 6;
-
 export interface CommandBatch {
   /** The highest version among the applied entries is the one in force: new entries may use it. */
   readonly version: number;

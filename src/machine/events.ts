@@ -13,6 +13,7 @@ import { bytesOfChange } from "../keyspace/keyspace.ts";
 import { bytesOf, ServiceChange } from "../registry/state/service-change.ts";
 import { type ChangedRecords, numberKey, Recorded } from "../state/records.ts";
 import type { EventsSince } from "./view.ts";
+import { isInForce } from "../state/versions.ts";
 
 /** Part of the state machine: changing one raises commandVersion. */
 export const eventLimits = {
@@ -77,7 +78,8 @@ export class EventWindow {
     const kept = event instanceof ServiceChange ? event : new KeptEvent(event, now);
     this.#add(kept);
     if (kept instanceof KeptEvent) this.#changed.put(kept);
-    const bytes = (): number => this.#keyBytes + (commandVersion < 4 ? 0 : this.#instanceBytes);
+    const countsInstances = isInForce("eventsOfAnyAge", { commandVersion });
+    const bytes = (): number => this.#keyBytes + (countsInstances ? this.#instanceBytes : 0);
     while (this.size > eventLimits.kept || bytes() > eventLimits.bytes) this.#dropOldest();
   }
 

@@ -23,9 +23,9 @@ import type { Service } from "../registry/state/service.ts";
 import { readEvent } from "./event-codec.ts";
 import { MachineState } from "./state.ts";
 import { UnknownCommandError } from "./command-codec.ts";
-import { commandVersion } from "./commands.ts";
 import { fieldsOf, type StateRecord } from "../state/record-format.ts";
 import type { Recorded } from "../state/records.ts";
+import { commandVersion } from "../state/versions.ts";
 
 /** @param records In order of their keys. */
 export function* loadState(records: Iterable<StateRecord>): Generator<undefined, MachineState> {

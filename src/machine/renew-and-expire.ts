@@ -15,6 +15,7 @@ import { registryLimits } from "../registry/limits.ts";
 import { Registration } from "../registry/state/registration.ts";
 import type { RegistryState } from "../registry/state/registry-state.ts";
 import type { CommandResult, Renew } from "./commands.ts";
+import { isInForce } from "../state/versions.ts";
 
 export function applyRenew(context: KeyspaceContext, command: Renew): CommandResult {
   const ttlsMs = command.incarnations.map((incarnation, position) => {
@@ -80,8 +81,9 @@ function expireKeyLease(context: KeyspaceContext, lease: KeyLease): void {
   for (const name of lease.sortedKeys()) {
     const registration = instanceOf(context, context.keyspace.keys.get(name)!);
     if (registration === null || expireOne(context, registration)) continue;
-    if (context.state.counters.commandVersion < 4) kept.add(name);
-    else context.keyspace.detach(registration.incarnation);
+    if (isInForce("keysEndWithLease", context.state.counters))
+      context.keyspace.detach(registration.incarnation);
+    else kept.add(name);
   }
   endLease(context, lease, kept);
 }

@@ -10,6 +10,7 @@ import { compareText, isName, isServiceName, nameRule, serviceNameRule } from ".
 import type { Patch } from "./commands.ts";
 import { registryLimits, type RegistryLimits } from "./limits.ts";
 import { instanceStatuses, type Declaration, type InstanceKey } from "./model.ts";
+import { isInForce } from "../state/versions.ts";
 
 /**
  * The values of absent fields. `null` in a patch restores them when it is applied, so all members must have the same:
@@ -70,7 +71,9 @@ function metadataFault(metadata: Declaration["metadata"], limits: RegistryLimits
 export function nameFault(names: Partial<InstanceKey>, commandVersion: number): string | null {
   const { namespace = "default", service = "any", id = "any" } = names;
   if (!isName(namespace)) return `namespace must be ${nameRule}`;
-  const [isValid, rule] = commandVersion < 4 ? [isName, nameRule] : [isServiceName, serviceNameRule];
+  const [isValid, rule] = isInForce("printableNames", { commandVersion })
+    ? [isServiceName, serviceNameRule]
+    : [isName, nameRule];
   if (!isValid(service)) return `service must be ${rule}`;
   return isValid(id) ? null : `id must be ${rule}`;
 }

@@ -2,10 +2,10 @@
 
 import { defaultRaftConfig, type RaftConfig } from "../raft/config.ts";
 import type { Member } from "../raft/types.ts";
-import { commandVersion } from "../machine/commands.ts";
 import type { BootstrapClient } from "./bootstrap/bootstrap-port.ts";
 import type { ReplicaObserver } from "./observer.ts";
 import type { Clock, DiskVolume, LogStore, PeerNetwork, Scheduler, StateStore } from "./ports.ts";
+import { commandVersion } from "../state/versions.ts";
 
 export interface ReplicaPorts {
   readonly log: LogStore;

@@ -19,6 +19,7 @@
 
 import { FieldHash } from "./field-hash.ts";
 import { checksumOf, encodeRecord, RecordTotals, type StateRecord, type Totals } from "./record-format.ts";
+import { isInForce } from "./versions.ts";
 
 export interface StateChanges {
   readonly puts: readonly StateRecord[];
@@ -101,7 +102,7 @@ export class ChangedRecords {
 
   useVersion(commandVersion: number): void {
     this.#commandVersion = commandVersion;
-    if (commandVersion >= 5) this.#fieldHash = null;
+    if (isInForce("hashOfBytes", this)) this.#fieldHash = null;
   }
 
   /**

@@ -6,6 +6,7 @@
 import type { FieldReader } from "../lib/message-pack.ts";
 import { Leases } from "./leases.ts";
 import { ChangedRecords, Recorded } from "./records.ts";
+import { isInForce } from "./versions.ts";
 
 const recordVersion = 2;
 
@@ -43,9 +44,9 @@ export class Counters extends Recorded {
       this.keptResultSequence,
       [...this.members],
       // Members of the first release read this record until all of them are upgraded.
-      ...(this.commandVersion > 1 ? [this.commandVersion] : []),
-      ...(this.commandVersion > 2 ? [this.keyLeases] : []),
-      ...(this.commandVersion > 4 ? [this.events] : []),
+      ...(isInForce("versionStored", this) ? [this.commandVersion] : []),
+      ...(isInForce("keys", this) ? [this.keyLeases] : []),
+      ...(isInForce("oneRecordPerChange", this) ? [this.events] : []),
     ];
   }
 

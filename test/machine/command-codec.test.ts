@@ -8,12 +8,13 @@ import {
   encodeCommands,
   UnknownCommandError,
 } from "../../src/machine/command-codec.ts";
-import { commandVersion, type Command, type CommandBatch } from "../../src/machine/commands.ts";
+import type { Command, CommandBatch } from "../../src/machine/commands.ts";
 import { Machine } from "../../src/machine/machine.ts";
 import { aKey, register } from "../support/commands.ts";
 import { checkProperty } from "../support/property.ts";
 import { anEnvelope } from "./harness.ts";
 import { entry } from "./random-commands.ts";
+import { commandVersion } from "../../src/state/versions.ts";
 
 test("a batch is decoded as it was encoded", () => {
   checkProperty("registry/command-codec", 500, entry, ({ envelopes }) => {

@@ -4,20 +4,14 @@
  */
 
 import { decodeCommands, encodeCommands } from "../../src/machine/command-codec.ts";
-import {
-  commandVersion,
-  type Command,
-  type CommandResult,
-  type Envelope,
-  type RegistryEvent,
-  type Success,
-} from "../../src/machine/commands.ts";
+import type { Command, CommandResult, Envelope, RegistryEvent, Success } from "../../src/machine/commands.ts";
 import type { Failure } from "../../src/state/failure.ts";
 import type { Instance, InstanceKey } from "../../src/registry/model.ts";
 import { compareText } from "../../src/lib/names.ts";
 import { Machine } from "../../src/machine/machine.ts";
 import type { StateRecord, Totals } from "../../src/state/record-format.ts";
 import type { InstanceFilter } from "../../src/registry/view.ts";
+import { commandVersion } from "../../src/state/versions.ts";
 
 export const everything: InstanceFilter = {
   statuses: null,

@@ -3,10 +3,10 @@
 import { expect, test } from "vitest";
 import { encode } from "../../src/lib/message-pack.ts";
 import { UnknownCommandError } from "../../src/machine/command-codec.ts";
-import { commandVersion } from "../../src/machine/commands.ts";
 import { register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";
+import { commandVersion } from "../../src/state/versions.ts";
 
 test.each([
   ["of a later version", [commandVersion + 1, "whatever that may be"]],

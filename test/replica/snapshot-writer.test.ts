@@ -10,11 +10,11 @@ import { numberKey } from "../../src/state/records.ts";
 import { eventLimits } from "../../src/machine/events.ts";
 import { Machine } from "../../src/machine/machine.ts";
 import type { Entry } from "../../src/raft/types.ts";
-import { commandVersion } from "../../src/machine/commands.ts";
 import { register } from "../support/commands.ts";
 import { replicaOptions } from "../support/replica-options.ts";
 import { emptyBase } from "../../src/storage/log-base.ts";
 import { VirtualProcess, VirtualTime } from "../support/virtual-time.ts";
+import { commandVersion } from "../../src/state/versions.ts";
 
 function bench() {
   const time = new VirtualTime();

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { decodeCommands, encodeCommands } from "../../src/machine/command-codec.ts";
 import type { Input } from "../../src/raft/io.ts";
-import { commandVersion, type Command, type CommandBatch } from "../../src/machine/commands.ts";
+import type { Command, CommandBatch } from "../../src/machine/commands.ts";
 import { Machine } from "../../src/machine/machine.ts";
 import { AppliedWaiters } from "../../src/replica/driver/applier.ts";
 import type { Applier } from "../../src/replica/driver/applier.ts";
@@ -17,6 +17,7 @@ import { deregister, register, renewOne } from "../support/commands.ts";
 import { put, transaction } from "../keyspace/keys.ts";
 import { replicaOptions } from "../support/replica-options.ts";
 import { VirtualProcess, VirtualTime } from "../support/virtual-time.ts";
+import { commandVersion } from "../../src/state/versions.ts";
 
 /** The writes of n1. A batch that was forwarded is answered by the test. */
 function bench(leader: string | null, settings: Partial<ReplicaSettings> = {}) {

@@ -5,7 +5,6 @@
 
 import type { Message } from "../../src/raft/messages.ts";
 import type { Membership, NodeId } from "../../src/raft/types.ts";
-import { commandVersion } from "../../src/machine/commands.ts";
 import type { Disk } from "../../src/storage/disk/disk.ts";
 import { readWatermark } from "../../src/storage/watermark.ts";
 import { membershipOf } from "../support/replica-options.ts";
@@ -40,6 +39,7 @@ import { Installations } from "./world/installations.ts";
 import { SimMember, type MemberHooks } from "./world/member.ts";
 import { SimNetwork } from "./world/network.ts";
 import type { SimProcess } from "./world/process.ts";
+import { commandVersion } from "../../src/state/versions.ts";
 
 export interface RunResult {
   readonly seed: number;

@@ -6,12 +6,7 @@
 import type { ReadinessCheck } from "../../src/diagnosis/member.ts";
 import { RollcallError } from "../../src/lib/errors.ts";
 import { decodeCommands, encodeCommands } from "../../src/machine/command-codec.ts";
-import {
-  commandVersion,
-  type Command,
-  type CommandResult,
-  type RegistryEvent,
-} from "../../src/machine/commands.ts";
+import type { Command, CommandResult, RegistryEvent } from "../../src/machine/commands.ts";
 import { Machine } from "../../src/machine/machine.ts";
 import type {
   ClusterPicture,
@@ -23,6 +18,7 @@ import type {
   WriteOptions,
 } from "../../src/replica/registry-member.ts";
 import type { WatchProgress } from "../../src/replica/cluster/watch-progress.ts";
+import { commandVersion } from "../../src/state/versions.ts";
 
 type Listener = (events: readonly RegistryEvent[]) => void;
 

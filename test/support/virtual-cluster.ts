@@ -17,12 +17,13 @@ import { Replica } from "../../src/replica/replica.ts";
 import { defaultReplicaSettings, type ReplicaSettings } from "../../src/replica/settings.ts";
 import type { WriteAnswer } from "../../src/replica/writes/write-queue.ts";
 import type { RaftEvent } from "../../src/raft/io.ts";
-import { commandVersion, type Command, type CommandResult } from "../../src/machine/commands.ts";
+import type { Command, CommandResult } from "../../src/machine/commands.ts";
 import { Machine } from "../../src/machine/machine.ts";
 import { memberOf, membershipOf, noNewcomers } from "./replica-options.ts";
 import { VirtualProcess, VirtualTime } from "./virtual-time.ts";
 import type { BootstrapClient, BootstrapPeer } from "../../src/replica/bootstrap/bootstrap-port.ts";
 import { VirtualDisk, VirtualLog, VirtualState } from "./virtual-storage.ts";
+import { commandVersion } from "../../src/state/versions.ts";
 
 export interface VirtualClusterOptions {
   readonly members: number;

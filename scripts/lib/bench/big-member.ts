@@ -5,13 +5,13 @@ import { encodeCommands } from "../../../src/machine/command-codec.ts";
 import { must } from "../../../src/raft/assert.ts";
 import type { Entry, LogBase } from "../../../src/raft/types.ts";
 import type { Envelope } from "../../../src/machine/commands.ts";
-import { commandVersion } from "../../../src/machine/commands.ts";
 import { Machine } from "../../../src/machine/machine.ts";
 import type { StorageDone } from "../../../src/replica/ports.ts";
 import { openMemberStorage } from "../../../src/storage/open-member.ts";
 import { register } from "../../../test/support/commands.ts";
 import { freePorts } from "../../../test/support/free-ports.ts";
 import { MemberProcess } from "../../../test/support/member-process.ts";
+import { commandVersion } from "../../../src/state/versions.ts";
 
 const perEntry = 500;
 const ttlMs = 86_400_000;

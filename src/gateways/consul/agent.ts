@@ -19,6 +19,7 @@ import { mayRunChecks } from "./checks/runner.ts";
 import { fields, flagField, pairsField, textField, textsField } from "./fields.ts";
 import { asDeclared, keptOf, marks, namespace, nodesPlace, resultsOf, type ConsulFacts } from "./kept.ts";
 import { machineOf } from "./machine.ts";
+import { isInForce } from "../../state/versions.ts";
 
 /** Go's client writes the content of `TaggedAddresses` in capital letters, and others do not. */
 const taggedAddress = z.union([
@@ -198,7 +199,7 @@ export async function submitRegistration(call: ConsulCall, given: Registration):
   if (upkeep === null) metadata.set(...permanentMark);
   const [first] = rules;
   // While a cluster is being upgraded, members of earlier releases look for the check here.
-  if (call.member.registry.commandVersion < 4 && first !== undefined)
+  if (!isInForce("consulCheckList", call.member.registry) && first !== undefined)
     metadata.set(marks.check, `${first.id}@${given.kept.node}`);
   const ttlMs = upkeep?.ttlMs ?? registryLimits.ttlMsMax;
   await submit(call, {
@@ -278,7 +279,7 @@ function flagIn({ query }: ConsulCall, name: string): boolean {
  * it is gone at once when its lease ends.
  */
 function isTooNew({ member }: ConsulCall, checks: string): boolean {
-  return member.registry.commandVersion < 3 && checks === "";
+  return !isInForce("healthRules", member.registry) && checks === "";
 }
 
 export function keyOf({ namespace: of, service, id }: InstanceKey): InstanceKey {

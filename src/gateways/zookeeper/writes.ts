@@ -35,6 +35,7 @@ import {
   resumedName,
   writeStat,
 } from "./tree.ts";
+import { isInForce } from "../../state/versions.ts";
 
 /** One write. A transaction has one or more of them. */
 export interface Write {
@@ -104,7 +105,7 @@ export async function carryOut(
     success,
     failure: [],
     // Older members do not know it, and writes must not wait for their upgrade.
-    ...(call.member.registry.commandVersion < 4 ? {} : { session }),
+    ...(isInForce("transactionSessions", call.member.registry) ? { session } : {}),
   });
   // Like ZooKeeper, which ends the connection without an answer.
   if (!done.succeeded && done.failedCheck === null)

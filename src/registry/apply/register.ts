@@ -21,6 +21,7 @@ import { announceAdded, firstInstance, type Context } from "./change.ts";
 import { failure } from "../../state/failure.ts";
 import { changeAlive, keepAlive } from "./keep-alive.ts";
 import { checkRevision } from "./preconditions.ts";
+import { isInForce } from "../../state/versions.ts";
 
 export function applyRegister(context: Context, command: Register): RegistryResult {
   const present = context.state.catalog.find(command);
@@ -100,7 +101,7 @@ function registerNew(context: Context, command: Register, declared: Declaration)
   const registration = new Registration(
     instance,
     state.leases.freeSlot(),
-    state.counters.commandVersion >= 5,
+    isInForce("oneRecordPerChange", state.counters),
   );
   service.add(registration);
   state.changed.put(registration);

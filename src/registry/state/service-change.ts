@@ -11,6 +11,7 @@ import { textLength } from "../declaration.ts";
 import { type ChangedRecords, numberKey, Recorded } from "../../state/records.ts";
 import type { HistoryEvent } from "../view.ts";
 import { type HistoryEntry, historyFields } from "./history.ts";
+import { isInForce } from "../../state/versions.ts";
 
 /** The registration of an instance that is still as the change has made it. */
 interface ChangedInstance extends Recorded {
@@ -85,7 +86,7 @@ export class ServiceChange extends Recorded implements HistoryEntry {
   #remove(changed: ChangedRecords): void {
     const instance = this.#partOf;
     if (instance === null) return changed.remove(this);
-    if (changed.commandVersion >= 6) changed.encodeNow(instance);
+    if (isInForce("lastChangeStays", changed)) changed.encodeNow(instance);
     else changed.put(instance);
     instance.change = null;
   }

@@ -8,13 +8,14 @@
  */
 
 import type { NodeId } from "../../raft/types.ts";
-import { commandVersion, type Command } from "../../machine/commands.ts";
+import type { Command } from "../../machine/commands.ts";
 import { versionOf } from "../../machine/versions.ts";
 import type { Applier } from "../driver/applier.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import { LeaderProposal } from "../writes/leader-proposal.ts";
 import type { Proposals } from "../writes/proposals.ts";
+import { commandVersion } from "../../state/versions.ts";
 
 export class Upgrades {
   readonly #options: ReplicaOptions;

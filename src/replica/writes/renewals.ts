@@ -16,6 +16,7 @@ import type { Renewal, RenewalResult } from "../registry-member.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import type { WriteAnswer } from "./write-queue.ts";
 import type { Writes } from "./writes.ts";
+import { isInForce } from "../../state/versions.ts";
 
 /** A renewal that was not answered yet. It is sent together with others, but has its own deadline. */
 interface OpenRenewal extends InBag {
@@ -125,7 +126,7 @@ export class Renewals {
 
   /** Older members cannot read it, and a renewal must not wait for their upgrade. */
   get #canTellLoad(): boolean {
-    return this.#applier.registry.commandVersion >= 2;
+    return isInForce("loadInRenewals", this.#applier.registry);
   }
 
   #batchAnswered(collected: readonly CollectedRenewal[], answer: WriteAnswer): void {

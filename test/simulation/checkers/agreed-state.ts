@@ -13,6 +13,7 @@ import { eventLimits } from "../../../src/machine/events.ts";
 import { Machine } from "../../../src/machine/machine.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
+import { isInForce } from "../../../src/state/versions.ts";
 
 const checker = "state machine safety";
 
@@ -73,7 +74,7 @@ export class AgreedState {
     const change = this.#apply(entry);
     this.#revisions[entry.index] = this.registry.revision;
     this.#clusterTimes[entry.index] = entry.clusterTime;
-    if (this.registry.commandVersion >= 4) this.#upgradedAt ??= entry.clusterTime;
+    if (isInForce("eventsOfAnyAge", this.registry)) this.#upgradedAt ??= entry.clusterTime;
     for (const event of change.events) {
       this.#events[event.revision] = describe(event);
       this.#toldAt[event.revision] = entry.clusterTime;

@@ -12,7 +12,7 @@ import type { WalLimits } from "../../../src/storage/wal/write-ahead-log.ts";
 import type { RaftCore } from "../../../src/raft/raft-core.ts";
 import { noEntry, type Index, type Membership, type NodeId } from "../../../src/raft/types.ts";
 import type { RaftEvent } from "../../../src/raft/io.ts";
-import { commandVersion, type RegistryEvent } from "../../../src/machine/commands.ts";
+import type { RegistryEvent } from "../../../src/machine/commands.ts";
 import type { Machine } from "../../../src/machine/machine.ts";
 import { silentObserver } from "../../../src/replica/observer.ts";
 import { loadInTurns } from "../../../src/replica/snapshots/load-registry.ts";
@@ -27,6 +27,7 @@ import { DiskQueue, type DiskQueueHooks } from "./disk-queue.ts";
 import type { Endpoint, SimNetwork } from "./network.ts";
 import { SimProcess } from "./process.ts";
 import { SimRecordStores } from "./record-stores.ts";
+import { commandVersion } from "../../../src/state/versions.ts";
 
 export const clusterId = "simulated";
 

@@ -1,0 +1,72 @@
+/**
+ * The command versions, as one table of named rules.
+ *
+ * Members are upgraded one after the other and must apply every entry alike. So each new command, field, limit or
+ * effect is a rule, which comes into force when all members know its version. Code for the time before a rule stays,
+ * because old log entries are applied again. Ask `isInForce`, and compare no version numbers anywhere else.
+ */
+
+/** The newest version that this release knows. Raise it with the first new rule after a release. */
+export const commandVersion = 7;
+
+/** Each rule, and the version that brought it. */
+export const ruleVersions = {
+  /** The command `removeService`. */
+  serviceRemoval: 2,
+  /** The number of empty services is bounded. */
+  emptyServicesBounded: 2,
+  /** Renewals carry the load of their instances. */
+  loadInRenewals: 2,
+  /** The record of counters names the version in force. */
+  versionStored: 2,
+
+  /** The commands `transaction`, `grantLease`, `renewLease` and `revokeLease`, and the counter of leases. */
+  keys: 3,
+  /** Instances have health rules. */
+  healthRules: 3,
+
+  /** Names of services and instances may have any printable characters. */
+  printableNames: 4,
+  /** Wider limits for instances and keys. */
+  wideLimits: 4,
+  /** Events are dropped by number and by size, those of instances too, and no longer after ten minutes. */
+  eventsOfAnyAge: 4,
+  /** A transaction may name its session. */
+  transactionSessions: 4,
+  /** A put that changes nothing still makes a new version of its key. */
+  everyPutCounts: 4,
+  /** A key ends with its lease, also when mass-expiry protection keeps the instance that it announced. */
+  keysEndWithLease: 4,
+  /** A Consul service keeps its checks in one list, without a separate mark for the first. */
+  consulCheckList: 4,
+
+  /** Services have traffic splits. */
+  trafficSplits: 5,
+  /** The state hash covers the bytes of records instead of their fields. */
+  hashOfBytes: 5,
+  /** A change of a service is one record for watches and history, and the counters have the number of events. */
+  oneRecordPerChange: 5,
+
+  /** The record of an instance keeps its last change, also after watches and history have dropped it. */
+  lastChangeStays: 6,
+
+  // Version 7: instances and services.
+
+  // Version 7: keys.
+
+  // Version 7: what gateways store.
+
+  // Version 7: the cluster.
+} as const satisfies Record<string, number>;
+
+export type Rule = keyof typeof ruleVersions;
+
+/** `at`: whatever has the version in force, such as the counters of the state or a member's registry. */
+export function isInForce(rule: Rule, at: { readonly commandVersion: number }): boolean {
+  return at.commandVersion >= ruleVersions[rule];
+}
+
+/** The last version without the rule. */
+export function versionBefore(rule: Rule): number {
+  return ruleVersions[rule] - 1;
+}
