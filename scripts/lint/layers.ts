@@ -23,7 +23,7 @@ export const layers: Readonly<Record<string, Layer>> = {
     imports: ["raft", "machine", "registry", "state", "diagnosis", "observability", "lib"],
     outside: "node and packages",
   },
-  net: { imports: ["lib"], outside: "node only" },
+  net: { imports: ["lib"], outside: "node and packages" },
   runtime: { imports: ["replica", "observability", "lib"], outside: "node and packages" },
   storage: {
     imports: ["replica", "raft", "machine", "registry", "state", "runtime", "lib"],
@@ -84,6 +84,7 @@ export const packageOwners: Readonly<Record<string, readonly string[]>> = {
   "classic-level": ["storage"],
   "@bufbuild/protobuf": ["gateways"],
   "@rgrove/parse-xml": ["gateways"],
+  "ipaddr.js": ["net"],
   express: ["http"],
   pino: ["observability"],
   "@prometheus-io/client": ["observability"],

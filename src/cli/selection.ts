@@ -5,6 +5,7 @@
 
 import type { Command } from "commander";
 import { servicePath } from "../client/paths.ts";
+import { withoutBrackets } from "../lib/host-and-port.ts";
 import { counted } from "../lib/in-words.ts";
 import { compareText } from "../lib/names.ts";
 import { remarkOn, type Instance, type Service } from "../diagnosis/service.ts";
@@ -120,7 +121,7 @@ export async function instancesIn(
 }
 
 function isSelected(instance: Instance, { host, zone, withTag }: SelectionOptions): boolean {
-  const bare = (text: string): string => text.toLowerCase().replaceAll(/^\[|\]$/g, "");
+  const bare = (text: string): string => withoutBrackets(text.toLowerCase());
   return (
     (host === undefined || bare(instance.host) === bare(host)) &&
     (zone === undefined || instance.zone === zone) &&

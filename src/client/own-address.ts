@@ -6,6 +6,7 @@
 import { createSocket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
+import { hostOfUrl } from "../lib/host-and-port.ts";
 
 /** Addresses reserved for documentation (RFC 5737, RFC 3849). Their route is the default route. */
 const elsewhere = ["192.0.2.1", "2001:db8::1"];
@@ -15,7 +16,7 @@ const bridges = /^(?:docker|br-|veth|virbr|vmnet|vboxnet|cni|lxc|podman)/;
 
 /** @param servers URLs of the registry's members. Falls back to 127.0.0.1 on a machine without a network. */
 export async function ownAddress(servers: readonly string[]): Promise<string> {
-  const members = servers.map((url) => new URL(url).hostname.replaceAll(/^\[|\]$/g, ""));
+  const members = servers.map((url) => hostOfUrl(url));
   for (const host of [...members, ...elsewhere]) {
     const address = await sourceAddressTo(host);
     if (address !== undefined && !loopbackOrLinkLocal.test(address)) return address;

@@ -6,6 +6,7 @@
  * registration describes it.
  */
 
+import { hostAndPort } from "../lib/host-and-port.ts";
 import type { Instance } from "./types.ts";
 
 /**
@@ -123,6 +124,5 @@ export class Target {
 
 /** Where an instance is reached, without a slash at the end. */
 export function urlOf({ scheme, host, port }: Instance): string {
-  const isBareIPv6 = host.includes(":") && !host.startsWith("[");
-  return `${scheme ?? "http"}://${isBareIPv6 ? `[${host}]` : host}:${port}`;
+  return `${scheme ?? "http"}://${hostAndPort({ host, port })}`;
 }

@@ -1,6 +1,6 @@
 /** The URLs at which a member is reached. */
 
-import { hostAndPort } from "../lib/host-and-port.ts";
+import { hostAndPort, hostOfUrl } from "../lib/host-and-port.ts";
 import type { Config } from "./options.ts";
 import { isWildcard } from "./validate.ts";
 
@@ -18,7 +18,7 @@ export function advertisedUrls(
   const peerUrl =
     config.peerAdvertise ?? listed ?? urlOf(config.peerTlsCertFile, config.peerListen.host, ports.peer);
   // 0.0.0.0 is not an address that others can use. The peer URL has one that reaches this machine.
-  const clientHost = isWildcard(config.listen.host) ? bareHost(peerUrl) : config.listen.host;
+  const clientHost = isWildcard(config.listen.host) ? hostOfUrl(peerUrl) : config.listen.host;
   return { peerUrl, clientUrl: config.advertise ?? urlOf(config.tlsCertFile, clientHost, ports.client) };
 }
 
@@ -26,13 +26,9 @@ export function advertisedUrls(
 export function knownHostNames(config: Config): readonly string[] {
   const { advertise, peerAdvertise, members, listen, allowedHosts } = config;
   const urls = [advertise, peerAdvertise, ...members.map(({ peerUrl }) => peerUrl)];
-  return [...allowedHosts, listen.host, ...urls.flatMap((url) => (url === null ? [] : [bareHost(url)]))];
+  return [...allowedHosts, listen.host, ...urls.flatMap((url) => (url === null ? [] : [hostOfUrl(url)]))];
 }
 
 function urlOf(certFile: string | null, host: string, port: number): string {
   return `${certFile === null ? "http" : "https"}://${hostAndPort({ host, port })}`;
-}
-
-function bareHost(url: string): string {
-  return new URL(url).hostname.replaceAll(/^\[|\]$/g, "");
 }

@@ -1,6 +1,6 @@
 /** The kinds of options: how text becomes a value, and how limits are described. */
 
-import { hostAndPort } from "../lib/host-and-port.ts";
+import { hostAndPort, parseHostAndPort } from "../lib/host-and-port.ts";
 import { isName, nameRule } from "../lib/names.ts";
 
 /** One option of the table. Its flag, variable and config key follow from its key in the table. */
@@ -151,10 +151,9 @@ export function optionalAddress(help: string): Option<Address | null> {
 }
 
 function parseAddress(text: string): Address {
-  const match = /^(?:\[([^\]]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(text);
-  const port = Number(match?.[3]);
-  if (match === null || port > 65_535) throw new Error("HOST:PORT, such as 127.0.0.1:7401 or [::1]:7401");
-  return { host: match[1] ?? match[2] ?? "", port };
+  const address = parseHostAndPort(text);
+  if (address === null) throw new Error("HOST:PORT, such as 127.0.0.1:7401 or [::1]:7401");
+  return address;
 }
 
 export function optionalUrl(help: string): Option<string | null> {

@@ -14,6 +14,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { shorten } from "../lib/characters.ts";
 import { RollcallError } from "../lib/errors.ts";
+import { withoutBrackets } from "../lib/host-and-port.ts";
 
 /**
  * Throws `forbidden` when a browser sent this request for a page of another site. `allowed`: names of hosts whose pages
@@ -50,7 +51,7 @@ function isOwnOrigin({ origin, host }: IncomingHttpHeaders, allowed: ReadonlySet
 export function refuseUnknownHosts({ headers }: IncomingMessage, known: ReadonlySet<string>): void {
   if (headers.host === undefined || !isFromBrowser(headers)) return;
   const name = headers.host.toLowerCase().replace(/:\d*$/, "").replace(/\.$/, "");
-  const isAddress = isIP(name.replaceAll(/^\[|\]$/g, "")) !== 0;
+  const isAddress = isIP(withoutBrackets(name)) !== 0;
   // Nobody can register a name without a dot, or one below localhost (RFC 6761, 6.3).
   if (isAddress || !name.includes(".") || name.endsWith(".localhost") || known.has(name)) return;
   throw new RollcallError(

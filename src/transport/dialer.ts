@@ -8,6 +8,7 @@ import { request as httpRequest, type Agent, type ClientRequest, type IncomingMe
 import { request as httpsRequest } from "node:https";
 import type { LookupFunction } from "node:net";
 import { connectionFailure } from "../lib/connection-failure.ts";
+import { withoutBrackets } from "../lib/host-and-port.ts";
 import type { TlsCredentials } from "../lib/tls-credentials.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { readBody } from "../net/read-body.ts";
@@ -235,7 +236,7 @@ function parseAddress(url: string, scheme: "http" | "https"): Address | null {
   const { protocol, hostname, port, host } = new URL(url);
   if (protocol !== `${scheme}:` || hostname === "") return null;
   return {
-    hostname: hostname.replace(/^\[|\]$/g, ""),
+    hostname: withoutBrackets(hostname),
     port: port === "" ? (scheme === "http" ? 80 : 443) : Number(port),
     text: host,
   };

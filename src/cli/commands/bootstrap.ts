@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { hostname } from "node:os";
-import { hostAndPort } from "../../lib/host-and-port.ts";
+import { hostAndPort, withoutBrackets } from "../../lib/host-and-port.ts";
 import { rollcall } from "../../lib/own-command.ts";
 import { forEnvoy } from "../envoy.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
@@ -54,8 +54,8 @@ export function define(command: Command): void {
 }
 
 function addressIn(text: string): Address {
-  const [, host, port] = /^\[?([^/\s,[\]]+)\]?:(\d{1,5})$/.exec(text) ?? [];
-  if (host !== undefined) return { host, port: Number(port) };
+  const [, host, port] = /^([^/\s,]+):(\d{1,5})$/.exec(text) ?? [];
+  if (host !== undefined) return { host: withoutBrackets(host), port: Number(port) };
   throw new CommandFailure(exitCodes.usage, `"${text}" is not an address such as registry.example.com:7443.`);
 }
 

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { options } from "../../config/options.ts";
+import { hostOfUrl } from "../../lib/host-and-port.ts";
 import { makeCertificates, makeTokens } from "../certificates.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { note } from "../output.ts";
@@ -21,7 +22,7 @@ function membersIn(members: string, names: string): Parameters<typeof makeCertif
   const more = names.split(",").filter((name) => name !== "");
   try {
     return options.members.parse(members).map(({ id, peerUrl }) => {
-      const host = new URL(peerUrl).hostname.replaceAll(/^\[|\]$/g, "");
+      const host = hostOfUrl(peerUrl);
       return { id, hosts: [host, ...more] };
     });
   } catch (error) {

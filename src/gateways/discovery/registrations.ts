@@ -26,7 +26,7 @@ export async function register(call: GatewayCall): Promise<Reply> {
     /^(?:([a-z0-9+.-]+):\/\/)?([^/?]+):(\d{1,5})(?:[/?].*)?$/i.exec(addresses[0] ?? "") ?? [];
   const declared = toDeclaration(
     parseWith(registration, {
-      host: host.replaceAll(/[[\]]/g, ""),
+      host,
       port: Number(port),
       ...(scheme && { scheme }),
       ...(zone && { zone }),

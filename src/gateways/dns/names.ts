@@ -2,7 +2,7 @@
  * The names that can be looked up, as Consul has them: https://developer.hashicorp.com/consul/docs/discover/dns
  */
 
-import { isIPv4 } from "node:net";
+import { bytesOfIp, ipOfBytes } from "../../net/ip-address.ts";
 
 /** A possible meaning of a name. Of several meanings, the first that has instances counts. */
 export type Meaning =
@@ -49,7 +49,7 @@ export function meaningOf(name: string, domain: string, datacenter: string): Mea
   const [, node] = nodePattern.exec(labels) ?? [];
   if (node !== undefined) return { kind: "node", name: node };
   const [, digits] = addressPattern.exec(labels) ?? [];
-  if (digits !== undefined) return { kind: "address", ip: ipOf(digits) };
+  if (digits !== undefined) return { kind: "address", ip: ipOfBytes(Buffer.from(digits, "hex")) };
   return { kind: stemPattern.test(labels) ? "stem" : "unknown" };
 }
 
@@ -68,25 +68,7 @@ function candidatesFor(path: string): readonly Candidate[] {
   }));
 }
 
-/** `0a000005` is 10.0.0.5. */
-export function ipOf(digits: string): string {
-  if (digits.length > 8) return (digits.match(/.{4}/g) ?? []).join(":");
-  return (digits.match(/../g) ?? []).map((part) => Number.parseInt(part, 16)).join(".");
-}
-
-/** 10.0.0.5 is `0a000005`. */
-export function digitsOf(ip: string): string {
-  if (isIPv4(ip))
-    return ip
-      .split(".")
-      .map((part) => Number(part).toString(16).padStart(2, "0"))
-      .join("");
-  // URL writes every IPv6 address in one way: `::` for the longest zeros, and no IPv4 part. It takes no zone.
-  const { hostname } = new URL(`http://[${ip.replace(/%.*$/, "")}]`);
-  const [left = [], right = []] = hostname
-    .slice(1, -1)
-    .split("::")
-    .map((half) => half.split(":").filter((group) => group !== ""));
-  const zeros = Array.from({ length: 8 - left.length - right.length }, () => "0");
-  return [...left, ...zeros, ...right].map((group) => group.padStart(4, "0")).join("");
+/** The label that stands for an IP address: `0a000005` for 10.0.0.5. Null for a host name. */
+export function labelOfIp(host: string): string | null {
+  return bytesOfIp(host)?.toString("hex") ?? null;
 }

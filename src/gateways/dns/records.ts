@@ -3,13 +3,14 @@
 import type { Answer, Question, SoaAnswer } from "dns-packet";
 import { isIP, isIPv4 } from "node:net";
 import { ordered } from "../../http/routes/ordering.ts";
+import { canonicalIp } from "../../net/ip-address.ts";
 import { effective, type Declaration, type Instance } from "../../registry/model.ts";
 import type { RegistryView } from "../../registry/view.ts";
 import type { RegistryMember } from "../../replica/registry-member.ts";
 import { isNodeUp, registeredNodes } from "../consul/health.ts";
 import { portOf, serversOf } from "../consul/servers.ts";
 import { instancesNamed } from "../services.ts";
-import { digitsOf, ipOf, meaningOf, type Candidate, type Meaning } from "./names.ts";
+import { labelOfIp, meaningOf, type Candidate, type Meaning } from "./names.ts";
 
 /**
  * How long resolvers may keep an answer, seconds, even a negative one. Short, because nothing tells them that an
@@ -165,11 +166,12 @@ function addressesOf(targets: readonly Target[], domain: string): readonly Answe
 
 /** The target of a SRV or NS record must be a name, so an address gets one. */
 function targetOf(host: string, domain: string): string {
-  return isIP(host) === 0 ? host : `${digitsOf(host)}.addr.${domain}`;
+  const label = labelOfIp(host);
+  return label === null ? host : `${label}.addr.${domain}`;
 }
 
 /** One record, or none if the host is a name. */
 function addressRecords(name: string, host: string): readonly Answer[] {
-  if (isIP(host) === 0) return [];
-  return [{ type: isIPv4(host) ? "A" : "AAAA", name, ttl, data: ipOf(digitsOf(host)) }];
+  const ip = canonicalIp(host);
+  return ip === null ? [] : [{ type: isIPv4(ip) ? "A" : "AAAA", name, ttl, data: ip }];
 }

@@ -4,7 +4,7 @@
  */
 
 import { invalidArgument, preview } from "../../http/schema/invalid.ts";
-import { hostAndPort } from "../../lib/host-and-port.ts";
+import { hostAndPort, withoutBrackets } from "../../lib/host-and-port.ts";
 import { effective, type Declaration } from "../../registry/model.ts";
 import type { RegistryView } from "../../registry/view.ts";
 
@@ -23,7 +23,7 @@ function writeAddress({ scheme, host, port }: Address): string {
 /** Throws `invalid_argument`, which names the header. The host and the scheme still have to be checked. */
 export function readAddress(address: string, header: string): Address {
   const [, scheme = null, host = "", port] = /^(?:([^@]+)@)?(.+):(\d{1,5})$/.exec(address) ?? [];
-  const read = { scheme, host: host.replace(/^\[(.*)\]$/, "$1"), port: Number(port) };
+  const read = { scheme, host: withoutBrackets(host), port: Number(port) };
   if (writeAddress(read) === address) return read;
   const detail = `must be an address such as tcp@10.0.0.7:9999 or 10.0.0.7:9999; got ${preview(address)}`;
   throw invalidArgument([{ pointer: header, detail }]);

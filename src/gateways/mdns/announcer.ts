@@ -8,12 +8,13 @@ import { once } from "node:events";
 import { isIP, isIPv4 } from "node:net";
 import { AUTHORITATIVE_ANSWER, decode, encode, type Answer, type DecodedPacket } from "dns-packet";
 import { hostAndPort } from "../../lib/host-and-port.ts";
+import { canonicalIp } from "../../net/ip-address.ts";
 import type { Logger } from "../../observability/logger.ts";
 import { effective, type Instance } from "../../registry/model.ts";
 import type { RegistryView } from "../../registry/view.ts";
 import type { RegistryMember } from "../../replica/registry-member.ts";
 import { givenMetadata } from "../given-metadata.ts";
-import { digitsOf, ipOf } from "../dns/names.ts";
+import { labelOfIp } from "../dns/names.ts";
 
 /** The address for queries and responses (RFC 6762, 3). */
 export const multicast = { host: "224.0.0.251", port: 5_353 } as const;
@@ -95,12 +96,12 @@ function nameOf({ id }: Instance): string {
 function recordsOf(instance: Instance): Answer[] {
   const name = nameOf(instance);
   const { host, port } = instance.declared;
-  const target = `${digitsOf(host)}.local`;
+  const target = `${labelOfIp(host)}.local`;
   return [
     { type: "PTR", name: kind, ttl, data: name },
     { type: "SRV", name, ttl, data: { port, target } },
     { type: "TXT", name, ttl, data: textOf(instance) },
-    { type: isIPv4(host) ? "A" : "AAAA", name: target, ttl, data: ipOf(digitsOf(host)) },
+    { type: isIPv4(host) ? "A" : "AAAA", name: target, ttl, data: canonicalIp(host) ?? host },
   ];
 }
 

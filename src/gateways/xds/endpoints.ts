@@ -3,9 +3,10 @@
  * would refuse is left out.
  */
 
-import { isIP, isIPv4 } from "node:net";
+import { isIP } from "node:net";
 import { joinNames } from "../../lib/names.ts";
 import { partsOf, type Part, type TrafficSplit } from "../../lib/traffic-split.ts";
+import { canonicalIp } from "../../net/ip-address.ts";
 import { effective, type Declaration, type Instance } from "../../registry/model.ts";
 import { healthStatuses, type LbEndpoint, type LocalityLbEndpoints } from "./messages.ts";
 
@@ -55,12 +56,7 @@ function list(declared: Declaration, addressOf: AddressOf): readonly Listed[] {
   const { host, port, status } = declared;
   const ip = isIP(host) === 0 ? addressOf(host) : host;
   if (ip === null || status === "starting" || port === 0 || ip.includes("%")) return [];
-  return [{ declared, address: isIPv4(ip) ? ip : shortIPv6(ip) }];
-}
-
-/** One text for all ways to write an address. */
-function shortIPv6(ip: string): string {
-  return new URL(`http://[${ip}]`).hostname.slice(1, -1);
+  return [{ declared, address: canonicalIp(ip) ?? ip }];
 }
 
 /** If several instances have one address, a callable one counts. */
