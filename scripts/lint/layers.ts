@@ -33,8 +33,12 @@ export const layers: Readonly<Record<string, Layer>> = {
     imports: ["replica", "raft", "machine", "registry", "state", "runtime", "net", "observability", "lib"],
     outside: "node and packages",
   },
+  serving: { imports: "everything", outside: "node and packages" },
+  ports: { imports: "everything", outside: "node and packages" },
   http: {
     imports: [
+      "ports",
+      "serving",
       "replica",
       "machine",
       "registry",
@@ -50,6 +54,8 @@ export const layers: Readonly<Record<string, Layer>> = {
   gateways: {
     imports: [
       "http",
+      "ports",
+      "serving",
       "replica",
       "machine",
       "keyspace",
@@ -85,7 +91,7 @@ export const packageOwners: Readonly<Record<string, readonly string[]>> = {
   "@bufbuild/protobuf": ["gateways"],
   "@rgrove/parse-xml": ["gateways"],
   "ipaddr.js": ["net"],
-  express: ["http"],
+  express: ["ports"],
   pino: ["observability"],
   "@prometheus-io/client": ["observability"],
   commander: ["cli", "config"],

@@ -3,15 +3,15 @@
  * discovery protocol.
  */
 
-import { checkScope, type Grant } from "../http/access.ts";
-import { checkCallerWaits, type Method, type PathNames, type Route } from "../http/endpoint.ts";
-import type { Exchange } from "../http/exchange.ts";
-import type { Policy } from "../http/policy.ts";
-import type { Answer } from "../http/answer.ts";
-import type { ArrivalLimits } from "../http/schema/body.ts";
-import { timeouts } from "../http/schema/parameters.ts";
-import { arrivalLimits, runningMember, type RunningMember, type ServerState } from "../http/server-state.ts";
-import { submit } from "../http/submit.ts";
+import { checkScope, type Grant } from "../serving/access.ts";
+import { checkCallerWaits, type Method, type PathNames, type Route } from "../ports/endpoint.ts";
+import type { Exchange } from "../ports/exchange.ts";
+import type { Policy } from "../serving/policy.ts";
+import type { Answer } from "../ports/answer.ts";
+import type { ArrivalLimits } from "../ports/body.ts";
+import { timeouts } from "../serving/timeouts.ts";
+import { arrivalLimits, runningMember, type RunningMember, type ServerState } from "../ports/server-state.ts";
+import { submit } from "../serving/submit.ts";
 import { RollcallError } from "../lib/errors.ts";
 import type { InstanceKey, InstanceStatus } from "../registry/model.ts";
 import type { Consistency, WriteOptions } from "../replica/registry-member.ts";

@@ -1,6 +1,6 @@
 /** All endpoints that speak the protocol of another registry. They are served at the port of the HTTP API. */
 
-import type { Route } from "../http/endpoint.ts";
+import type { Route } from "../ports/endpoint.ts";
 import { discoveryRoutes } from "./discovery/routes.ts";
 import { eurekaRoutes } from "./eureka/routes.ts";
 import { headerEndpoints, type HeaderOptions } from "./header/endpoints.ts";

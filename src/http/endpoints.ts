@@ -1,6 +1,6 @@
 /** The list of all endpoints, in the order of /openapi.json. An endpoint exists by being in it. */
 
-import type { Endpoint, Route } from "./endpoint.ts";
+import type { Endpoint, Route } from "../ports/endpoint.ts";
 import { getActivity, whoAmI } from "./routes/activity.ts";
 import { applyBatch } from "./routes/batch.ts";
 import {

@@ -5,7 +5,7 @@
 
 import type { Config } from "../config/options.ts";
 import { openPort } from "../config/start-error.ts";
-import type { HttpServer } from "../http/http-server.ts";
+import type { HttpServer } from "../ports/http-server.ts";
 import type { Logger } from "../observability/logger.ts";
 import type { RegistryMember } from "../replica/registry-member.ts";
 

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { connect } from "node:net";
 import { expect, test, vi } from "vitest";
 import { etcdServer } from "../../src/gateways/etcd/server.ts";
-import type { HttpServerOptions } from "../../src/http/http-server.ts";
+import type { HttpServerOptions } from "../../src/ports/http-server.ts";
 import { serve, until, type Served } from "../http/harness.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 import { restart, restLong } from "../support/long-rest.ts";

@@ -11,7 +11,7 @@ import { payloadOf, type PayloadStream } from "../../src/gateways/nacos/payload.
 import { nacosRoutes } from "../../src/gateways/nacos/routes.ts";
 import { ServiceLists } from "../../src/gateways/nacos/service-lists.ts";
 import { Subscription } from "../../src/gateways/nacos/subscription.ts";
-import type { RunningMember } from "../../src/http/server-state.ts";
+import type { RunningMember } from "../../src/ports/server-state.ts";
 import type { AccessRight } from "../../src/lib/access-token.ts";
 import { silentLogger } from "../../src/observability/logger.ts";
 import { serve, until } from "../http/harness.ts";

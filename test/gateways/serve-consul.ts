@@ -1,7 +1,7 @@
 /** A member with a port for Consul's clients, and the requests that they send. */
 
 import { consulRoutes } from "../../src/gateways/consul/routes.ts";
-import type { HttpServerOptions } from "../../src/http/http-server.ts";
+import type { HttpServerOptions } from "../../src/ports/http-server.ts";
 import { serve, type Served } from "../http/harness.ts";
 
 export interface Reply {

@@ -2,7 +2,7 @@
 
 import { nacosRoutes } from "../../src/gateways/nacos/routes.ts";
 import { nacosServer } from "../../src/gateways/nacos/server.ts";
-import type { HttpServerOptions } from "../../src/http/http-server.ts";
+import type { HttpServerOptions } from "../../src/ports/http-server.ts";
 import { serve } from "../http/harness.ts";
 import { NacosClient, type Fields } from "../support/nacos-client.ts";
 

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { endpointsOf } from "../../src/gateways/xds/endpoints.ts";
 import { HostNames } from "../../src/gateways/xds/host-names.ts";
 import { xdsServer } from "../../src/gateways/xds/server.ts";
-import type { HttpServerOptions } from "../../src/http/http-server.ts";
+import type { HttpServerOptions } from "../../src/ports/http-server.ts";
 import type { TrafficSplit } from "../../src/lib/traffic-split.ts";
 import type { Declaration } from "../../src/registry/model.ts";
 import { register } from "../support/commands.ts";

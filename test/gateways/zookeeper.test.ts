@@ -8,7 +8,7 @@ import { removeEmptyContainers } from "../../src/gateways/zookeeper/containers.t
 import { operations } from "../../src/gateways/zookeeper/operations.ts";
 import { zooKeeperServer } from "../../src/gateways/zookeeper/server.ts";
 import { sessionLimits, sessionName } from "../../src/gateways/zookeeper/tree.ts";
-import type { HttpServerOptions } from "../../src/http/http-server.ts";
+import type { HttpServerOptions } from "../../src/ports/http-server.ts";
 import { keyspaceLimits } from "../../src/keyspace/limits.ts";
 import { serve, serveNothing, type Served } from "../http/harness.ts";
 import { transaction } from "../keyspace/keys.ts";

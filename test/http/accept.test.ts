@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { preferred } from "../../src/http/accept.ts";
+import { preferred } from "../../src/ports/accept.ts";
 
 test("the client's preference decides, then what it names rather than covers, then the order of its header", () => {
   const cases: [header: string | undefined, choice: string | null][] = [

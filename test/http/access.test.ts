@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { failureLimits } from "../../src/http/access.ts";
+import { failureLimits } from "../../src/serving/access.ts";
 import { endpoints, pathsOf } from "../../src/http/endpoints.ts";
 import { accessRights, type AccessRight, type AccessToken } from "../../src/lib/access-token.ts";
 import { loggerTo } from "../../src/observability/logger.ts";

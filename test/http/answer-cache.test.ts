@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
 import { gunzipSync } from "node:zlib";
-import { AnswerCache } from "../../src/http/routes/answer-cache.ts";
+import { AnswerCache } from "../../src/ports/answer-cache.ts";
 
 function accepting(encoding: string): IncomingMessage {
   const request = new IncomingMessage(new Socket());

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { callsOf, type DocumentedCall } from "../../src/http/docs/calls.ts";
 import { guide } from "../../src/http/docs/guide.ts";
 import { openApiDocument } from "../../src/http/docs/openapi.ts";
-import { readParameters, writeParameters } from "../../src/http/schema/parameters.ts";
+import { readParameters, writeParameters } from "../../src/ports/parameters.ts";
 
 /** The guide explains them. */
 const general = new Set([...Object.keys(readParameters), ...Object.keys(writeParameters), "Idempotency-Key"]);

@@ -1,6 +1,6 @@
 import { connect } from "node:net";
 import { expect, test } from "vitest";
-import { scanJson } from "../../src/http/schema/json-scan.ts";
+import { scanJson } from "../../src/serving/input/json-scan.ts";
 import { serve, type Ask } from "./harness.ts";
 
 const path = "/v1/services/web/instances/a1";

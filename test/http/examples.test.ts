@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { z } from "zod";
-import type { Endpoint } from "../../src/http/endpoint.ts";
+import type { Endpoint } from "../../src/ports/endpoint.ts";
 import { endpoints } from "../../src/http/endpoints.ts";
 import { exampleNames, examples } from "../../src/http/docs/examples.ts";
-import { parseNamed, readQuery } from "../../src/http/schema/parameters.ts";
-import { policies } from "../../src/http/policy.ts";
+import { parseNamed, readQuery } from "../../src/ports/parameters.ts";
+import { policies } from "../../src/serving/policy.ts";
 import type { FieldError } from "../../src/lib/errors.ts";
 import { serve } from "./harness.ts";
 

@@ -8,7 +8,7 @@ import { connect } from "node:net";
 import { onTestFinished } from "vitest";
 import { problem as problemSchema } from "../../src/http/schema/answer-schemas.ts";
 import { endpoints, pathsOf } from "../../src/http/endpoints.ts";
-import { createHttpServer, type HttpServer, type HttpServerOptions } from "../../src/http/http-server.ts";
+import { createHttpServer, type HttpServer, type HttpServerOptions } from "../../src/ports/http-server.ts";
 import { silentLogger } from "../../src/observability/logger.ts";
 import { Metrics } from "../../src/observability/metrics.ts";
 import { LocalMember } from "../support/local-member.ts";

@@ -1,8 +1,8 @@
 import { Agent, createServer } from "node:http";
 import { connect, type AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { connectionLimits } from "../../src/http/http-server.ts";
-import { listenAtOnePort, listenersDefault } from "../../src/http/connections/listeners.ts";
+import { connectionLimits } from "../../src/ports/http-server.ts";
+import { listenAtOnePort, listenersDefault } from "../../src/ports/connections/listeners.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { dial, statusesIn } from "./dial.ts";
 import { open, serve, serveNothing, until } from "./harness.ts";

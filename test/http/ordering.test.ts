@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { ordered, Rotation, type OrderInput } from "../../src/http/routes/ordering.ts";
+import { ordered, Rotation, type OrderInput } from "../../src/serving/ordering.ts";
 import type { Instance } from "../../src/registry/model.ts";
 import { aDeclaration, aKey } from "../support/commands.ts";
 import { checkProperty } from "../support/property.ts";

@@ -2,17 +2,17 @@
 
 import type { IncomingMessage } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
-import { Admission, defaultAdmissionLimits } from "../../src/http/overload/admission.ts";
+import { Admission, defaultAdmissionLimits } from "../../src/serving/overload/admission.ts";
 import { endpoints, pathsOf } from "../../src/http/endpoints.ts";
-import { priorityOf } from "../../src/http/overload/admission-gate.ts";
-import { routing } from "../../src/http/routing.ts";
-import { priorities, type Priority } from "../../src/http/policy.ts";
-import { requestsPerTurn, Turns } from "../../src/http/overload/turns.ts";
-import type { Exchange } from "../../src/http/exchange.ts";
-import { nextLevel, Pressure, pressureMax } from "../../src/http/overload/pressure.ts";
+import { priorityOf } from "../../src/ports/admission-gate.ts";
+import { routing } from "../../src/ports/routing.ts";
+import { priorities, type Priority } from "../../src/serving/policy.ts";
+import { requestsPerTurn, Turns } from "../../src/serving/overload/turns.ts";
+import type { Exchange } from "../../src/ports/exchange.ts";
+import { nextLevel, Pressure, pressureMax } from "../../src/serving/overload/pressure.ts";
 import { renewAfterMs } from "../../src/http/schema/render.ts";
 import { seededRandom } from "../support/random.ts";
-import type { HttpServerOptions } from "../../src/http/http-server.ts";
+import type { HttpServerOptions } from "../../src/ports/http-server.ts";
 import { dial, statusesIn } from "./dial.ts";
 import { open, serve, until, type Served } from "./harness.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { errorCodes, RollcallError, type ErrorCode } from "../../src/lib/errors.ts";
-import { describeProblem } from "../../src/http/schema/problem.ts";
+import { describeProblem } from "../../src/ports/problem.ts";
 import { loggerTo } from "../../src/observability/logger.ts";
 import { open, serve } from "./harness.ts";
 

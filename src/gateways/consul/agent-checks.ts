@@ -1,10 +1,10 @@
 /** The checks of services and nodes: Consul's clients register them, and send the results of those with a TTL. */
 
 import { z } from "zod";
-import type { Answer } from "../../http/answer.ts";
-import { body } from "../../http/schema/body.ts";
-import { invalidArgument } from "../../http/schema/invalid.ts";
-import { renew, submit } from "../../http/submit.ts";
+import type { Answer } from "../../ports/answer.ts";
+import { body } from "../../ports/body.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import { renew, submit } from "../../serving/submit.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { shorten } from "../../lib/characters.ts";
 import { registryLimits } from "../../registry/limits.ts";

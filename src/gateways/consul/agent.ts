@@ -1,11 +1,12 @@
 /** Registers and removes services for Consul's clients, and takes services and nodes into maintenance mode. */
 
 import { z } from "zod";
-import { text, type Answer } from "../../http/answer.ts";
-import { body, parseWith } from "../../http/schema/body.ts";
-import { invalidArgument } from "../../http/schema/invalid.ts";
-import { registration, toDeclaration } from "../../http/schema/request-schemas.ts";
-import { submit } from "../../http/submit.ts";
+import { text, type Answer } from "../../ports/answer.ts";
+import { body } from "../../ports/body.ts";
+import { parseWith } from "../../serving/input/json.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import { registration, toDeclaration } from "../../serving/input/registration.ts";
+import { submit } from "../../serving/submit.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { permanentMark } from "../../lib/permanent.ts";
 import { registryLimits } from "../../registry/limits.ts";

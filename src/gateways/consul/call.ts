@@ -4,15 +4,15 @@
  */
 
 import { setTimeout } from "node:timers/promises";
-import { json, text, type Answer, type AnswerHeaders } from "../../http/answer.ts";
-import type { PathNames } from "../../http/endpoint.ts";
-import type { Exchange } from "../../http/exchange.ts";
-import type { Policy } from "../../http/policy.ts";
-import { invalidArgument } from "../../http/schema/invalid.ts";
-import { timeouts } from "../../http/schema/parameters.ts";
-import { problemKinds } from "../../http/schema/problem.ts";
-import type { ServerState } from "../../http/server-state.ts";
-import { holdUntil } from "../../http/watch/hold-until.ts";
+import { json, text, type Answer, type AnswerHeaders } from "../../ports/answer.ts";
+import type { PathNames } from "../../ports/endpoint.ts";
+import type { Exchange } from "../../ports/exchange.ts";
+import type { Policy } from "../../serving/policy.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import { timeouts } from "../../serving/timeouts.ts";
+import { problemKinds } from "../../ports/problem.ts";
+import type { ServerState } from "../../ports/server-state.ts";
+import { holdUntil } from "../../ports/hold-until.ts";
 import type { Changing } from "../../http/watch/hub.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { answerOr, awaitLevel, openCall, queryOf, useToken, type GatewayCall } from "../call.ts";

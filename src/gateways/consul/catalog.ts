@@ -1,6 +1,6 @@
 /** Answers the reads of Consul's clients: services, nodes and checks. */
 
-import { text, json, type Answer } from "../../http/answer.ts";
+import { text, json, type Answer } from "../../ports/answer.ts";
 import type { Instance } from "../../registry/model.ts";
 import { instancesIn, instancesNamed, servicesIn } from "../services.ts";
 import { find, serviceOf } from "./agent-index.ts";

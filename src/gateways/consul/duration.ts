@@ -1,6 +1,6 @@
 /** Durations as Go writes them, `10s`, `1m30s`, `55000ms`, or as a number of nanoseconds. */
 
-import { invalidArgument, preview } from "../../http/schema/invalid.ts";
+import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 
 const unitsMs: Readonly<Record<string, number>> = {
   ns: 1e-6,

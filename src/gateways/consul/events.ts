@@ -4,10 +4,10 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { json, type Answer } from "../../http/answer.ts";
-import { readBytes } from "../../http/schema/body.ts";
-import { invalidArgument } from "../../http/schema/invalid.ts";
-import { submit } from "../../http/submit.ts";
+import { json, type Answer } from "../../ports/answer.ts";
+import { readBytes } from "../../ports/body.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import { submit } from "../../serving/submit.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { keyRoots } from "../../keyspace/model.ts";
 import { answerNow, waitUntil, type ConsulCall } from "./call.ts";

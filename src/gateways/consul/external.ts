@@ -4,10 +4,10 @@
  */
 
 import { z } from "zod";
-import { json, type Answer } from "../../http/answer.ts";
-import { body } from "../../http/schema/body.ts";
-import { invalidArgument } from "../../http/schema/invalid.ts";
-import { submit } from "../../http/submit.ts";
+import { json, type Answer } from "../../ports/answer.ts";
+import { body } from "../../ports/body.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import { submit } from "../../serving/submit.ts";
 import type { Instance } from "../../registry/model.ts";
 import {
   declarationOf,

@@ -3,7 +3,7 @@
  * https://developer.hashicorp.com/consul/api-docs/features/filtering
  */
 
-import { invalidArgument, preview } from "../../http/schema/invalid.ts";
+import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 
 export type Filter = (item: unknown) => boolean;
 

@@ -1,6 +1,6 @@
 /** The members of the cluster as Consul's servers, and the machine that asks as an agent. */
 
-import { json, type Answer } from "../../http/answer.ts";
+import { json, type Answer } from "../../ports/answer.ts";
 import { answerNow, type ConsulCall } from "./call.ts";
 import { catalogJson, nodeChecksJson, nodeJson } from "./instances.ts";
 import { machineOf } from "./machine.ts";

@@ -3,9 +3,9 @@
  * Consul's paths begin with /v1 too.
  */
 
-import { text } from "../../http/answer.ts";
-import type { Method, Route } from "../../http/endpoint.ts";
-import { policies, type Policy } from "../../http/policy.ts";
+import { text } from "../../ports/answer.ts";
+import type { Method, Route } from "../../ports/endpoint.ts";
+import { policies, type Policy } from "../../serving/policy.ts";
 import { rollcall } from "../../lib/own-command.ts";
 import { gatewayRoute } from "../call.ts";
 import type { Handler } from "./call.ts";

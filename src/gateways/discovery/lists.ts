@@ -1,6 +1,6 @@
 /** What consumers read: the servers of the registry, and the instances of services. */
 
-import { holdUntil } from "../../http/watch/hold-until.ts";
+import { holdUntil } from "../../ports/hold-until.ts";
 import { effective, type Instance } from "../../registry/model.ts";
 import type { GatewayCall } from "../call.ts";
 import { endpointsOf } from "../endpoints-of.ts";

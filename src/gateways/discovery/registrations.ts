@@ -1,10 +1,11 @@
 /** Providers register, renew their lease every 30 s, and cancel. A host name is one instance in each environment. */
 
 import { z } from "zod";
-import { bodyLimits, parseJson, parseWith, readText } from "../../http/schema/body.ts";
-import { registration, toDeclaration } from "../../http/schema/request-schemas.ts";
-import { serviceName } from "../../http/schema/schema-parts.ts";
-import { registerInstance, renew, submit } from "../../http/submit.ts";
+import { bodyLimits, readText } from "../../ports/body.ts";
+import { parseJson, parseWith } from "../../serving/input/json.ts";
+import { registration, toDeclaration } from "../../serving/input/registration.ts";
+import { serviceName } from "../../serving/input/schema-parts.ts";
+import { registerInstance, renew, submit } from "../../serving/submit.ts";
 import type { InstanceKey } from "../../registry/model.ts";
 import type { GatewayCall } from "../call.ts";
 import { endpointsMetadata } from "../endpoints-of.ts";

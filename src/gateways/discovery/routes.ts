@@ -3,10 +3,10 @@
  * `discovery`. It is served at the port of the HTTP API.
  */
 
-import { json, type Answer } from "../../http/answer.ts";
-import type { Method, Route } from "../../http/endpoint.ts";
-import { policies, type Policy } from "../../http/policy.ts";
-import { problemKinds } from "../../http/schema/problem.ts";
+import { json, type Answer } from "../../ports/answer.ts";
+import type { Method, Route } from "../../ports/endpoint.ts";
+import { policies, type Policy } from "../../serving/policy.ts";
+import { problemKinds } from "../../ports/problem.ts";
 import type { RollcallError } from "../../lib/errors.ts";
 import { answerOr, awaitLevel, gatewayRoute, openCall, type GatewayCall } from "../call.ts";
 

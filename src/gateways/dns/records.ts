@@ -2,7 +2,7 @@
 
 import type { Answer, Question, SoaAnswer } from "dns-packet";
 import { isIP, isIPv4 } from "node:net";
-import { ordered } from "../../http/routes/ordering.ts";
+import { ordered } from "../../serving/ordering.ts";
 import { canonicalIp } from "../../net/ip-address.ts";
 import { effective, type Declaration, type Instance } from "../../registry/model.ts";
 import type { RegistryView } from "../../registry/view.ts";

@@ -1,6 +1,6 @@
 /** The members of the cluster, the state of this one, and authentication. */
 
-import { policies } from "../../http/policy.ts";
+import { policies } from "../../serving/policy.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { keyspaceLimits } from "../../keyspace/limits.ts";
 import type { GrpcCall } from "../grpc/method.ts";

@@ -3,7 +3,7 @@
  * see. The registry frees memory by its own limits, which may have dropped newer revisions too.
  */
 
-import { submit } from "../../http/submit.ts";
+import { submit } from "../../serving/submit.ts";
 import { keyRoots } from "../../keyspace/model.ts";
 import type { MachineView } from "../../machine/view.ts";
 import type { GrpcCall } from "../grpc/method.ts";

@@ -1,6 +1,6 @@
 /** Reads and writes of keys. */
 
-import { submit } from "../../http/submit.ts";
+import { submit } from "../../serving/submit.ts";
 import { keyRoots } from "../../keyspace/model.ts";
 import { readKeys } from "../keys/consumer-keys.ts";
 import type { GrpcCall } from "../grpc/method.ts";

@@ -1,7 +1,7 @@
 /** Leases: keys with a lease are deleted when it ends. TTLs are in seconds. */
 
 import { randomBytes } from "node:crypto";
-import { renewalError, submit } from "../../http/submit.ts";
+import { renewalError, submit } from "../../serving/submit.ts";
 import { keyspaceLimits } from "../../keyspace/limits.ts";
 import { keyRoots } from "../../keyspace/model.ts";
 import { drained, type GrpcCall, type Stream } from "../grpc/method.ts";

@@ -1,6 +1,6 @@
 /** The services `Lock` and `Election`, for clients that leave these to the server, such as jetcd. */
 
-import { submit } from "../../http/submit.ts";
+import { submit } from "../../serving/submit.ts";
 import type { Key } from "../../keyspace/model.ts";
 import { isBlocked, type GrpcCall, type Stream } from "../grpc/method.ts";
 import type { Sendable } from "../grpc/protobuf.ts";

@@ -1,6 +1,6 @@
 /** The methods of etcd's services that are served, with the rights that they need and their priority. */
 
-import type { Policy } from "../../http/policy.ts";
+import type { Policy } from "../../serving/policy.ts";
 import { streaming, unary, type Method } from "../grpc/method.ts";
 import { authenticate, authStatus, health, memberList, status } from "./cluster.ts";
 import { compact } from "./compaction.ts";

@@ -1,12 +1,12 @@
 /** The pages that etcd serves over HTTP/1.1: `/health`, `/version`, `/metrics`, and its methods in JSON. */
 
-import { json } from "../../http/answer.ts";
-import type { Route } from "../../http/endpoint.ts";
-import { policies } from "../../http/policy.ts";
+import { json } from "../../ports/answer.ts";
+import type { Route } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
 import { live, ready } from "../../http/routes/health.ts";
 import { metrics } from "../../http/routes/metrics.ts";
-import { timeouts } from "../../http/schema/parameters.ts";
-import { runningMember } from "../../http/server-state.ts";
+import { timeouts } from "../../serving/timeouts.ts";
+import { runningMember } from "../../ports/server-state.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { queryOf } from "../call.ts";
 import { apiVersion } from "./cluster.ts";

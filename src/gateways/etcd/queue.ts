@@ -4,7 +4,7 @@
  * clients can be mixed.
  */
 
-import { submit } from "../../http/submit.ts";
+import { submit } from "../../serving/submit.ts";
 import type { Key, KeyRange } from "../../keyspace/model.ts";
 import type { GrpcCall } from "../grpc/method.ts";
 import { KeyWatch } from "../keys/key-watch.ts";

@@ -1,6 +1,6 @@
 /** Waits until this member may answer a read. */
 
-import { timeouts } from "../../http/schema/parameters.ts";
+import { timeouts } from "../../serving/timeouts.ts";
 import type { GrpcCall } from "../grpc/method.ts";
 
 /** A serializable read may be old. */

@@ -1,7 +1,7 @@
 /** The port for clients of etcd. */
 
 import type { IncomingHttpHeaders } from "node:http";
-import type { ProtocolServer, SharedServer } from "../../http/http-server.ts";
+import type { ProtocolServer, SharedServer } from "../../ports/http-server.ts";
 import { grpcServer } from "../grpc/server.ts";
 import { announceClientUrl } from "./client-urls.ts";
 import { toEtcdError } from "./errors.ts";

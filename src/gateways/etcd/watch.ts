@@ -3,7 +3,7 @@
 import type { Key, KeyChange, KeyRange } from "../../keyspace/model.ts";
 import type { Logger } from "../../observability/logger.ts";
 import type { RegistryMember } from "../../replica/registry-member.ts";
-import type { TrackedStream } from "../../http/watch/propagation.ts";
+import type { TrackedStream } from "../../serving/propagation.ts";
 import { allWatchesTold, KeyWatch, toldRevision } from "../keys/key-watch.ts";
 import { drained, isBlocked, type GrpcCall, type Stream } from "../grpc/method.ts";
 import { firstWatchable } from "./compaction.ts";

@@ -1,10 +1,10 @@
 /** Checks a request of a Eureka client before it is answered. The errors are those of the HTTP API. */
 
-import type { Answer } from "../../http/answer.ts";
-import type { PathNames } from "../../http/endpoint.ts";
-import type { Exchange } from "../../http/exchange.ts";
-import type { Policy } from "../../http/policy.ts";
-import type { ServerState } from "../../http/server-state.ts";
+import type { Answer } from "../../ports/answer.ts";
+import type { PathNames } from "../../ports/endpoint.ts";
+import type { Exchange } from "../../ports/exchange.ts";
+import type { Policy } from "../../serving/policy.ts";
+import type { ServerState } from "../../ports/server-state.ts";
 import { awaitLevel, openCall, type GatewayCall } from "../call.ts";
 
 /** Eureka knows no namespaces. */

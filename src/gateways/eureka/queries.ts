@@ -1,7 +1,7 @@
 /** Answers the reads of Eureka's clients: all applications, recent changes, one application, or one instance. */
 
-import { preferred } from "../../http/accept.ts";
-import type { Answer, AnswerHeaders } from "../../http/answer.ts";
+import { preferred } from "../../ports/accept.ts";
+import type { Answer, AnswerHeaders } from "../../ports/answer.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import type { MachineView } from "../../machine/view.ts";
 import type { Instance } from "../../registry/model.ts";

@@ -3,11 +3,12 @@
  */
 
 import { z } from "zod";
-import type { Answer } from "../../http/answer.ts";
-import { bodyLimits, parseJson, parseWith, readText } from "../../http/schema/body.ts";
-import { invalidArgument } from "../../http/schema/invalid.ts";
-import { registration, toDeclaration } from "../../http/schema/request-schemas.ts";
-import { registerInstance, renew, submit } from "../../http/submit.ts";
+import type { Answer } from "../../ports/answer.ts";
+import { bodyLimits, readText } from "../../ports/body.ts";
+import { parseJson, parseWith } from "../../serving/input/json.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import { registration, toDeclaration } from "../../serving/input/registration.ts";
+import { registerInstance, renew, submit } from "../../serving/submit.ts";
 import { registryLimits } from "../../registry/limits.ts";
 import type { Declaration, InstanceKey, InstanceStatus } from "../../registry/model.ts";
 import { overrideStatusOf, type GatewayCall } from "../call.ts";

@@ -3,8 +3,8 @@
  * the HTTP API, because its paths have their own beginning.
  */
 
-import type { Method, Route } from "../../http/endpoint.ts";
-import { policies, type Policy } from "../../http/policy.ts";
+import type { Method, Route } from "../../ports/endpoint.ts";
+import { policies, type Policy } from "../../serving/policy.ts";
 import { gatewayRoute } from "../call.ts";
 import type { Handler } from "./call.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import { parseXml, XmlElement } from "@rgrove/parse-xml";
-import { invalidArgument } from "../../http/schema/invalid.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
 
 const entities = { "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&apos;" } as const;
 

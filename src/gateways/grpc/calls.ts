@@ -5,10 +5,10 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
-import type { SharedServer } from "../../http/http-server.ts";
-import type { Policy } from "../../http/policy.ts";
-import { timeouts } from "../../http/schema/parameters.ts";
-import { runningMember, type ServerState } from "../../http/server-state.ts";
+import type { SharedServer } from "../../ports/http-server.ts";
+import type { Policy } from "../../serving/policy.ts";
+import { timeouts } from "../../serving/timeouts.ts";
+import { runningMember, type ServerState } from "../../ports/server-state.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import type { Logger } from "../../observability/logger.ts";
 import { toGrpcError, type GrpcError } from "./errors.ts";

@@ -4,11 +4,12 @@
  */
 
 import type { ServerResponse } from "node:http";
-import { json, type Answer } from "../../http/answer.ts";
-import { checkCallerWaits, type Route } from "../../http/endpoint.ts";
-import { ClientGone, type Exchange } from "../../http/exchange.ts";
-import { parseJson, readText } from "../../http/schema/body.ts";
-import { arrivalLimits, type ServerState } from "../../http/server-state.ts";
+import { json, type Answer } from "../../ports/answer.ts";
+import { checkCallerWaits, type Route } from "../../ports/endpoint.ts";
+import { ClientGone, type Exchange } from "../../ports/exchange.ts";
+import { parseJson } from "../../serving/input/json.ts";
+import { readText } from "../../ports/body.ts";
+import { arrivalLimits, type ServerState } from "../../ports/server-state.ts";
 import type { Calls } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
 import { prefixBytes } from "./framing.ts";

@@ -3,9 +3,9 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
-import type { Access } from "../../http/access.ts";
-import type { Policy } from "../../http/policy.ts";
-import type { RunningMember } from "../../http/server-state.ts";
+import type { Access } from "../../serving/access.ts";
+import type { Policy } from "../../serving/policy.ts";
+import type { RunningMember } from "../../ports/server-state.ts";
 import type { Logger } from "../../observability/logger.ts";
 import type { WriteOptions } from "../../replica/registry-member.ts";
 import type { GrpcError } from "./errors.ts";

@@ -1,7 +1,7 @@
 /** The description of a protocol for `grpcServer`. */
 
 import type { IncomingHttpHeaders } from "node:http";
-import type { Route } from "../../http/endpoint.ts";
+import type { Route } from "../../ports/endpoint.ts";
 import type { GrpcError } from "./errors.ts";
 import type { Method } from "./method.ts";
 

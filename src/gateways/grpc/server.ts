@@ -10,10 +10,10 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from "node:http2";
-import type { ProtocolServer, SharedServer } from "../../http/http-server.ts";
-import type { BodyMemory } from "../../http/overload/body-memory.ts";
-import type { Policy } from "../../http/policy.ts";
-import { arrivalLimits } from "../../http/server-state.ts";
+import type { ProtocolServer, SharedServer } from "../../ports/http-server.ts";
+import type { BodyMemory } from "../../serving/overload/body-memory.ts";
+import type { Policy } from "../../serving/policy.ts";
+import { arrivalLimits } from "../../ports/server-state.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { Calls } from "./calls.ts";
 import { GrpcError } from "./errors.ts";

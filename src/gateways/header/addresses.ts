@@ -3,7 +3,7 @@
  * They come back exactly as they were sent, because nothing else is accepted.
  */
 
-import { invalidArgument, preview } from "../../http/schema/invalid.ts";
+import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 import { hostAndPort, withoutBrackets } from "../../lib/host-and-port.ts";
 import { effective, type Declaration } from "../../registry/model.ts";
 import type { RegistryView } from "../../registry/view.ts";

@@ -1,10 +1,10 @@
 /** A registry in HTTP headers, as GeeRPC has it: one header for a heartbeat, and one for the list. */
 
-import { text } from "../../http/answer.ts";
-import { read, write, type Endpoint } from "../../http/endpoint.ts";
-import { policies } from "../../http/policy.ts";
-import { noBody } from "../../http/schema/body.ts";
-import { name, serviceName } from "../../http/schema/schema-parts.ts";
+import { text } from "../../ports/answer.ts";
+import { read, write, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
+import { noBody } from "../../ports/body.ts";
+import { name, serviceName } from "../../serving/input/schema-parts.ts";
 
 /** One path, and how the names of its headers begin: `X-rpc` for `X-rpc-Server` and `X-rpc-Servers`. */
 export interface HeaderRegistry {

@@ -1,9 +1,9 @@
 /** A heartbeat renews the lease of an instance, and registers it when there is none. */
 
 import type { WriteOptions, RegistryMember } from "../../replica/registry-member.ts";
-import { parseWith } from "../../http/schema/body.ts";
-import { registration, toDeclaration } from "../../http/schema/request-schemas.ts";
-import { registerInstance, renew } from "../../http/submit.ts";
+import { parseWith } from "../../serving/input/json.ts";
+import { registration, toDeclaration } from "../../serving/input/registration.ts";
+import { registerInstance, renew } from "../../serving/submit.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { permanentMark } from "../../lib/permanent.ts";
 import { registryLimits } from "../../registry/limits.ts";

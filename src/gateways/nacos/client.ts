@@ -5,7 +5,7 @@
  */
 
 import { randomUUID } from "node:crypto";
-import type { RunningMember } from "../../http/server-state.ts";
+import type { RunningMember } from "../../ports/server-state.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { joinNames } from "../../lib/names.ts";
 import type { Logger } from "../../observability/logger.ts";

@@ -2,7 +2,7 @@
 
 import type { Socket } from "node:net";
 import { z } from "zod";
-import { parseWith } from "../../http/schema/body.ts";
+import { parseWith } from "../../serving/input/json.ts";
 import type { Logger } from "../../observability/logger.ts";
 import type { GrpcCall } from "../grpc/method.ts";
 import { GrpcError } from "../grpc/errors.ts";

@@ -1,9 +1,9 @@
 /** The requests of Nacos' clients about configurations, by their types. */
 
 import { z } from "zod";
-import { policies } from "../../http/policy.ts";
-import { parseWith } from "../../http/schema/body.ts";
-import { invalidArgument } from "../../http/schema/invalid.ts";
+import { policies } from "../../serving/policy.ts";
+import { parseWith } from "../../serving/input/json.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
 import { isName, isServiceName, nameRule } from "../../lib/names.ts";
 import {
   findConfiguration,

@@ -1,7 +1,7 @@
 /** Configurations are keys, so they are replicated, limited and backed up as those of all other protocols. */
 
 import { createHash } from "node:crypto";
-import { submit } from "../../http/submit.ts";
+import { submit } from "../../serving/submit.ts";
 import { keyRoots, type Comparison, type Key } from "../../keyspace/model.ts";
 import type { KeyspaceView } from "../../keyspace/view.ts";
 import { joinNames, splitNames } from "../../lib/names.ts";

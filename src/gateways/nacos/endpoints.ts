@@ -1,12 +1,12 @@
 /** Configurations for people: the console finds, shows and changes them through the port of the HTTP API. */
 
 import { z } from "zod";
-import { json } from "../../http/answer.ts";
-import { read, write, type Endpoint } from "../../http/endpoint.ts";
-import { policies } from "../../http/policy.ts";
-import { body, noBody } from "../../http/schema/body.ts";
-import { integerParameter } from "../../http/schema/parameters.ts";
-import { name, serviceName, strict, text } from "../../http/schema/schema-parts.ts";
+import { json } from "../../ports/answer.ts";
+import { read, write, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
+import { body, noBody } from "../../ports/body.ts";
+import { integerParameter } from "../../ports/parameters.ts";
+import { name, serviceName, strict, text } from "../../serving/input/schema-parts.ts";
 import { RollcallError } from "../../lib/errors.ts";
 
 const path = "/v1/configurations/{group}/{dataId}";

@@ -1,12 +1,12 @@
 /** What a request over HTTP must pass before it is answered: parameters, the token, and errors as Nacos words them. */
 
-import { text, type Answer } from "../../http/answer.ts";
-import type { Method, Route } from "../../http/endpoint.ts";
-import type { Exchange } from "../../http/exchange.ts";
-import type { Policy } from "../../http/policy.ts";
-import { readText } from "../../http/schema/body.ts";
-import { problemKinds } from "../../http/schema/problem.ts";
-import { arrivalLimits, runningMember, type ServerState } from "../../http/server-state.ts";
+import { text, type Answer } from "../../ports/answer.ts";
+import type { Method, Route } from "../../ports/endpoint.ts";
+import type { Exchange } from "../../ports/exchange.ts";
+import type { Policy } from "../../serving/policy.ts";
+import { readText } from "../../ports/body.ts";
+import { problemKinds } from "../../ports/problem.ts";
+import { arrivalLimits, runningMember, type ServerState } from "../../ports/server-state.ts";
 import type { RollcallError } from "../../lib/errors.ts";
 import {
   answerOr,

@@ -1,6 +1,6 @@
 /** Configurations over HTTP. Clients wait for changes with a request that is answered late. */
 
-import { text, type Answer } from "../../http/answer.ts";
+import { text, type Answer } from "../../ports/answer.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { holdForKeys } from "../keys/hold-for-keys.ts";
 import {

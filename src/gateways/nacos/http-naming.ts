@@ -1,9 +1,9 @@
 /** Naming for clients of Nacos 1: they keep their instances by heartbeats, and ask for lists again and again. */
 
 import { z } from "zod";
-import { json, text, type Answer } from "../../http/answer.ts";
-import { parseJson, parseWith } from "../../http/schema/body.ts";
-import { registerInstance, renew } from "../../http/submit.ts";
+import { json, text, type Answer } from "../../ports/answer.ts";
+import { parseJson, parseWith } from "../../serving/input/json.ts";
+import { registerInstance, renew } from "../../serving/submit.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { hostAndPort } from "../../lib/host-and-port.ts";
 import { registryLimits } from "../../registry/limits.ts";

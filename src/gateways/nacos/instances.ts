@@ -1,8 +1,8 @@
 /** Instances as Nacos' clients write and read them. */
 
 import { z } from "zod";
-import { parseWith } from "../../http/schema/body.ts";
-import { registration, toDeclaration } from "../../http/schema/request-schemas.ts";
+import { parseWith } from "../../serving/input/json.ts";
+import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { effective, type Declaration, type Instance, type InstanceStatus } from "../../registry/model.ts";
 import type { RegistryView } from "../../registry/view.ts";
 import { givenMetadata } from "../given-metadata.ts";

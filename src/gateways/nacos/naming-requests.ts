@@ -1,7 +1,7 @@
 /** The requests of Nacos' clients about services, by their types. */
 
 import { z } from "zod";
-import { policies } from "../../http/policy.ts";
+import { policies } from "../../serving/policy.ts";
 import { leaseMs } from "./client.ts";
 import { declarationOf, givenInstance, hostsOf, serviceInfo, type Wanted } from "./instances.ts";
 import { namespaceOf, readService, serviceOf, servicesOf } from "./names.ts";

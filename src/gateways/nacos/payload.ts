@@ -1,6 +1,6 @@
 /** The one message of Nacos' gRPC: the name of a type, and its fields in JSON. */
 
-import { parseJson } from "../../http/schema/body.ts";
+import { parseJson } from "../../serving/input/json.ts";
 import type { Stream } from "../grpc/method.ts";
 import { bytes, embedded, message, repeated, text, type Decoded, type Sendable } from "../grpc/protobuf.ts";
 

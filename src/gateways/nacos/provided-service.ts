@@ -1,7 +1,7 @@
 /** The instances that one client has in one service. They are its own: nobody else renews or removes them. */
 
-import { registerInstance } from "../../http/submit.ts";
-import { timeouts } from "../../http/schema/parameters.ts";
+import { registerInstance } from "../../serving/submit.ts";
+import { timeouts } from "../../serving/timeouts.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { hostAndPort } from "../../lib/host-and-port.ts";
 import type { Declaration, InstanceKey } from "../../registry/model.ts";

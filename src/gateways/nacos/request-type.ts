@@ -1,9 +1,9 @@
 /** What a type of requests is: the rights that it needs, its fields, and the function that answers it. */
 
 import { z } from "zod";
-import type { Grant } from "../../http/access.ts";
-import type { Policy } from "../../http/policy.ts";
-import { parseWith } from "../../http/schema/body.ts";
+import type { Grant } from "../../serving/access.ts";
+import type { Policy } from "../../serving/policy.ts";
+import { parseWith } from "../../serving/input/json.ts";
 import type { RegistryMember, WriteOptions } from "../../replica/registry-member.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
 import type { Client } from "./client.ts";

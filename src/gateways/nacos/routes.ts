@@ -1,10 +1,10 @@
 /** What clients ask over HTTP. */
 
-import { json, text, type Answer } from "../../http/answer.ts";
-import type { Route } from "../../http/endpoint.ts";
-import type { Exchange } from "../../http/exchange.ts";
-import { policies } from "../../http/policy.ts";
-import type { ServerState } from "../../http/server-state.ts";
+import { json, text, type Answer } from "../../ports/answer.ts";
+import type { Route } from "../../ports/endpoint.ts";
+import type { Exchange } from "../../ports/exchange.ts";
+import { policies } from "../../serving/policy.ts";
+import type { ServerState } from "../../ports/server-state.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { gatewayRoute } from "../call.ts";
 import { nacosRoute, parametersOf } from "./http-call.ts";

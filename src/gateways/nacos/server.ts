@@ -1,9 +1,9 @@
 /** The gRPC port, for clients of Nacos 2 and 3. */
 
-import { policies, type Priority } from "../../http/policy.ts";
-import type { ProtocolServer, SharedServer } from "../../http/http-server.ts";
-import type { Overload } from "../../http/overload/admission-gate.ts";
-import { problemKinds } from "../../http/schema/problem.ts";
+import { policies, type Priority } from "../../serving/policy.ts";
+import type { ProtocolServer, SharedServer } from "../../ports/http-server.ts";
+import type { Overload } from "../../ports/admission-gate.ts";
+import { problemKinds } from "../../ports/problem.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { streaming, unary, type GrpcCall } from "../grpc/method.ts";
 import type { Sendable } from "../grpc/protobuf.ts";

@@ -2,7 +2,7 @@
 
 import { EventEmitter } from "node:events";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import type { RunningMember } from "../../http/server-state.ts";
+import type { RunningMember } from "../../ports/server-state.ts";
 import { hostsOf, serviceInfo, type ServiceInfo, type Wanted } from "./instances.ts";
 import { serviceOf } from "./names.ts";
 import { answerOf, nextRequestId, payloadOf } from "./payload.ts";

@@ -1,10 +1,10 @@
 /** Instances as targets for Prometheus' `http_sd_configs`. */
 
-import { json } from "../../http/answer.ts";
-import { read, type Endpoint } from "../../http/endpoint.ts";
-import { policies } from "../../http/policy.ts";
-import { filterParameters, toFilter } from "../../http/schema/parameters.ts";
-import { name, serviceName } from "../../http/schema/schema-parts.ts";
+import { json } from "../../ports/answer.ts";
+import { read, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
+import { filterParameters, toFilter } from "../../ports/parameters.ts";
+import { name, serviceName } from "../../serving/input/schema-parts.ts";
 
 const { limit: _, ...filters } = filterParameters;
 const query = { ...filters, namespace: name.default("default") };

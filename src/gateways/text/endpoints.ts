@@ -1,10 +1,10 @@
 /** The addresses of a service as lines of text, for brpc's naming service `http://` and for shell scripts. */
 
-import { text } from "../../http/answer.ts";
-import { read, type Endpoint } from "../../http/endpoint.ts";
-import { policies } from "../../http/policy.ts";
-import { filterParameters, toFilter } from "../../http/schema/parameters.ts";
-import { name, oneOf, serviceName } from "../../http/schema/schema-parts.ts";
+import { text } from "../../ports/answer.ts";
+import { read, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
+import { filterParameters, toFilter } from "../../ports/parameters.ts";
+import { name, oneOf, serviceName } from "../../serving/input/schema-parts.ts";
 
 export const textEndpoints: readonly Endpoint[] = [
   read({

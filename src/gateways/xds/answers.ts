@@ -1,6 +1,6 @@
 /** Answers as they go over the connection. Streams that need the same share one, so it is encoded once. */
 
-import type { RunningMember } from "../../http/server-state.ts";
+import type { RunningMember } from "../../ports/server-state.ts";
 import { withPrefix } from "../grpc/framing.ts";
 import { discoveryResponse } from "./messages.ts";
 import { typeUrls, type ResourceType } from "./resources.ts";

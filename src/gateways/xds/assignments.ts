@@ -6,7 +6,7 @@
 import { EventEmitter } from "node:events";
 import { isIP } from "node:net";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import type { RunningMember } from "../../http/server-state.ts";
+import type { RunningMember } from "../../ports/server-state.ts";
 import { joinNames } from "../../lib/names.ts";
 import type { TrafficSplit } from "../../lib/traffic-split.ts";
 import type { Logger } from "../../observability/logger.ts";

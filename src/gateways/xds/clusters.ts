@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Writable } from "node:stream";
-import type { RunningMember } from "../../http/server-state.ts";
+import type { RunningMember } from "../../ports/server-state.ts";
 import type { RegistryView } from "../../registry/view.ts";
 import { drained } from "../grpc/method.ts";
 

@@ -1,7 +1,7 @@
 /** The port for clients of xDS. */
 
-import type { ProtocolServer, SharedServer } from "../../http/http-server.ts";
-import type { Policy } from "../../http/policy.ts";
+import type { ProtocolServer, SharedServer } from "../../ports/http-server.ts";
+import type { Policy } from "../../serving/policy.ts";
 import { memoize } from "../../lib/memoize.ts";
 import { streaming } from "../grpc/method.ts";
 import type { Message } from "../grpc/protobuf.ts";

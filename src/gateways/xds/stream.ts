@@ -5,10 +5,10 @@
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Grant } from "../../http/access.ts";
-import type { Policy } from "../../http/policy.ts";
-import { revisionIn } from "../../http/schema/parameters.ts";
-import type { TrackedStream } from "../../http/watch/propagation.ts";
+import type { Grant } from "../../serving/access.ts";
+import type { Policy } from "../../serving/policy.ts";
+import { revisionIn } from "../../ports/parameters.ts";
+import type { TrackedStream } from "../../serving/propagation.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import type { Logger } from "../../observability/logger.ts";
 import { GrpcError } from "../grpc/errors.ts";

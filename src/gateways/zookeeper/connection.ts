@@ -9,11 +9,11 @@
 import { randomBytes } from "node:crypto";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { SharedServer } from "../../http/http-server.ts";
-import type { Policy } from "../../http/policy.ts";
-import { timeouts } from "../../http/schema/parameters.ts";
-import { runningMember } from "../../http/server-state.ts";
-import { renewalError, submit } from "../../http/submit.ts";
+import type { SharedServer } from "../../ports/http-server.ts";
+import type { Policy } from "../../serving/policy.ts";
+import { timeouts } from "../../serving/timeouts.ts";
+import { runningMember } from "../../ports/server-state.ts";
+import { renewalError, submit } from "../../serving/submit.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import type { RegistryMember, WriteOptions } from "../../replica/registry-member.ts";
 import { digestIdentity, type Identity } from "./access-lists.ts";

@@ -4,8 +4,8 @@
  * continue.
  */
 
-import { timeouts } from "../../http/schema/parameters.ts";
-import { submit } from "../../http/submit.ts";
+import { timeouts } from "../../serving/timeouts.ts";
+import { submit } from "../../serving/submit.ts";
 import type { RegistryMember } from "../../replica/registry-member.ts";
 import { resumedName } from "./tree.ts";
 

@@ -2,7 +2,7 @@
 
 import { createServer, type Socket } from "node:net";
 import { createServer as createTlsServer, Server as TlsServer } from "node:tls";
-import { tlsOptions, type ProtocolServer, type SharedServer } from "../../http/http-server.ts";
+import { tlsOptions, type ProtocolServer, type SharedServer } from "../../ports/http-server.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import type { RegistryMember } from "../../replica/registry-member.ts";
 import { Figures } from "./commands.ts";

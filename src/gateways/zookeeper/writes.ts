@@ -2,7 +2,7 @@
 
 import type { Comparison, KeyFacts, Operation, OperationResult, Put } from "../../keyspace/model.ts";
 import type { MachineView } from "../../machine/view.ts";
-import { submit } from "../../http/submit.ts";
+import { submit } from "../../serving/submit.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import type { RegistryMember, WriteOptions } from "../../replica/registry-member.ts";
 import { describedInstance } from "../keys/described-instance.ts";

@@ -1,6 +1,6 @@
 /** Every call of /openapi.json as the pages show it: text and rows of text. Text between backticks is code. */
 
-import type { Policy } from "../policy.ts";
+import type { Policy } from "../../serving/policy.ts";
 import { exampleNames, examples } from "./examples.ts";
 
 export interface DocumentedCall {

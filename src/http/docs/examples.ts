@@ -3,7 +3,7 @@
  * endpoint.
  */
 
-import { problemKinds } from "../schema/problem.ts";
+import { problemKinds } from "../../ports/problem.ts";
 
 export interface Example {
   /** The names in its path, where they are not `exampleNames`. */

@@ -6,12 +6,12 @@
 import { z } from "zod";
 import type { ErrorCode } from "../../lib/errors.ts";
 import { problem } from "../schema/answer-schemas.ts";
-import { noBody, type BodyRule } from "../schema/body.ts";
-import { isRepeatable, metaParameter } from "../schema/parameters.ts";
-import type { RequestHeader } from "../schema/preconditions.ts";
-import { asksToWait, statusOf } from "../schema/problem.ts";
-import { name } from "../schema/schema-parts.ts";
-import type { Endpoint } from "../endpoint.ts";
+import { noBody, type BodyRule } from "../../ports/body.ts";
+import { isRepeatable, metaParameter } from "../../ports/parameters.ts";
+import type { RequestHeader } from "../../ports/preconditions.ts";
+import { asksToWait, statusOf } from "../../ports/problem.ts";
+import { name } from "../../serving/input/schema-parts.ts";
+import type { Endpoint } from "../../ports/endpoint.ts";
 import { endpoints, pathsOf } from "../endpoints.ts";
 import { examples } from "./examples.ts";
 import { answerHeaders, guide } from "./guide.ts";

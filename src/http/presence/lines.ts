@@ -1,8 +1,8 @@
 /** Reads the lines of a request body that stays open for as long as its client lives. */
 
 import { RollcallError } from "../../lib/errors.ts";
-import { ClientGone, type Exchange } from "../exchange.ts";
-import type { BodyMemory } from "../overload/body-memory.ts";
+import { ClientGone, type Exchange } from "../../ports/exchange.ts";
+import type { BodyMemory } from "../../serving/overload/body-memory.ts";
 
 const newline = 0x0a;
 

@@ -15,8 +15,8 @@ import { RollcallError } from "../../lib/errors.ts";
 import type { Logger } from "../../observability/logger.ts";
 import type { PresenceChange } from "../../registry/commands.ts";
 import type { RegistryMember, RenewalResult } from "../../replica/registry-member.ts";
-import { Places } from "../overload/places.ts";
-import { timeouts } from "../schema/parameters.ts";
+import { Places } from "../../serving/overload/places.ts";
+import { timeouts } from "../../serving/timeouts.ts";
 
 export interface PresenceLimits {
   readonly sessionsMax: number;

@@ -1,9 +1,9 @@
 /** For people who look at this member: who they are to it, and what it did lately. */
 
 import { accessRights } from "../../lib/access-token.ts";
-import { json } from "../answer.ts";
-import { read, server, type Endpoint } from "../endpoint.ts";
-import { policies } from "../policy.ts";
+import { json } from "../../ports/answer.ts";
+import { read, server, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
 
 export const whoAmI: Endpoint = read({

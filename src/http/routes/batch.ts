@@ -1,14 +1,15 @@
 /** Several writes in one request: applied in order, with nothing between them. */
 
 import type { Batch } from "../../machine/commands.ts";
-import { json } from "../answer.ts";
-import { write, type Endpoint } from "../endpoint.ts";
-import { policies } from "../policy.ts";
+import { json } from "../../ports/answer.ts";
+import { write, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { body, bodyLimits } from "../schema/body.ts";
+import { body, bodyLimits } from "../../ports/body.ts";
 import { failureJson, successJson } from "../schema/render.ts";
-import { batch, toChanges, toDeclaration, type BatchOperation } from "../schema/request-schemas.ts";
-import { submit } from "../submit.ts";
+import { batch, toChanges, type BatchOperation } from "../schema/request-schemas.ts";
+import { toDeclaration } from "../../serving/input/registration.ts";
+import { submit } from "../../serving/submit.ts";
 
 export const applyBatch: Endpoint = write({
   id: "applyBatch",

@@ -6,14 +6,14 @@ import { constants, createGzip } from "node:zlib";
 import type { Cluster, ClusterMember } from "../../diagnosis/cluster.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import type { ClusterPicture, RegistryMember } from "../../replica/registry-member.ts";
-import { preferred } from "../accept.ts";
-import { json, type Answer } from "../answer.ts";
-import { read, write, type Endpoint } from "../endpoint.ts";
-import { policies } from "../policy.ts";
+import { preferred } from "../../ports/accept.ts";
+import { json, type Answer } from "../../ports/answer.ts";
+import { read, write, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { body, noBody, optionalBody } from "../schema/body.ts";
-import { name } from "../schema/schema-parts.ts";
-import type { RunningMember } from "../server-state.ts";
+import { body, noBody, optionalBody } from "../../ports/body.ts";
+import { name } from "../../serving/input/schema-parts.ts";
+import type { RunningMember } from "../../ports/server-state.ts";
 import { leadership, newMember } from "../schema/request-schemas.ts";
 
 export const getCluster: Endpoint = read({

@@ -8,11 +8,11 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { z } from "zod";
 import { RollcallError } from "../../lib/errors.ts";
-import { text, type Answer } from "../answer.ts";
-import { server, type Endpoint } from "../endpoint.ts";
-import type { Exchange } from "../exchange.ts";
+import { text, type Answer } from "../../ports/answer.ts";
+import { server, type Endpoint } from "../../ports/endpoint.ts";
+import type { Exchange } from "../../ports/exchange.ts";
 import { linkedFrom } from "../page-links.ts";
-import { policies } from "../policy.ts";
+import { policies } from "../../serving/policy.ts";
 
 /** With the page, and its files in a folder `console`. The same place in a checkout and in the package. */
 const folder = new URL("../../../dist/console/", import.meta.url);

@@ -3,11 +3,11 @@
 import { joinNames } from "../../lib/names.ts";
 import { registryLimits } from "../../registry/limits.ts";
 import type { InstanceFilter } from "../../registry/view.ts";
-import { json, type Answer } from "../answer.ts";
-import { read, type EndpointCall, type Endpoint } from "../endpoint.ts";
-import { policies } from "../policy.ts";
+import { json, type Answer } from "../../ports/answer.ts";
+import { read, type EndpointCall, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { invalidArgument } from "../schema/invalid.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
 import {
   filterKey,
   filterParameters,
@@ -15,14 +15,14 @@ import {
   revisionIn,
   toFilter,
   type Parameters,
-} from "../schema/parameters.ts";
-import { ifChangedHeader } from "../schema/preconditions.ts";
+} from "../../ports/parameters.ts";
+import { ifChangedHeader } from "../../ports/preconditions.ts";
 import { instanceJson, splitField } from "../schema/render.ts";
-import { serviceName, text } from "../schema/schema-parts.ts";
+import { serviceName, text } from "../../serving/input/schema-parts.ts";
 import { order } from "../schema/request-schemas.ts";
-import { holdUntil } from "../watch/hold-until.ts";
+import { holdUntil } from "../../ports/hold-until.ts";
 import { answerEncoded } from "./encoded-list.ts";
-import { ordered } from "./ordering.ts";
+import { ordered } from "../../serving/ordering.ts";
 
 const query = {
   ...filterParameters,

@@ -1,14 +1,14 @@
 /** This API's own documentation, for programs and for people. */
 
 import { errorCodes } from "../../lib/errors.ts";
-import { json, text } from "../answer.ts";
+import { json, text } from "../../ports/answer.ts";
 import { docsPage, pageHeaders, pageStyle } from "../docs/docs-page.ts";
-import { server, type Endpoint } from "../endpoint.ts";
+import { server, type Endpoint } from "../../ports/endpoint.ts";
 import { linkedFrom } from "../page-links.ts";
-import { policies } from "../policy.ts";
+import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { problemKinds } from "../schema/problem.ts";
-import { oneOf } from "../schema/schema-parts.ts";
+import { problemKinds } from "../../ports/problem.ts";
+import { oneOf } from "../../serving/input/schema-parts.ts";
 
 export const openapi: Endpoint = server({
   id: "openapi",

@@ -1,8 +1,8 @@
 /** Answers with a list that is encoded once for each revision. */
 
-import type { Answer } from "../answer.ts";
-import type { EndpointCall } from "../endpoint.ts";
-import { clientHas } from "../schema/preconditions.ts";
+import type { Answer } from "../../ports/answer.ts";
+import type { EndpointCall } from "../../ports/endpoint.ts";
+import { clientHas } from "../../ports/preconditions.ts";
 
 /**
  * Answers with what `list` gives at this revision, or with 304 if the client has it. `query` names the list, and

@@ -1,10 +1,10 @@
 /** What the process says about itself, whether or not a member runs in it yet. */
 
 import { readinessInWords, startChecks, type ReadinessCheck } from "../../diagnosis/member.ts";
-import { text } from "../answer.ts";
-import { server, type Endpoint } from "../endpoint.ts";
-import { policies } from "../policy.ts";
-import type { ServerState } from "../server-state.ts";
+import { text } from "../../ports/answer.ts";
+import { server, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
+import type { ServerState } from "../../ports/server-state.ts";
 
 const plain = ["text/plain"];
 

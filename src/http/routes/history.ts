@@ -4,13 +4,13 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { serviceNameChars } from "../../lib/names.ts";
 import { registryLimits } from "../../registry/limits.ts";
 import { historyTypes, type HistoryEvent, type RegistryView } from "../../registry/view.ts";
-import { json } from "../answer.ts";
-import { read, type Endpoint } from "../endpoint.ts";
-import { policies } from "../policy.ts";
+import { json } from "../../ports/answer.ts";
+import { read, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { badCursor, integerParameter, pageParameters, repeatable } from "../schema/parameters.ts";
+import { badCursor, integerParameter, pageParameters, repeatable } from "../../ports/parameters.ts";
 import { historyJson } from "../schema/render.ts";
-import { name, oneOf, serviceName, text } from "../schema/schema-parts.ts";
+import { name, oneOf, serviceName, text } from "../../serving/input/schema-parts.ts";
 
 const typeParameter = repeatable(oneOf(historyTypes), historyTypes.length)
   .optional()

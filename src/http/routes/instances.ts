@@ -1,23 +1,19 @@
 /** One instance: register, read, change, drain, deregister. */
 
 import { RollcallError } from "../../lib/errors.ts";
-import { json } from "../answer.ts";
-import { keyOf, read, write, type Endpoint } from "../endpoint.ts";
-import { policies } from "../policy.ts";
+import { json } from "../../ports/answer.ts";
+import { keyOf, read, write, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { body, noBody, optionalBody } from "../schema/body.ts";
-import { integerParameter } from "../schema/parameters.ts";
-import { ifAbsentHeader, ifMatchHeader, preconditions, revisionTag } from "../schema/preconditions.ts";
+import { body, noBody, optionalBody } from "../../ports/body.ts";
+import { integerParameter } from "../../ports/parameters.ts";
+import { ifAbsentHeader, ifMatchHeader, preconditions, revisionTag } from "../../ports/preconditions.ts";
 import { singleInstanceJson } from "../schema/render.ts";
-import { serviceName } from "../schema/schema-parts.ts";
-import {
-  drainRequest,
-  instancePatch,
-  registration,
-  toChanges,
-  toDeclaration,
-} from "../schema/request-schemas.ts";
-import { answerWith, submit } from "../submit.ts";
+import { serviceName } from "../../serving/input/schema-parts.ts";
+import { drainRequest, instancePatch, toChanges } from "../schema/request-schemas.ts";
+import { registration, toDeclaration } from "../../serving/input/registration.ts";
+import { answerWith } from "./write-result.ts";
+import { submit } from "../../serving/submit.ts";
 
 const path = "/v1/services/{service}/instances/{id}";
 const params = { service: serviceName, id: serviceName };

@@ -1,11 +1,11 @@
 /** The time left on leases. It always changes, so lists and watches do not have it. */
 
-import { json } from "../answer.ts";
-import { read, type Endpoint } from "../endpoint.ts";
-import { policies } from "../policy.ts";
+import { json } from "../../ports/answer.ts";
+import { read, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { repeatable } from "../schema/parameters.ts";
-import { serviceName } from "../schema/schema-parts.ts";
+import { repeatable } from "../../ports/parameters.ts";
+import { serviceName } from "../../serving/input/schema-parts.ts";
 
 const idsMax = 100;
 

@@ -6,10 +6,10 @@ import { problemsOfService } from "../../diagnosis/service.ts";
 import type { Verdict } from "../../diagnosis/verdict.ts";
 import { renderServices, type MeasuredService } from "../../observability/service-metrics.ts";
 import type { RegistryView } from "../../registry/view.ts";
-import { text } from "../answer.ts";
-import { server, type Endpoint } from "../endpoint.ts";
-import { policies } from "../policy.ts";
-import type { ServerState } from "../server-state.ts";
+import { text } from "../../ports/answer.ts";
+import { server, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
+import type { ServerState } from "../../ports/server-state.ts";
 import { clusterFacts } from "./cluster.ts";
 import { readinessOf } from "./health.ts";
 

@@ -4,15 +4,16 @@
  */
 
 import { RollcallError } from "../../lib/errors.ts";
-import { write, type Endpoint } from "../endpoint.ts";
-import { ClientGone, type Exchange } from "../exchange.ts";
-import { policies } from "../policy.ts";
+import { write, type Endpoint } from "../../ports/endpoint.ts";
+import { ClientGone, type Exchange } from "../../ports/exchange.ts";
+import { policies } from "../../serving/policy.ts";
 import { firstOf, linesOf } from "../presence/lines.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { bodyLimits, parseJson, parseWith, streamedBody } from "../schema/body.ts";
-import { preview } from "../schema/invalid.ts";
+import { bodyLimits, streamedBody } from "../../ports/body.ts";
+import { parseJson, parseWith } from "../../serving/input/json.ts";
+import { preview } from "../../serving/input/invalid.ts";
 import { presence } from "../schema/request-schemas.ts";
-import { submit } from "../submit.ts";
+import { submit } from "../../serving/submit.ts";
 
 const ndjson = "application/x-ndjson";
 

@@ -3,15 +3,15 @@
 import type { ErrorCode } from "../../lib/errors.ts";
 import { registryLimits } from "../../registry/limits.ts";
 import type { Renewal, RenewalResult } from "../../replica/registry-member.ts";
-import { json } from "../answer.ts";
-import { keyOf, write, type Endpoint } from "../endpoint.ts";
-import { policies } from "../policy.ts";
+import { json } from "../../ports/answer.ts";
+import { keyOf, write, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { body, bodyLimits, optionalBody } from "../schema/body.ts";
+import { body, bodyLimits, optionalBody } from "../../ports/body.ts";
 import { leftAfterRenewalMs, renewAfterMs, renewedJson } from "../schema/render.ts";
-import { serviceName } from "../schema/schema-parts.ts";
+import { serviceName } from "../../serving/input/schema-parts.ts";
 import { renewal, renewals } from "../schema/request-schemas.ts";
-import { renew, renewalError, type FailedRenewal } from "../submit.ts";
+import { renew, renewalError, type FailedRenewal } from "../../serving/submit.ts";
 
 export const renewOne: Endpoint = write({
   id: "renewInstance",

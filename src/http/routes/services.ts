@@ -1,16 +1,17 @@
 /** Lists of services and namespaces, in pages; and the removal of a service. */
 
 import { isServiceName, serviceNameChars } from "../../lib/names.ts";
-import { json } from "../answer.ts";
-import { read, write, type Endpoint } from "../endpoint.ts";
-import { policies } from "../policy.ts";
+import { json } from "../../ports/answer.ts";
+import { read, write, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { noBody } from "../schema/body.ts";
-import { badCursor, pageParameters } from "../schema/parameters.ts";
+import { noBody } from "../../ports/body.ts";
+import { badCursor, pageParameters } from "../../ports/parameters.ts";
 import { serviceJson } from "../schema/render.ts";
-import { serviceName, text } from "../schema/schema-parts.ts";
-import { ifChangedHeader } from "../schema/preconditions.ts";
-import { answerWith, submit } from "../submit.ts";
+import { serviceName, text } from "../../serving/input/schema-parts.ts";
+import { ifChangedHeader } from "../../ports/preconditions.ts";
+import { answerWith } from "./write-result.ts";
+import { submit } from "../../serving/submit.ts";
 import { answerEncoded } from "./encoded-list.ts";
 
 export const listServices: Endpoint = read({

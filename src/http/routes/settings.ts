@@ -1,14 +1,15 @@
 /** What operators set: mass-expiry protection and the traffic split of a service, and overrides of an instance. */
 
-import { json } from "../answer.ts";
-import { keyOf, read, write, type Endpoint } from "../endpoint.ts";
-import { policies } from "../policy.ts";
+import { json } from "../../ports/answer.ts";
+import { keyOf, read, write, type Endpoint } from "../../ports/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { body, noBody } from "../schema/body.ts";
+import { body, noBody } from "../../ports/body.ts";
 import { settingsJson } from "../schema/render.ts";
-import { serviceName } from "../schema/schema-parts.ts";
+import { serviceName } from "../../serving/input/schema-parts.ts";
 import { override, settingsChange, toSettings } from "../schema/request-schemas.ts";
-import { answerWith, submit } from "../submit.ts";
+import { answerWith } from "./write-result.ts";
+import { submit } from "../../serving/submit.ts";
 
 const settingsPath = "/v1/services/{service}/settings";
 const overridePath = "/v1/services/{service}/instances/{id}/override";

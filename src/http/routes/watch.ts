@@ -1,14 +1,14 @@
 /** Opens a stream of changes. What is sent on it, and when, is decided in `watch/`. */
 
 import { serviceNameChars } from "../../lib/names.ts";
-import { preferred } from "../accept.ts";
-import { watch, type Endpoint } from "../endpoint.ts";
-import type { Exchange } from "../exchange.ts";
-import { policies } from "../policy.ts";
+import { preferred } from "../../ports/accept.ts";
+import { watch, type Endpoint } from "../../ports/endpoint.ts";
+import type { Exchange } from "../../ports/exchange.ts";
+import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { invalidArgument, preview } from "../schema/invalid.ts";
-import { repeatable, revisionCursor, revisionIn } from "../schema/parameters.ts";
-import { name, serviceName, text } from "../schema/schema-parts.ts";
+import { invalidArgument, preview } from "../../serving/input/invalid.ts";
+import { repeatable, revisionCursor, revisionIn } from "../../ports/parameters.ts";
+import { name, serviceName, text } from "../../serving/input/schema-parts.ts";
 import { mediaTypes, type WatchFormat } from "../watch/frames.ts";
 
 /** How many services and prefixes one watch may name. */

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { accessRights } from "../../lib/access-token.ts";
 import { errorCodes } from "../../lib/errors.ts";
 import { instanceStatuses } from "../../registry/model.ts";
-import { load } from "./schema-parts.ts";
+import { load } from "../../serving/input/schema-parts.ts";
 
 const revision = z
   .int()

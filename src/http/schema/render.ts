@@ -6,7 +6,7 @@ import type { RegistrySuccess } from "../../registry/commands.ts";
 import { effective, type Instance, type Override, type ServiceSettings } from "../../registry/model.ts";
 import type { HistoryEvent, ServiceSummary } from "../../registry/view.ts";
 import type { RegistryMember } from "../../replica/registry-member.ts";
-import { problemKinds } from "./problem.ts";
+import { problemKinds } from "../../ports/problem.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 

@@ -17,13 +17,13 @@ import type { Metrics } from "../../observability/metrics.ts";
 import { isOfService, type RegistryEvent } from "../../machine/commands.ts";
 import type { ServiceEvent } from "../../registry/commands.ts";
 import type { RegistryMember } from "../../replica/registry-member.ts";
-import { Places } from "../overload/places.ts";
+import { Places } from "../../serving/overload/places.ts";
 import { matches, isOpenEnded, serviceOf, watchFilterKey, type WatchFilter } from "./filter.ts";
 import { goawayFrame, RecentFrames, syncFrame, type EventFrames, type WatchFormat } from "./frames.ts";
 import { loadsFor } from "./loads.ts";
 import { PieceCache, Snapshot } from "./snapshot.ts";
 import { WatchStream, type Delivery, type StreamLimits, type StreamSource } from "./stream.ts";
-import { whenSent, type TrackedStream } from "./propagation.ts";
+import { whenSent, type TrackedStream } from "../../serving/propagation.ts";
 
 export interface WatchLimits extends StreamLimits {
   /** Open watches and waiting requests together. */

@@ -2,7 +2,7 @@ import { IncomingMessage, ServerResponse } from "node:http";
 import { Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { holdForKeys } from "../../../src/gateways/keys/hold-for-keys.ts";
-import { openExchange } from "../../../src/http/exchange.ts";
+import { openExchange } from "../../../src/ports/exchange.ts";
 import { defaultWatchLimits, WatchHub } from "../../../src/http/watch/hub.ts";
 import { Metrics } from "../../../src/observability/metrics.ts";
 import { LocalMember } from "../../support/local-member.ts";

@@ -4,7 +4,7 @@
  */
 
 import { z } from "zod";
-import { invalidArgument } from "../../../http/schema/invalid.ts";
+import { invalidArgument } from "../../../serving/input/invalid.ts";
 import { registryLimits } from "../../../registry/limits.ts";
 import type { HealthRules, Instance } from "../../../registry/model.ts";
 import { durationMs } from "../duration.ts";

@@ -1,6 +1,6 @@
 /** Changes of keys. Each verb decides by the present key, as Consul does. */
 
-import { submit } from "../../../http/submit.ts";
+import { submit } from "../../../serving/submit.ts";
 import { RollcallError } from "../../../lib/errors.ts";
 import { keyRoots, type Comparison, type Operation } from "../../../keyspace/model.ts";
 import { describedInstance } from "../../keys/described-instance.ts";

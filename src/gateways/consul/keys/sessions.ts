@@ -2,9 +2,9 @@
 
 import { createHash, randomUUID } from "node:crypto";
 import { z } from "zod";
-import { json, type Answer } from "../../../http/answer.ts";
-import { optionalBody } from "../../../http/schema/body.ts";
-import { submit } from "../../../http/submit.ts";
+import { json, type Answer } from "../../../ports/answer.ts";
+import { optionalBody } from "../../../ports/body.ts";
+import { submit } from "../../../serving/submit.ts";
 import { RollcallError } from "../../../lib/errors.ts";
 import { keyRoots, type Lease } from "../../../keyspace/model.ts";
 import { registryLimits } from "../../../registry/limits.ts";

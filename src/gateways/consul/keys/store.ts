@@ -1,8 +1,8 @@
 /** Consul's key-value store: https://developer.hashicorp.com/consul/api-docs/kv */
 
-import { json, type Answer } from "../../../http/answer.ts";
-import { readBytes } from "../../../http/schema/body.ts";
-import { invalidArgument } from "../../../http/schema/invalid.ts";
+import { json, type Answer } from "../../../ports/answer.ts";
+import { readBytes } from "../../../ports/body.ts";
+import { invalidArgument } from "../../../serving/input/invalid.ts";
 import type { RegistryEvent } from "../../../machine/commands.ts";
 import { isWithin } from "../../../keyspace/keys-before.ts";
 import { keyRoots, type Key, type KeyRange } from "../../../keyspace/model.ts";

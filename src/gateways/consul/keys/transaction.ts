@@ -1,8 +1,9 @@
 /** Consul's transactions of keys: https://developer.hashicorp.com/consul/api-docs/txn */
 
 import { z } from "zod";
-import { json, type Answer } from "../../../http/answer.ts";
-import { bodyLimits, parseJson, parseWith, readBytes } from "../../../http/schema/body.ts";
+import { json, type Answer } from "../../../ports/answer.ts";
+import { bodyLimits, readBytes } from "../../../ports/body.ts";
+import { parseJson, parseWith } from "../../../serving/input/json.ts";
 import type { ConsulCall } from "../call.ts";
 import { fields, textField } from "../fields.ts";
 import { changeKeys, revisionOf, verbs, type Change } from "./change.ts";

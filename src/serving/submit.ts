@@ -1,13 +1,10 @@
-/** Takes a write from its endpoint to the member, and its result back into the answer. */
+/** Takes a write to the member, and throws if it failed. */
 
 import { RollcallError } from "../lib/errors.ts";
 import type { Command, CommandResult } from "../machine/commands.ts";
-import type { Register, RegistrySuccess } from "../registry/commands.ts";
+import type { Register } from "../registry/commands.ts";
 import type { InstanceKey } from "../registry/model.ts";
 import type { RegistryMember, Renewal, RenewalResult, WriteOptions } from "../replica/registry-member.ts";
-import { json, type Answer } from "./answer.ts";
-import { revisionTag } from "./schema/preconditions.ts";
-import { successJson, type RenderContext } from "./schema/render.ts";
 
 type SuccessOf<Kind> = Extract<CommandResult, { readonly ok: true; readonly kind: Kind }>;
 
@@ -49,13 +46,4 @@ export async function renew(
 
 export function renewalError({ code, detail, outcome, retryAfterMs }: FailedRenewal): RollcallError {
   return new RollcallError(code, detail, { outcome, ...(retryAfterMs === null ? {} : { retryAfterMs }) });
-}
-
-/**
- * The answer to a request for one write. An instance comes with its revision as `ETag`, which `If-Match`
- * takes.
- */
-export function answerWith(call: RenderContext, result: RegistrySuccess): Answer {
-  const { status, body } = successJson(result, call);
-  return json(status, body, "instance" in result ? { ETag: revisionTag(result.instance.revision) } : {});
 }

@@ -8,16 +8,16 @@ import type { Logger } from "../observability/logger.ts";
 import type { Metrics } from "../observability/metrics.ts";
 import type { ReadinessCheck } from "../diagnosis/member.ts";
 import type { RegistryMember } from "../replica/registry-member.ts";
-import type { Access } from "./access.ts";
-import type { BodyMemory } from "./overload/body-memory.ts";
-import type { RateLimits } from "./overload/rate-limits.ts";
-import type { Policy } from "./policy.ts";
+import type { Access } from "../serving/access.ts";
+import type { BodyMemory } from "../serving/overload/body-memory.ts";
+import type { RateLimits } from "../serving/overload/rate-limits.ts";
+import type { Policy } from "../serving/policy.ts";
 import type { RecentPause } from "../runtime/recent-pause.ts";
-import { PresenceSessions, type PresenceLimits } from "./presence/sessions.ts";
-import { AnswerCache } from "./routes/answer-cache.ts";
-import { Rotation } from "./routes/ordering.ts";
-import type { ArrivalLimits } from "./schema/body.ts";
-import { WatchHub, type WatchLimits } from "./watch/hub.ts";
+import { PresenceSessions, type PresenceLimits } from "../http/presence/sessions.ts";
+import { AnswerCache } from "./answer-cache.ts";
+import { Rotation } from "../serving/ordering.ts";
+import type { ArrivalLimits } from "./body.ts";
+import { WatchHub, type WatchLimits } from "../http/watch/hub.ts";
 
 export interface ServerState {
   readonly metrics: Metrics;

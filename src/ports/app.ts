@@ -23,10 +23,10 @@ import { refuseForeignPages, refuseUnknownHosts } from "./browsers.ts";
 import type { Pipelining } from "./connections/pipelining.ts";
 import type { Route } from "./endpoint.ts";
 import { ClientGone, type Exchange } from "./exchange.ts";
-import type { Turns } from "./overload/turns.ts";
+import type { Turns } from "../serving/overload/turns.ts";
 import { checkPath, endpointAt, type Place } from "./routing.ts";
-import { invalidArgument } from "./schema/invalid.ts";
-import { toRollcallError } from "./schema/problem.ts";
+import { invalidArgument } from "../serving/input/invalid.ts";
+import { toRollcallError } from "./problem.ts";
 import { runningMember, type ServerState } from "./server-state.ts";
 
 export interface AppOptions {

@@ -1,8 +1,8 @@
 /** The headers that change what a request does: `If-Match`, `If-None-Match` and `Idempotency-Key`. */
 
 import type { IncomingMessage } from "node:http";
-import { registryLimits } from "../../registry/limits.ts";
-import { invalidArgument, preview } from "./invalid.ts";
+import { registryLimits } from "../registry/limits.ts";
+import { invalidArgument, preview } from "../serving/input/invalid.ts";
 
 /** A header that an endpoint takes, for /openapi.json. */
 export interface RequestHeader {

@@ -4,15 +4,16 @@
  */
 
 import { z } from "zod";
-import { shorten } from "../../lib/characters.ts";
-import type { FieldError, RollcallError } from "../../lib/errors.ts";
-import { registryLimits } from "../../registry/limits.ts";
-import { instanceStatuses, type InstanceStatus } from "../../registry/model.ts";
-import { compareText, serviceNameChars } from "../../lib/names.ts";
-import type { InstanceFilter } from "../../registry/view.ts";
-import { unknownStaleMs } from "../../replica/registry-member.ts";
-import { fieldErrors, invalidArgument, preview, unknownName } from "./invalid.ts";
-import { integerRule, oneOf, text } from "./schema-parts.ts";
+import { shorten } from "../lib/characters.ts";
+import type { FieldError, RollcallError } from "../lib/errors.ts";
+import { registryLimits } from "../registry/limits.ts";
+import { instanceStatuses, type InstanceStatus } from "../registry/model.ts";
+import { compareText, serviceNameChars } from "../lib/names.ts";
+import type { InstanceFilter } from "../registry/view.ts";
+import { unknownStaleMs } from "../replica/registry-member.ts";
+import { timeouts } from "../serving/timeouts.ts";
+import { fieldErrors, invalidArgument, preview, unknownName } from "../serving/input/invalid.ts";
+import { integerRule, oneOf, text } from "../serving/input/schema-parts.ts";
 
 /** The parameters of an endpoint, by name. The schema of an array makes a parameter repeatable. */
 export type ParameterShape = Readonly<Record<string, z.ZodType>>;
@@ -54,13 +55,6 @@ export function revisionIn(clusterId: string, text: string | undefined): number 
   if (revision === undefined || (counter ?? clusterId) !== clusterId) return null;
   return Number(revision);
 }
-
-export const timeouts = {
-  writeMsDefault: 5_000,
-  writeMsMax: 60_000,
-  waitMsDefault: 5_000,
-  waitMsMax: 600_000,
-} as const;
 
 /** Every write takes these. */
 export const writeParameters = {

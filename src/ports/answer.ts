@@ -3,7 +3,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
 import { unknownStaleMs } from "../replica/registry-member.ts";
 import type { Exchange } from "./exchange.ts";
-import { describeProblem, type ReportedError } from "./schema/problem.ts";
+import { describeProblem, type ReportedError } from "./problem.ts";
 import type { ServerState } from "./server-state.ts";
 
 export type AnswerHeaders = Readonly<Record<string, string>>;

@@ -9,7 +9,7 @@
 import { createHash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { gzipSync } from "node:zlib";
-import { preferred } from "../accept.ts";
+import { preferred } from "./accept.ts";
 
 interface EncodedList {
   readonly body: string | Uint8Array;

@@ -1,8 +1,10 @@
 /** The orders in which discovery can list instances. */
 
-import { AgedMap } from "../../lib/aged-map.ts";
-import { effective, type Instance } from "../../registry/model.ts";
-import type { Order } from "../schema/request-schemas.ts";
+import { AgedMap } from "../lib/aged-map.ts";
+import { effective, type Instance } from "../registry/model.ts";
+
+export const orders = ["id", "random", "weighted", "roundRobin", "near"] as const;
+export type Order = (typeof orders)[number];
 
 /**
  * The turns of this many lists are remembered. The list that was not asked for longest is forgotten, and

@@ -5,21 +5,21 @@
 
 import type { IncomingMessage } from "node:http";
 import type { z } from "zod";
-import { RollcallError } from "../../lib/errors.ts";
-import { memoize } from "../../lib/memoize.ts";
-import { readBody } from "../../net/read-body.ts";
-import { ClientGone, type Exchange } from "../exchange.ts";
-import type { BodyMemory } from "../overload/body-memory.ts";
-import { fieldErrors, invalidArgument, preview } from "./invalid.ts";
-import { scanJson } from "./json-scan.ts";
-import { strict } from "./schema-parts.ts";
+import { RollcallError } from "../lib/errors.ts";
+import { memoize } from "../lib/memoize.ts";
+import { readBody } from "../net/read-body.ts";
+import { ClientGone, type Exchange } from "./exchange.ts";
+import type { BodyMemory } from "../serving/overload/body-memory.ts";
+import { invalidArgument, preview } from "../serving/input/invalid.ts";
+import { jsonDepthMax, parseJson, parseWith } from "../serving/input/json.ts";
+import { strict } from "../serving/input/schema-parts.ts";
 
 export const bodyLimits = {
   /** For one instance. */
   bytesMax: 256 * 1024,
   /** For `/v1/batch`, `/v1/renewals` and a line of `/v1/presence`. */
   bulkBytesMax: 4 * 1024 * 1024,
-  depthMax: 16,
+  depthMax: jsonDepthMax,
 } as const;
 
 export interface ArrivalLimits {
@@ -88,13 +88,6 @@ export const noBody = optionalBody(strict({}));
  */
 export function streamedBody(schema: z.ZodType, mediaTypes: readonly string[]): BodyRule<null> {
   return { schema, mediaTypes, isRequired: true, read: () => Promise.resolve(null) };
-}
-
-/** Checks a parsed document, and throws `invalid_argument` with everything that is wrong. */
-export function parseWith<Schema extends z.ZodType>(schema: Schema, given: unknown): z.output<Schema> {
-  const parsed = schema.safeParse(given);
-  if (parsed.success) return parsed.data;
-  throw invalidArgument(fieldErrors(parsed.error, given));
 }
 
 type BytesOptions = ArrivalLimits & { readonly bytesMax: number };
@@ -211,24 +204,4 @@ function decodeUtf8(bytes: Buffer): string {
   } catch {
     throw invalidArgument([{ pointer: "", detail: "is not valid UTF-8" }]);
   }
-}
-
-/** Parses within the bounds on nesting and keys. Throws `invalid_argument`. */
-export function parseJson(text: string, revive?: Parameters<typeof JSON.parse>[1]): unknown {
-  const { tooDeep, badKey } = scanJson(text, bodyLimits.depthMax);
-  if (tooDeep)
-    throw invalidArgument([
-      { pointer: "", detail: `is nested more than ${bodyLimits.depthMax} levels deep` },
-    ]);
-  let value: unknown;
-  try {
-    value = JSON.parse(text, revive);
-  } catch (error) {
-    // JSON.parse throws only syntax errors. Their message quotes the place, where it may cut a character in
-    // half.
-    const { message } = error as SyntaxError;
-    throw invalidArgument([{ pointer: "", detail: `is not JSON: ${message.toWellFormed()}` }]);
-  }
-  if (badKey !== null) throw invalidArgument([badKey]);
-  return value;
 }

@@ -12,12 +12,12 @@ import { memoize } from "../lib/memoize.ts";
 import type { InstanceKey } from "../registry/model.ts";
 import type { WriteOptions } from "../replica/registry-member.ts";
 import { wasCallerGone } from "../net/caller-gone.ts";
-import { checkScope, type Grant } from "./access.ts";
+import { checkScope, type Grant } from "../serving/access.ts";
 import type { Answer } from "./answer.ts";
 import { ClientGone, type Exchange } from "./exchange.ts";
-import type { Policy } from "./policy.ts";
-import type { BodyRule } from "./schema/body.ts";
-import { invalidArgument } from "./schema/invalid.ts";
+import type { Policy } from "../serving/policy.ts";
+import type { BodyRule } from "./body.ts";
+import { invalidArgument } from "../serving/input/invalid.ts";
 import {
   parseNamed,
   queryOf,
@@ -27,9 +27,9 @@ import {
   writeParameters,
   type Parameters,
   type ParameterShape,
-} from "./schema/parameters.ts";
-import { idempotencyKey, type RequestHeader } from "./schema/preconditions.ts";
-import { name } from "./schema/schema-parts.ts";
+} from "./parameters.ts";
+import { idempotencyKey, type RequestHeader } from "./preconditions.ts";
+import { name } from "../serving/input/schema-parts.ts";
 import { arrivalLimits, runningMember, type RunningMember, type ServerState } from "./server-state.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE" | "OPTIONS";

@@ -4,8 +4,8 @@ import type { IncomingMessage } from "node:http";
 import { Router, type Request, type Response } from "express";
 import { memoize } from "../lib/memoize.ts";
 import type { PathNames, Route } from "./endpoint.ts";
-import { endpointsByPath } from "./endpoints.ts";
-import { invalidArgument } from "./schema/invalid.ts";
+import { endpointsByPath } from "../http/endpoints.ts";
+import { invalidArgument } from "../serving/input/invalid.ts";
 
 export interface Place {
   /**

@@ -8,7 +8,7 @@ import type { Duplex } from "node:stream";
 import { RollcallError } from "../../lib/errors.ts";
 import { commonHeaders } from "../answer.ts";
 import { nextRequestId } from "../exchange.ts";
-import { describeProblem } from "../schema/problem.ts";
+import { describeProblem } from "../problem.ts";
 import type { ServerState } from "../server-state.ts";
 
 export interface UnreadableError extends Error {

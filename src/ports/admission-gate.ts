@@ -4,18 +4,18 @@
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { disconnectAfter, respondProblem } from "../answer.ts";
-import type { App } from "../app.ts";
-import { openExchange } from "../exchange.ts";
-import type { Priority } from "../policy.ts";
-import { endpointAt, type FindPlace, type Place } from "../routing.ts";
-import type { Connections } from "../../net/connections.ts";
-import type { ReportedError } from "../schema/problem.ts";
-import type { ServerState } from "../server-state.ts";
-import type { Admission } from "./admission.ts";
+import { disconnectAfter, respondProblem } from "./answer.ts";
+import type { App } from "./app.ts";
+import { openExchange } from "./exchange.ts";
+import type { Priority } from "../serving/policy.ts";
+import { endpointAt, type FindPlace, type Place } from "./routing.ts";
+import type { Connections } from "../net/connections.ts";
+import type { ReportedError } from "./problem.ts";
+import type { ServerState } from "./server-state.ts";
+import type { Admission } from "../serving/overload/admission.ts";
 import type { Backpressure } from "./backpressure.ts";
-import type { Pressure } from "./pressure.ts";
-import type { Turns } from "./turns.ts";
+import type { Pressure } from "../serving/overload/pressure.ts";
+import type { Turns } from "../serving/overload/turns.ts";
 
 type Handler = (request: IncomingMessage, response: ServerResponse) => void;
 

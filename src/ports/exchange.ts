@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Priority } from "./policy.ts";
+import type { Priority } from "../serving/policy.ts";
 
 export interface Exchange {
   readonly request: IncomingMessage;

@@ -6,8 +6,8 @@
  */
 
 import type { z } from "zod";
-import { RollcallError, type ErrorCode } from "../../lib/errors.ts";
-import type { problem } from "./answer-schemas.ts";
+import { RollcallError, type ErrorCode } from "../lib/errors.ts";
+import type { problem } from "../http/schema/answer-schemas.ts";
 
 interface ProblemKind {
   readonly status: number;

@@ -3,7 +3,7 @@
  * messages of other members. So these stay fast, however many clients there are.
  */
 
-import type { Exchange } from "../exchange.ts";
+import type { Exchange } from "../../ports/exchange.ts";
 
 /** How many requests begin in one turn: a few milliseconds of work. */
 export const requestsPerTurn = 64;

@@ -1,0 +1,32 @@
+/** Parses and validates JSON from clients, within bounds. */
+
+import type { z } from "zod";
+import { fieldErrors, invalidArgument } from "./invalid.ts";
+import { scanJson } from "./json-scan.ts";
+
+export const jsonDepthMax = 16;
+
+/** Checks a parsed document, and throws `invalid_argument` with everything that is wrong. */
+export function parseWith<Schema extends z.ZodType>(schema: Schema, given: unknown): z.output<Schema> {
+  const parsed = schema.safeParse(given);
+  if (parsed.success) return parsed.data;
+  throw invalidArgument(fieldErrors(parsed.error, given));
+}
+
+/** Parses within the bounds on nesting and keys. Throws `invalid_argument`. */
+export function parseJson(text: string, revive?: Parameters<typeof JSON.parse>[1]): unknown {
+  const { tooDeep, badKey } = scanJson(text, jsonDepthMax);
+  if (tooDeep)
+    throw invalidArgument([{ pointer: "", detail: `is nested more than ${jsonDepthMax} levels deep` }]);
+  let value: unknown;
+  try {
+    value = JSON.parse(text, revive);
+  } catch (error) {
+    // JSON.parse throws only syntax errors. Their message quotes the place, where it may cut a character in
+    // half.
+    const { message } = error as SyntaxError;
+    throw invalidArgument([{ pointer: "", detail: `is not JSON: ${message.toWellFormed()}` }]);
+  }
+  if (badKey !== null) throw invalidArgument([badKey]);
+  return value;
+}

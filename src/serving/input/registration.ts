@@ -1,0 +1,96 @@
+/** The rules for the fields of an instance. Every protocol validates its registrations with them. */
+
+import { isIPv4, isIPv6 } from "node:net";
+import { z } from "zod";
+import { withoutBrackets } from "../../lib/host-and-port.ts";
+import { permanentMark } from "../../lib/permanent.ts";
+import { declarationDefaults } from "../../registry/declaration.ts";
+import { registryLimits } from "../../registry/limits.ts";
+import type { Declaration } from "../../registry/model.ts";
+import { integer, listOf, pairs, pattern, status, strict, text } from "./schema-parts.ts";
+
+const hostRule = `must be a host name, an IPv4 or an IPv6 address, without a port, of 1-${registryLimits.hostChars} characters`;
+const host = z
+  .string({ error: hostRule })
+  .max(registryLimits.hostChars, { error: hostRule })
+  .refine(isHost, { error: hostRule })
+  // Two ways to write one address must not be two addresses.
+  .overwrite(withoutBrackets)
+  .describe("Host name, IPv4 or IPv6 address at which clients reach the instance.");
+const port = integer(0, 65_535);
+const scheme = pattern(
+  new RegExp(`^[A-Za-z][A-Za-z0-9+.-]{0,${registryLimits.schemeChars - 1}}$`),
+  `must be a URL scheme such as http or grpc, of 1-${registryLimits.schemeChars} characters`,
+);
+export const version = text(registryLimits.versionChars);
+const zone = text(registryLimits.zoneChars);
+export const weight = integer(0, registryLimits.weightMax).describe(
+  "The chance to come first with `order=weighted`. Instances with 0 come last.",
+);
+export const tags = listOf(text(registryLimits.tagChars), 0, registryLimits.tags);
+const metadataValue = text(registryLimits.metadataValueChars, 0);
+const ttlMs = integer(registryLimits.ttlMsMin, registryLimits.ttlMsMax, "milliseconds").describe(
+  "The instance expires after this time without a renewal.",
+);
+export const session = text(registryLimits.sessionChars).describe(
+  "A random text that a process chooses once. It shows whether a registration is repeated, or comes from another process.",
+);
+
+export const declaration = {
+  host,
+  port,
+  scheme: scheme.optional(),
+  version: version.optional(),
+  zone: zone.optional(),
+  weight: weight.default(declarationDefaults.weight),
+  tags: tags.default([]),
+  metadata: pairs(metadataValue)
+    .default({})
+    .describe(
+      `With \`${permanentMark.join(": ")}\` and the longest TTL, the members renew the lease: for what cannot do so, such as a database.`,
+    ),
+  status: status.default(declarationDefaults.status),
+  ttlMs: ttlMs.default(declarationDefaults.ttlMs),
+};
+
+/** For a merge patch (RFC 7396): null restores the default. */
+export const changes = {
+  host: host.optional(),
+  port: port.optional(),
+  scheme: scheme.nullable().optional(),
+  version: version.nullable().optional(),
+  zone: zone.nullable().optional(),
+  weight: weight.nullable().optional(),
+  tags: tags.nullable().optional(),
+  metadata: pairs(metadataValue.nullable()).nullable().optional(),
+  status: status.nullable().optional(),
+  ttlMs: ttlMs.nullable().optional(),
+};
+
+export const registration = strict({ ...declaration, session: session.optional() }).meta({
+  id: "Registration",
+});
+
+export type Registration = z.output<typeof registration>;
+
+export function toDeclaration(body: Omit<Registration, "session">): Declaration {
+  return {
+    host: body.host,
+    port: body.port,
+    scheme: body.scheme ?? null,
+    version: body.version ?? null,
+    zone: body.zone ?? null,
+    weight: body.weight,
+    tags: body.tags,
+    metadata: Object.entries(body.metadata),
+    status: body.status,
+    ttlMs: body.ttlMs,
+  };
+}
+
+function isHost(text: string): boolean {
+  if (text.includes(":")) return isIPv6(withoutBrackets(text));
+  // Digits and dots are an IPv4 address or a mistake: no top-level domain is a number (RFC 3696, 2).
+  if (/^[\d.]+$/.test(text)) return isIPv4(text);
+  return /^[A-Za-z0-9_](?:[A-Za-z0-9._-]*[A-Za-z0-9_.])?$/.test(text) && !text.includes("..");
+}
