@@ -12,6 +12,7 @@ import type { CommandKind, RegistryEvent } from "../machine/commands.ts";
 import type { Disagreement, ReplicaObserver, WriteOutcome } from "../replica/observer.ts";
 import type { Fitness, StorageFailure } from "../replica/ports.ts";
 import type { Replica } from "../replica/replica.ts";
+import { nodeClock } from "../runtime/node-runtime.ts";
 import type { OpenedStorage } from "../storage/open-member.ts";
 import { Elections } from "./elections.ts";
 
@@ -21,6 +22,9 @@ const expiriesLoggedMax = 20;
 /** A log write slower than this is logged. The disk counts as fast again after a write four times faster. */
 const slowWriteMs = 1_000;
 
+/** At most one failure of a listener is logged in this time. */
+const listenerFailureLogMs = 10_000;
+
 export class LogEvents implements ReplicaObserver {
   readonly #id: NodeId;
   readonly #logger: Logger;
@@ -29,6 +33,7 @@ export class LogEvents implements ReplicaObserver {
   readonly #elections: Elections;
   #leader: NodeId | null = null;
   #isDiskSlow = false;
+  #listenerFailedAtMs = -Infinity;
   /** Disk failures that have not ended yet, by part. */
   readonly #failures = new Map<string, StorageFailure["kind"]>();
   /** Services under expiry protection, as namespace/service. */
@@ -95,6 +100,15 @@ export class LogEvents implements ReplicaObserver {
     for (const _ of expired) this.#metrics.expired();
     this.#countActivity(events);
     this.#logExpiries(expired);
+  }
+
+  listenerFailed(error: unknown): void {
+    this.#metrics.listenerFailed();
+    // The same fault may come with every entry.
+    const nowMs = nodeClock.monotonicMs();
+    if (nowMs - this.#listenerFailedAtMs < listenerFailureLogMs) return;
+    this.#listenerFailedAtMs = nowMs;
+    this.#logger.error({ err: error }, "could not pass on a change: some subscribers may have missed it");
   }
 
   applied(): void {

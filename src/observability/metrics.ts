@@ -135,6 +135,10 @@ export class Metrics {
     "Instances removed because their lease expired.",
   );
   readonly #changes = this.#counter("rollcall_changes_total", "Changes to the registry, by kind.", ["kind"]);
+  readonly #listenerFailures = this.#counter(
+    "rollcall_listener_failures_total",
+    "Errors while a committed change was passed on to subscribers. Each is a bug, and the log has it.",
+  );
   readonly #snapshots = this.#counter(
     "rollcall_snapshots_total",
     "Snapshots sent to other members or installed from them.",
@@ -290,6 +294,10 @@ export class Metrics {
 
   registryChanged(kind: "put" | "delete" | "service" | "keys"): void {
     this.#changes.inc({ kind });
+  }
+
+  listenerFailed(): void {
+    this.#listenerFailures.inc();
   }
 
   expired(): void {

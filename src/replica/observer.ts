@@ -25,6 +25,8 @@ export interface ReplicaObserver {
   raft(event: RaftEvent): void;
   /** In order. `isReplay`: old events, from replaying the log after a start. */
   registryEvents(events: readonly RegistryEvent[], isReplay: boolean): void;
+  /** A listener to the events has thrown. The member and the other listeners go on. */
+  listenerFailed(error: unknown): void;
   applied(index: Index): void;
   /** A client's write was answered. */
   writeEnded(kind: CommandKind, outcome: WriteOutcome, durationMs: number): void;
@@ -49,10 +51,13 @@ export interface ReplicaObserver {
   fatal(error: unknown): void;
 }
 
-/** For tests. It throws fatal errors. */
+/** For tests. It throws the errors that it is told of. */
 export const silentObserver: ReplicaObserver = {
   raft: () => {},
   registryEvents: () => {},
+  listenerFailed: (error) => {
+    throw error;
+  },
   applied: () => {},
   writeEnded: () => {},
   persisted: () => {},

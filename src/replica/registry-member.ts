@@ -5,10 +5,11 @@ import type { RaftStatus } from "../raft/io.ts";
 import { stalenessUnknownMs } from "../raft/staleness.ts";
 import type { Member, NodeId } from "../raft/types.ts";
 import type { ErrorCode, Outcome } from "../lib/errors.ts";
-import type { Command, CommandResult, RegistryEvent } from "../machine/commands.ts";
+import type { Command, CommandResult } from "../machine/commands.ts";
 import type { InstanceKey, InstanceStatus } from "../registry/model.ts";
 import type { MachineView } from "../machine/view.ts";
 import type { MemberReport, PeerView } from "./ports.ts";
+import type { EventListener } from "./driver/applier.ts";
 import type { WatchProgress } from "./cluster/watch-progress.ts";
 
 /** The value of `staleMs` while it is unknown: larger than any age. */
@@ -114,7 +115,7 @@ export interface RegistryMember {
   read(options: ReadOptions): Promise<void>;
 
   /** Called once for each applied entry that changed something, in order of revision. Returns how to stop. */
-  onEvents(listener: (events: readonly RegistryEvent[]) => void): () => void;
+  onEvents(listener: EventListener): () => void;
 
   /** `progress` tells whether every watch open on this member has been sent a revision. */
   setWatchProgress(progress: WatchProgress): void;

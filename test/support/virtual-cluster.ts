@@ -62,6 +62,9 @@ export class VirtualCluster {
   onFatal: (member: NodeId, error: unknown) => void = (_member, error) => {
     throw error;
   };
+  onListenerFailure: (error: unknown) => void = (error) => {
+    throw error;
+  };
   /** The number of snapshot transfers, from the next one on, that break off early. */
   fetchesToBreak = 0;
   newcomers: Pick<BootstrapClient, "identity"> = noNewcomers;
@@ -132,6 +135,7 @@ export class VirtualCluster {
       observer: {
         ...silentObserver,
         raft: (event: RaftEvent) => this.events.push({ member: id, event }),
+        listenerFailed: (error: unknown) => this.onListenerFailure(error),
         fatal: (error: unknown) => this.onFatal(id, error),
       },
     };
