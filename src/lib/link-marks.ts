@@ -1,0 +1,33 @@
+/**
+ * How the copies that a link writes are marked. Links write these marks, and gateways, the command line and the console
+ * read them. The state machine knows nothing of them.
+ */
+
+/** Keys in the metadata of a copied instance. */
+export const linkMarks = {
+  /** The name of the link. It has no dot, so Consul accepts it, and every protocol shows it. */
+  origin: "rollcall-origin",
+  /** A digest of the copied fields. Only on copies that a link of this cluster keeps. */
+  copy: "rollcall.copy",
+  /** On instances of another region that this one may fail over to: the rank of that region, from 1. */
+  failover: "rollcall.failover",
+} as const;
+
+/** The namespace in which each link is a service, with its settings and reports. */
+export const linksNamespace = "rollcall.links";
+
+/** In ZooKeeper, each session that holds copies has an ephemeral child of this node. */
+export const linkSessionsPath = "/rollcall-links";
+
+/**
+ * Whether a link of this cluster keeps this instance. A heartbeat for such a copy comes from a provider that has moved
+ * here, and must be answered with "not found", so that the provider registers.
+ */
+export function isCopy(metadata: readonly (readonly [string, string])[]): boolean {
+  return metadata.some(([key]) => key === linkMarks.copy);
+}
+
+/** The namespace that holds the instances of another region: `default@west`. */
+export function regionNamespace(namespace: string, region: string): string {
+  return `${namespace}@${region}`;
+}
