@@ -11,9 +11,11 @@ import { GrpcError } from "./errors.ts";
 export const prefixBytes = 5;
 
 export function withPrefix(message: Uint8Array): Buffer {
-  const prefix = Buffer.alloc(prefixBytes);
-  prefix.writeUInt32BE(message.length, 1);
-  return Buffer.concat([prefix, message]);
+  const frame = Buffer.allocUnsafe(prefixBytes + message.length);
+  frame[0] = 0;
+  frame.writeUInt32BE(message.length, 1);
+  frame.set(message, prefixBytes);
+  return frame;
 }
 
 /**

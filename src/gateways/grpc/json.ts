@@ -19,6 +19,9 @@ import type { Message } from "./protobuf.ts";
 /** More than for gRPC, because JSON has bytes in base64. */
 const bodyBytesMax = 3 * 1024 * 1024;
 
+/** In the body of one streaming call. */
+const requestsMax = 10_000;
+
 export function jsonRoute(calls: Calls, path: string, method: Method): Route {
   return {
     method: "POST",
@@ -52,16 +55,35 @@ async function answer(calls: Calls, method: Method, state: ServerState, exchange
   };
   const call = calls.admit(arrived, method.policy);
   const body = await readText(exchange, { bytesMax: bodyBytesMax, ...arrivalLimits(call, method.policy) });
-  const message = decode(method.request, body);
+  const texts = method.kind === "unary" ? [body] : jsonValuesIn(body);
+  const messages = texts.map((text) => decode(method.request, text));
   await checkCallerWaits(state, exchange);
-  if (method.kind === "unary") return json(200, method.response.toJson(await method.handle(call, message)));
+  if (method.kind === "unary")
+    return json(200, method.response.toJson(await method.handle(call, messages[0])));
   call.stayOpen();
   const open = (): void => {
-    const stream = new JsonStream(response, method.response, message);
+    const stream = new JsonStream(response, method.response, messages);
     end = (error) => stream.end(error);
     void serve(calls, method, call, stream);
   };
   return { kind: "stream", mediaType: "application/json", headers: {}, open };
+}
+
+/** The body of a streaming call can have several requests, one after the other. Returns at least one text. */
+function jsonValuesIn(body: string): readonly string[] {
+  const texts: string[] = [];
+  let [start, depth, isInString] = [0, 0, false];
+  for (let i = 0; i < body.length; i += 1) {
+    const character = body[i];
+    if (character === '"') isInString = !isInString;
+    else if (isInString) i += character === "\\" ? 1 : 0;
+    else if (character === "{") depth += 1;
+    else if (character === "}" && (depth -= 1) === 0) texts.push(body.slice(start, (start = i + 1)));
+    if (texts.length > requestsMax)
+      throw new GrpcError("invalidArgument", `a body can have at most ${requestsMax} requests`);
+  }
+  const rest = body.slice(start).trim();
+  return rest === "" && texts.length > 0 ? texts : [...texts, rest];
 }
 
 function decode<Value>(type: Message<Value>, body: string): Value {
@@ -87,17 +109,17 @@ async function serve(
   }
 }
 
-/** One request, and a line for each answer. */
+/** The requests of one body, and a line for each response. */
 class JsonStream {
   readonly output: ServerResponse;
   readonly requests: AsyncIterable<unknown>;
   readonly #type: Message<unknown>;
 
-  constructor(output: ServerResponse, type: Message<unknown>, request: unknown) {
+  constructor(output: ServerResponse, type: Message<unknown>, requests: readonly unknown[]) {
     this.output = output;
     this.#type = type;
     this.requests = (async function* () {
-      yield request;
+      yield* requests;
     })();
   }
 

@@ -39,6 +39,8 @@ export interface Message<Value> {
   /** Every field has a value. Skips unknown fields. Throws for bytes that are not such a message. */
   decode(bytes: Uint8Array): Value;
   encode(value: Sendable<Value>): Uint8Array;
+  /** Appends the fields to a larger message. */
+  write(writer: BinaryWriter, value: Sendable<Value>): void;
   /** The same from and to JSON. Answers leave out fields with their default value. */
   fromJson(json: unknown): Value;
   toJson(value: Sendable<Value>): Readonly<Record<string, unknown>>;
@@ -60,7 +62,16 @@ export function message<Described extends Fields>(described: Described): Message
     fields.flatMap((field) => [field.name, camelCase(field.name)].map((name) => [name, field])),
   );
   const absent = Object.fromEntries(fields.map(({ key, kind }) => [key, kind.absent]));
+  const write = (writer: BinaryWriter, given: unknown): void => {
+    for (const { key, number, kind } of fields) {
+      const value = (given as Record<string, unknown>)[key] ?? kind.absent;
+      if (value === kind.absent) continue;
+      if (kind.isRepeated !== true) kind.write(writer.tag(number, kind.wireType), value);
+      else for (const item of value as unknown[]) kind.write(writer.tag(number, kind.wireType), item);
+    }
+  };
   return {
+    write,
     decode: (encoded) => {
       const value: Record<string, unknown> = { ...absent };
       const reader = new BinaryReader(encoded);
@@ -80,11 +91,7 @@ export function message<Described extends Fields>(described: Described): Message
     },
     encode: (given) => {
       const writer = new BinaryWriter();
-      for (const { key, number, kind } of fields) {
-        const value = (given as Record<string, unknown>)[key] ?? kind.absent;
-        for (const item of kind.isRepeated === true ? (value as unknown[]) : [value])
-          if (item !== kind.absent) kind.write(writer.tag(number, kind.wireType), item);
-      }
+      write(writer, given);
       return writer.finish();
     },
     fromJson: (json) => {
@@ -134,15 +141,23 @@ function readFurther(
   return values;
 }
 
-/** A whole number. Beyond 2^53 it loses digits, so identifiers are of the kind `id`. */
+/** Far above any revision or count, and low enough that sums with it stay exact. */
+export const intMax = 2 ** 52;
+
+/** An integer. Larger ones than `intMax` are read as `intMax`, so identifiers are of the kind `id`. */
 export const int: Kind<number> = {
   wireType: WireType.Varint,
   absent: 0,
-  read: (reader) => Number(reader.int64()),
-  write: (writer, value) => writer.int64(value),
+  read: (reader) => clamped(reader.int64()),
+  // The library writes 64 bits through a BigInt, which is several times slower.
+  write: (writer, value) => (value >>> 0 === value ? writer.uint32(value) : writer.int64(value)),
   toJson: String,
-  fromJson: (json) => Number(wholeNumber(json)),
+  fromJson: (json) => clamped(wholeNumber(json)),
 };
+
+function clamped(value: bigint | string): number {
+  return Math.max(-intMax, Math.min(Number(value), intMax));
+}
 
 /** In JSON it is a number. Larger ones are texts there. */
 export const uint32: Kind<number> = { ...int, toJson: (value) => value };
@@ -161,7 +176,10 @@ export const unsignedId: Kind<bigint> = { ...id, toJson: (value) => String(BigIn
 
 function wholeNumber(json: unknown): bigint {
   if (typeof json !== "number" && typeof json !== "string") throw new Error("not a number");
-  return BigInt(json);
+  // The length is checked first, because BigInt takes seconds for millions of digits.
+  const value = String(json).length <= 20 ? BigInt(json) : null;
+  if (value === null || value < -(2n ** 63n) || value >= 2n ** 64n) throw new Error("not a 64-bit integer");
+  return value;
 }
 
 /** One of these names, which only JSON has. Elsewhere it is the position of the name. */
@@ -171,7 +189,7 @@ export function choice(...names: readonly string[]): Kind<number> {
     toJson: (value) => names[value] ?? value,
     fromJson: (json) => {
       const position = typeof json === "number" ? json : names.indexOf(String(json));
-      if (position < 0) throw new Error(`not one of ${names.join(", ")}`);
+      if (!Number.isSafeInteger(position) || position < 0) throw new Error(`not one of ${names.join(", ")}`);
       return position;
     },
   };
@@ -196,7 +214,9 @@ export const bytes: Kind<Uint8Array> = {
   write: (writer, value) => writer.bytes(value),
   toJson: (value) => Buffer.from(value.buffer, value.byteOffset, value.length).toString("base64"),
   fromJson: (json) => {
-    if (typeof json !== "string" || !/^[\w+/-]*={0,2}$/.test(json)) throw new Error("not in base64");
+    // The command `base64` breaks its lines, and Go's decoder accepts that.
+    if (typeof json !== "string" || !/^[\w+/-]*={0,2}$/.test(json.replaceAll(/[\r\n]/g, "")))
+      throw new Error("not valid base64");
     return Buffer.from(json, "base64");
   },
 };
@@ -208,7 +228,7 @@ export const text: Kind<string> = {
   write: (writer, value) => writer.string(value),
   toJson: (value) => value,
   fromJson: (json) => {
-    if (typeof json !== "string") throw new Error("not a text");
+    if (typeof json !== "string") throw new Error("not a string");
     return json;
   },
 };
@@ -221,7 +241,10 @@ export function embedded<Value>(describe: () => Message<Value>): Kind<Value | nu
     wireType: WireType.LengthDelimited,
     absent: null,
     read: (reader) => type().decode(reader.bytes()),
-    write: (writer, value) => writer.bytes(type().encode(value as Sendable<Value>)),
+    write: (writer, value) => {
+      type().write(writer.fork(), value as Sendable<Value>);
+      writer.join();
+    },
     toJson: (value) => type().toJson(value as Sendable<Value>),
     fromJson: (json) => type().fromJson(json),
   };

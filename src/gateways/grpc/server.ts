@@ -29,6 +29,12 @@ const options = {
   settings: { maxConcurrentStreams: 10_000 },
   /** For each connection, in MB: requests that have come in part, and answers that were not read yet. */
   maxSessionMemory: 64,
+  /**
+   * How many calls a client may cancel at once, and then in each second, before its connection is closed. Every watch
+   * of etcd's client ends by a cancellation. Node's defaults are 1,000 and 33.
+   */
+  streamResetBurst: 100_000,
+  streamResetRate: 10_000,
 };
 
 /** The largest message. etcd's own limit is 1.5 MiB for a request, and gRPC adds to it. */
