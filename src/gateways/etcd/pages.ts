@@ -46,7 +46,7 @@ const methodsByPath = {
   "kv/deleterange": "/etcdserverpb.KV/DeleteRange",
   "kv/txn": "/etcdserverpb.KV/Txn",
   "kv/compaction": "/etcdserverpb.KV/Compact",
-  "watch": "/etcdserverpb.Watch/Watch",
+  watch: "/etcdserverpb.Watch/Watch",
   "lease/grant": "/etcdserverpb.Lease/LeaseGrant",
   "lease/revoke": "/etcdserverpb.Lease/LeaseRevoke",
   "kv/lease/revoke": "/etcdserverpb.Lease/LeaseRevoke",

@@ -2,7 +2,7 @@
  * The keys that consumers of frameworks see. Drained providers are not in lists. And consumers of some frameworks see
  * all instances, however they were registered: see `consumers` in `frameworks.ts`. rpcx looks for keys such as
  * `/rpcx_test/Arith/tcp@10.0.0.7:9999`. They are made from the instances for each read, and stored nowhere. Where a
- * real key has the same name, it counts.
+ * stored key has the same name, the stored key wins.
  */
 
 import { compareText } from "../../lib/names.ts";
@@ -13,64 +13,60 @@ import { declarationDefaults } from "../../registry/declaration.ts";
 import { effective, type Instance, type InstanceKey } from "../../registry/model.ts";
 import type { KeyQuery, KeysFound } from "../../keyspace/view.ts";
 import type { MachineView } from "../../machine/view.ts";
-import { describedInstance } from "./described-instance.ts";
+import { describedByKey } from "./described-instance.ts";
 import { isDrained, listChange, type ListChange } from "./drained-providers.ts";
+import { areApart, environmentIn, environmentName } from "./environments.ts";
 import { frameworks, type Consumers } from "./frameworks.ts";
 
+/** Keys have no namespaces, so consumers see only this one. */
 const namespace = "default";
 const listed = { statuses: ["up"] } as const;
 
-const shown = frameworks.flatMap(({ consumers }) => consumers ?? []);
-
-interface Place {
+/** Where the consumers of one framework look for instances. */
+interface Listing {
   /** The beginning of the keys up to the service, such as `etcd//rpcx_test/`. */
   readonly base: string;
-  /** How the name of the service begins. */
-  readonly prefix: string;
-  readonly write: Consumers["write"];
+  readonly environment: string;
+  /** The name of the service, or with `isPrefix` the beginning of several names. */
+  readonly service: string;
+  readonly isPrefix: boolean;
+  readonly consumers: Consumers;
 }
-
-/** Each watch asks again with every change of an instance. Kept, the answer takes a tenth of the time. */
-const places = new WeakMap<KeyRange, Place | null>();
 
 /** Null if no consumers look for instances there. */
-function placeOf(range: KeyRange): Place | null {
-  const known = places.get(range);
-  if (known !== undefined) return known;
-  const place = findPlace(range);
-  places.set(range, place);
-  return place;
-}
-
-function findPlace({ name }: KeyRange): Place | null {
+function listingOf({ name }: KeyRange): Listing | null {
   const root = name.slice(0, name.indexOf("/") + 1);
   const path = name.slice(root.length);
-  for (const { base, write } of shown) {
-    const [begin] = base.exec(path) ?? [];
-    if (begin !== undefined)
-      return { base: root + begin, prefix: path.slice(begin.length).split("/", 1)[0]!, write };
+  for (const { name: framework, consumers } of frameworks) {
+    const begin = consumers?.base.exec(path)?.[0];
+    if (consumers === undefined || begin === undefined) continue;
+    const [service = "", rest] = path.slice(begin.length).split("/", 2);
+    const environment = environmentName(framework, begin.split("/"));
+    return { base: root + begin, environment, service, isPrefix: rest === undefined, consumers };
   }
   return null;
 }
 
-/** The service whose instances are in the range; "" for all services, null for none. */
+/** How the names of the services begin whose instances can be in the range; null for none. */
 export function shownService(range: KeyRange): string | null {
-  return placeOf(range)?.prefix ?? null;
+  return listingOf(range)?.service ?? null;
 }
 
 /** Like `registry.keys`, as consumers see them. The keys that are made from instances have no old revisions. */
 export function readKeys(registry: MachineView, range: KeyRange, query: KeyQuery = {}): KeysFound | null {
   const { limit = Infinity, at } = query;
-  const place = placeOf(range);
-  const except = range.end === undefined ? undefined : (key: Key) => isDrained(registry, key);
-  if (place === null || (at !== undefined && at !== registry.revision))
-    return registry.keys(range, { ...query, except });
+  const listing = listingOf(range);
+  const isList = range.end !== undefined;
+  const except = (key: Key): boolean => (isList && isDrained(registry, key)) || query.except?.(key) === true;
+  if (listing === null || (at !== undefined && at !== registry.revision))
+    return registry.keys(range, { limit, at, except });
   const keys = new Map<string, Key>();
-  const options = { prefix: place.prefix, after: null, limit: Number.MAX_SAFE_INTEGER };
-  for (const { name: service } of registry.services(namespace, options)) {
+  for (const service of servicesOf(registry, listing)) {
     for (const instance of registry.instances(namespace, service, listed)) {
-      const key = keyOf(place, instance);
-      if (isWithin(range, key.name) && !hasLostKey(instance, key)) keys.set(key.name, key);
+      if (isElsewhere(registry, listing, instance) || isOmitted(listing, instance)) continue;
+      const key = keyOf(listing, instance);
+      if (isWithin(range, key.name) && !hasLostKey(instance, key) && query.except?.(key) !== true)
+        keys.set(key.name, key);
     }
   }
   for (const key of registry.keys(range, { except })?.keys ?? []) keys.set(key.name, key);
@@ -78,39 +74,63 @@ export function readKeys(registry: MachineView, range: KeyRange, query: KeyQuery
   return { keys: sorted.slice(0, limit), count: sorted.length };
 }
 
-/** The changes of keys that watches of the range see when an instance changes. */
+function servicesOf(registry: MachineView, { service, isPrefix }: Listing): readonly string[] {
+  if (!isPrefix) return [service];
+  const all = { prefix: service, after: null, limit: Number.MAX_SAFE_INTEGER };
+  return registry.services(namespace, all).map(({ name }) => name);
+}
+
+/** Whether a key in another environment of the same framework has announced the instance. */
+function isElsewhere(registry: MachineView, { environment }: Listing, instance: Instance): boolean {
+  const own = environmentIn(instance.declared);
+  if (own !== undefined) return areApart(environment, own);
+  // Earlier releases did not write it into the metadata.
+  const name = registry.keyNameOf(instance);
+  const key = name === null ? null : registry.key(name);
+  const described = key === null ? undefined : describedByKey(key);
+  return described !== undefined && areApart(environment, environmentIn(described.declared));
+}
+
+function isOmitted({ consumers }: Listing, instance: Instance): boolean {
+  const declared = effective(instance);
+  return declared.status !== "up" || consumers.omits?.(declared) === true;
+}
+
+/**
+ * The changes of keys that watches of the range see when an instance changes.
+ *
+ * @param environmentOf For an instance that was removed, because the event does not tell.
+ */
 export function changesForConsumers(
   registry: MachineView,
   range: KeyRange,
   event: ServiceEvent,
+  environmentOf: (removed: InstanceKey) => string | undefined = () => undefined,
 ): readonly ListChange[] {
+  if (event.type === "service" || (event.type === "put" ? event.instance : event).namespace !== namespace)
+    return [];
   const ofKey = event.type === "put" ? listChange(registry, range, event.instance) : null;
-  const place = placeOf(range);
-  const made = place === null ? [] : changeOfInstance(registry, range, place, event);
-  return ofKey === null ? made : [ofKey, ...made];
+  const listing = listingOf(range);
+  let made: ListChange | null = null;
+  if (listing !== null && event.type === "put") made = changeOfPut(registry, listing, event.instance);
+  // The event knows the id, and not the address. That is enough: rpcx and Kitex, whose keys end with the address,
+  // read the whole range again.
+  if (listing !== null && event.type === "delete" && !areApart(listing.environment, environmentOf(event)))
+    made = { before: removedKey(listing, event), after: null };
+  const name = (made?.after ?? made?.before)?.name;
+  if (name === undefined || !isWithin(range, name) || registry.key(name) !== null) made = null;
+  return [ofKey, made].filter((change) => change !== null);
 }
 
-/**
- * The event of a removal knows the id of the instance, and not its address. That is enough: rpcx and Kitex, whose keys
- * end with the address, read the whole range again.
- */
-function changeOfInstance(
-  registry: MachineView,
-  range: KeyRange,
-  place: Place,
-  event: ServiceEvent,
-): readonly ListChange[] {
-  const { service } = event.type === "put" ? event.instance : event;
-  if (event.type === "service" || !service.startsWith(place.prefix)) return [];
-  const key = event.type === "put" ? keyOf(place, event.instance) : removedKey(place, event);
-  if (!isWithin(range, key.name) || registry.key(key.name) !== null) return [];
-  if (event.type === "delete" || effective(event.instance).status !== "up")
-    return [{ before: key, after: null }];
-  return hasLostKey(event.instance, key) ? [] : [{ before: null, after: key }];
+function changeOfPut(registry: MachineView, listing: Listing, instance: Instance): ListChange | null {
+  if (!instance.service.startsWith(listing.service) || isElsewhere(registry, listing, instance)) return null;
+  const key = keyOf(listing, instance);
+  if (isOmitted(listing, instance)) return { before: key, after: null };
+  return hasLostKey(instance, key) ? null : { before: null, after: key };
 }
 
 /** go-micro reads the id in the value. */
-function removedKey({ base, write }: Place, { service, id }: InstanceKey): Key {
+function removedKey({ base, consumers: { write } }: Listing, { service, id }: InstanceKey): Key {
   const { value } = write({ ...declarationDefaults, host: "", port: 0 }, id, service);
   return { ...unstored, name: `${base}${service}/${id}`, value: Buffer.from(value) };
 }
@@ -119,8 +139,8 @@ function removedKey({ base, write }: Place, { service, id }: InstanceKey): Key {
  * Whether the instance was announced by this very key, which has gone with its lease. Mass-expiry protection keeps
  * the instance for others. For go-micro and kratos, whose ids can be anything, it may have been another client.
  */
-function hasLostKey({ suspect, id }: Instance, { name, value }: Key): boolean {
-  return suspect && describedInstance(name, value)?.id === id;
+function hasLostKey({ suspect, id }: Instance, key: Key): boolean {
+  return suspect && describedByKey(key)?.id === id;
 }
 
 /** For keys that are stored nowhere. */
@@ -134,7 +154,7 @@ export const unstored: Omit<Key, "name"> = {
   value: new Uint8Array(),
 };
 
-function keyOf({ base, write }: Place, instance: Instance): Key {
+function keyOf({ base, consumers: { write } }: Listing, instance: Instance): Key {
   const written = write(effective(instance), instance.id, instance.service);
   return {
     name: `${base}${instance.service}/${written.id}`,

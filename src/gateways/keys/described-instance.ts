@@ -1,19 +1,23 @@
 /**
  * Recognises keys by which providers announce themselves. The member that takes the request does this, never the
- * state machine: what cannot be read is an ordinary key.
+ * state machine: a key that cannot be parsed is an ordinary key.
  */
 
 import { isServiceName } from "../../lib/names.ts";
 import { declarationFault } from "../../registry/declaration.ts";
-import type { DescribedInstance } from "../../keyspace/model.ts";
+import { keyRoots, type DescribedInstance, type Key } from "../../keyspace/model.ts";
 import { registryLimits } from "../../registry/limits.ts";
+import { givenMetadata } from "../given-metadata.ts";
+import { environmentName, withEnvironment } from "./environments.ts";
 import { frameworks, type KeyNames } from "./frameworks.ts";
 
-const patterns = frameworks.map(({ key, read }) => ({ parts: key.split("/"), read }));
+const patterns = frameworks.map((framework) => ({ parts: framework.key.split("/"), framework }));
+
+const decoder = new TextDecoder();
 
 /** `key`: without the root of the protocol. Pass the result on as `Put.instance` for keys with a lease. */
 export function describedInstance(key: string, value: Uint8Array): DescribedInstance | undefined {
-  const described = recognised(key.split("/"), new TextDecoder().decode(value));
+  const described = recognised(key.split("/"), decoder.decode(value));
   if (described === undefined) return undefined;
   const { service, id, declared } = described;
   // The registry would refuse an invalid one, and it can take several times as much in the log as the value.
@@ -21,20 +25,38 @@ export function describedInstance(key: string, value: Uint8Array): DescribedInst
   return isValid && declarationFault(declared, registryLimits) === null ? described : undefined;
 }
 
+/** The same for a key with its root. ZooKeeper's nodes have their depth after the root. */
+export function describedByKey({ name, value }: Pick<Key, "name" | "value">): DescribedInstance | undefined {
+  const start = name.indexOf("/", name.startsWith(keyRoots.zookeeper) ? keyRoots.zookeeper.length : 0);
+  return describedInstance(name.slice(start + 1), value);
+}
+
 function recognised(key: readonly string[], text: string): DescribedInstance | undefined {
   const value = text.startsWith("{") ? parsed(text) : text;
-  for (const { parts, read } of patterns) {
-    const names = namesIn(key.slice(-parts.length), parts);
-    const described = names === null ? undefined : read(names, value);
-    if (described !== undefined) return described;
+  for (const { parts, framework } of patterns) {
+    const names = namesIn(key, parts);
+    const described = names === null ? undefined : framework.read(names, value);
+    if (described === undefined) continue;
+    // A provider cannot set what gateways keep in the metadata.
+    const declared = { ...described.declared, metadata: givenMetadata(described.declared) };
+    if (framework.consumers === undefined) return { ...described, declared };
+    const environment = environmentName(framework.name, key.slice(0, -2));
+    return { ...described, declared: withEnvironment(declared, environment) };
   }
   return undefined;
 }
 
 /** Null if the end of the key does not have the pattern. */
-function namesIn(end: readonly string[], pattern: readonly string[]): KeyNames | null {
-  if (!pattern.every((part, i) => part.startsWith("{") || part === end[i])) return null;
-  const [service = "", id = ""] = end.filter((_, i) => pattern[i]?.startsWith("{"));
+function namesIn(key: readonly string[], pattern: readonly string[]): KeyNames | null {
+  const start = key.length - pattern.length;
+  if (start < 0) return null;
+  let [service, id] = ["", ""];
+  for (const [i, part] of pattern.entries()) {
+    const given = key[start + i]!;
+    if (part === "{service}") service = given;
+    else if (part === "{id}") id = given;
+    else if (part !== given) return null;
+  }
   return { service, id };
 }
 

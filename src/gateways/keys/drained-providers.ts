@@ -8,7 +8,7 @@ import type { DescribedInstance, Key, KeyChange, KeyRange } from "../../keyspace
 import { isWithin } from "../../keyspace/keys-before.ts";
 import type { MachineView } from "../../machine/view.ts";
 import { effective, type Instance } from "../../registry/model.ts";
-import { describedInstance } from "./described-instance.ts";
+import { describedByKey } from "./described-instance.ts";
 
 /** The key is still there: only lists have changed. */
 export interface ListChange extends KeyChange {
@@ -21,8 +21,8 @@ export function isDrained(registry: MachineView, key: Key): boolean {
 }
 
 /** Consumers of rpcx read in the key itself that its provider is inactive, and its own pages list it. */
-function saysUp({ name, value }: Key): boolean {
-  return describedInstance(name, value)?.declared.status === "up";
+function saysUp(key: Key): boolean {
+  return describedByKey(key)?.declared.status === "up";
 }
 
 /**
@@ -49,8 +49,9 @@ export function stillDrained(
   name: string,
   described: DescribedInstance | undefined,
 ): DescribedInstance | undefined {
+  if (described?.declared.status !== "up") return described;
   const key = registry.key(name);
-  if (described?.declared.status !== "up" || key === null || !isDrained(registry, key)) return described;
+  if (key === null || !isDrained(registry, key)) return described;
   const { status } = registry.instanceOf(key)!.declared;
   return { ...described, declared: { ...described.declared, status } };
 }

@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 import type { DescribedInstance } from "../../keyspace/model.ts";
-import { hostAndPort } from "../../lib/host-and-port.ts";
+import { hostAndPort, withoutBrackets } from "../../lib/host-and-port.ts";
 import { declarationDefaults } from "../../registry/declaration.ts";
 import type { Declaration } from "../../registry/model.ts";
 import { endpointsMetadata, endpointsOf } from "../endpoints-of.ts";
@@ -27,6 +27,8 @@ export interface Consumers {
     id: string,
     service: string,
   ) => { readonly id: string; readonly value: string };
+  /** Whether an instance that is up must be left out anyway. */
+  readonly omits?: (declared: Declaration) => boolean;
 }
 
 export interface Framework {
@@ -64,6 +66,9 @@ const texts = z.record(z.string(), z.string()).nullish();
  */
 const rpcxFigures = ["calls", "connections"];
 
+/** Kitex consumers use this weight instead of 0. */
+const kitexWeightDefault = 10;
+
 /** As Curator writes an instance. */
 const curatorInstance = z.object({
   name: z.string(),
@@ -97,7 +102,7 @@ export const frameworks: readonly Framework[] = [
       // As in all of its documentation.
       base: /^\/?rpcx[^/]*\//,
       write: (declared) => {
-        const metadata = Object.fromEntries(givenMetadata(declared));
+        const { weight: _, ...metadata } = Object.fromEntries(givenMetadata(declared));
         const value = new URLSearchParams({ weight: String(declared.weight), ...metadata });
         return { id: `${declared.scheme ?? "tcp"}@${hostAndPort(declared)}`, value: value.toString() };
       },
@@ -162,12 +167,13 @@ export const frameworks: readonly Framework[] = [
     read: ({ service, id }, { network, address, weight, tags }) => {
       if (address !== id) return undefined;
       return instance(service, id, `${network}://${address}`, {
-        weight: weight ?? declarationDefaults.weight,
+        weight: weight || kitexWeightDefault,
         metadata: Object.entries(tags ?? {}),
       });
     },
     consumers: {
       base: /^kitex\/registry-etcd\//,
+      omits: ({ weight }) => weight === 0,
       write: (declared) => {
         const address = hostAndPort(declared);
         const tags = Object.fromEntries(givenMetadata(declared));
@@ -272,7 +278,7 @@ function instance(
     // Names have no brackets.
     id: id.replaceAll(/[[\]]/g, ""),
     declared: {
-      host: host.replaceAll(/[[\]]/g, ""),
+      host: withoutBrackets(host),
       port: Number(port),
       ...declarationDefaults,
       scheme,

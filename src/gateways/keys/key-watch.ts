@@ -9,10 +9,14 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { RegistryEvent } from "../../machine/commands.ts";
 import type { MachineView } from "../../machine/view.ts";
 import { isWithin } from "../../keyspace/keys-before.ts";
-import type { KeyRange } from "../../keyspace/model.ts";
+import type { Key, KeyRange } from "../../keyspace/model.ts";
+import type { InstanceKey } from "../../registry/model.ts";
 import type { RegistryMember } from "../../replica/registry-member.ts";
-import { changesForConsumers, shownService } from "./consumer-keys.ts";
+import { changesForConsumers } from "./consumer-keys.ts";
+import { describedByKey } from "./described-instance.ts";
 import { isDrained, type ListChange } from "./drained-providers.ts";
+import { environmentIn } from "./environments.ts";
+import { WatchIndex } from "./watch-index.ts";
 
 export interface KeyWatcher {
   /** The changes of one transaction within the range. If it returns a promise, everything later waits for that. */
@@ -78,7 +82,7 @@ const turnMs = 5;
 class AllWatches {
   readonly #member: RegistryMember;
   /** Watches that have received all changes up to `#told`. */
-  readonly #following = new WatchIndex();
+  readonly #following = new WatchIndex<KeyWatch>();
   /** Watches that have just started, and may need past changes first. */
   #started = new Set<KeyWatch>();
   #told: number;
@@ -129,7 +133,7 @@ class AllWatches {
   async #tellNews(): Promise<void> {
     const { registry } = this.#member;
     const { revision } = registry;
-    const events = registry.eventsSince(this.#told);
+    const events = this.#following.isEmpty ? [] : registry.eventsSince(this.#told);
     // After this member has installed a snapshot.
     if (events === null) this.#endLost([...this.#following.all()]);
     else await this.#tellEvents(this.#following, events);
@@ -138,11 +142,12 @@ class AllWatches {
 
   /** All together: after a restart thousands of watches may continue from about the same revision. */
   async #tellPast(): Promise<void> {
+    if (this.#started.size === 0) return;
     const started = this.#endLost([...this.#started]);
     this.#started = new Set();
     const from = started.reduce((first, watch) => Math.min(first, watch.from), this.#told + 1);
     const events = this.#member.registry.eventsSince(from - 1) ?? [];
-    const index = new WatchIndex();
+    const index = new WatchIndex<KeyWatch>();
     for (const watch of started) index.add(watch);
     await this.#tellEvents(
       index,
@@ -170,13 +175,13 @@ class AllWatches {
     });
   }
 
-  async #tellEvents(index: WatchIndex, events: readonly RegistryEvent[]): Promise<void> {
-    let deleted: ReadonlySet<string> | null = null;
-    const isDeleted = (name: string): boolean => (deleted ??= deletedKeys(events)).has(name);
+  async #tellEvents(index: WatchIndex<KeyWatch>, events: readonly RegistryEvent[]): Promise<void> {
+    const { registry } = this.#member;
+    const deleted = new DeletedKeys(events);
     for (const event of events) {
-      for (const { range, watches } of index.near(event)) {
+      for (const { range, watches } of index.near(event, registry)) {
         try {
-          const changes = changesWithin(range, event, this.#member.registry, isDeleted);
+          const changes = changesWithin(range, event, registry, deleted);
           if (changes.length > 0) await this.#tellChanges(watches, event.revision, changes);
           else if (this.#isTurnOver) await this.#pause();
         } catch (bug) {
@@ -223,64 +228,11 @@ function endLost(watch: KeyWatch, from: number, bug?: unknown): void {
   }
 }
 
-interface SameRange {
-  readonly range: KeyRange;
-  readonly watches: Set<KeyWatch>;
-}
-
-/** Watches by key or range. Most watch one key, or the same range as others. */
-class WatchIndex {
-  /** By the name of the key. */
-  readonly #ofKeys = new Map<string, SameRange>();
-  readonly #ofRanges = new Map<string, SameRange>();
-
-  *all(): Generator<KeyWatch> {
-    for (const index of [this.#ofKeys, this.#ofRanges])
-      for (const { watches } of index.values()) yield* watches;
-  }
-
-  add(watch: KeyWatch): void {
-    const { range } = watch;
-    const [index, key] = this.#placeOf(range);
-    const same = index.get(key) ?? { range, watches: new Set() };
-    same.watches.add(watch);
-    index.set(key, same);
-  }
-
-  delete(watch: KeyWatch): void {
-    const [index, key] = this.#placeOf(watch.range);
-    const same = index.get(key);
-    same?.watches.delete(watch);
-    if (same?.watches.size === 0) index.delete(key);
-  }
-
-  /** The watches that the event can concern. */
-  *near(event: RegistryEvent): Generator<SameRange> {
-    if (event.type === "keys")
-      for (const change of event.changes) {
-        const same = this.#ofKeys.get(nameOf(change));
-        if (same !== undefined) yield same;
-      }
-    yield* this.#ofRanges.values();
-  }
-
-  #placeOf(range: KeyRange): [index: Map<string, SameRange>, key: string] {
-    return isOneKey(range)
-      ? [this.#ofKeys, range.name]
-      : [this.#ofRanges, JSON.stringify([range.name, range.end])];
-  }
-}
-
-/** Watches by which rpcx looks for one provider are not: that can be an instance without a key. */
-function isOneKey(range: KeyRange): boolean {
-  return range.end === undefined && shownService(range) === null;
-}
-
 function changesWithin(
   range: KeyRange,
   event: RegistryEvent,
   registry: MachineView,
-  isDeleted: (name: string) => boolean,
+  deleted: DeletedKeys,
 ): readonly ListChange[] {
   if (event.type === "keys") {
     const changes = event.changes.filter((change) => isWithin(range, nameOf(change)));
@@ -288,14 +240,43 @@ function changesWithin(
     return changes.filter(({ after }) => after === null || !isDrained(registry, after));
   }
   // A real key that was deleted has an event of its own.
-  return changesForConsumers(registry, range, event).filter((change) => !isDeleted(nameOf(change)));
+  const changes = changesForConsumers(registry, range, event, deleted.environmentOf);
+  return changes.filter((change) => !deleted.has(nameOf(change)));
 }
 
 function nameOf({ before, after }: ListChange): string {
   return (after ?? before)!.name;
 }
 
-function deletedKeys(events: readonly RegistryEvent[]): ReadonlySet<string> {
-  const changes = events.flatMap((event) => (event.type === "keys" ? event.changes : []));
-  return new Set(changes.filter(({ after }) => after === null).map(nameOf));
+/** The keys that some events have deleted. They are looked at only if a watch needs them. */
+class DeletedKeys {
+  readonly #events: readonly RegistryEvent[];
+  #keys: ReadonlyMap<string, Key> | null = null;
+  #environments: ReadonlyMap<string, string | undefined> | null = null;
+
+  constructor(events: readonly RegistryEvent[]) {
+    this.#events = events;
+  }
+
+  get #byName(): ReadonlyMap<string, Key> {
+    return (this.#keys ??= new Map(
+      this.#events
+        .flatMap((event) => (event.type === "keys" ? event.changes : []))
+        .flatMap(({ before, after }) => (after === null && before !== null ? [[before.name, before]] : [])),
+    ));
+  }
+
+  has(name: string): boolean {
+    return this.#byName.has(name);
+  }
+
+  /** The environment of the key that had announced the instance. */
+  readonly environmentOf = ({ service, id }: InstanceKey): string | undefined => {
+    this.#environments ??= new Map(
+      [...this.#byName.values()]
+        .flatMap((key) => (key.lease === "" ? [] : (describedByKey(key) ?? [])))
+        .map((described) => [`${described.service}/${described.id}`, environmentIn(described.declared)]),
+    );
+    return this.#environments.get(`${service}/${id}`);
+  };
 }

@@ -20,10 +20,10 @@ import {
   dataOf,
   descendantCount,
   ephemeralsOf,
-  isServiceOfRpcx,
   nodeAt,
   parentOf,
   pathOf,
+  rpcxRange,
   writeStat,
 } from "./tree.ts";
 import { watched, watchEvents, type Watcher, type Watches } from "./watches.ts";
@@ -175,10 +175,8 @@ function childrenChangedSince(registry: MachineView, revision: number): (path: s
   const events = registry.eventsSince(revision);
   if (events === null) return () => true;
   const parents = new Set<string>();
-  const services = new Set<string>();
+  const ofInstances = events.filter((event) => event.type !== "keys");
   for (const event of events) {
-    if (event.type === "put") services.add(event.instance.service);
-    else if (event.type === "delete") services.add(event.service);
     const changes = event.type === "keys" ? event.changes : changesForConsumers(registry, allNodes, event);
     for (const { before, after } of changes) {
       const { name } = (after ?? before)!;
@@ -186,5 +184,14 @@ function childrenChangedSince(registry: MachineView, revision: number): (path: s
         parents.add(parentOf(pathOf(name)));
     }
   }
-  return (path) => parents.has(path) || [...services].some((service) => isServiceOfRpcx(path, service));
+  const byService = Map.groupBy(
+    ofInstances,
+    (event) => (event.type === "put" ? event.instance : event).service,
+  );
+  return (path) => {
+    const range = rpcxRange(path);
+    if (parents.has(path) || range === null) return parents.has(path);
+    const ofService = byService.get(path.slice(path.lastIndexOf("/") + 1)) ?? [];
+    return ofService.some((event) => changesForConsumers(registry, range, event).length > 0);
+  };
 }

@@ -146,13 +146,14 @@ export function descendantCount(registry: MachineView, path: string): number {
 
 /** Instances that were registered in any way, as consumers of rpcx look for them: see `keys/consumer-keys.ts`. */
 function rpcxChildren(registry: MachineView, path: string): readonly Key[] {
-  if (path.split("/").length !== 3) return [];
-  return rpcxKeys(registry, { name: rpcxName(`${path}/`), end: rpcxName(`${path}0`) });
+  const range = rpcxRange(path);
+  return range === null ? [] : rpcxKeys(registry, range);
 }
 
-/** Whether consumers of rpcx look here for the instances of the service. */
-export function isServiceOfRpcx(path: string, service: string): boolean {
-  return path.startsWith("/rpcx") && path.endsWith(`/${service}`);
+/** The keys of the instances that rpcx consumers see as children of this path; null for other paths. */
+export function rpcxRange(path: string): KeyRange | null {
+  if (!path.startsWith("/rpcx") || path.split("/").length !== 3) return null;
+  return { name: rpcxName(`${path}/`), end: rpcxName(`${path}0`) };
 }
 
 function rpcxKeys(registry: MachineView, range: KeyRange): readonly Key[] {

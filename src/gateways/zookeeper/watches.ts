@@ -4,12 +4,11 @@
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { RegistryEvent } from "../../machine/commands.ts";
 import type { Logger } from "../../observability/logger.ts";
 import type { RegistryMember } from "../../replica/registry-member.ts";
 import type { ListChange } from "../keys/drained-providers.ts";
 import { KeyWatch } from "../keys/key-watch.ts";
-import { allNodes, isServiceOfRpcx, parentOf, pathOf } from "./tree.ts";
+import { allNodes, parentOf, pathOf, rpcxRange } from "./tree.ts";
 
 export const watchEvents = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const;
 export type WatchEvent = (typeof watchEvents)[keyof typeof watchEvents];
@@ -42,22 +41,20 @@ export class Watches {
   readonly #byPath = new Map<string, Map<Watcher, number>>();
   readonly #byWatcher = new Map<Watcher, Set<string>>();
   /** The watched paths where consumers of rpcx may look for instances. */
-  readonly #ofRpcx = new Set<string>();
+  readonly #ofRpcx = new Map<string, KeyWatch>();
   #notified = 0;
 
   constructor(member: RegistryMember, logger: Logger) {
     this.#member = member;
     this.#logger = logger;
     this.#follow();
-    member.onEvents((events) => setImmediate(() => void this.#instancesChanged(events)));
   }
 
   #follow(): void {
     const next = this.#member.registry.revision + 1;
     const watcher = {
-      changed: async (revision: number, changes: readonly ListChange[]) => {
-        for (const change of changes) await this.#nodeChanged(change, revision);
-      },
+      changed: (revision: number, changes: readonly ListChange[]) =>
+        this.#byPath.size === 0 ? undefined : this.#nodesChanged(changes, revision),
       lost: (_: number, bug?: Error) => {
         if (bug !== undefined) this.#report(bug);
         for (const client of this.#byWatcher.keys()) client.lost();
@@ -71,7 +68,7 @@ export class Watches {
     const watchers = this.#byPath.get(path) ?? new Map<Watcher, number>();
     watchers.set(watcher, (watchers.get(watcher) ?? 0) | what);
     this.#byPath.set(path, watchers);
-    if (path.startsWith("/rpcx")) this.#ofRpcx.add(path);
+    if (this.#ofRpcx.get(path)?.isClosed !== false) this.#followInstances(path);
     const paths = this.#byWatcher.get(watcher) ?? new Set();
     this.#byWatcher.set(watcher, paths.add(path));
   }
@@ -96,6 +93,7 @@ export class Watches {
     watchers?.delete(watcher);
     if (watchers?.size === 0) {
       this.#byPath.delete(path);
+      this.#ofRpcx.get(path)?.close();
       this.#ofRpcx.delete(path);
     }
     this.#byWatcher.get(watcher)?.delete(path);
@@ -104,6 +102,10 @@ export class Watches {
   forget(watcher: Watcher): void {
     for (const path of this.#byWatcher.get(watcher) ?? []) this.remove(watcher, path, -1);
     this.#byWatcher.delete(watcher);
+  }
+
+  async #nodesChanged(changes: readonly ListChange[], revision: number): Promise<void> {
+    for (const change of changes) await this.#nodeChanged(change, revision);
   }
 
   async #nodeChanged({ before, after, isOnlyInLists }: ListChange, revision: number): Promise<void> {
@@ -148,14 +150,18 @@ export class Watches {
     this.#logger.error({ err: bug }, "a watch of ZooKeeper failed: this is a bug in Rollcall");
   }
 
-  /** Consumers of rpcx see all instances as children of `/rpcx.../SERVICE`. */
-  async #instancesChanged(events: readonly RegistryEvent[]): Promise<void> {
-    for (const event of events) {
-      if (event.type !== "put" && event.type !== "delete") continue;
-      const service = event.type === "put" ? event.instance.service : event.service;
-      for (const path of this.#ofRpcx)
-        if (isServiceOfRpcx(path, service))
-          await this.#tell(watchEvents.childrenChanged, path, event.revision);
-    }
+  /** rpcx consumers see all instances as children of `/rpcx.../SERVICE`. */
+  #followInstances(path: string): void {
+    const range = rpcxRange(path);
+    if (range === null) return;
+    const watch = new KeyWatch(this.#member, range, this.#member.registry.revision + 1, {
+      changed: (revision) => this.#tell(watchEvents.childrenChanged, path, revision),
+      lost: (_, bug) => {
+        if (bug !== undefined) this.#report(bug);
+        for (const client of this.#byPath.get(path)?.keys() ?? []) client.lost();
+      },
+    });
+    this.#ofRpcx.set(path, watch);
+    watch.start();
   }
 }

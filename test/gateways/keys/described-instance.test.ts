@@ -1,6 +1,7 @@
 /** Recorded keys are instances. Each framework in `frameworks.ts` has at least one. */
 
 import { expect, test } from "vitest";
+import { givenMetadata } from "../../../src/gateways/given-metadata.ts";
 import { describedInstance } from "../../../src/gateways/keys/described-instance.ts";
 import { frameworks } from "../../../src/gateways/keys/frameworks.ts";
 import { declarationFault } from "../../../src/registry/declaration.ts";
@@ -15,7 +16,7 @@ test("every framework has a recorded key", () => {
 
 test.for(Object.entries(recordedKeys))("recognises %s", ([, { key, value, name, declared }]) => {
   const found = describedInstance(key, new TextEncoder().encode(value));
-  expect(found).toMatchObject({ declared });
+  expect({ ...found?.declared, metadata: givenMetadata(found!.declared) }).toMatchObject(declared);
   expect(`${found?.service}/${found?.id}`).toBe(name);
   expect([found?.service, found?.id].every((part) => isServiceName(part ?? ""))).toBe(true);
   expect(declarationFault(found!.declared, registryLimits)).toBeNull();
