@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { zooKeeperErrors } from "../../src/gateways/zookeeper/errors.ts";
-import { JuteReader, JuteWriter } from "../../src/gateways/zookeeper/jute.ts";
+import { JuteReader, JuteWriter } from "../../src/lib/jute.ts";
 import { operations } from "../../src/gateways/zookeeper/operations.ts";
 
 type Operation = keyof typeof operations;

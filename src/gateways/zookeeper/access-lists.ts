@@ -10,7 +10,7 @@ import { createHash } from "node:crypto";
 import { BlockList, isIP } from "node:net";
 import type { MachineView } from "../../machine/view.ts";
 import { ZooKeeperError } from "./errors.ts";
-import { JuteReader, type JuteWriter } from "./jute.ts";
+import { JuteReader, type JuteWriter } from "../../lib/jute.ts";
 import { accessListName, nodeName } from "./tree.ts";
 
 /** Bits, as ZooKeeper sends them. */

@@ -22,7 +22,7 @@ import { allWatchesTold, toldRevision } from "../keys/key-watch.ts";
 import { ZooKeeperError, toZooKeeperError, zooKeeperErrors } from "./errors.ts";
 import { continueSession } from "./continued-sessions.ts";
 import { NoLengthError, requestsFrom } from "./frames.ts";
-import { JuteError, JuteReader, JuteWriter } from "./jute.ts";
+import { JuteError, JuteReader, JuteWriter } from "../../lib/jute.ts";
 import { operationName, operations } from "./operations.ts";
 import { answerRead } from "./reads.ts";
 import { resumedName, sessionLimits, sessionName } from "./tree.ts";

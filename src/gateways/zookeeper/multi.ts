@@ -3,7 +3,7 @@
 import type { OperationResult } from "../../keyspace/model.ts";
 import type { RegistryMember, WriteOptions } from "../../replica/registry-member.ts";
 import { ZooKeeperError, zooKeeperErrors } from "./errors.ts";
-import { JuteWriter, type JuteReader } from "./jute.ts";
+import { JuteWriter, type JuteReader } from "../../lib/jute.ts";
 import { operations } from "./operations.ts";
 import { answerRead, type Reader } from "./reads.ts";
 import { carryOut, readWrite, WriteFailed, type Write, type Writer } from "./writes.ts";

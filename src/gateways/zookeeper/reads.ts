@@ -12,7 +12,7 @@ import {
   type Identity,
 } from "./access-lists.ts";
 import { ZooKeeperError } from "./errors.ts";
-import type { JuteReader, JuteWriter } from "./jute.ts";
+import type { JuteReader, JuteWriter } from "../../lib/jute.ts";
 import { operations } from "./operations.ts";
 import {
   allNodes,

@@ -15,7 +15,7 @@ import type { LeaseState } from "../../keyspace/view.ts";
 import type { MachineView } from "../../machine/view.ts";
 import { readKeys, unstored } from "../keys/consumer-keys.ts";
 import { ZooKeeperError } from "./errors.ts";
-import type { JuteWriter } from "./jute.ts";
+import type { JuteWriter } from "../../lib/jute.ts";
 
 const root = keyRoots.zookeeper;
 

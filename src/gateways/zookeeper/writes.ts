@@ -18,7 +18,7 @@ import {
   type Identities,
 } from "./access-lists.ts";
 import { ZooKeeperError, type ZooKeeperErrorName } from "./errors.ts";
-import { JuteWriter, type JuteReader } from "./jute.ts";
+import { JuteWriter, type JuteReader } from "../../lib/jute.ts";
 import { operations } from "./operations.ts";
 import {
   accessListName,

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
-import type { JuteReader, JuteWriter } from "../../../src/gateways/zookeeper/jute.ts";
+import type { JuteReader, JuteWriter } from "../../../src/lib/jute.ts";
 import { operations } from "../../../src/gateways/zookeeper/operations.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
