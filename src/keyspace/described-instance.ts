@@ -53,7 +53,7 @@ export function removeDescribed(context: KeyspaceContext, key: StoredKey, reason
 export function renewKeyLease(context: KeyspaceContext, lease: KeyLease): void {
   const { state, keyspace, envelope } = context;
   state.leases.move(lease, state.now + lease.lease.ttlMs, state.memberNumber(envelope.member));
-  for (const name of lease.sortedKeys()) {
+  for (const name of [...lease.describing].sort()) {
     const registration = instanceOf(context, keyspace.keys.get(name)!);
     if (registration !== null) keepAlive(context, registration);
   }

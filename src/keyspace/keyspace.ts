@@ -5,6 +5,7 @@ import type { KeyLease } from "./key-lease.ts";
 import type { Key, KeyChange, KeyRange } from "./model.ts";
 import { SortedKeys } from "./sorted-keys.ts";
 import type { StoredKey } from "./stored-key.ts";
+import type { KeyQuery, KeysFound } from "./view.ts";
 
 export class Keyspace {
   readonly #changed: ChangedRecords;
@@ -57,6 +58,20 @@ export class Keyspace {
     if (key !== null) yield key;
   }
 
+  /** See `KeyQuery`. Without `except`, the keys beyond the limit are counted without a visit. */
+  find(range: KeyRange, limit: number, except: KeyQuery["except"]): KeysFound {
+    const keys: Key[] = [];
+    let count = 0;
+    for (const key of this.range(range)) {
+      if (except?.(key) === true) continue;
+      count += 1;
+      if (count <= limit) keys.push(key);
+      else if (except === undefined && range.end !== undefined)
+        return { keys, count: this.keys.count(range.name, range.end) };
+    }
+    return { keys, count };
+  }
+
   /** Updates everything that depends on `keys` after a change. */
   noteChange({
     before,
@@ -68,7 +83,9 @@ export class Keyspace {
     if (before !== null) {
       this.#changed.remove(before);
       this.#count(before, -1);
-      this.lease(before.lease)?.keys.delete(before.name);
+      const lease = this.lease(before.lease);
+      lease?.keys.delete(before.name);
+      lease?.describing.delete(before.name);
       if (this.keyOf(before.incarnation) === before.name) this.#describing.delete(before.incarnation);
     }
     if (after !== null) {
@@ -89,8 +106,11 @@ export class Keyspace {
 
   #index(key: StoredKey): void {
     this.#count(key, 1);
-    this.lease(key.lease)?.keys.add(key.name);
-    if (key.incarnation !== 0) this.#describing.set(key.incarnation, key.name);
+    const lease = this.lease(key.lease);
+    lease?.keys.add(key.name);
+    if (key.incarnation === 0) return;
+    lease?.describing.add(key.name);
+    this.#describing.set(key.incarnation, key.name);
   }
 
   #count(key: Key, sign: 1 | -1): void {

@@ -3,6 +3,7 @@
 import type { KeyspaceContext } from "./context.ts";
 import type { KeyspaceResult, GrantLease, RenewLease, RevokeLease } from "./commands.ts";
 import { failure, type Failure } from "../state/failure.ts";
+import { isInForce } from "../state/versions.ts";
 import { isWhole } from "../registry/declaration.ts";
 import { renewKeyLease } from "./described-instance.ts";
 import { KeyChanges } from "./key-changes.ts";
@@ -35,6 +36,7 @@ export function applyGrantLease(
     { id, ttlMs, atEnd, data: new Uint8Array(data) },
     state.leases.freeSlot(),
     -state.counters.keyLeases,
+    isInForce("leaseOwners", state.counters) ? envelope.by : null,
   );
   state.leases.grant(lease, state.now + ttlMs, state.memberNumber(envelope.member));
   keyspace.addLease(lease);

@@ -12,7 +12,8 @@ export class SortedKeys {
   readonly #chunks: StoredKey[][] = [];
 
   get(name: string): StoredKey | null {
-    const key = this.#chunks[this.#chunkOf(name)]?.[this.#positionIn(this.#chunkOf(name), name)];
+    const number = this.#chunkOf(name);
+    const key = this.#chunks[number]?.[this.#positionIn(number, name)];
     return key?.name === name ? key : null;
   }
 
@@ -50,6 +51,15 @@ export class SortedKeys {
         yield key;
       }
     }
+  }
+
+  /** The number of keys in `range(name, end)`. It visits only their chunks. */
+  count(name: string, end: string): number {
+    if (end <= name) return 0;
+    const [first, last] = [this.#chunkOf(name), this.#chunkOf(end)];
+    let count = this.#positionIn(last, end) - this.#positionIn(first, name);
+    for (let number = first; number < last; number += 1) count += this.#chunks[number]!.length;
+    return count;
   }
 
   *[Symbol.iterator](): Generator<StoredKey> {

@@ -23,8 +23,10 @@ export interface LeaseState extends Lease {
   readonly incarnation: number;
   /** Cluster time at which it ends unless it is renewed. */
   readonly dueAt: number;
+  /** The name of the token that was granted it. Null without a token, and for leases of earlier releases. */
+  readonly owner: string | null;
   /** The names of its keys, in order. */
-  readonly keys: readonly string[];
+  readonly keys: () => readonly string[];
 }
 
 export interface KeyspaceView {

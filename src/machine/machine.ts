@@ -247,17 +247,12 @@ export class Machine implements MachineView {
   }
 
   keys(range: KeyRange, { limit = Infinity, at = this.revision, except }: KeyQuery = {}): KeysFound | null {
-    const present = this.#state.keyspace.range(range);
+    const { keyspace } = this.#state;
     const later = this.eventsSince(at);
     if (later === null) return null;
-    const keys: Key[] = [];
-    let count = 0;
-    for (const key of later.length === 0 ? present : keysBefore(later, range, present)) {
-      if (except?.(key) === true) continue;
-      count += 1;
-      if (count <= limit) keys.push(key);
-    }
-    return { keys, count };
+    if (later.length === 0) return keyspace.find(range, limit, except);
+    const keys = keysBefore(later, range, keyspace.range(range)).filter((key) => except?.(key) !== true);
+    return { keys: keys.slice(0, limit), count: keys.length };
   }
 
   instanceOf(key: Key): Instance | null {
@@ -271,10 +266,7 @@ export class Machine implements MachineView {
   }
 
   lease(id: string): LeaseState | null {
-    const known = this.#state.keyspace.lease(id);
-    if (known === null) return null;
-    const { lease, incarnation, dueAt } = known;
-    return { ...lease, incarnation, dueAt, keys: known.sortedKeys() };
+    return this.#state.keyspace.lease(id)?.state() ?? null;
   }
 
   leases(prefix: string): readonly LeaseState[] {

@@ -53,6 +53,8 @@ export const ruleVersions = {
   // Version 7: instances and services.
 
   // Version 7: keys.
+  /** A lease of keys remembers the name of the token that was granted it. */
+  leaseOwners: 7,
 
   // Version 7: what gateways store.
 

@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { GrantLease } from "../../src/keyspace/commands.ts";
+import { versionBefore } from "../../src/state/versions.ts";
 import { Harness } from "../machine/harness.ts";
 import { bytes, inWords, put, transaction } from "./keys.ts";
 
@@ -63,9 +64,21 @@ test("a key that was written without the lease, or with another one, outlives it
   expect(harness.fails(grant("m", 20_000)).code).toBe("conflict");
   harness.ok(transaction(["a", "b", "c"].map((name) => put(name, "1", { lease: "l" }))));
   harness.ok(transaction([put("a", "2", { lease: "" }), put("b", "2", { lease: "m" })]));
-  expect(harness.registry.lease("m")).toMatchObject({ keys: ["b"], data: bytes("data"), dueAt: 20_000 });
+  expect(harness.registry.lease("m")).toMatchObject({ data: bytes("data"), dueAt: 20_000 });
+  expect(harness.registry.lease("m")?.keys()).toEqual(["b"]);
   harness.pass(10_000);
   expect(keysOf(harness)).toEqual(["a=2", "b=2"]);
   harness.pass(10_000);
   expect(keysOf(harness)).toEqual(["a=2"]);
+});
+
+test("a lease belongs to the token that was granted it, once all members know of owners", () => {
+  const harness = new Harness(versionBefore("leaseOwners"));
+  harness.ok(grant("old", 10_000), { by: "team-a" });
+  harness.version += 1;
+  harness.ok(grant("new", 10_000), { by: "team-a" });
+  harness.ok(grant("open", 10_000), { by: null });
+  harness.restart();
+  const owners = ["old", "new", "open"].map((id) => harness.registry.lease(id)?.owner);
+  expect(owners).toEqual([null, "team-a", null]);
 });

@@ -169,3 +169,19 @@ test("nothing is written for a session that is over", () => {
   expect(harness.fails(write).code).toBe("not_found");
   expect(harness.registry.key("a")?.version).toBe(1);
 });
+
+test("keys beyond the limit of a read are counted exactly", () => {
+  const harness = new Harness();
+  const names = Array.from({ length: 3_000 }, (_, i) => `k${(i * 7_919) % 3_000}`);
+  harness.ok(transaction(names.map((name) => put(name, ""))));
+  for (const [name, end] of [
+    ["", "z"],
+    ["k1", "k2"],
+    ["k15", "k2999"],
+    ["k7", "k7"],
+    ["k9", "k1"],
+  ] as const) {
+    const expected = names.filter((one) => one >= name && one < end).length;
+    expect(harness.registry.keys({ name, end }, { limit: 1 })?.count).toBe(expected);
+  }
+});

@@ -71,7 +71,7 @@ export async function timeToLive(
     ...answer,
     ttl: Math.max(0, Math.floor((lease.dueAt - member.clusterNow()) / 1_000)),
     grantedTtl: lease.ttlMs / 1_000,
-    keys: keys ? lease.keys.map(bytesOf) : [],
+    keys: keys ? lease.keys().map(bytesOf) : [],
   };
 }
 

@@ -44,7 +44,9 @@ function sessionOf(lease: string): bigint {
 
 /** The paths of the nodes that end with a session. */
 export function ephemeralsOf({ keys }: Pick<LeaseState, "keys">): readonly string[] {
-  return keys.filter((name) => isWithin(allNodes, name)).map(pathOf);
+  return keys()
+    .filter((name) => isWithin(allNodes, name))
+    .map(pathOf);
 }
 
 function bytes(path: string): string {

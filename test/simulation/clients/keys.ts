@@ -99,6 +99,6 @@ export function readPair(registry: MachineView, { id }: InstanceKey, violate: Vi
 /** A key has a lease that exists and knows it, or none. */
 export function checkLeases(registry: MachineView, violate: Violate): void {
   for (const { name, lease } of registry.keys({ name: "", end: "~" })?.keys ?? [])
-    if (lease !== "" && registry.lease(lease)?.keys.includes(name) !== true)
+    if (lease !== "" && registry.lease(lease)?.keys().includes(name) !== true)
       violate("leases of keys", `${name} outlives its lease ${lease}`);
 }
