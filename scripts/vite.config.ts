@@ -1,10 +1,12 @@
-// Builds src/console/ into dist/console/, from where members serve it (src/http/routes/console.ts).
+// Builds src/console/ and src/manual/ into dist/console/, from where members serve it (src/http/routes/console.ts).
 
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vite";
+import { manualPlugin } from "./lib/manual.ts";
 
 export default defineConfig(({ mode }) => ({
   root: fileURLToPath(new URL("../src/console", import.meta.url)),
+  plugins: [manualPlugin],
   // Relative, so that a proxy can serve the console below a path.
   base: "./",
   // By this, src/lib/own-command.ts tells a checkout from an installed package.

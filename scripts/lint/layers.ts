@@ -76,7 +76,10 @@ export const layers: Readonly<Record<string, Layer>> = {
     imports: ["client", "config", "diagnosis", "lib", "main.ts", "runtime", "storage"],
     outside: "node and packages",
   },
-  console: { imports: ["client", "diagnosis", "lib"], outside: ["preact", "preact/hooks"] },
+  console: {
+    imports: ["client", "diagnosis", "lib"],
+    outside: ["preact", "preact/hooks", "diff", "virtual:manual"],
+  },
   "main.ts": { imports: "everything", outside: "node and packages" },
 };
 

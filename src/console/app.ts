@@ -2,7 +2,7 @@
 
 import type { AccessRight } from "../lib/access-token.ts";
 import { Live } from "./live.ts";
-import { readRoute, writeRoute, type Route } from "./route.ts";
+import { isOfCluster, readRoute, writeRoute, type Route } from "./route.ts";
 
 /** Changes of the registry are drawn at most this often, milliseconds. What the user does is drawn at once. */
 const drawEveryMs = 250;
@@ -25,7 +25,7 @@ export class App {
     addEventListener("hashchange", ({ oldURL }) => {
       this.#scrolled.set(oldURL, scrollY);
       this.route = readRoute(location.hash);
-      if (this.route.page !== "cluster" && this.route.namespace !== this.live.namespace) this.reconnect();
+      if (!isOfCluster(this.route.page) && this.route.namespace !== this.live.namespace) this.reconnect();
       this.draw();
       this.#begin();
     });

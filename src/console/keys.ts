@@ -4,13 +4,14 @@ import { writeRoute } from "./route.ts";
 
 export const keysInWords = [
   ["/", "search"],
-  ["Esc", "empty the search"],
+  ["Esc", "clear the search"],
   ["j  k", "next and previous row"],
   ["Enter", "open the row"],
   ["g s", "services"],
   ["g h", "history"],
   ["g c", "cluster"],
-  ["?", "these keys"],
+  ["g m", "manual"],
+  ["?", "these shortcuts"],
 ] as const;
 
 /** `showHelp` is called for the question mark. */
@@ -42,6 +43,8 @@ function actionOf(keys: string, showHelp: () => void): (() => void) | null {
       return () => (location.hash = writeRoute({ page: "history" }));
     case "gc":
       return () => (location.hash = writeRoute({ page: "cluster" }));
+    case "gm":
+      return () => (location.hash = writeRoute({ page: "manual" }));
     case "?":
       return showHelp;
     default:

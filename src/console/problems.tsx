@@ -1,17 +1,19 @@
 /** What is wrong and what to do, in the words of `rollcall doctor`. */
 
-import { worstFirst, type Verdict } from "../diagnosis/verdict.ts";
+import { helpAddress, worstFirst, type Verdict } from "../diagnosis/verdict.ts";
 import { Mark } from "./marks.tsx";
 
 export function Problems({ problems }: { readonly problems: readonly Verdict[] }) {
   return (
     <>
-      {worstFirst(problems).map(({ problem, advice }) => (
+      {worstFirst(problems).map(({ code, problem, advice }) => (
         <div class="problem" key={problem}>
           <Mark sign="suspect" />
           <div>
             <p>{problem}</p>
-            <p class="quiet">{advice}</p>
+            <p class="quiet">
+              {advice} <a href={helpAddress(code)}>More in the manual</a>
+            </p>
           </div>
         </div>
       ))}

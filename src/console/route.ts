@@ -3,46 +3,60 @@
  *
  * ```
  *   #/                       the services of namespace "default"
- *   #/?q=tag:blue            those that a search finds
+ *   #/?q=tag:blue            the services that a search finds
  *   #/services/team-a        the services of another namespace
  *   #/services/team-a/pay    one service
- *   #/history/team-a         who left, over all its services
- *   #/configurations/team-a  what clients of Nacos keep there
+ *   #/history/team-a         the history of all its services
+ *   #/configurations/team-a  its configurations
  *   #/cluster                the members
+ *   #/manual/security/tls    a section of the manual
  * ```
  */
 
+const pagesOfNamespace = ["history", "configurations"] as const;
+const pagesOfCluster = ["cluster", "manual"] as const;
+
 export interface Route {
-  readonly page: "services" | "service" | "history" | "configurations" | "cluster";
+  readonly page: "services" | "service" | (typeof pagesOfNamespace)[number] | (typeof pagesOfCluster)[number];
   readonly namespace: string;
   /** Empty except on the page of a service. */
   readonly service: string;
+  /** The rest of the path, which names what is open on the page. */
+  readonly item: readonly string[];
   /** The search text. */
   readonly search: string;
 }
 
-const home: Route = { page: "services", namespace: "default", service: "", search: "" };
+const home: Route = { page: "services", namespace: "default", service: "", item: [], search: "" };
+
+/** Whether the page shows the same for all namespaces. */
+export function isOfCluster(page: string): page is (typeof pagesOfCluster)[number] {
+  return pagesOfCluster.some((one) => one === page);
+}
 
 export function readRoute(fragment: string): Route {
   const [path = "", query = ""] = fragment.replace(/^#/, "").split("?");
-  const [first = "", namespace = home.namespace, service = ""] = path.split("/").slice(1).map(decoded);
-  if (first === "cluster") return { ...home, page: "cluster" };
+  const [first = "", ...rest] = path.split("/").slice(1).map(decoded);
   const search = new URLSearchParams(query).get("q") ?? "";
-  if (first === "history" || first === "configurations") return { ...home, page: first, namespace, search };
-  return { page: service === "" ? "services" : "service", namespace, service, search };
+  if (isOfCluster(first)) return { ...home, page: first, item: rest, search };
+  const [namespace = home.namespace, ...item] = rest;
+  const page = pagesOfNamespace.find((one) => one === first);
+  if (page !== undefined) return { ...home, page, namespace, item, search };
+  const [service = ""] = item;
+  return { ...home, page: service === "" ? "services" : "service", namespace, service, search };
 }
 
 export function writeRoute(route: Partial<Route>): string {
-  const { page, namespace, service, search } = { ...home, ...route };
-  if (page === "cluster") return "#/cluster";
-  const query = search === "" ? "" : `?q=${encodeURIComponent(search)}`;
-  if (page === "services" && namespace === home.namespace) return `#/${query}`;
-  if (page === "history" || page === "configurations") {
-    const place = namespace === home.namespace ? "" : `/${encodeURIComponent(namespace)}`;
-    return `#/${page}${place}${query}`;
-  }
-  const path = [namespace, ...(page === "service" ? [service] : [])].map(encodeURIComponent);
-  return `#/services/${path.join("/")}${query}`;
+  const whole = { ...home, ...route };
+  const query = whole.search === "" ? "" : `?q=${encodeURIComponent(whole.search)}`;
+  return `#/${pathOf(whole).map(encodeURIComponent).join("/")}${query}`;
+}
+
+function pathOf({ page, namespace, service, item }: Route): readonly string[] {
+  if (isOfCluster(page)) return [page, ...item];
+  if (page === "service") return ["services", namespace, service];
+  if (namespace !== home.namespace || item.length > 0) return [page, namespace, ...item];
+  return page === "services" ? [] : [page];
 }
 
 function decoded(part: string): string {

@@ -2,7 +2,7 @@
 
 import { useEffect, useRef } from "preact/hooks";
 import { isTrouble } from "../diagnosis/verdict.ts";
-import { memberUrl, token } from "./api.ts";
+import { token } from "./api.ts";
 import type { App } from "./app.ts";
 import { Banner } from "./banner.tsx";
 import { isForBanner, problemsOfCluster } from "./cluster-state.ts";
@@ -12,9 +12,10 @@ import { ConfigurationsPage, useConfigurations } from "./pages/configurations.ts
 import { ClusterPage } from "./pages/cluster.tsx";
 import { LoginPage } from "./pages/login.tsx";
 import { HistoryPage } from "./pages/history.tsx";
+import { ManualPage } from "./pages/manual.tsx";
 import { ServicePage } from "./pages/service.tsx";
 import { ServicesPage } from "./pages/services.tsx";
-import { writeRoute, type Route } from "./route.ts";
+import { isOfCluster, writeRoute, type Route } from "./route.ts";
 
 export function Shell({ app }: { readonly app: App }) {
   const help = useRef<HTMLDialogElement>(null);
@@ -26,6 +27,7 @@ export function Shell({ app }: { readonly app: App }) {
     history: "History",
     configurations: "Configurations",
     cluster: "Cluster",
+    manual: "Manual",
   };
   const title = page === "service" ? service : titles[page];
   const hasConfigurations = (useConfigurations(app, { search: "", limit: 1 })?.length ?? 0) > 0;
@@ -56,8 +58,8 @@ export function Shell({ app }: { readonly app: App }) {
           <a href={writeRoute({ page: "cluster" })} aria-current={isAt("cluster")}>
             Cluster
           </a>
-          <a class="wide" href={`${memberUrl}/docs`}>
-            API
+          <a href={writeRoute({ page: "manual" })} aria-current={isAt("manual")}>
+            Manual
           </a>
         </nav>
         <ClusterState app={app} />
@@ -68,7 +70,7 @@ export function Shell({ app }: { readonly app: App }) {
         <Page app={app} />
       </main>
       <dialog ref={help} aria-labelledby="keys">
-        <h2 id="keys">Keys</h2>
+        <h2 id="keys">Keyboard shortcuts</h2>
         <dl class="keys">
           {keysInWords.map(([key, meaning]) => (
             <div key={key}>
@@ -90,15 +92,16 @@ export function Shell({ app }: { readonly app: App }) {
 /** A token may reach only one namespace. */
 function leaveForeignNamespace({ route, live }: App): void {
   const only = live.access?.namespace ?? null;
-  if (only !== null && only !== live.namespace && route.page !== "cluster")
+  if (only !== null && only !== live.namespace && !isOfCluster(route.page))
     location.replace(writeRoute({ namespace: only }));
 }
 
 function Page({ app }: { readonly app: App }) {
   const { live, route } = app;
+  if (route.page === "manual") return <ManualPage app={app} />;
   if (live.trouble?.error.code === "unauthenticated") return <LoginPage app={app} />;
   if (live.trouble !== null && !live.registry.isLoaded)
-    return <p class="quiet">This page goes on by itself as soon as the member is ready.</p>;
+    return <p class="quiet">This page loads as soon as the member is ready.</p>;
   switch (route.page) {
     case "services":
       return <ServicesPage app={app} />;

@@ -1,5 +1,7 @@
 /** A verdict: one thing that is wrong, in a sentence with values, and what to do next. */
 
+import { manualAddress } from "../lib/manual.ts";
+
 /**
  * critical: clients are affected, or will be after one more failure. warning: it can wait until the morning. info: it
  * is unusual, and may be intended.
@@ -67,6 +69,11 @@ export type MemberState =
 
 export function verdict(code: Code, about: Omit<Verdict, "code" | "severity">): Verdict {
   return { code, severity: codes[code], ...about };
+}
+
+/** The section of the manual on this problem, as the fragment that follows a member's URL. */
+export function helpAddress(code: Code): string {
+  return manualAddress("troubleshooting", code);
 }
 
 /** The worst first; equal ones stay in their order. */

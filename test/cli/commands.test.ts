@@ -291,6 +291,7 @@ test("doctor finds protected services and overridden instances, and ends with st
     "pay is under mass-expiry protection: 3 of its 3 instances stopped renewing at once",
   );
   expect(printed).toContain("a6 of pay is up with weight 0");
+  expect(printed).toMatch(/Manual: http:\S+\/#\/manual\/troubleshooting\/service_protected\n/);
 });
 
 const member = (id: string, fields: object = {}): object => ({

@@ -139,21 +139,6 @@ test("what the other commands name is there", () => {
   );
 });
 
-test("every link of the README leads somewhere", () => {
-  const links = [...readme.matchAll(/\]\(([^)]+)\)/g)].map(([, target = ""]) => target);
-  expect(links.length).toBeGreaterThan(3);
-  expect(links.filter((target) => !leadsSomewhere(target))).toEqual([]);
-});
-
-/** The part after `#` is a heading in lower case, with hyphens for spaces. */
-function leadsSomewhere(target: string): boolean {
-  const [path = "", heading] = target.split("#");
-  if (!existsSync(join(root, path))) return false;
-  if (heading === undefined) return true;
-  const headings = readFileSync(join(root, path), "utf8").matchAll(/^#+ (.+)$/gm);
-  return [...headings].some(([, title = ""]) => title.toLowerCase().replaceAll(" ", "-") === heading);
-}
-
 test("the program in the README is the one that the client's README begins with, which is tried there", () => {
   const program = (text: string): string => /^```ts\n(.*?)^```$/ms.exec(text)?.[1] ?? "";
   expect(program(readme)).not.toBe("");

@@ -5,6 +5,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { renderPage } from "../../scripts/lib/manual.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -122,15 +123,20 @@ test("every document that is mentioned is in the repository", () => {
   expect(missing).toEqual([]);
 });
 
-test("links in Markdown files lead to files that exist", () => {
+test("links in Markdown files lead to files and headings that exist", () => {
+  const leadsSomewhere = (file: string, link: string): boolean => {
+    const [path = "", anchor] = link.split("#");
+    const target = path === "" ? join(root, file) : join(root, file, "..", path);
+    if (!existsSync(target)) return false;
+    if (anchor === undefined) return true;
+    return renderPage("", readFileSync(target, "utf8")).headings.some((heading) => heading.anchor === anchor);
+  };
   const broken = files
     .filter((file) => file.endsWith(".md"))
-    .flatMap((file) => {
-      const links = [...readFileSync(join(root, file), "utf8").matchAll(/\]\((?!\w+:|#)([^)#\s]+)/g)];
-      return links
-        .map(([, link = ""]) => link)
-        .filter((link) => !existsSync(join(root, file, "..", link)))
-        .map((link) => `${file}: ${link}`);
-    });
+    .flatMap((file) =>
+      [...readFileSync(join(root, file), "utf8").matchAll(/\]\((?!\w+:)([^)\s]+)/g)]
+        .filter(([, link = ""]) => !leadsSomewhere(file, link))
+        .map(([, link]) => `${file}: ${link}`),
+    );
   expect(broken).toEqual([]);
 });

@@ -1,5 +1,5 @@
 import { rollcall } from "../../lib/own-command.ts";
-import { worstFirst, type Code, type Verdict } from "../../diagnosis/verdict.ts";
+import { helpAddress, worstFirst, type Code, type Verdict } from "../../diagnosis/verdict.ts";
 import { counted } from "../../lib/in-words.ts";
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
@@ -22,26 +22,32 @@ export function define(command: Command): void {
     const server = isServerTyped
       ? `\n\nThese commands need --server ${connection.servers.join(",")} too.`
       : "";
+    const consoleUrl = cluster.members.find(({ id }) => id === cluster.member)?.clientUrl;
     const text =
-      problems.length === 0 ? `${looked} All is well.` : `${looked}\n${inWords(problems)}${server}`;
+      problems.length === 0
+        ? `${looked} All is well.`
+        : `${looked}\n${inWords(problems, consoleUrl)}${server}`;
     const json = { members: cluster.members.length, services: services.length, problems };
     printDone(text, json, [...new Set(problems.map(({ code }) => code))]);
     if (problems.length > 0) throw new CommandFailure(exitCodes.failed, "");
   });
 }
 
-function inWords(problems: readonly Verdict[]): string {
+function inWords(problems: readonly Verdict[], consoleUrl: string | undefined): string {
   const seen = new Map<Code, number>();
   const shown = problems.filter(({ code }) => {
     const alike = seen.get(code) ?? 0;
     seen.set(code, alike + 1);
     return alike < shownOfEachCode;
   });
-  const lines = shown.map(({ problem, advice }, index) => `\n${index + 1}. ${problem}\n   ${advice}`);
+  const lines = shown.map(({ code, problem, advice }, index) => {
+    const help = consoleUrl === undefined ? "" : `\n   Manual: ${consoleUrl}/${helpAddress(code)}`;
+    return `\n${index + 1}. ${problem}\n   ${advice}${help}`;
+  });
   const more = problems.length - shown.length;
   if (more > 0) lines.push(`\nAnd ${more} more of the same kinds. All of them: ${rollcall} doctor -o json`);
   return lines.join("\n");
 }
 
 const help = `
-The worst comes first. The exit status is 1 when something is wrong.`;
+The worst problem comes first, each with a link to the manual. The exit status is 1 if there is a problem.`;

@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { instancePath } from "../../client/paths.ts";
+import { manualAddress } from "../../lib/manual.ts";
 import { rollcall } from "../../lib/own-command.ts";
 import { memberUrl } from "../api.ts";
 import { Code } from "../code.tsx";
@@ -14,7 +15,7 @@ export function FirstSteps({ namespace }: { readonly namespace: string }) {
       <h1>Register your first instance</h1>
       <p>
         Nothing is registered {namespace === "default" ? "yet" : `in namespace ${namespace} yet`}. Try one of
-        these, or read about <a href={`${memberUrl}/docs`}>the whole API</a>.
+        these, or read <a href={manualAddress()}>the manual</a>.
       </p>
       <div class="tabs" role="tablist" aria-label="Ways to register">
         {(Object.keys(ways) as (keyof typeof ways)[]).map((name) => (
