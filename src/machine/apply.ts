@@ -20,6 +20,7 @@ import { applyExpire, applyRenew } from "./renew-and-expire.ts";
 import type { MachineState } from "./state.ts";
 import { failure } from "../state/failure.ts";
 import type { Deregister, RegistryResult } from "../registry/commands.ts";
+import { applyReportChecks } from "../registry/apply/checks.ts";
 import { applyDeregister } from "../registry/apply/deregister.ts";
 import { applySetOverride } from "../registry/apply/override.ts";
 import { applyPatch } from "../registry/apply/patch.ts";
@@ -114,6 +115,8 @@ function applyCommand(context: KeyspaceContext, command: Command): CommandResult
       return applyOperations(context, command);
     case "removeService":
       return applyRemoveService(context, command);
+    case "reportChecks":
+      return applyReportChecks(context, command);
     case "transaction":
       return applyTransaction(context, command);
     case "grantLease":

@@ -13,19 +13,25 @@ import type {
   Register,
   RemoveService,
   RenewOne,
+  ReportChecks,
   SetOverride,
   SetSettings,
 } from "../registry/commands.ts";
 import { decode, encode, type FieldReader } from "../lib/message-pack.ts";
 import { leaseFields, readLease, readTransaction, transactionFields } from "../keyspace/codec.ts";
+import { definitionFields, readProbe } from "../registry/check-codec.ts";
+import { checkStatuses } from "../registry/checks.ts";
 import {
   declarationFields,
   healthFields,
   keyFields,
+  monitoringFields,
   readDeclaration,
   readHealth,
   readKey,
+  readMonitoring,
   readSplit,
+  upToLastSet,
 } from "../registry/codec.ts";
 import { instanceStatuses, type ServiceSettings } from "../registry/model.ts";
 import { commandVersion } from "../state/versions.ts";
@@ -61,6 +67,7 @@ export const kindNumbers = {
   grantLease: 13,
   renewLease: 14,
   revokeLease: 15,
+  reportChecks: 16,
 } as const satisfies Record<CommandKind, number>;
 
 /** The result is a copy, because log entries live long and the encoder's buffer holds much else. */
@@ -108,7 +115,10 @@ function commandFields(command: Command): readonly unknown[] {
         command.session,
         command.ifAbsent,
         command.ifRevision,
-        ...(command.health === undefined ? [] : [healthFields(command.health)]),
+        ...upToLastSet([
+          command.health === undefined ? null : healthFields(command.health),
+          command.monitoring === undefined ? null : monitoringFields(command.monitoring),
+        ]),
       ];
     case "renew":
       return [command.incarnations, ...(command.loadPercents === undefined ? [] : [command.loadPercents])];
@@ -129,7 +139,7 @@ function commandFields(command: Command): readonly unknown[] {
         ...(command.reason === undefined ? [] : [command.reason]),
       ];
     case "deregister":
-      return [keyFields(command), command.incarnation];
+      return [keyFields(command), command.incarnation, ...(command.isDisconnect ? [true] : [])];
     case "expire":
       return [];
     case "setOverride":
@@ -139,7 +149,7 @@ function commandFields(command: Command): readonly unknown[] {
         command.namespace,
         command.service,
         thresholdNames.map((name) => command.changes[name] ?? null),
-        ...(command.changes.trafficSplit === undefined ? [] : [command.changes.trafficSplit]),
+        ...laterSettingsFields(command.changes),
       ];
     case "presence":
       return [
@@ -152,6 +162,17 @@ function commandFields(command: Command): readonly unknown[] {
       return [command.operations.map(commandToArray)];
     case "removeService":
       return [command.namespace, command.service];
+    case "reportChecks":
+      return [
+        command.reports.map((one) => [
+          ...keyFields(one),
+          one.incarnation,
+          one.check,
+          one.outcome,
+          one.output,
+        ]),
+        command.voters,
+      ];
     case "transaction":
       return [...transactionFields(command), ...(command.session === undefined ? [] : [command.session])];
     case "grantLease":
@@ -187,6 +208,8 @@ function readCommand(fields: FieldReader): Command {
       return readBatch(fields);
     case kindNumbers.removeService:
       return readRemoveService(fields);
+    case kindNumbers.reportChecks:
+      return readReportChecks(fields);
     case kindNumbers.transaction:
       return {
         kind: "transaction",
@@ -215,7 +238,29 @@ function readRegister(fields: FieldReader): Register {
     session: fields.textOrNull(),
     ifAbsent: fields.boolean(),
     ifRevision: fields.integerOrNull(),
-    ...(fields.hasMore() ? { health: fields.nested("health", readHealth) } : {}),
+    ...(isSet(fields) && { health: fields.nested("health", readHealth) }),
+    ...(isSet(fields) && { monitoring: fields.nested("monitoring", readMonitoring) }),
+  };
+}
+
+/** Whether a field that may be absent or null at the end is there. Moves on if it is null. */
+function isSet(fields: FieldReader): boolean {
+  return fields.hasMore() && !fields.isNull();
+}
+
+function readReportChecks(fields: FieldReader): ReportChecks {
+  return {
+    kind: "reportChecks",
+    reports: fields.list("reports", (item) =>
+      item.nested("report", (report) => ({
+        ...readKey(report),
+        incarnation: report.integerOrNull(),
+        check: report.text(),
+        outcome: report.oneOf([...checkStatuses, "silent"]),
+        output: report.text(),
+      })),
+    ),
+    voters: fields.list("voters", (item) => item.text()),
   };
 }
 
@@ -249,7 +294,12 @@ function readPatch(fields: FieldReader): Patch {
 }
 
 function readDeregister(fields: FieldReader): Deregister {
-  return { kind: "deregister", ...fields.nested("key", readKey), incarnation: fields.integerOrNull() };
+  return {
+    kind: "deregister",
+    ...fields.nested("key", readKey),
+    incarnation: fields.integerOrNull(),
+    ...(fields.hasMore() && fields.boolean() && { isDisconnect: true }),
+  };
 }
 
 /** Reads one field of a patch. An array holds only the fields that the patch changes. */
@@ -269,6 +319,7 @@ const patchReaders: {
     ),
   status: (fields) => fields.oneOfOrNull(instanceStatuses),
   ttlMs: (fields) => fields.integerOrNull(),
+  drained: (fields) => fields.boolean(),
 };
 
 const patchNames = Object.keys(patchReaders) as (keyof Patch["changes"])[];
@@ -317,6 +368,11 @@ const thresholdNames = [
   "protectionHoldMs",
 ] as const satisfies readonly (keyof ServiceSettings)[];
 
+/** Null stands for no change. So a check is in a list, which has null if the check is removed. */
+function laterSettingsFields({ trafficSplit, check }: SetSettings["changes"]): readonly unknown[] {
+  return upToLastSet([trafficSplit ?? null, check === undefined ? null : [check && definitionFields(check)]]);
+}
+
 function readSetSettings(fields: FieldReader): SetSettings {
   const namespace = fields.text();
   const service = fields.text();
@@ -325,7 +381,10 @@ function readSetSettings(fields: FieldReader): SetSettings {
   );
   const changes: Partial<ServiceSettings> = {
     ...Object.fromEntries(values.filter(([, value]) => value !== null)),
-    ...(fields.hasMore() && { trafficSplit: readSplit(fields) }),
+    ...(isSet(fields) && { trafficSplit: readSplit(fields) }),
+    ...(isSet(fields) && {
+      check: fields.nested("change", (inner) => inner.nestedOrNull("check", readProbe)),
+    }),
   };
   return { kind: "setSettings", namespace, service, changes };
 }

@@ -2,6 +2,7 @@
 
 import type { Command } from "./commands.ts";
 import type { KeyRange, Operation, TransactionParts } from "../keyspace/model.ts";
+import { definitionLength } from "../registry/checks.ts";
 import { textLength } from "../registry/declaration.ts";
 import type { Declaration } from "../registry/model.ts";
 import { transactionFault } from "../keyspace/transaction-fault.ts";
@@ -24,6 +25,7 @@ const names: Readonly<Record<Command["kind"], string>> = {
   presence: "presence",
   batch: "batch",
   removeService: "removal of the service",
+  reportChecks: "report of a check",
   transaction: "transaction",
   grantLease: "grant of the lease",
   renewLease: "renewal of the lease",
@@ -40,6 +42,7 @@ export function hasPriority({ kind }: Command): boolean {
   return (
     kind === "renew" ||
     kind === "renewOne" ||
+    kind === "reportChecks" ||
     kind === "deregister" ||
     kind === "renewLease" ||
     kind === "revokeLease"
@@ -79,6 +82,7 @@ function operationsOf({ success, failure }: TransactionParts): readonly Operatio
  */
 export function commandCount(command: Command, entryCommandsMax: number): number {
   if (command.kind === "batch") return command.operations.length;
+  if (command.kind === "reportChecks") return command.reports.length;
   return command.kind === "transaction" && operationsOf(command).some(returnsKeys) ? entryCommandsMax / 8 : 1;
 }
 
@@ -99,7 +103,17 @@ function returnsKeys(operation: Operation): boolean {
 export function commandBytes(command: Command): number {
   switch (command.kind) {
     case "register":
-      return baseBytes + declarationBytes(command.declared);
+      return (
+        baseBytes +
+        declarationBytes(command.declared) +
+        sumOf(
+          command.monitoring?.checks ?? [],
+          ({ definition, initial }) =>
+            baseBytes + definitionLength(definition) + (initial?.output.length ?? 0),
+        )
+      );
+    case "reportChecks":
+      return sumOf(command.reports, ({ check, output }) => baseBytes + check.length + output.length);
     case "renew":
       return baseBytes + command.incarnations.length * incarnationBytes + (command.loadPercents?.length ?? 0);
     case "patch":

@@ -22,6 +22,7 @@ import type {
   RegistrySuccess,
   RemoveService,
   RenewOne,
+  ReportChecks,
   ServiceEvent,
   SetOverride,
   SetSettings,
@@ -81,6 +82,7 @@ export type Command =
   | PresenceChange
   | Batch
   | RemoveService
+  | ReportChecks
   | Transaction
   | GrantLease
   | RenewLease

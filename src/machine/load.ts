@@ -190,6 +190,8 @@ class Loading {
     if (registration.isProtected) service.protectedCount += 1;
     if (!this.state.registry.leases.load(registration)) throw broken(key, "its lease belongs to another");
     this.state.registry.noteOverrideEnd(registration);
+    this.state.registry.noteCheckDeadlines(registration);
+    this.state.registry.byNode.add(registration);
     const [firstEvent] = this.#events;
     if (firstEvent !== undefined && instance.revision >= firstEvent.revision)
       this.#instances.set(instance.revision, instance);

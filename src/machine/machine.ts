@@ -140,7 +140,7 @@ export class Machine implements MachineView {
 
   deadline(key: InstanceKey): number | null {
     const registration = this.#state.registry.catalog.find(key);
-    return registration?.dueAt ?? null;
+    return registration?.instance.hasLease === true ? registration.dueAt : null;
   }
 
   load(key: InstanceKey): number | null {
@@ -183,6 +183,10 @@ export class Machine implements MachineView {
       for (const { instance } of service.sorted()) if (hasChecks(instance)) found.push(instance);
     }
     return found;
+  }
+
+  instancesOn(node: string): readonly Instance[] {
+    return this.#state.registry.byNode.on(node).map(({ instance }) => instance);
   }
 
   explain(namespace: string, service: string, filter: InstanceFilter): ReturnType<MachineView["explain"]> {

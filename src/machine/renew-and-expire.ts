@@ -8,11 +8,12 @@ import { instanceOf, renewKeyLease } from "../keyspace/described-instance.ts";
 import { deleteKeyOf } from "../keyspace/key-changes.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import { endLease } from "../keyspace/leases.ts";
+import { expireCheck } from "../registry/apply/checks.ts";
 import { expireOne } from "../registry/apply/expire.ts";
 import { keepAlive } from "../registry/apply/keep-alive.ts";
 import { endOverride } from "../registry/apply/override.ts";
 import { registryLimits } from "../registry/limits.ts";
-import { Registration } from "../registry/state/registration.ts";
+import { never, Registration } from "../registry/state/registration.ts";
 import type { RegistryState } from "../registry/state/registry-state.ts";
 import type { CommandResult, Renew } from "./commands.ts";
 import { isInForce } from "../state/versions.ts";
@@ -45,7 +46,7 @@ export function applyExpire(context: KeyspaceContext): CommandResult {
     if (due === null || due.at > state.now) break;
     if (due.kind === "override") endOverride(context, due.registration);
     else if (due.kind === "keyLease") expireKeyLease(context, due.lease);
-    else if (expireOne(context, due.registration)) {
+    else if ((due.kind === "check" ? expireCheck : expireOne)(context, due.registration)) {
       expired += 1;
       deleteKeyOf(context, due.registration.incarnation);
     } else suspected += 1;
@@ -54,12 +55,22 @@ export function applyExpire(context: KeyspaceContext): CommandResult {
 }
 
 type Due = { readonly at: number } & (
-  | { readonly kind: "lease" | "override"; readonly registration: Registration }
+  | { readonly kind: "lease" | "override" | "check"; readonly registration: Registration }
   | { readonly kind: "keyLease"; readonly lease: KeyLease }
 );
 
-/** The next thing that is due: a lease, a suspicion (both are the lease's deadline) or an override. */
+/** The next thing that is due: a lease, a suspicion (both are the lease's deadline), an override or a check. */
 export function firstDue(state: RegistryState): Due | null {
+  const other = firstLeaseOrOverride(state);
+  const slot = state.checkEnds.first();
+  const checked = slot < 0 ? null : state.leases.holderOf(slot);
+  const at = state.checkEnds.timeOf(slot);
+  if (checked instanceof Registration && at < (other?.at ?? never))
+    return { kind: "check", at, registration: checked };
+  return other?.at === never ? null : other;
+}
+
+function firstLeaseOrOverride(state: RegistryState): Due | null {
   const lease = state.leases.first();
   if (lease === null) return null;
   const slot = state.overrideEnds.first();

@@ -37,6 +37,7 @@ const kinds = [
   "grantLease",
   "renewLease",
   "revokeLease",
+  "reportChecks",
 ] as const satisfies readonly Success["kind"][];
 
 export function resultToArray(result: CommandResult): unknown[] {
@@ -72,6 +73,8 @@ function successFields(result: Success): readonly unknown[] {
       return [settingsFields(result.settings), result.revision];
     case "presence":
       return [result.connection, result.attached];
+    case "reportChecks":
+      return [result.accepted, result.revision];
     case "batch":
       return [result.results.map(resultToArray), result.revision];
   }
@@ -137,6 +140,13 @@ function readSuccess(kind: Success["kind"], fields: FieldReader): Success {
       const connection = fields.integer();
       return { ok, kind, connection, attached: fields.list("attached", (item) => item.boolean()) };
     }
+    case "reportChecks":
+      return {
+        ok,
+        kind,
+        accepted: fields.list("accepted", (item) => item.boolean()),
+        revision: fields.integer(),
+      };
     case "batch": {
       const results = fields.list("results", (item) => item.nested("result", readResult)) as RegistryResult[];
       return { ok, kind, results, revision: fields.integer() };

@@ -18,6 +18,8 @@ import { ruleVersions, versionBefore } from "../state/versions.ts";
  */
 export function versionOf(command: Command): number {
   if (command.kind === "batch") return Math.max(1, ...command.operations.map(versionOf));
+  if (usesTypedChecks(command)) return ruleVersions.typedChecks;
+  if (usesDrains(command)) return ruleVersions.lastingDrains;
   if (command.kind === "setSettings" && command.changes.trafficSplit !== undefined)
     return ruleVersions.trafficSplits;
   if (needsWideLimits(command)) return ruleVersions.wideLimits;
@@ -25,6 +27,17 @@ export function versionOf(command: Command): number {
     return ruleVersions.transactionSessions;
   if (command.kind === "register" && command.health !== undefined) return ruleVersions.healthRules;
   return laterVersions[command.kind] ?? 1;
+}
+
+function usesTypedChecks(command: Command): boolean {
+  if (command.kind === "register") return command.monitoring !== undefined;
+  if (command.kind === "setSettings") return command.changes.check !== undefined;
+  return command.kind === "reportChecks";
+}
+
+function usesDrains(command: Command): boolean {
+  if (command.kind === "patch") return command.changes.drained !== undefined;
+  return command.kind === "deregister" && command.isDisconnect === true;
 }
 
 /** Whether members that know version 3 at most would refuse the names, tags or metadata. */

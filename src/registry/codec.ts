@@ -5,9 +5,18 @@
 
 import type { FieldReader } from "../lib/message-pack.ts";
 import type { TrafficSplit } from "../lib/traffic-split.ts";
-import type { ServiceEvent } from "./commands.ts";
+import {
+  checkFields,
+  declaredCheckFields,
+  definitionFields,
+  readCheck,
+  readDeclaredCheck,
+  readProbe,
+} from "./check-codec.ts";
+import type { Monitoring, ServiceEvent } from "./commands.ts";
 import {
   instanceStatuses,
+  plainHealth,
   type Declaration,
   type HealthRules,
   type Instance,
@@ -98,6 +107,53 @@ export function readHealth(fields: FieldReader): HealthRules {
   return { keepDownMs: fields.integer(), checks: fields.text() };
 }
 
+export function monitoringFields({ checks, hasLease, node }: Monitoring): readonly unknown[] {
+  return [checks.map(declaredCheckFields), hasLease, node];
+}
+
+export function readMonitoring(fields: FieldReader): Monitoring {
+  return {
+    checks: fields.list("checks", (item) => item.nested("check", readDeclaredCheck)),
+    hasLease: fields.boolean(),
+    node: fields.textOrNull(),
+  };
+}
+
+type Condition = Pick<Instance, keyof typeof plainHealth>;
+
+/** Null for `plainHealth`. */
+function conditionFields(condition: Condition): readonly unknown[] | null {
+  const { hasLease, node, checks, lapsed, drain, inherited } = condition;
+  if (hasLease && checks.length === 0 && !lapsed && (node ?? drain ?? inherited) === null) return null;
+  return [
+    hasLease,
+    node,
+    checks.map(checkFields),
+    lapsed,
+    drain?.reason ?? null,
+    inherited === null ? null : [inherited.status, inherited.reason],
+  ];
+}
+
+function readCondition(fields: FieldReader): Condition {
+  return {
+    hasLease: fields.boolean(),
+    node: fields.textOrNull(),
+    checks: fields.list("checks", (item) => item.nested("check", readCheck)),
+    lapsed: fields.boolean(),
+    drain: fields.isNull() ? null : { reason: fields.text() },
+    inherited: fields.nestedOrNull("inherited", (inner) => ({
+      status: inner.oneOf(["draining", "down"]),
+      reason: inner.text(),
+    })),
+  };
+}
+
+/** Fields at the end that older releases do not know are written only up to the last one that is set. */
+export function upToLastSet(fields: readonly unknown[]): readonly unknown[] {
+  return fields.slice(0, fields.findLastIndex((field) => field !== null) + 1);
+}
+
 /** Everything but the revision: records have it in their key. */
 export function serviceEventFields(event: ServiceEvent): readonly unknown[] {
   switch (event.type) {
@@ -127,8 +183,8 @@ export function instanceFields(instance: Instance): readonly unknown[] {
     instance.registeredAt,
     instance.suspect,
   ];
-  // Most instances have none.
-  return instance.health === null ? fields : [...fields, healthFields(instance.health)];
+  const later = upToLastSet([instance.health && healthFields(instance.health), conditionFields(instance)]);
+  return later.length === 0 ? fields : [...fields, ...later];
 }
 
 export function readInstance(key: InstanceKey, fields: FieldReader): Instance {
@@ -143,7 +199,8 @@ export function readInstance(key: InstanceKey, fields: FieldReader): Instance {
     override: fields.nestedOrNull("override", readOverride),
     registeredAt: fields.integer(),
     suspect: fields.boolean(),
-    health: fields.hasMore() ? fields.nested("health", readHealth) : null,
+    health: fields.hasMore() ? fields.nestedOrNull("health", readHealth) : null,
+    ...((fields.hasMore() ? fields.nestedOrNull("condition", readCondition) : null) ?? plainHealth),
   };
 }
 
@@ -162,8 +219,10 @@ export function settingsFields(settings: ServiceSettings): readonly unknown[] {
     settings.protectionMaxExpiredPercent,
     settings.protectionWindowMs,
     settings.protectionHoldMs,
-    // Most services have none.
-    ...splitFields(settings.trafficSplit),
+    // Most services have neither.
+    ...(settings.check === null
+      ? splitFields(settings.trafficSplit)
+      : [settings.trafficSplit, definitionFields(settings.check)]),
   ];
 }
 
@@ -174,6 +233,7 @@ export function readSettings(fields: FieldReader): ServiceSettings {
     protectionWindowMs: fields.integer(),
     protectionHoldMs: fields.integer(),
     trafficSplit: fields.hasMore() ? readSplit(fields) : [],
+    check: fields.hasMore() ? fields.nested("check", readProbe) : null,
   };
 }
 

@@ -2,6 +2,7 @@
 
 import type { TrafficSplit } from "../lib/traffic-split.ts";
 import type { Failure } from "../state/failure.ts";
+import type { CheckStatus, DeclaredCheck } from "./checks.ts";
 import type {
   Declaration,
   HealthRules,
@@ -21,6 +22,33 @@ export interface Register extends InstanceKey {
   readonly ifRevision: number | null;
   /** Absent: an instance whose lease ends is removed at once. */
   readonly health?: HealthRules;
+  /** Absent for an instance that has only its lease. */
+  readonly monitoring?: Monitoring;
+}
+
+/** How the cluster knows whether an instance is healthy. See the fields of `Instance`. */
+export interface Monitoring {
+  readonly checks: readonly DeclaredCheck[];
+  readonly hasLease: boolean;
+  readonly node: string | null;
+}
+
+export interface CheckReport extends InstanceKey {
+  /** Null for any. */
+  readonly incarnation: number | null;
+  /** Its id. */
+  readonly check: string;
+  /** `silent`: a probe got no response. */
+  readonly outcome: CheckStatus | "silent";
+  readonly output: string;
+}
+
+/** Results of checks. Members report only changes. A TTL check needs every report, and each restarts its time. */
+export interface ReportChecks {
+  readonly kind: "reportChecks";
+  readonly reports: readonly CheckReport[];
+  /** The voters that run probes at present, as the reporting member knows them. Empty if no report is of a probe. */
+  readonly voters: readonly string[];
 }
 
 /**
@@ -52,6 +80,8 @@ export interface Patch extends InstanceKey {
     readonly metadata?: readonly (readonly [key: string, value: string | null])[] | null;
     readonly status?: InstanceStatus | null;
     readonly ttlMs?: number | null;
+    /** Begins or ends an operator's drain. */
+    readonly drained?: boolean;
   };
   readonly incarnation: number | null;
   readonly ifRevision: number | null;
@@ -62,6 +92,8 @@ export interface Patch extends InstanceKey {
 export interface Deregister extends InstanceKey {
   readonly kind: "deregister";
   readonly incarnation: number | null;
+  /** The process did not ask for it, but lost its connection. So a drain waits for it to come back. */
+  readonly isDisconnect?: true;
 }
 
 /** Sets an operator's override, or clears it with null. `endsInMs` counts from the entry's cluster time. */
@@ -147,6 +179,13 @@ export type RegistrySuccess =
       readonly kind: "presence";
       readonly connection: number;
       readonly attached: readonly boolean[];
+    }
+  | {
+      readonly ok: true;
+      readonly kind: "reportChecks";
+      /** For each report: false if the instance, its incarnation or the check is gone. */
+      readonly accepted: readonly boolean[];
+      readonly revision: number;
     }
   | { readonly ok: true; readonly kind: "removeService"; readonly revision: number };
 

@@ -4,6 +4,7 @@
  */
 
 import type { TrafficSplit } from "../lib/traffic-split.ts";
+import { isFailing, isPending, type Check, type ProbeCheck } from "./checks.ts";
 
 export const instanceStatuses = ["up", "starting", "draining", "down"] as const;
 export type InstanceStatus = (typeof instanceStatuses)[number];
@@ -52,16 +53,28 @@ export interface Override {
 }
 
 /**
- * For an instance whose health the cluster watches, as Consul's agent does. It is not part of the declaration,
- * because checks make members open connections. So a token needs a right of its own to set them.
+ * An operator has taken the instance out of use. The drain outlasts reconnects and repeated registrations, and ends
+ * with the process: when it deregisters, or when another process registers under its id.
  */
+export interface Drain {
+  /** May be empty. */
+  readonly reason: string;
+}
+
+/** The status that an instance has because of its node. */
+export interface InheritedStatus {
+  readonly status: "draining" | "down";
+  readonly reason: string;
+}
+
+/** What happens when the heartbeats of an instance stop, if it is not removed at once. */
 export interface HealthRules {
   /**
    * How long the instance stays listed as `down` after its lease has ended, ms of cluster time; 0 to
    * 86,400,000.
    */
   readonly keepDownMs: number;
-  /** The checks that the leader runs, as the gateway encoded them; at most 4096 characters, empty for nothing. */
+  /** Empty, except for probes from before the rule `typedChecks`: see `health/untyped-checks.ts`. */
   readonly checks: string;
 }
 
@@ -87,17 +100,67 @@ export interface Instance extends InstanceKey {
   /** True while it stays listed although its lease is over or its connection broke. */
   readonly suspect: boolean;
   readonly health: HealthRules | null;
+  /** False: it sends no heartbeats, and stays until it is deregistered or one of its checks removes it. */
+  readonly hasLease: boolean;
+  /** The node that it registered on. Use `nodeOf`. */
+  readonly node: string | null;
+  /** Its own checks in the declared order, and then that of its service. */
+  readonly checks: readonly Check[];
+  /** Its lease is over, and `health.keepDownMs` keeps it listed as down. */
+  readonly lapsed: boolean;
+  readonly drain: Drain | null;
+  readonly inherited: InheritedStatus | null;
 }
 
-/** The declaration with the override applied, as clients see it. */
+/** What an instance has when it lives by its lease alone, and nobody has drained it. */
+export const plainHealth = {
+  hasLease: true,
+  node: null,
+  checks: [],
+  lapsed: false,
+  drain: null,
+  inherited: null,
+} as const satisfies Partial<Instance>;
+
+/** The service whose instances stand for nodes. Their ids are the names of the nodes. */
+export const nodesPlace = { namespace: "rollcall.consul", service: "nodes" } as const;
+
+export function isNode({ namespace, service }: InstanceKey): boolean {
+  return namespace === nodesPlace.namespace && service === nodesPlace.service;
+}
+
+/** Consul's clients see the default namespace, and there an instance without a node runs on the node named by its host. */
+export function nodeOf(instance: InstanceKey & Pick<Instance, "node" | "declared">): string | null {
+  if (isNode(instance)) return null;
+  return instance.node ?? (instance.namespace === "default" ? instance.declared.host : null);
+}
+
+/** The beginning of a session that stands for a connection. Another such session may be the same process. */
+export const connectionSession = "connection:";
+
+/**
+ * The status that every protocol shows. It follows from three separate facts: what an operator decided, what the
+ * cluster observes, and what the instance declares. The first line that applies decides, here and in `statusCause`.
+ */
+export function statusOf(instance: Instance): InstanceStatus {
+  const { override, drain, inherited, declared, checks } = instance;
+  if (override !== null && override.status !== null) return override.status;
+  if (drain !== null || inherited?.status === "draining") return "draining";
+  if (declared.status === "draining") return "draining";
+  if (instance.lapsed || inherited !== null || checks.some(isFailing)) return "down";
+  return declared.status === "up" && checks.some(isPending) ? "starting" : declared.status;
+}
+
+/** The declaration as clients see it: with the override applied, and the status of `statusOf`. */
 export function effective(instance: Instance): Declaration {
-  const layer = instance.override;
-  if (layer === null) return instance.declared;
+  const { declared, override } = instance;
+  const status = statusOf(instance);
+  if (override === null && status === declared.status) return declared;
   return {
-    ...instance.declared,
-    weight: layer.weight ?? instance.declared.weight,
-    tags: layer.tags ?? instance.declared.tags,
-    status: layer.status ?? instance.declared.status,
+    ...declared,
+    weight: override?.weight ?? declared.weight,
+    tags: override?.tags ?? declared.tags,
+    status,
   };
 }
 
@@ -119,6 +182,8 @@ export interface ServiceSettings {
   readonly protectionHoldMs: number;
   /** Sorted by version. Default: none. */
   readonly trafficSplit: TrafficSplit;
+  /** A check for every instance of the service. Its id is `serviceCheckId`. Default: none. */
+  readonly check: ProbeCheck | null;
 }
 
 export const defaultServiceSettings: ServiceSettings = {
@@ -127,4 +192,5 @@ export const defaultServiceSettings: ServiceSettings = {
   protectionWindowMs: 30_000,
   protectionHoldMs: 300_000,
   trafficSplit: [],
+  check: null,
 };

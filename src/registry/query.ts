@@ -3,6 +3,7 @@
  */
 
 import { effective, type Declaration, type Instance } from "./model.ts";
+import { statusCause } from "./status.ts";
 import type { InstanceFilter } from "./view.ts";
 
 /** The conditions that a filter leaves out. */
@@ -61,9 +62,8 @@ export function mismatches(instance: Instance, filter: InstanceFilter): readonly
 }
 
 function statusOrigin(instance: Instance): string {
-  const { override } = instance;
-  if (override === null || override.status === null) return "";
-  return ` (an operator's override: ${override.reason})`;
+  const cause = statusCause(instance);
+  return cause === null ? "" : ` (${cause})`;
 }
 
 function quote(text: string | null): string {

@@ -62,6 +62,7 @@ export const historyTypes = [
   "recovered",
   "override",
   "settings",
+  "check",
 ] as const;
 
 export interface HistoryEvent {
@@ -95,7 +96,7 @@ export interface RegistryView {
   readonly instanceCount: number;
 
   instance(key: InstanceKey): Instance | null;
-  /** Cluster time at which the lease ends unless renewed; null when not registered. */
+  /** Cluster time at which the lease ends unless renewed; null when not registered, or without a lease. */
   deadline(key: InstanceKey): number | null;
   /** The share of its capacity that the instance uses, 0 to 1; null when its last renewal did not say. */
   load(key: InstanceKey): number | null;
@@ -106,8 +107,10 @@ export interface RegistryView {
   spellings(namespace: string, service: string): readonly string[];
   /** Sorted by id. All without a filter. */
   instances(namespace: string, service: string, filter?: Partial<InstanceFilter>): readonly Instance[];
-  /** Instances with checks that the leader runs. */
+  /** The instances that have checks or health rules. It takes as long as the services with such instances are large. */
   checkedInstances(): readonly Instance[];
+  /** The instances whose `nodeOf` is this, oldest first. */
+  instancesOn(node: string): readonly Instance[];
   /**
    * For each instance whether the filter returns it, and if not, why: one sentence for each condition that it
    * does not meet.

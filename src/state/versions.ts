@@ -51,6 +51,14 @@ export const ruleVersions = {
   lastChangeStays: 6,
 
   // Version 7: instances and services.
+  /** Instances and services have typed checks, instances may have no lease, and the command `reportChecks`. */
+  typedChecks: 7,
+  /** An instance that is kept as down keeps its declared status, and is kept so after mass-expiry protection too. */
+  observedLapse: 7,
+  /** An operator's drain is a fact of its own, which outlasts a repeated registration. */
+  lastingDrains: 7,
+  /** Instances inherit the status of their node. */
+  nodeStatus: 7,
 
   // Version 7: keys.
   /** A lease of keys remembers the name of the token that was granted it. */

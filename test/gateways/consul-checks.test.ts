@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { ChecksToRun } from "../../src/gateways/consul/checks/definitions.ts";
 import { probe, type Target } from "../../src/gateways/consul/checks/probe.ts";
 import { CheckRunner } from "../../src/gateways/consul/checks/runner.ts";
+import { effective } from "../../src/registry/model.ts";
 import { aKey, register } from "../support/commands.ts";
 import { settle } from "../support/hand-clock.ts";
 import { LocalMember } from "../support/local-member.ts";
@@ -80,7 +81,7 @@ const checked = {
 test("a passing check lists the instance and keeps its lease; a failing one lets it become down", async () => {
   const member = new LocalMember();
   member.commit(checked);
-  const statusOf = (): string | undefined => member.registry.instance(aKey("a"))?.declared.status;
+  const statusOf = (): string | undefined => effective(member.registry.instance(aKey("a"))!).status;
   let isWorking = true;
   let runs = 0;
   const runner = new CheckRunner(member, async () => {

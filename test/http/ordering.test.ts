@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ordered, Rotation, type OrderInput } from "../../src/serving/ordering.ts";
-import type { Instance } from "../../src/registry/model.ts";
+import { plainHealth, type Instance } from "../../src/registry/model.ts";
 import { aDeclaration, aKey } from "../support/commands.ts";
 import { checkProperty } from "../support/property.ts";
 import { seededRandom } from "../support/random.ts";
@@ -18,6 +18,7 @@ function anInstance(id: string, changes: Parameters<typeof aDeclaration>[0] = {}
     registeredAt: 0,
     suspect: false,
     health: null,
+    ...plainHealth,
   };
 }
 

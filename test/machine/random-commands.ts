@@ -6,13 +6,30 @@ import { declarationDefaults } from "../../src/registry/declaration.ts";
 import fc from "fast-check";
 import type { Command, CommandKind } from "../../src/machine/commands.ts";
 import { grantLease, renewLease, revokeLease, transaction } from "../keyspace/random-transactions.ts";
-import { instanceStatuses, type Declaration, type InstanceKey } from "../../src/registry/model.ts";
+import {
+  checkStatuses,
+  probeDefaults,
+  serviceCheckId,
+  type CheckDefinition,
+  type ProbeCheck,
+} from "../../src/registry/checks.ts";
+import {
+  instanceStatuses,
+  nodesPlace,
+  type Declaration,
+  type InstanceKey,
+} from "../../src/registry/model.ts";
 
-const key: fc.Arbitrary<InstanceKey> = fc.record({
+const keyInService: fc.Arbitrary<InstanceKey> = fc.record({
   namespace: fc.constantFrom("default", "default", "default", "default", "blue"),
   service: fc.constantFrom("web", "web", "web", "web", "api"),
   id: fc.constantFrom("a", "b", "c", "d", "e", "f", "g/h 100%"),
 });
+
+const key = fc.oneof(
+  { weight: 9, arbitrary: keyInService },
+  { weight: 1, arbitrary: fc.constant<InstanceKey>({ ...nodesPlace, id: "h" }) },
+);
 
 /** Null nine times of ten: for conditions that would refuse nearly everything. */
 function rarely<Value>(value: fc.Arbitrary<Value>): fc.Arbitrary<Value | null> {
@@ -62,7 +79,48 @@ const health = fc.record({
   checks: fc.constantFrom("", "[]"),
 });
 
+const unnamed = { name: "", notes: "", deregisterAfterMs: null };
+const tcpCheck: ProbeCheck = { kind: "tcp", ...probeDefaults, id: "p", deregisterAfterMs: 3_000 };
+const definition = fc.constantFrom<CheckDefinition>(
+  tcpCheck,
+  { ...tcpCheck, kind: "grpc", service: "s", tls: { verify: true, serverName: null } },
+  {
+    ...tcpCheck,
+    kind: "http",
+    path: "/",
+    method: "GET",
+    headers: [["a", "b"]],
+    body: "",
+    followsRedirects: true,
+  },
+  { kind: "ttl", ...unnamed, id: "t", ttlMs: 1_000, deregisterAfterMs: 1_000 },
+  { kind: "ttl", ...unnamed, id: "u", ttlMs: 2_000 },
+  { kind: "external", ...unnamed, id: "e" },
+);
+const checkStatus = fc.constantFrom(...checkStatuses);
+
+const monitoring = fc.record({
+  checks: fc.array(
+    fc.record(
+      { definition, initial: fc.record({ status: checkStatus, output: text }) },
+      { requiredKeys: ["definition"] },
+    ),
+    { maxLength: 3 },
+  ),
+  hasLease: fc.boolean(),
+  node: maybe(fc.constantFrom("h", "h1")),
+});
+
+const report = fc.record({
+  key,
+  incarnation: rarely(revision),
+  check: fc.constantFrom("p", "t", "u", "e", serviceCheckId),
+  outcome: fc.oneof(checkStatus, fc.constant("silent" as const)),
+  output: text,
+});
+
 const register = fc.oneof(
+  { weight: 2, arbitrary: fc.record({ ...registerFields, monitoring }) },
   { weight: 4, arbitrary: fc.record(registerFields) },
   { weight: 1, arbitrary: fc.record({ ...registerFields, health }) },
 );
@@ -98,6 +156,7 @@ const patchFields = {
       metadata: maybe(fc.array(fc.tuple(text, maybe(text)), { maxLength: 3 })),
       status: maybe(status),
       ttlMs: maybe(ttlMs),
+      drained: fc.boolean(),
     },
     { requiredKeys: [] },
   ),
@@ -107,11 +166,15 @@ const patchFields = {
 
 const patch = fc.oneof(fc.record(patchFields), fc.record({ ...patchFields, reason: text }));
 
-const deregister = fc.record({
-  kind: fc.constant("deregister" as const),
-  key,
-  incarnation: rarely(revision),
-});
+const deregister = fc.record(
+  {
+    kind: fc.constant("deregister" as const),
+    key,
+    incarnation: rarely(revision),
+    isDisconnect: fc.constant(true as const),
+  },
+  { requiredKeys: ["kind", "key", "incarnation"] },
+);
 
 const setOverride = fc.record({
   kind: fc.constant("setOverride" as const),
@@ -166,6 +229,7 @@ const byKind: { readonly [Kind in CommandKind]: fc.Arbitrary<Extract<Command, { 
         protectionWindowMs: fc.constantFrom(1_000, 5_000),
         protectionHoldMs: fc.constantFrom(1_000, 5_000),
         trafficSplit: fc.array(fc.tuple(fc.constantFrom("1", "2"), fc.nat(60)), { maxLength: 3 }),
+        check: maybe(fc.constant({ ...tcpCheck, id: serviceCheckId })),
       },
       { requiredKeys: [] },
     ),
@@ -189,6 +253,11 @@ const byKind: { readonly [Kind in CommandKind]: fc.Arbitrary<Extract<Command, { 
     kind: fc.constant("batch" as const),
     operations: fc.array(operation, { maxLength: 5 }),
   }),
+  reportChecks: fc.record({
+    kind: fc.constant("reportChecks" as const),
+    reports: fc.array(report.map(spread), { maxLength: 12 }),
+    voters: fc.subarray(["n1", "n2", "n3"]),
+  }),
   transaction,
   grantLease,
   renewLease,
@@ -207,6 +276,7 @@ const weights: Record<CommandKind, number> = {
   presence: 3,
   batch: 1,
   removeService: 1,
+  reportChecks: 4,
   transaction: 5,
   grantLease: 2,
   renewLease: 1,

@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { registryLimits } from "../../src/registry/limits.ts";
+import { statusOf } from "../../src/registry/model.ts";
 import { aKey, register } from "../support/commands.ts";
 import { Harness } from "../machine/harness.ts";
 
@@ -14,7 +15,8 @@ test("an instance with health rules is down when its lease ends, and is removed 
   harness.pass(9_999);
   expect(harness.find(aKey("a"))).toMatchObject({ suspect: false, declared: { status: "up" } });
   harness.pass(1);
-  expect(harness.find(aKey("a"))).toMatchObject({ suspect: true, health, declared: { status: "down" } });
+  expect(harness.find(aKey("a"))).toMatchObject({ suspect: true, health, declared: { status: "up" } });
+  expect(statusOf(harness.find(aKey("a")))).toBe("down");
   harness.restart();
   harness.pass(59_999);
   expect(harness.ids()).toEqual(["a"]);
@@ -22,12 +24,13 @@ test("an instance with health rules is down when its lease ends, and is removed 
   expect(harness.ids()).toEqual([]);
 });
 
-test("a renewal with a status brings it back, with a full lease", () => {
+test("a renewal brings it back, with a full lease", () => {
   const harness = new Harness();
   harness.ok(watched);
   harness.pass(10_000);
-  harness.ok({ kind: "renewOne", ...aKey("a"), incarnation: null, status: "up" });
+  harness.ok({ kind: "renewOne", ...aKey("a"), incarnation: null, status: null });
   expect(harness.find(aKey("a"))).toMatchObject({ suspect: false, declared: { status: "up" } });
+  expect(statusOf(harness.find(aKey("a")))).toBe("up");
   expect(harness.registry.deadline(aKey("a"))).toBe(20_000);
 });
 
@@ -36,8 +39,20 @@ test("mass-expiry protection also keeps instances from becoming down", () => {
   const ids = ["a", "b", "c", "d", "e", "f"];
   for (const id of ids) harness.ok({ ...watched, id });
   harness.pass(10_000);
-  const statuses = ids.map((id) => harness.find(aKey(id)).declared.status);
+  const statuses = ids.map((id) => statusOf(harness.find(aKey(id))));
   expect(statuses.filter((status) => status === "up")).toHaveLength(3);
+});
+
+test("after mass-expiry protection an instance is kept as down, like the others", () => {
+  const harness = new Harness();
+  const ids = ["a", "b", "c", "d", "e", "f"];
+  for (const id of ids) harness.ok({ ...watched, id, health: { ...health, keepDownMs: 3_600_000 } });
+  harness.pass(10_000);
+  harness.pass(300_000);
+  expect(harness.registry.service("default", "web")).toMatchObject({
+    instances: { down: 6 },
+    protected: false,
+  });
 });
 
 test("other health rules are another registration; the same ones only renew", () => {

@@ -131,7 +131,7 @@ function checksWith(
   maintenance: { readonly CheckID: string; readonly Name: string },
 ): CheckJson[] {
   const { node, checks } = keptOf(instance);
-  const { status } = effective(instance);
+  const { status } = effective({ ...instance, inherited: null });
   const results = shownResults(instance);
   const indexes = { CreateIndex: instance.incarnation, ModifyIndex: instance.revision };
   const shown = checks.map((check) => ({

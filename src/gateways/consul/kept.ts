@@ -107,7 +107,7 @@ export function readJson(text = "{}"): Readonly<Record<string, unknown>> {
 /** The last result of each check. A check without a result of its own follows the status of the instance. */
 export function resultsOf(instance: Instance): ReadonlyMap<string, Result> {
   const { checks } = keptOf(instance);
-  const { status } = instance.declared;
+  const status = instance.lapsed ? "down" : instance.declared.status;
   const stored = readJson(markOf(instance, marks.results));
   const isExplained = Object.values(stored).some((result) => isResult(result) && result[0] === "critical");
   const isCritical = status !== "up" && status !== "draining" && !isExplained;
@@ -157,5 +157,5 @@ export function asDeclared(
 }
 
 export function isInMaintenance(instance: Instance): boolean {
-  return effective(instance).status === "draining";
+  return effective({ ...instance, inherited: null }).status === "draining";
 }

@@ -4,7 +4,7 @@
  */
 
 import { declarationDefaults } from "../../registry/declaration.ts";
-import type { Instance, InstanceKey } from "../../registry/model.ts";
+import { plainHealth, type Instance, type InstanceKey } from "../../registry/model.ts";
 import { joinNames } from "../../lib/names.ts";
 import type { MachineView } from "../../machine/view.ts";
 import { namespace } from "./call.ts";
@@ -69,5 +69,6 @@ function removed({
     registeredAt: 0,
     suspect: false,
     health: null,
+    ...plainHealth,
   };
 }

@@ -71,7 +71,8 @@ export function singleInstanceJson(member: RegistryMember, instance: Instance): 
 }
 
 export function settingsJson(settings: ServiceSettings): Json {
-  return { ...settings, trafficSplit: Object.fromEntries(settings.trafficSplit) };
+  const { check: _, ...rest } = settings;
+  return { ...rest, trafficSplit: Object.fromEntries(settings.trafficSplit) };
 }
 
 /** As a field of a service that has one. */
@@ -180,6 +181,7 @@ export function successJson(result: RegistrySuccess, context: RenderContext): Re
     case "setSettings":
       return { status: 200, body: { settings: settingsJson(result.settings), revision: result.revision } };
     case "presence":
+    case "reportChecks":
       throw new Error(`a result of kind ${result.kind} has no answer of its own`);
   }
 }

@@ -13,6 +13,11 @@ export function applyDeregister(context: Context, command: Deregister): Registry
   if (registration === null) return notRegistered(command);
   const refused = checkIncarnation(registration, command.incarnation);
   if (refused !== null) return refused;
-  removeInstance(context, registration, "deregistered", { type: "deregistered", reason: null });
+  const mayReturn = command.isDisconnect === true;
+  removeInstance(context, registration, "deregistered", {
+    type: "deregistered",
+    reason: mayReturn ? "its connection ended" : null,
+    mayReturn,
+  });
   return { ok: true, kind: "deregister", revision: state.counters.revision };
 }

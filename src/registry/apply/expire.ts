@@ -2,10 +2,11 @@
  * Handles an instance whose lease has ended: it expires, is kept by mass-expiry protection, or stays listed as down.
  */
 
+import { isInForce } from "../../state/versions.ts";
 import { mayExpire, protectionReason } from "../state/protection.ts";
 import type { Registration } from "../state/registration.ts";
 import type { RegistryState } from "../state/registry-state.ts";
-import { changeService, removeInstance, type Context } from "./change.ts";
+import { changeService, endProtectionOfOne, removeInstance, type Context } from "./change.ts";
 import { lastRenewalOf, suspect } from "./keep-alive.ts";
 
 /** Returns false if the instance stays listed for now. */
@@ -20,7 +21,9 @@ export function expireOne(context: Context, registration: Registration): boolean
     return false;
   }
   const { health } = registration.instance;
-  if (suspicion === null && health !== null && health.keepDownMs > 0) {
+  const isFirstEnd =
+    suspicion === null || (registration.isProtected && isInForce("observedLapse", state.counters));
+  if (isFirstEnd && health !== null && health.keepDownMs > 0) {
     keepDown(context, registration, health.keepDownMs);
     return false;
   }
@@ -48,14 +51,12 @@ function keepDown(context: Context, registration: Registration, keepDownMs: numb
   const { state } = context;
   const { declared } = registration.instance;
   const reason = `down: ${expiryReason(state, registration)}`;
-  suspect(
-    context,
-    registration,
-    { cause: "down", until: state.now + keepDownMs, reason },
-    {
-      declared: { ...declared, status: "down" },
-    },
-  );
+  const wasProtected = registration.isProtected;
+  const changes = isInForce("observedLapse", state.counters)
+    ? { lapsed: true }
+    : { declared: { ...declared, status: "down" as const } };
+  suspect(context, registration, { cause: "down", until: state.now + keepDownMs, reason }, changes);
+  if (wasProtected) endProtectionOfOne(context, state.catalog.serviceOf(registration.instance));
 }
 
 function expiryReason(state: RegistryState, registration: Registration): string {

@@ -1,7 +1,7 @@
 /** Extends leases and ends suspicions, for renewals and for every other command that shows that a client is alive. */
 
 import type { Instance } from "../model.ts";
-import type { Registration, Suspicion } from "../state/registration.ts";
+import { never, type Registration, type Suspicion } from "../state/registration.ts";
 import {
   changeInstance,
   endProtectionOfOne,
@@ -14,8 +14,12 @@ import {
  * Starts the lease again from the entry's own time. An overdue instance that is still listed may renew too.
  */
 export function renewLease({ state, envelope }: Context, registration: Registration): void {
-  const dueAt = state.now + registration.instance.declared.ttlMs;
-  state.leases.move(registration, dueAt, state.memberNumber(envelope.member));
+  state.leases.move(registration, leaseEnd(registration, state.now), state.memberNumber(envelope.member));
+}
+
+/** When a lease ends that begins now. */
+export function leaseEnd({ instance }: Registration, now: number): number {
+  return instance.hasLease ? now + instance.declared.ttlMs : never;
 }
 
 /** A renewal that changes nothing else. It is visible only if it ends a suspicion. Returns whether it did. */
@@ -35,7 +39,7 @@ export function changeAlive(
 ): Instance {
   const wasProtected = registration.isProtected;
   registration.suspicion = null;
-  const instance = changeInstance(context, registration, { ...changes, suspect: false }, note);
+  const instance = changeInstance(context, registration, { ...changes, suspect: false, lapsed: false }, note);
   if (wasProtected) endProtectionOfOne(context, context.state.catalog.serviceOf(instance));
   return instance;
 }
@@ -45,14 +49,14 @@ export function suspect(
   context: Context,
   registration: Registration,
   why: { readonly cause: Suspicion["cause"]; readonly until: number; readonly reason: string },
-  changes: Pick<InstanceChanges, "declared"> = {},
+  changes: Pick<InstanceChanges, "declared" | "lapsed"> | null = null,
 ): void {
   const { state } = context;
   const lastRenewal = lastRenewalOf(registration);
   registration.suspicion = { cause: why.cause, lastRenewal };
   state.leases.move(registration, why.until, registration.via);
   state.changed.put(registration);
-  if (registration.instance.suspect) return;
+  if (registration.instance.suspect && changes === null) return;
   const note = { type: "suspect", reason: why.reason, lastRenewal } as const;
   changeInstance(context, registration, { ...changes, suspect: true }, note);
 }

@@ -7,7 +7,8 @@ import { hasAtMost } from "../../lib/characters.ts";
 import type { RegistryResult, Patch } from "../commands.ts";
 import { changedFields, declarationFault, patchedDeclaration, tooLong } from "../declaration.ts";
 import { limitsOf, registryLimits } from "../limits.ts";
-import type { Declaration } from "../model.ts";
+import { statusOf, type Declaration, type Drain } from "../model.ts";
+import { leaseEnd } from "./keep-alive.ts";
 import type { Registration } from "../state/registration.ts";
 import { changeInstance, type Context, notRegistered, type Note } from "./change.ts";
 import { failure } from "../../state/failure.ts";
@@ -37,8 +38,19 @@ export function applyPatch(context: Context, command: Patch): RegistryResult {
     changeInstance(context, registration, { declared: patched }, note);
     if (patched.ttlMs !== declared.ttlMs) restartLease(context, registration);
   }
+  const { drained } = command.changes;
+  const isDrainNew = drained !== undefined && drained !== (registration.instance.drain !== null);
+  if (isDrainNew) setDrain(context, registration, drained ? { reason: reason ?? "" } : null);
   const { instance } = registration;
-  return { ok: true, kind: "patch", instance, revision: instance.revision, changed: changed.length > 0 };
+  const { revision } = instance;
+  return { ok: true, kind: "patch", instance, revision, changed: changed.length > 0 || isDrainNew };
+}
+
+function setDrain(context: Context, registration: Registration, drain: Drain | null): void {
+  const { instance } = registration;
+  const why = drain === null || drain.reason === "" ? "" : `: ${drain.reason}`;
+  const reason = `${statusOf(instance)} -> ${statusOf({ ...instance, drain })}${why}`;
+  changeInstance(context, registration, { drain }, { type: "status", reason });
 }
 
 /**
@@ -47,8 +59,7 @@ export function applyPatch(context: Context, command: Patch): RegistryResult {
  */
 function restartLease({ state }: Context, registration: Registration): void {
   if (registration.suspicion !== null) return;
-  const { instance, via } = registration;
-  state.leases.move(registration, state.now + instance.declared.ttlMs, via);
+  state.leases.move(registration, leaseEnd(registration, state.now), registration.via);
 }
 
 function noteOf(

@@ -60,7 +60,7 @@ function detach(context: Context, registration: Registration, lingerMs: number):
   registration.connection = 0;
   state.changed.put(registration);
   // Mass-expiry protection has made it suspect already, and that lasts longer.
-  if (registration.suspicion !== null) return;
+  if (registration.suspicion !== null || !registration.instance.hasLease) return;
   const reason = `connection ${connection} broke`;
   suspect(context, registration, { cause: "presence", until: state.now + lingerMs, reason });
 }

@@ -4,7 +4,8 @@
  */
 
 import { hasAtMost } from "../../lib/characters.ts";
-import type { RegistryResult, Register } from "../commands.ts";
+import { checksFault } from "../check-faults.ts";
+import type { Monitoring, RegistryResult, Register } from "../commands.ts";
 import type { Failure } from "../../state/failure.ts";
 import {
   canonicalDeclaration,
@@ -15,13 +16,22 @@ import {
   tooLong,
 } from "../declaration.ts";
 import { limitsOf, registryLimits } from "../limits.ts";
-import type { Declaration, HealthRules } from "../model.ts";
+import {
+  connectionSession,
+  type Declaration,
+  type Drain,
+  type HealthRules,
+  type Instance,
+} from "../model.ts";
 import { Registration } from "../state/registration.ts";
 import { announceAdded, firstInstance, type Context } from "./change.ts";
 import { failure } from "../../state/failure.ts";
-import { changeAlive, keepAlive } from "./keep-alive.ts";
+import { areSameChecks, checksFor, restartChecks } from "./checks.ts";
+import { changeAlive, keepAlive, leaseEnd } from "./keep-alive.ts";
 import { checkRevision } from "./preconditions.ts";
 import { isInForce } from "../../state/versions.ts";
+
+const leaseOnly: Monitoring = { checks: [], hasLease: true, node: null };
 
 export function applyRegister(context: Context, command: Register): RegistryResult {
   const present = context.state.catalog.find(command);
@@ -30,15 +40,18 @@ export function applyRegister(context: Context, command: Register): RegistryResu
   const declared = canonicalDeclaration(command.declared);
   if (present === null) return registerNew(context, command, declared);
   const { instance } = present;
+  const { monitoring = leaseOnly } = command;
   // Clients that send no session cannot be told apart: with the same declaration they count as one.
   if (
     instance.session !== command.session ||
     changedFields(instance.declared, declared).length > 0 ||
-    !isSameHealth(instance.health, command.health)
+    !isSameHealth(instance.health, command.health) ||
+    !isSameMonitoring(instance, monitoring)
   )
     return replace(context, present, command, declared);
-  const changed = keepAlive(context, present);
-  return registered(present, { created: false, changed });
+  keepAlive(context, present);
+  restartChecks(context, present, monitoring.checks, present);
+  return registered(present, { created: false, changed: present.instance !== instance });
 }
 
 function registered(
@@ -56,7 +69,8 @@ function commandFault({ state }: Context, command: Register): Failure | null {
   const fault =
     nameFault(command, commandVersion) ??
     declarationFault(command.declared, limitsOf(commandVersion)) ??
-    healthFault(command.health);
+    healthFault(command.health) ??
+    monitoringFault(command.monitoring ?? leaseOnly);
   return fault === null ? null : failure("invalid_argument", fault);
 }
 
@@ -66,6 +80,24 @@ function healthFault(health: HealthRules | undefined): string | null {
   if (!isWhole(health.keepDownMs, 0, ttlMsMax))
     return `keepDownMs must be a whole number from 0 to ${ttlMsMax}`;
   return hasAtMost(checksChars, health.checks) ? null : tooLong("checks", checksChars);
+}
+
+function monitoringFault({ checks, node }: Monitoring): string | null {
+  const { hostChars } = registryLimits;
+  if (node !== null && (node === "" || !hasAtMost(hostChars, node)))
+    return `node must have 1 to ${hostChars} characters`;
+  return checks.length === 0 ? null : checksFault(checks);
+}
+
+function isSameMonitoring(instance: Instance, { checks, hasLease, node }: Monitoring): boolean {
+  return instance.hasLease === hasLease && instance.node === node && areSameChecks(instance.checks, checks);
+}
+
+/** The drain of an earlier registration, unless the sessions show that this is another process. */
+function drainAfter(before: Pick<Instance, "drain" | "session"> | null, { session }: Register): Drain | null {
+  if (before === null) return null;
+  const namesProcess = session !== null && !session.startsWith(connectionSession);
+  return namesProcess && session !== before.session ? null : before.drain;
 }
 
 function isSameHealth(left: HealthRules | null, right: HealthRules | undefined): boolean {
@@ -86,6 +118,8 @@ function checkPreconditions(command: Register, present: Registration | null): Fa
 function registerNew(context: Context, command: Register, declared: Declaration): RegistryResult {
   const { state, envelope } = context;
   const service = state.catalog.ensure(command.namespace, command.service);
+  const { checks, hasLease, node } = command.monitoring ?? leaseOnly;
+  const parked = state.parkedOverrides.claim(command, state.now);
   const instance = firstInstance(state, {
     // The service's own strings, so that instances do not each hold a copy of its name.
     namespace: service.namespace,
@@ -93,10 +127,15 @@ function registerNew(context: Context, command: Register, declared: Declaration)
     id: command.id,
     session: command.session,
     declared,
-    override: state.parkedOverrides.claim(command, state.now),
+    override: parked?.override ?? null,
     registeredAt: envelope.at,
     suspect: false,
     health: command.health ?? null,
+    hasLease,
+    node,
+    checks: checksFor(context, service, { declared, checks }, null),
+    lapsed: false,
+    drain: drainAfter(parked, command),
   });
   const registration = new Registration(
     instance,
@@ -104,9 +143,11 @@ function registerNew(context: Context, command: Register, declared: Declaration)
     isInForce("oneRecordPerChange", state.counters),
   );
   service.add(registration);
+  state.byNode.add(registration);
   state.changed.put(registration);
   grantLease(context, registration);
   announceAdded(context, service, registration);
+  restartChecks(context, registration, checks, null);
   return registered(registration, { created: true, changed: true });
 }
 
@@ -117,23 +158,39 @@ function replace(
   declared: Declaration,
 ): RegistryResult {
   const { session, health = null } = command;
+  const { checks, hasLease, node } = command.monitoring ?? leaseOnly;
+  const { instance, checkDeadlines } = present;
+  const service = context.state.catalog.serviceOf(instance);
   const isTakeover = present.instance.session !== session;
   const reason = isTakeover ? "registered by another session" : "registered with another declaration";
   // The connection belonged to the old incarnation.
   present.connection = 0;
   context.state.leases.release(present);
+  // The heap orders equal times by incarnation, which changes now.
+  context.state.checkEnds.delete(present.slot);
   changeAlive(
     context,
     present,
-    { isNewRegistration: true, session, declared, health, registeredAt: context.envelope.at },
+    {
+      isNewRegistration: true,
+      session,
+      declared,
+      health,
+      registeredAt: context.envelope.at,
+      hasLease,
+      node,
+      checks: checksFor(context, service, { declared, checks }, instance),
+      drain: drainAfter(instance, command),
+    },
     { type: "replaced", reason },
   );
   grantLease(context, present);
+  restartChecks(context, present, checks, { instance, checkDeadlines });
   return registered(present, { created: false, changed: true });
 }
 
 function grantLease({ state, envelope }: Context, registration: Registration): void {
-  const dueAt = state.now + registration.instance.declared.ttlMs;
+  const dueAt = leaseEnd(registration, state.now);
   state.leases.grant(registration, dueAt, state.memberNumber(envelope.member));
   state.noteOverrideEnd(registration);
 }

@@ -4,10 +4,14 @@ import { hasAtMost } from "../../lib/characters.ts";
 import { compareText } from "../../lib/names.ts";
 import { sumOf, writeSplit, type TrafficSplit } from "../../lib/traffic-split.ts";
 import type { RegistryResult, SetSettings } from "../commands.ts";
+import { definitionFields } from "../check-codec.ts";
+import { definitionFault } from "../check-faults.ts";
+import { serviceCheckId, type ProbeCheck } from "../checks.ts";
 import { isWhole, nameFault } from "../declaration.ts";
 import { registryLimits } from "../limits.ts";
 import { defaultServiceSettings, type ServiceSettings } from "../model.ts";
 import { changeService, type Context } from "./change.ts";
+import { applyServiceCheck } from "./checks.ts";
 import { failure } from "../../state/failure.ts";
 
 const settingNames = Object.keys(defaultServiceSettings) as (keyof ServiceSettings)[];
@@ -25,7 +29,7 @@ export function applySetSettings(context: Context, command: SetSettings): Regist
     ...command.changes,
     trafficSplit: trafficSplit.toSorted(([left], [right]) => compareText(left, right)),
   };
-  const fault = settingsFault(settings) ?? splitFault(settings.trafficSplit);
+  const fault = settingsFault(settings) ?? splitFault(settings.trafficSplit) ?? checkFault(settings.check);
   if (fault !== null) return failure("invalid_argument", fault);
 
   const changed = settingNames.filter((name) => !isSame(settings[name], present[name]));
@@ -37,16 +41,26 @@ export function applySetSettings(context: Context, command: SetSettings): Regist
       .map((name) => `${name} ${written(present[name])} -> ${written(settings[name])}`)
       .join(", ");
     changeService(context, service, { type: "settings", reason });
+    if (changed.includes("check")) applyServiceCheck(context, service, settings.check);
   }
   return { ok: true, kind: "setSettings", settings, revision: state.counters.revision };
 }
 
-function isSame(left: number | TrafficSplit, right: number | TrafficSplit): boolean {
-  return JSON.stringify(left) === JSON.stringify(right);
+type Setting = ServiceSettings[keyof ServiceSettings];
+
+function isCheck(value: Setting): value is ProbeCheck {
+  return typeof value === "object" && value !== null && "kind" in value;
+}
+
+function isSame(left: Setting, right: Setting): boolean {
+  const text = (value: Setting): string => JSON.stringify(isCheck(value) ? definitionFields(value) : value);
+  return text(left) === text(right);
 }
 
 /** For the history. */
-function written(value: number | TrafficSplit): string {
+function written(value: Setting): string {
+  if (value === null) return "none";
+  if (isCheck(value)) return `${value.kind} every ${value.intervalMs} ms`;
   return typeof value === "number" ? String(value) : writeSplit(value);
 }
 
@@ -63,6 +77,11 @@ function settingsFault(settings: ServiceSettings): string | null {
     if (!isWhole(settings[name], min, max)) return `${name} must be a whole number from ${min} to ${max}`;
   }
   return null;
+}
+
+function checkFault(check: ProbeCheck | null): string | null {
+  if (check === null) return null;
+  return check.id === serviceCheckId ? definitionFault(check) : `the id of check must be ${serviceCheckId}`;
 }
 
 function splitFault(split: TrafficSplit): string | null {

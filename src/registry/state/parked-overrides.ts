@@ -1,6 +1,7 @@
 /**
  * Overrides whose instance is gone. An override belongs to an id and not to one registration: a process that
- * deregisters and comes back must not lose what an operator has set for it.
+ * deregisters and comes back must not lose what an operator has set for it. The drain of an instance that
+ * has expired waits here too, for registryLimits.drainKeptMs.
  *
  * They are kept as long as empty services, and at most registryLimits.overridesParked of them.
  */
@@ -8,23 +9,30 @@
 import type { FieldReader } from "../../lib/message-pack.ts";
 import { overrideFields, readOverride } from "../codec.ts";
 import { registryLimits } from "../limits.ts";
-import type { InstanceKey, Override } from "../model.ts";
+import type { Drain, InstanceKey, Override } from "../model.ts";
 import { type ChangedRecords, numberKey, Recorded } from "../../state/records.ts";
 import { AgedMap } from "../../lib/aged-map.ts";
 import { keyText } from "./registration.ts";
 
+/** What operators had decided about an instance, and the session of its last registration. */
+export interface Decisions {
+  readonly override: Override | null;
+  readonly drain: Drain | null;
+  readonly session: string | null;
+}
+
 export class ParkedOverride extends Recorded {
   readonly key: string;
-  readonly override: Override;
+  readonly decisions: Decisions;
   /** Cluster time at which the instance was removed. */
   readonly parkedAt: number;
   /** The revision at which it was removed. */
   readonly revision: number;
 
-  constructor(key: string, override: Override, parkedAt: number, revision: number) {
+  constructor(key: string, decisions: Decisions, parkedAt: number, revision: number) {
     super();
     this.key = key;
-    this.override = override;
+    this.decisions = decisions;
     this.parkedAt = parkedAt;
     this.revision = revision;
   }
@@ -34,13 +42,18 @@ export class ParkedOverride extends Recorded {
   }
 
   override recordValue(): readonly unknown[] {
-    return [this.key, this.parkedAt, overrideFields(this.override)];
+    const { override, drain, session } = this.decisions;
+    const drained = drain === null ? [] : [drain.reason, session];
+    return [this.key, this.parkedAt, override && overrideFields(override), ...drained];
   }
 
   static read(revision: number, fields: FieldReader): ParkedOverride {
     const key = fields.text();
     const parkedAt = fields.integer();
-    return new ParkedOverride(key, fields.nested("override", readOverride), parkedAt, revision);
+    const override = fields.nestedOrNull("override", readOverride);
+    const drain = fields.hasMore() ? { reason: fields.text() } : null;
+    const session = drain === null ? null : fields.textOrNull();
+    return new ParkedOverride(key, { override, drain, session }, parkedAt, revision);
   }
 }
 
@@ -59,17 +72,17 @@ export class ParkedOverrides {
     if (this.#byKey.size > registryLimits.overridesParked && oldest !== null) this.#drop(oldest);
   }
 
-  /**
-   * Takes the override for an instance that comes back. Null if there is none, or if it has ended meanwhile.
-   */
-  claim(key: InstanceKey, now: number): Override | null {
+  /** Takes the decisions for an instance that comes back, without those that have ended meanwhile. */
+  claim(key: InstanceKey, now: number): Decisions | null {
     if (this.#byKey.size === 0) return null;
     const parked = this.#byKey.get(keyText(key));
     if (parked === null) return null;
     this.#drop(parked);
-    const { endsAt } = parked.override;
+    const { override, drain, session } = parked.decisions;
+    const endsAt = override?.endsAt ?? null;
     const isOver = isTooOld(parked, now) || (endsAt !== null && endsAt <= now);
-    return isOver ? null : parked.override;
+    const isDrainOver = parked.parkedAt <= now - registryLimits.drainKeptMs;
+    return { override: isOver ? null : override, drain: isDrainOver ? null : drain, session };
   }
 
   /** At load: in order of revision. */

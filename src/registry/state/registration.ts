@@ -20,6 +20,11 @@ export interface Suspicion {
   readonly lastRenewal: number;
 }
 
+/** A cluster time that never comes. */
+export const never = 2 ** 52;
+
+const noDeadlines: readonly number[] = [];
+
 export class Registration extends Recorded {
   /** Never changed but replaced at every visible change, so that answers and events may keep the old one. */
   instance: Instance;
@@ -35,6 +40,8 @@ export class Registration extends Recorded {
   /** The number of its presence connection; 0 for none. */
   connection = 0;
   suspicion: Suspicion | null = null;
+  /** Cluster times, one for each check of the instance. `apply/checks.ts` says what they mean. */
+  checkDeadlines = noDeadlines;
   /**
    * The change that made the instance what it is; null once events and history have dropped it. The stored record keeps
    * it until it is written anew.
@@ -70,8 +77,9 @@ export class Registration extends Recorded {
     const { slot, connection, change } = this;
     const suspicion = this.suspicion === null ? null : [this.suspicion.cause, this.suspicion.lastRenewal];
     const instance = instanceFields(this.instance);
-    if (change === null) return [slot, connection, suspicion, instance];
-    return [slot, connection, suspicion, instance, change.fieldsInInstance()];
+    const fields = [slot, connection, suspicion, instance];
+    const all = this.instance.checks.length === 0 ? fields : [...fields, this.checkDeadlines];
+    return change === null ? all : [...all, change.fieldsInInstance()];
   }
 
   static read(key: InstanceKey, holdsChange: boolean, fields: FieldReader): Registration {
@@ -85,6 +93,8 @@ export class Registration extends Recorded {
     );
     registration.connection = connection;
     registration.suspicion = suspicion;
+    if (registration.instance.checks.length > 0)
+      registration.checkDeadlines = fields.list("deadlines", (item) => item.integer());
     return registration;
   }
 }

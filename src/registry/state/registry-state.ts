@@ -3,8 +3,9 @@
 import { DueHeap } from "../../state/due-heap.ts";
 import { SharedState } from "../../state/shared-state.ts";
 import { Catalog } from "./catalog.ts";
+import { InstancesByNode } from "./nodes.ts";
 import { ParkedOverrides } from "./parked-overrides.ts";
-import type { Registration } from "./registration.ts";
+import { never, type Registration } from "./registration.ts";
 
 export class RegistryState extends SharedState {
   readonly catalog = new Catalog();
@@ -13,6 +14,18 @@ export class RegistryState extends SharedState {
   readonly overrideEnds = new DueHeap(
     (left, right) => this.leases.incarnationOf(left) - this.leases.incarnationOf(right),
   );
+  /** The slots of instances with checks, by the first deadline among these. */
+  readonly checkEnds = new DueHeap(
+    (left, right) => this.leases.incarnationOf(left) - this.leases.incarnationOf(right),
+  );
+  readonly byNode = new InstancesByNode();
+
+  /** To be called whenever the deadlines or the registration in a slot have changed. */
+  noteCheckDeadlines({ slot, checkDeadlines }: Registration): void {
+    const first = Math.min(never, ...checkDeadlines);
+    if (first === never) this.checkEnds.delete(slot);
+    else this.checkEnds.set(slot, first);
+  }
 
   /** To be called whenever the override or the registration in a slot has changed. */
   noteOverrideEnd(registration: Registration): void {

@@ -5,6 +5,7 @@
  * record of their own, until neither the window of events nor the history has them.
  */
 
+import { checksBytes } from "../checks.ts";
 import { serviceEventFields } from "../codec.ts";
 import type { ServiceEvent } from "../commands.ts";
 import { textLength } from "../declaration.ts";
@@ -108,7 +109,8 @@ export class ServiceChange extends Recorded implements HistoryEntry {
 
 /** About how much memory an event takes: the same on every member. */
 export function bytesOf(event: ServiceEvent): number {
-  if (event.type === "put") return 512 + textLength(event.instance.declared);
+  if (event.type === "put")
+    return 512 + textLength(event.instance.declared) + checksBytes(event.instance.checks);
   const { trafficSplit = [] } = event.type === "service" ? event : {};
   return trafficSplit.reduce((sum, [version]) => sum + 64 + version.length, 512);
 }

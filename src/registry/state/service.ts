@@ -6,14 +6,9 @@
 import type { FieldReader } from "../../lib/message-pack.ts";
 import type { HistoryEntry } from "./history.ts";
 import { readSettings, settingsFields } from "../codec.ts";
-import {
-  defaultServiceSettings,
-  effective,
-  type Instance,
-  type InstanceStatus,
-  type ServiceSettings,
-} from "../model.ts";
+import { statusOf, defaultServiceSettings, type Instance, type ServiceSettings } from "../model.ts";
 import { compareText, joinNames } from "../../lib/names.ts";
+import { isHeld, isSuspect } from "../status.ts";
 import { registryLimits } from "../limits.ts";
 import { type ChangedRecords, Recorded } from "../../state/records.ts";
 import type { Registration } from "./registration.ts";
@@ -53,8 +48,10 @@ export class Service extends Recorded {
   readonly #registrations = new Map<string, Registration>();
   /** By id; null after a change, until the next query. */
   #sorted: readonly Registration[] | null = null;
-  /** Instances with checks that the leader runs. */
+  /** Instances with checks or health rules. */
   checkedCount = 0;
+  /** Instances with a check that mass-expiry protection holds. */
+  #heldCount = 0;
   readonly #counts: MutableCounts = { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0 };
 
   constructor(namespace: string, name: string) {
@@ -64,7 +61,7 @@ export class Service extends Recorded {
   }
 
   get isProtected(): boolean {
-    return this.protectedCount > 0;
+    return this.protectedCount > 0 || this.#heldCount > 0;
   }
 
   get instanceCount(): number {
@@ -132,10 +129,11 @@ export class Service extends Recorded {
   }
 
   #count(instance: Instance, difference: 1 | -1): void {
-    const status: InstanceStatus = effective(instance).status;
+    const status = statusOf(instance);
     this.#counts.total += difference;
     this.#counts[status] += difference;
-    if (instance.suspect) this.#counts.suspect += difference;
+    if (isSuspect(instance)) this.#counts.suspect += difference;
+    if (isHeld(instance.checks)) this.#heldCount += difference;
     if (hasChecks(instance)) this.checkedCount += difference;
   }
 
@@ -164,8 +162,8 @@ export class Service extends Recorded {
   }
 }
 
-export function hasChecks({ health }: Instance): boolean {
-  return health !== null && health.checks !== "";
+export function hasChecks({ health, checks }: Instance): boolean {
+  return health !== null || checks.length > 0;
 }
 
 function readWindow(fields: FieldReader): ProtectionWindow {

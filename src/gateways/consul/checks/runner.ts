@@ -52,7 +52,9 @@ export class CheckRunner {
   /** To be called about once a second, with a clock that only goes forward. */
   tick(nowMs: number): void {
     const isLeader = this.#member.leader() === this.#member.id;
-    const instances = isLeader ? this.#member.registry.checkedInstances() : [];
+    const instances = isLeader
+      ? this.#member.registry.checkedInstances().filter(({ health }) => health?.checks)
+      : [];
     const planned = new Map<number, PlannedRun>();
     for (const instance of instances) {
       const one = this.#planned.get(instance.incarnation) ?? plan(instance, nowMs);

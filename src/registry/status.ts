@@ -1,0 +1,41 @@
+/** Why an instance has its status, in words. `statusOf` in `model.ts` decides it. */
+
+import { isFailing, isPending, type Check } from "./checks.ts";
+import type { Instance } from "./model.ts";
+
+/** Why the instance has its status, as the end of a sentence. Null if it has declared that status itself. */
+export function statusCause(instance: Instance): string | null {
+  const { override, drain, inherited, declared, checks } = instance;
+  if (override !== null && override.status !== null) return `an operator's override: ${override.reason}`;
+  if (drain !== null) return drain.reason === "" ? "drained" : `drained: ${drain.reason}`;
+  if (inherited?.status === "draining") return inherited.reason;
+  if (declared.status === "draining") return null;
+  if (instance.lapsed) return "its heartbeats have stopped";
+  if (inherited !== null) return inherited.reason;
+  const failing = checks.filter(isFailing);
+  if (failing.length > 0) return failing.map(describeFailure).join("; ");
+  const pending = declared.status === "up" ? checks.find(isPending) : undefined;
+  return pending === undefined ? null : `${nameCheck(pending)} has not passed yet`;
+}
+
+/** Whether the instance is listed only for now: its lease is over, or protection holds one of its checks. */
+export function isSuspect({ suspect, checks }: Instance): boolean {
+  return suspect || isHeld(checks);
+}
+
+export function isHeld(checks: readonly Check[]): boolean {
+  return checks.some(({ result }) => result.isHeld);
+}
+
+const kindNames = { http: "HTTP", tcp: "TCP", grpc: "gRPC", ttl: "TTL", external: "external" } as const;
+
+/** As in `TCP check "db"`. */
+export function nameCheck({ definition }: Check): string {
+  return `${kindNames[definition.kind]} check ${JSON.stringify(definition.id)}`;
+}
+
+function describeFailure(check: Check): string {
+  const { output, member } = check.result;
+  const why = output === "" ? "" : `: ${output}`;
+  return `${nameCheck(check)} failed at ${member}${why}`;
+}
