@@ -10,7 +10,7 @@ import { freePorts } from "../../support/free-ports.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { needs, startServers } from "../clients.ts";
-import { requests } from "./random-requests.ts";
+import { requests } from "../../support/etcd-requests.ts";
 
 const runs = Number(process.env["RUNS"] ?? 300);
 

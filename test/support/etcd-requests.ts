@@ -4,9 +4,9 @@
  */
 
 import fc from "fast-check";
-import type { Compare, RangeRequest, RequestOp, TxnRequest } from "../../../src/gateways/etcd/messages.ts";
-import type { Sendable } from "../../../src/gateways/grpc/protobuf.ts";
-import type { Asked } from "../../support/etcd-client.ts";
+import type { Compare, RangeRequest, RequestOp, TxnRequest } from "../../src/gateways/etcd/messages.ts";
+import type { Sendable } from "../../src/gateways/grpc/protobuf.ts";
+import type { Asked } from "./etcd-client.ts";
 
 const bytes = (...texts: readonly string[]): fc.Arbitrary<Uint8Array> =>
   fc.constantFrom(...texts.map((text) => Buffer.from(text, "latin1")));
@@ -57,7 +57,7 @@ const compare = fc
   )
   .map(([what, target]): Sendable<Compare> => ({ ...what, ...target }));
 
-const { txn } = fc.letrec<{ txn: Sendable<TxnRequest>; operation: Sendable<RequestOp> }>((tie) => ({
+export const { txn } = fc.letrec<{ txn: Sendable<TxnRequest>; operation: Sendable<RequestOp> }>((tie) => ({
   txn: fc.record({
     compare: fc.array(compare, { maxLength: 2 }),
     success: fc.array(tie("operation"), { maxLength: 3 }),
