@@ -1,4 +1,4 @@
-/** The conditions of `wait` and `check`: a member is ready, or knows a leader. */
+/** The conditions of `wait` and `check`: ready: a member is ready. leader: it knows a leader. */
 
 import type { Cluster } from "../diagnosis/cluster.ts";
 import { Argument } from "commander";
@@ -8,7 +8,10 @@ import { reasonOf, type Connection } from "./http.ts";
 export type Condition = "ready" | "leader";
 
 export const conditionArgument = (): Argument =>
-  new Argument("<ready|leader>", "a member is ready, or knows a leader").choices(["ready", "leader"]);
+  new Argument("<ready|leader>", "ready: a member is ready. leader: it knows a leader").choices([
+    "ready",
+    "leader",
+  ]);
 
 /** A member that is silent for longer is not ready, milliseconds. */
 const answerMs = 2_000;

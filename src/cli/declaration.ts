@@ -17,15 +17,19 @@ export interface DeclarationOptions {
 
 export function addDeclarationOptions(command: Command): Command {
   return command
-    .option("--host <host>", "where others reach it")
-    .option("--port <port>", "where others reach it", wholeNumber)
-    .option("--scheme <scheme>", "its protocol, such as https")
+    .option("--host <host>", "the host at which callers reach the instance")
+    .option("--port <port>", "the port at which callers reach the instance", wholeNumber)
+    .option("--scheme <scheme>", "the instance's protocol, such as https")
     .option("--release <version>", "its version")
-    .option("--zone <zone>", "where it runs")
+    .option("--zone <zone>", "the zone in which the instance runs")
     .option("--weight <n>", "its share of the calls; 0 for none (default: 1)", wholeNumber)
     .option("--tag <tag>", "may be repeated", collect)
     .option("--meta <key=value>", "may be repeated", collectPair)
-    .option("--ttl <time>", "how long it stays listed without a renewal (default: 30s)", duration);
+    .option(
+      "--ttl <time>",
+      "the lease TTL: how long the instance stays listed without a heartbeat (default: 30s)",
+      duration,
+    );
 }
 
 /** Only the options that were given. */

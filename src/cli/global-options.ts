@@ -32,19 +32,19 @@ export function addGlobalOptions(program: Command): void {
         .default("default"),
     )
     .addOption(
-      new Option("-o, --output <format>", "how to print")
+      new Option("-o, --output <format>", "the output format")
         .env("ROLLCALL_OUTPUT")
         .choices(outputFormats)
         .default("table"),
     )
     .option("--no-headings", "prints tables without headings")
     .addOption(
-      new Option("--timeout <time>", "the longest wait for an answer")
+      new Option("--timeout <time>", "how long to wait for a response")
         .env("ROLLCALL_TIMEOUT")
         .argParser(duration)
         .default(10_000, "10s"),
     )
-    .addOption(new Option("--token <token>", "shown to the members").env("ROLLCALL_TOKEN"))
+    .addOption(new Option("--token <token>", "the token for authentication").env("ROLLCALL_TOKEN"))
     .addOption(
       new Option("--ca-file <file>", "a certificate authority to trust, in PEM, for https members").env(
         "ROLLCALL_CA_FILE",

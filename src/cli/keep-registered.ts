@@ -26,7 +26,7 @@ export function openRegistry({ connection }: Context): Registry {
   registry.on("regained", (registration) => note(`${writeInstance(registration)} is listed again.`));
   registry.on("superseded", (registration) =>
     note(
-      `Another process has registered ${writeInstance(registration)}. This one takes it again when that one leaves.`,
+      `Another process has registered ${writeInstance(registration)}. This process registers again when that one leaves.`,
     ),
   );
   return registry;

@@ -6,7 +6,7 @@ import { Progress } from "./progress.ts";
 /** Throws a CommandFailure unless the operator types "yes" or "y". */
 export async function mustAgree(): Promise<void> {
   if (!process.stdin.isTTY)
-    throw new CommandFailure(exitCodes.usage, "Nothing was changed. To do it without a question, add --yes.");
+    throw new CommandFailure(exitCodes.usage, "Nothing was changed. To skip the confirmation, add --yes.");
   const { createInterface } = await import("node:readline/promises");
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   // Ctrl-C and Ctrl-D are a no.

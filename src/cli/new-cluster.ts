@@ -19,13 +19,13 @@ export interface NewMember {
 /** The URLs of a member that is started without --listen and --peer-listen. */
 const usualUrls = { peer: "http://127.0.0.1:7501", client: "http://127.0.0.1:7401" } as const;
 
-export const dataOption = ["--data <dir>", "the data folder to make; must be empty or missing"] as const;
+export const dataOption = ["--data <dir>", "the data folder to create; must be empty or missing"] as const;
 export const idOption = ["--id <name>", "the name of the new cluster's first member"] as const;
 
 export function addAddressOptions(command: Command): Command {
   return command
-    .option("--peer-url <url>", "where other members will reach it", memberUrl, usualUrls.peer)
-    .option("--client-url <url>", "where clients will reach it", memberUrl, usualUrls.client);
+    .option("--peer-url <url>", "the member's peer URL", memberUrl, usualUrls.peer)
+    .option("--client-url <url>", "the member's client URL", memberUrl, usualUrls.client);
 }
 
 export async function makeCluster(
@@ -46,7 +46,7 @@ export function clusterInWords(founded: CreatedCluster, member: NewMember): stri
 Start its first member:
   ${rollcall} serve --id ${id} --data ${data}${listenFlags(member)}
 Then start others with empty data folders and --join ${clientUrl}
-Members of the old cluster are refused, and clients get everything anew.`;
+Members of the old cluster are refused, and clients resynchronize.`;
 }
 
 /** Those that serve needs to be where the new cluster says that its member is. */

@@ -143,7 +143,9 @@ export async function mustKnowService(
     (await allServices(api, namespace)).map(({ name }) => name),
   );
   const hint =
-    meant === null ? `${rollcall} services lists those that are there.` : `Did you mean ${writeName(meant)}?`;
+    meant === null
+      ? `${rollcall} services lists the existing services.`
+      : `Did you mean ${writeName(meant)}?`;
   throw new CommandFailure(
     exitCodes.notFound,
     `There is no service ${writeName(service)} in namespace ${namespace}. ${hint} ${advice}`.trimEnd(),
@@ -173,7 +175,7 @@ export function overrideWins(
   const written = writeInstance({ service, id });
   return new CommandFailure(
     exitCodes.conflict,
-    `${written} stays ${status}, because an operator's override says so (${override?.reason}). To end that: ${rollcall} override ${written} --clear`,
+    `${written} stays ${status}, because of an operator's override (${override?.reason}). To remove the override: ${rollcall} override ${written} --clear`,
   );
 }
 

@@ -60,7 +60,7 @@ export class Leadership {
     this.token = instance.incarnation;
     this.#parts = parts;
     this.#name = name;
-    this.#lease = new Lease(parts.cluster.clock, () => this.#end("its lease ran out without a renewal"));
+    this.#lease = new Lease(parts.cluster.clock, () => this.#end("its lease expired"));
     this.#renewable = {
       name,
       incarnation: () => this.token,

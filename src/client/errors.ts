@@ -121,7 +121,7 @@ export function strangerIn({ status, headers }: Omit<FailedAnswer, "body">): str
   const name = server === null ? "" : ` (${server})`;
   if (status >= 502 && status <= 504)
     return `a proxy${name} answers with status ${status}, because it does not reach a member: check that one runs, and the proxy's address for it`;
-  return `what answers there${name} is not a Rollcall member`;
+  return `the server there${name} is not a Rollcall member`;
 }
 
 function parseProblem(body: string): Problem {

@@ -193,7 +193,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
         warn(
           "SUPERSEDED",
           registration,
-          "is registered by another process now, so this one is not listed until that one leaves",
+          "is registered by another process now, so this process is not listed until the other one leaves",
         );
     });
     this.#begun(this.#registrations, registration);
@@ -370,7 +370,7 @@ function serversIn({ servers = process.env["ROLLCALL_SERVER"] ?? [] }: RegistryO
 /** For programs without types: a missing name would become the service "undefined". */
 function mustBeName(service: unknown): void {
   if (typeof service === "string" && service !== "") return;
-  throw new TypeError(`the name of the service must be a text such as "payments"; got ${String(service)}`);
+  throw new TypeError(`the name of the service must be a string such as "payments"; got ${String(service)}`);
 }
 
 /** For an application that does not listen to the event. */

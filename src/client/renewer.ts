@@ -134,7 +134,7 @@ export class Renewer {
         attemptTimeoutMs: Math.min(2_000, Math.max(250, ttlMs / 4)),
       });
       // A proxy can answer in place of a member.
-      if (!Array.isArray(answer.body.results)) throw new TypeError("this is not the answer of a member");
+      if (!Array.isArray(answer.body.results)) throw new TypeError("this is not the response of a member");
     } catch (error) {
       if (error instanceof RegistryError && error.code === "invalid_argument") this.#tellsLoad = false;
       // No acknowledgement. If this goes on, the lease ends by its owner's clock. We keep trying, even after that.

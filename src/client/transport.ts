@@ -224,7 +224,7 @@ export async function readReply(
     for await (const chunk of body as AsyncIterable<Buffer>) {
       bytes += chunk.length;
       if (bytes > bytesMax) {
-        const reason = `the answer is larger than ${bytesMax} bytes; ask for less (limit=)`;
+        const reason = `the response is larger than ${bytesMax} bytes; ask for less (limit=)`;
         throw new TransportError("too_large", exchange, reason, true);
       }
       chunks.push(chunk);

@@ -27,7 +27,7 @@ export function decodeFile(bytes: Uint8Array): string {
 }
 
 const mistakes: Readonly<Record<string, string>> = {
-  InvalidSymbol: 'text must stand between straight double quotes, as in "name": "text"',
+  InvalidSymbol: 'a string must be in straight double quotes, as in "name": "text"',
   InvalidNumberFormat: "a number is incomplete",
   PropertyNameExpected: "a name between double quotes is missing",
   ValueExpected: "a value is missing",
@@ -37,10 +37,10 @@ const mistakes: Readonly<Record<string, string>> = {
   CloseBracketExpected: "a ] is missing at the end",
   EndOfFileExpected: "something follows the last bracket",
   UnexpectedEndOfComment: "a comment that begins with /* needs */ at its end",
-  UnexpectedEndOfString: "a text has no double quote at its end",
-  InvalidEscapeCharacter: "a backslash in a text must be written twice",
-  InvalidUnicode: "a backslash in a text must be written twice",
-  InvalidCharacter: "a tab in a text must be written as \\t",
+  UnexpectedEndOfString: "a string has no closing double quote",
+  InvalidEscapeCharacter: "a backslash in a string must be written twice",
+  InvalidUnicode: "a backslash in a string must be written twice",
+  InvalidCharacter: "a tab in a string must be written as \\t",
 };
 
 /** Throws an Error whose message continues "There is a mistake", and shows none of the file's values. */
@@ -63,7 +63,7 @@ export function parseJsonFile(text: string): JsonFile {
   }
   if (root === undefined) throw new Error(placed(0, "the file is empty"));
   for (const { value, offset } of dropRepeated(root))
-    doubts.push(placed(offset, `"${value}" is there again further down, and only the last one counts`));
+    doubts.push(placed(offset, `"${value}" is repeated further down`));
   return {
     value: getNodeValue(root),
     lineOf: (...path) => lineAt(findNodeAtLocation(root, [...path])?.offset ?? 0),

@@ -100,7 +100,7 @@ function fromFile({ file, doubt }: ConfigSources, problems: string[]): ReadonlyM
     const name = optionNames.find((one) => one === key);
     const text = textOf(value);
     if (name === undefined) problems.push(`${place} is not an option${suggestion(key, optionNames)}`);
-    // Templates write an option without a value so.
+    // Templates render unset options as empty strings.
     else if (text !== "") given.set(name, { place, text });
   }
   return given;
@@ -115,7 +115,7 @@ function parseFile({ path, text }: NonNullable<ConfigSources["file"]>): {
   try {
     file = parseJsonFile(text);
   } catch (error) {
-    throw new ConfigError([`The config file ${path} has a mistake ${(error as Error).message}.`]);
+    throw new ConfigError([`The config file ${path} has an error ${(error as Error).message}.`]);
   }
   const { value: content, lineOf, doubts } = file;
   if (typeof content !== "object" || content === null || Array.isArray(content))

@@ -53,7 +53,7 @@ function listIn(
       return { list: tokens, lineOf, doubts };
     problems.push('it must have the form {"tokens": [{...}, ...]}, with at least one token');
   } catch (error) {
-    problems.push(`there is a mistake ${(error as Error).message}`);
+    problems.push(`there is an error ${(error as Error).message}`);
   }
   return { list: [], lineOf: () => 0, doubts: [] };
 }
@@ -76,7 +76,7 @@ function token(given: TokenFields, which: string, problems: string[]): AccessTok
     typeof sha256 === "string" && /^[0-9a-f]{64}$/i.test(sha256),
     "sha256 must be 64 hexadecimal digits, as `printf %s TOKEN | sha256sum` prints them",
   );
-  check(areRights(rights), `rights must be a list of some of ${accessRights.join(", ")}`);
+  check(areRights(rights), `rights must be a list with any of ${accessRights.join(", ")}`);
   check(namespace === null || isText(namespace), "namespace must be 1 to 128 characters");
   check(servicePrefix === null || isText(servicePrefix), "servicePrefix must be 1 to 128 characters");
   return {

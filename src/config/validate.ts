@@ -11,7 +11,7 @@ function tls(config: Config): readonly string[] {
   const { tlsCertFile, tlsKeyFile, tlsCaFile, authTokensFile, members, peerAdvertise } = config;
   const problems: string[] = [];
   if ((tlsCertFile === null) !== (tlsKeyFile === null))
-    problems.push("--tls-cert-file and --tls-key-file need each other: give both or none.");
+    problems.push("--tls-cert-file and --tls-key-file belong together: give both or none.");
   if (tlsCaFile !== null && (tlsCertFile === null || authTokensFile === null))
     problems.push(
       "--tls-ca-file needs --tls-cert-file, and --auth-tokens-file, which has the rights of the clients.",
@@ -20,7 +20,7 @@ function tls(config: Config): readonly string[] {
   const isPeerTls = ofPeers.every((file) => file !== null);
   if (!isPeerTls && ofPeers.some((file) => file !== null)) {
     problems.push(
-      "--peer-tls-cert-file, --peer-tls-key-file and --peer-tls-ca-file need each other: give all or none.",
+      "--peer-tls-cert-file, --peer-tls-key-file and --peer-tls-ca-file belong together: give all or none.",
     );
     return problems;
   }
@@ -52,12 +52,12 @@ function security(config: Config): readonly string[] {
   for (const [flag, address] of Object.entries(ofClients)) {
     if (address === null || isLoopback(address.host) || authTokensFile !== null) continue;
     problems.push(
-      `${flag} ${hostAndPort(address)} lets everybody who reaches it use the registry: give --auth-tokens-file, ${remedy}.`,
+      `${flag} ${hostAndPort(address)} lets anyone who can reach it use the registry: give --auth-tokens-file, ${remedy}.`,
     );
   }
   if (!isLoopback(peerListen.host) && peerSecretFile === null && peerTlsCertFile === null) {
     problems.push(
-      `--peer-listen ${hostAndPort(peerListen)} trusts everybody who reaches it: give --peer-tls-cert-file or --peer-secret-file, ${remedy}.`,
+      `--peer-listen ${hostAndPort(peerListen)} trusts anyone who can reach it: give --peer-tls-cert-file or --peer-secret-file, ${remedy}.`,
     );
   }
   return problems;

@@ -93,7 +93,7 @@ export function problemsOfService(service: Service, nowMs: number): readonly Ver
         ? verdict("service_empty", {
             ...place,
             problem: `${title} has no instance left${left}.`,
-            advice: `Start one: it registers by itself. To see who left, and why: ${rollcall} history ${written}${flag}`,
+            advice: `Start one: it registers by itself. To see which instances left, and why: ${rollcall} history ${written}${flag}`,
           })
         : verdict("service_not_up", {
             ...place,
@@ -107,7 +107,7 @@ export function problemsOfService(service: Service, nowMs: number): readonly Ver
       verdict("service_protected", {
         ...place,
         problem: `${title} is under mass-expiry protection: ${suspect} of its ${total} instances stopped renewing at once and are still listed.`,
-        advice: `Do they still run? Then look for what keeps them from the registry: the network, or the list of members that they have. If they are dead, they are removed after the hold time (${rollcall} settings ${written}${flag}); to remove one now: ${rollcall} deregister ${written}/ID${flag}`,
+        advice: `Do they still run? Then check their network path to the members, and the member addresses that they use. If they are dead, they are removed after the hold time (${rollcall} settings ${written}${flag}); to remove one now: ${rollcall} deregister ${written}/ID${flag}`,
       }),
     );
   }
@@ -149,7 +149,7 @@ export function isPermanent({ metadata }: Pick<Instance, "metadata">): boolean {
 /** Anything unusual about an instance, in a few words; empty for nothing. */
 export function remarkOn({ suspect, override, declared }: Instance): string {
   const remarks: string[] = [];
-  if (suspect === true) remarks.push("its lease ran out or its connection broke; kept for now");
+  if (suspect === true) remarks.push("its lease expired or its connection broke; kept for now");
   if (override !== undefined) remarks.push(overrideInWords(override, declared));
   return remarks.join("; ");
 }

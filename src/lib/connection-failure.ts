@@ -2,14 +2,14 @@
 
 /** The machine is there, and no process listens. */
 export const connectionRefused = "connection refused";
-export const unknownAuthority = "its certificate is from an authority that is unknown here";
+export const unknownAuthority = "its certificate is signed by an unknown CA";
 
 const reasons: Readonly<Record<string, string>> = {
   ECONNREFUSED: connectionRefused,
   ECONNRESET: "closed by the other side",
   EPIPE: "closed by the other side",
-  ENOTFOUND: "its host name cannot be looked up",
-  EAI_AGAIN: "its host name cannot be looked up",
+  ENOTFOUND: "its host name cannot be resolved",
+  EAI_AGAIN: "its host name cannot be resolved",
   EHOSTUNREACH: "no route to that host",
   ENETUNREACH: "no route to that network",
   ETIMEDOUT: "no connection in time",

@@ -41,13 +41,13 @@ export const problemKinds: Readonly<Record<ErrorCode, ProblemKind>> = {
     status: 404,
     title: "No such instance",
     retryable: false,
-    meaning: "The instance is not registered: its lease ran out, or it was deregistered. Register it again.",
+    meaning: "The instance is not registered: its lease expired, or it was deregistered. Register it again.",
   },
   not_found: {
     status: 404,
     title: "Not found",
     retryable: false,
-    meaning: "The path does not exist, or the member that it names. `/docs` shows every endpoint.",
+    meaning: "The path, or the resource that it names, does not exist. `/docs` shows every endpoint.",
   },
   superseded: {
     status: 409,
@@ -60,7 +60,7 @@ export const problemKinds: Readonly<Record<ErrorCode, ProblemKind>> = {
     status: 409,
     title: "Conflicts with the current state",
     retryable: false,
-    meaning: "The request is valid, but something prevents it at present. `detail` says what.",
+    meaning: "The request is valid, but conflicts with the current state. `detail` says how.",
   },
   precondition_failed: {
     status: 412,
@@ -98,14 +98,14 @@ export const problemKinds: Readonly<Record<ErrorCode, ProblemKind>> = {
     title: "Too many requests",
     retryable: true,
     meaning:
-      "Too many requests with a wrong token came from your address. Wait for `Retry-After` seconds. A valid token still works.",
+      "Your token or address exceeded a rate limit, or your address sent too many invalid tokens. `detail` says which. Retry after `Retry-After` seconds.",
   },
   no_leader: {
     status: 503,
     title: "No leader",
     retryable: true,
     meaning:
-      "This member knows no leader, perhaps because an election is going on. Nothing was changed. Retry at another member, or later.",
+      "This member knows no leader, perhaps because an election is in progress. Nothing was changed. Retry at another member, or later.",
   },
   unavailable: {
     status: 503,
@@ -215,7 +215,7 @@ export function toRollcallError(thrown: unknown): RollcallError {
   if (thrown instanceof RollcallError) return thrown;
   return new RollcallError(
     "internal",
-    "This request met a bug in Rollcall. The member's log has the details under the request id.",
+    "This request hit an internal error. The member's log has the details under the request id.",
     { outcome: "unknown", cause: thrown },
   );
 }

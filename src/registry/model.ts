@@ -10,8 +10,8 @@ export const instanceStatuses = ["up", "starting", "draining", "down"] as const;
 export type InstanceStatus = (typeof instanceStatuses)[number];
 
 /**
- * The key of an instance. Each part is a name: 1-128 characters of A-Z a-z 0-9 . _ : @ -, starting with a
- * letter or digit.
+ * The key of an instance. `lib/names.ts` has the rules: `nameRule` for the namespace, and the wider
+ * `serviceNameRule` for the service and the id.
  */
 export interface InstanceKey {
   readonly namespace: string;

@@ -82,7 +82,7 @@ export class HttpBootstrapClient implements BootstrapClient {
           readBody(answer, { bytesMax: bootstrapBytesMax, timeoutMs }, (failure, bytes) => {
             if (failure === null) return resolve(parse(bytes, read, peer));
             answer.destroy();
-            resolve(unreachable(peer, `its answer broke off (${failure})`));
+            resolve(unreachable(peer, `its response broke off (${failure})`));
           });
         },
         onFailure: ({ kind, reason }) =>
@@ -101,7 +101,7 @@ function parse<Answer>(
     return { kind: "answer", answer: read(bytes) };
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
-    return unreachable(peer, `its answer cannot be read: ${error.message}`);
+    return unreachable(peer, `its response cannot be read: ${error.message}`);
   }
 }
 

@@ -169,7 +169,7 @@ export class SnapshotFetch {
     this.#failedAttempts += 1;
     if (this.#failedAttempts < this.#options.limits.snapshotAttemptsMax)
       return void this.#backoff.wait(() => this.start());
-    const message = `${this.#failedAttempts} attempts in a row brought nothing; the last: ${reason}`;
+    const message = `${this.#failedAttempts} attempts in a row made no progress; the last: ${reason}`;
     this.#finish({ message });
   }
 

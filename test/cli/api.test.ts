@@ -146,7 +146,7 @@ test("what is not a Rollcall member is told", async () => {
   const { url } = await fakeApi(() => ({ body: "<html>" }));
   const { status, noted } = await rollcall("namespaces", "-s", url);
   expect(status).toBe(1);
-  expect(noted).toBe(`rollcall: ${url}: what answers there is not a Rollcall member\n`);
+  expect(noted).toBe(`rollcall: ${url}: the server there is not a Rollcall member\n`);
 });
 
 test("a write that is redirected had no effect", async () => {

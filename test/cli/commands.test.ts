@@ -240,7 +240,7 @@ test("drain refuses an instance that an override keeps up, because clients would
   await rollcall("override", ...on, "--status", "up", "--reason", "its health check is wrong");
   const refused = await rollcall("drain", ...on);
   expect(refused).toMatchObject({ status: 4, printed: "" });
-  expect(refused.noted).toContain("web/a1 stays up, because an operator's override says so");
+  expect(refused.noted).toContain("web/a1 stays up, because of an operator's override");
 });
 
 test("an argument too many is an error, so that nobody believes two instances were drained", async () => {
@@ -318,14 +318,16 @@ test("drain waits for no member that is down, and says so", async () => {
   const { url } = await fakeApi(drainWaitingFor(down));
   const { status, printed, noted } = await rollcall("drain", "web", "a1", "-s", url);
   expect({ status, printed }).toEqual({ status: 0, printed: "web/a1 is draining (revision 2).\n" });
-  expect(noted).toContain("n3 is down (http://127.0.0.1:1: connection refused). Its watchers learn it when");
+  expect(noted).toContain(
+    "n3 is down (http://127.0.0.1:1: connection refused). Its subscribers are notified when",
+  );
 });
 
 test("drain fails when a member cannot be reached: it may still have watchers", async () => {
   const { url } = await fakeApi(drainWaitingFor(member("n3", { reachable: false, lastContactMs: null })));
   const { status, noted } = await rollcall("drain", "web", "a1", "-s", url);
   expect(status).toBe(1);
-  expect(noted).toContain("n3 could not tell all its watchers");
+  expect(noted).toContain("n3 could not notify all its subscribers");
 });
 
 test("drain fails when a member that runs has not told its watchers, and names it", async () => {
@@ -333,7 +335,7 @@ test("drain fails when a member that runs has not told its watchers, and names i
   const { url } = await fakeApi(drainWaitingFor(member("n3", { clientUrl: slow.url })));
   const { status, noted } = await rollcall("drain", "web", "a1", "-s", url);
   expect(status).toBe(1);
-  expect(noted).toContain("web/a1 is draining, but not everybody who watches knows. n3 could not tell all");
+  expect(noted).toContain("web/a1 is draining, but not all subscribers know yet. n3 could not notify all");
 });
 
 function drainWaitingFor(late: object): (question: string) => FakeAnswer {
@@ -372,7 +374,7 @@ test("replace changes nothing if the member that was started has its data", asyn
   const old = await fakeApi(() => ({ status: 503, body: "[+]running ok\n[-]leader no leader is known\n" }));
   const { status, noted } = await rollcall("member", "replace", "n3", "--client-url", old.url, "-s", url);
   expect(status).toBe(4);
-  expect(noted).toContain(`What runs at ${old.url} has data, so it does not need to be replaced`);
+  expect(noted).toContain(`The member at ${old.url} has data, so it does not need to be replaced`);
   expect(writes).toEqual([]);
 });
 

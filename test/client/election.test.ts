@@ -32,7 +32,7 @@ test("a leader that cannot renew stops before its lease ends", async () => {
   expect(leadership.signal.aborted).toBe(false);
   await clock.advance(1);
   expect(leadership.signal.reason).toMatchObject({
-    message: expect.stringContaining("its lease ran out") as string,
+    message: expect.stringContaining("its lease expired") as string,
   });
   await another.close();
 });

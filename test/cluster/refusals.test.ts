@@ -71,10 +71,10 @@ test("its data folder belongs to another member, or to a newer version", async (
   writeFileSync(file, identity);
 });
 
-test("its config file has a mistake", async () => {
+test("its config file has an error", async () => {
   const file = join(getCluster().folder, "rollcall.json");
   writeFileSync(file, "{");
   const result = await rollcall(["serve", "--id", "n1", "--config", file]);
   expect(result).toMatchObject({ status: 1, stdout: "" });
-  expect(result.stderr).toMatch(/^rollcall: The config file [^\n]* has a mistake in line 1: [^\n]*\n$/);
+  expect(result.stderr).toMatch(/^rollcall: The config file [^\n]* has an error in line 1: [^\n]*\n$/);
 });

@@ -23,11 +23,11 @@ const mistakes: readonly [text: string, says: string][] = [
   ["", "in line 1: a value is missing"],
   ['{\n"a": 1\n"b": 2}', "in line 2: a comma is missing at the end"],
   ['{\n"a": {"b": 1\n\n', "in line 2: a } is missing at the end"],
-  ["{\n'a': 1}", "in line 2: text must stand between straight double quotes"],
-  ["{\n“a”: 1}", "in line 2: text must stand between straight double quotes"],
-  ["id: n1", "in line 1: text must stand between straight double quotes"],
-  ['{\n"insecure": yes}', "in line 2: text must stand between straight double quotes"],
-  ['{"data": "C:\\data"}', "in line 1: a backslash in a text must be written twice"],
+  ["{\n'a': 1}", "in line 2: a string must be in straight double quotes"],
+  ["{\n“a”: 1}", "in line 2: a string must be in straight double quotes"],
+  ["id: n1", "in line 1: a string must be in straight double quotes"],
+  ['{\n"insecure": yes}', "in line 2: a string must be in straight double quotes"],
+  ['{"data": "C:\\data"}', "in line 1: a backslash in a string must be written twice"],
   ['{"a": 1}\n}', "in line 2: something follows the last bracket"],
   [Buffer.from('{\n"a": größe}', "latin1").toString(), "in line 2: a character is not UTF-8"],
 ];
@@ -40,7 +40,7 @@ test("of a name that is there twice the last one counts, with a doubt that names
   const file = parseJsonFile('{"a": {\n"b": 1,\n"c": 2,\n"b": 3}}');
   expect(file.value).toEqual({ a: { b: 3, c: 2 } });
   expect(file.lineOf("a", "b")).toBe(4);
-  expect(file.doubts).toEqual(['in line 2: "b" is there again further down, and only the last one counts']);
+  expect(file.doubts).toEqual(['in line 2: "b" is repeated further down']);
 });
 
 test("a text that is not UTF-8 is read as far as possible, with a doubt", () => {

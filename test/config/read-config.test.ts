@@ -150,15 +150,15 @@ const refused: readonly (readonly [given: Parameters<typeof read>[0], problem: R
     /names n1, n2, but not this member \(--id n4\)/,
   ],
   [{ flags: { ...minimal, join: "http://a:1" } }, /not both/],
-  [{ flags: { ...minimal, tlsCertFile: "n1.crt" } }, /--tls-cert-file and --tls-key-file need each other/],
+  [{ flags: { ...minimal, tlsCertFile: "n1.crt" } }, /--tls-cert-file and --tls-key-file belong together/],
   [{ flags: { ...minimal, tlsCaFile: "ca.crt" } }, /--tls-ca-file needs --tls-cert-file/],
-  [{ flags: { ...minimal, peerTlsCertFile: "n1.crt" } }, /--peer-tls-ca-file need each other/],
+  [{ flags: { ...minimal, peerTlsCertFile: "n1.crt" } }, /--peer-tls-ca-file belong together/],
   [{ flags: { ...withTls, members: "n1=http://a:1" } }, /http:\/\/a:1 .* must begin with https/],
   [{ flags: { id: "n1", members: "n1=https://a:1" } }, /https:\/\/ needs --peer-tls-cert-file/],
   [{ flags: { id: "n1", peerListen: "0.0.0.0:1" } }, /give --peer-advertise/],
   [
     { flags: { ...minimal, listen: "0.0.0.0:7401" } },
-    /^--listen 0\.0\.0\.0:7401 lets everybody .* give --auth-tokens-file/,
+    /^--listen 0\.0\.0\.0:7401 lets anyone .* give --auth-tokens-file/,
   ],
   [
     {
@@ -169,7 +169,7 @@ const refused: readonly (readonly [given: Parameters<typeof read>[0], problem: R
         peerListen: "10.0.0.1:7501",
       },
     },
-    /^--peer-listen 10\.0\.0\.1:7501 trusts everybody .* give --peer-tls-cert-file or --peer-secret-file/,
+    /^--peer-listen 10\.0\.0\.1:7501 trusts anyone .* give --peer-tls-cert-file or --peer-secret-file/,
   ],
   [{ flags: { ...minimal, allowedHosts: "http://registry" } }, /--allowed-hosts must be host names/],
   [{ flags: { ...minimal, headerRegistries: "/_rpc_/" } }, /--header-registries must be PATH=HEADERS/],
@@ -196,7 +196,7 @@ const refused: readonly (readonly [given: Parameters<typeof read>[0], problem: R
   ],
   [{ flags: { ...minimal, insecure: "constructor" } }, /--insecure must be one of no, yes/],
   [{ file: { tickMs: true } }, /"tickMs" in line 1 of rollcall.json must be a whole number.*; it is "true"/],
-  [{ file: "{" }, /The config file rollcall.json has a mistake in line 1: a } is missing at the end\.$/],
+  [{ file: "{" }, /The config file rollcall.json has an error in line 1: a } is missing at the end\.$/],
   [{ file: "[]" }, /must hold one JSON object/],
 ];
 
@@ -266,7 +266,5 @@ test("an option that the file has twice does not stop a member: the last one cou
     doubt: (doubt) => doubts.push(doubt),
   });
   expect(config.electionMs).toBe(3002);
-  expect(doubts).toEqual([
-    'rollcall.json in line 1: "electionMs" is there again further down, and only the last one counts',
-  ]);
+  expect(doubts).toEqual(['rollcall.json in line 1: "electionMs" is repeated further down']);
 });

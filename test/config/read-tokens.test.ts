@@ -31,16 +31,16 @@ test("digests in capitals, rights as a text, and comments are understood", () =>
 
 const good = { name: "ci", sha256, rights: ["read"] };
 const wrong: readonly [title: string, given: unknown, says: RegExp][] = [
-  ["no JSON", "{\nsecret", /there is a mistake in line 2: text must stand between/],
+  ["no JSON", "{\nsecret", /there is an error in line 2: a string must be in/],
   ["no tokens", { tokens: [] }, /at least one token/],
   ["another shape", [good], /must have the form/],
   ["no name", { tokens: [{ ...good, name: "" }] }, /token 1 in line 1: name must be/],
   ["a token instead of its digest", { tokens: [{ ...good, sha256: "hunter2" }] }, /64 hexadecimal digits/],
-  ["unknown rights", { tokens: [{ ...good, rights: ["admin"] }] }, /some of read, write, operate/],
+  ["unknown rights", { tokens: [{ ...good, rights: ["admin"] }] }, /any of read, write, operate/],
   [
     "no rights",
     { tokens: [{ ...good, rights: [] }] },
-    /token 1 in line 1: rights must be a list of some of read, write, operate/,
+    /token 1 in line 1: rights must be a list with any of read, write, operate/,
   ],
   ["a field that is not known", { tokens: [{ ...good, namespaces: ["x"] }] }, /namespaces is not known/],
   ["a limit that is no text", { tokens: [{ ...good, servicePrefix: 7 }] }, /servicePrefix must be/],

@@ -178,7 +178,7 @@ const corruptions: readonly { readonly what: string; readonly bytes: () => Buffe
     {
       what: "a frame of an unknown kind",
       bytes: () => encodeFrame(Uint8Array.of(0x91, 0x07)),
-      said: "7 is no kind of frame",
+      said: "7 is not a frame type",
     },
     {
       what: "a malformed message",

@@ -169,7 +169,7 @@ test("a transfer fails after too many attempts without a new chunk", async () =>
     { id: "n1", incarnation: "x", clientUrl: "http://c", peerUrl: "http://127.0.0.1:1" },
   ]);
   const { failure } = await fetch(follower, "n1");
-  expect(failure?.message).toMatch(/^3 attempts in a row brought nothing; the last: .*connection refused$/);
+  expect(failure?.message).toMatch(/^3 attempts in a row made no progress; the last: .*connection refused$/);
 });
 
 test("a sender that falls silent in the middle is asked again", async () => {

@@ -7,7 +7,7 @@ import { withProgress } from "../progress.ts";
 import { orFailure } from "../storage-failures.ts";
 
 export function define(command: Command): void {
-  command.argument("<file>", "must not exist").action(async (file: string) => {
+  command.argument("<file>", "the file to create").action(async (file: string) => {
     const { api, printDone } = contextOf(command);
     if (existsSync(file)) throw new CommandFailure(exitCodes.conflict, `${file} exists already.`);
     const parts = await api.download("/v1/cluster/backup");

@@ -20,13 +20,10 @@ interface Options {
 
 export function define(command: Command): void {
   command
-    .argument("<addresses>", "HOST:PORT of --xds-listen, as programs reach it; several separated by commas")
-    .option("--zone <name>", "where the program runs: instances of this zone are called first")
-    .option("--tls", "the members have a certificate; --ca-file names its authority")
-    .option(
-      "--envoy <address>",
-      "prints a configuration for Envoy instead, which takes requests at HOST:PORT",
-    )
+    .argument("<addresses>", "HOST:PORT of --xds-listen, as clients reach it; separate several with commas")
+    .option("--zone <name>", "the client's zone: instances in it are preferred")
+    .option("--tls", "the members use TLS; --ca-file names their CA")
+    .option("--envoy <address>", "prints a configuration for Envoy instead, which listens at HOST:PORT")
     .addHelpText("after", help)
     .action((text: string, { zone, tls, envoy }: Options) => {
       const { token, caFile, namespace } = command.optsWithGlobals<GlobalOptions>();
@@ -47,7 +44,7 @@ export function define(command: Command): void {
       if (isEncrypted && caFile === undefined)
         throw new CommandFailure(
           exitCodes.usage,
-          "With TLS, Envoy needs --ca-file: it does not know the authorities of this machine. They are often in /etc/ssl/certs/ca-certificates.crt.",
+          "With TLS, Envoy needs --ca-file: it does not read the system's trusted CAs. These are often in /etc/ssl/certs/ca-certificates.crt.",
         );
       print(asJson(forEnvoy(addresses, node, { listen: addressIn(envoy), caFile })));
     });

@@ -7,7 +7,7 @@ import { note } from "../output.ts";
 
 export function define(command: Command): void {
   command
-    .argument("<folder>", "where to write them")
+    .argument("<folder>", "the folder for the files")
     .requiredOption("--members <list>", "the same list as for serve, such as n1=https://10.0.0.1:7501,...")
     .option("--names <names>", "more host names and addresses for all members, separated by commas", "")
     .addHelpText("after", help)
@@ -31,7 +31,7 @@ function membersIn(members: string, names: string): Parameters<typeof makeCertif
 }
 
 const help = `
-For trials: an operator of a real cluster has a certificate authority already. Needs openssl.
+For trials: in production, use your own certificate authority. Needs openssl.
 
   ca.crt, ca.key          the certificate authority
   ID.crt, ID.key          for each member, for both ports

@@ -13,16 +13,16 @@ interface Options {
 
 export function define(command: Command): void {
   command
-    .option("--members <n>", "how many, 1 to 9", numberBetween(1, 9), 3)
-    .option("--data <dir>", "where their data is kept", ".rollcall")
+    .option("--members <n>", "the number of members, 1 to 9", numberBetween(1, 9), 3)
+    .option("--data <dir>", "the folder for their data", ".rollcall")
     .option(
       "--port <base>",
-      "members listen for clients on the ports after this one, and for each other 100 higher",
+      "client ports follow this port; peer ports are 100 higher",
       numberBetween(1, 65_400),
       7_400,
     )
     .option("--reset", "starts with empty members: removes what an earlier cluster left in --data")
-    .option("--demo", "adds example services that call each other, to have something to look at")
+    .option("--demo", "adds example services that call each other")
     .action(async ({ members, data, port, reset, demo }: Options) => {
       const kind = { isReset: reset === true, isDemo: demo === true };
       await new LocalCluster({ size: members, folder: resolve(data), port, ...kind }).run();

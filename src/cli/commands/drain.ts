@@ -30,9 +30,9 @@ interface DrainAnswer {
 
 export function define(command: Command): void {
   addInstanceArguments(command)
-    .option("--reason <text>", "kept in the history")
+    .option("--reason <text>", "recorded in the history")
     .addOption(
-      new Option("--wait <time>", "how long to wait until everybody who watches the service knows")
+      new Option("--wait <time>", "how long to wait until all subscribers of the service know")
         .argParser(duration)
         .default(5_000, "5s"),
     );
@@ -56,10 +56,10 @@ export function define(command: Command): void {
         if (context.isJson) context.printDone("", drained);
         throw new CommandFailure(
           exitCodes.failed,
-          `${written} is draining, but not everybody who watches knows. ${late.join(" ")}`,
+          `${written} is draining, but not all subscribers know yet. ${late.join(" ")}`,
         );
       }
-      const known = drained.propagated ? ", and everybody who watches knows" : "";
+      const known = drained.propagated ? ", and all subscribers know" : "";
       context.printDone(`${written} is draining${known} (revision ${drained.revision}).`, drained, [written]);
     });
 }
@@ -91,11 +91,11 @@ async function lateMembers(
   return [...waitingFor].flatMap((id) => {
     const known = problems.find(({ member }) => member === id);
     if (known?.code === "member_down" && refusesConnections(seen, id)) {
-      note(`${known.problem} Its watchers learn it when they have moved to another member.`);
+      note(`${known.problem} Its subscribers are notified when they fail over to another member.`);
       return [];
     }
     const why = known === undefined ? "" : ` ${known.problem}`;
-    return `${id} could not tell all its watchers within ${timeInWords(waitMs)}.${why} To wait longer: ${rollcall} drain SERVICE/ID --wait 1m`;
+    return `${id} could not notify all its subscribers within ${timeInWords(waitMs)}.${why} To wait longer: ${rollcall} drain SERVICE/ID --wait 1m`;
   });
 }
 
@@ -105,7 +105,7 @@ function refusesConnections({ views, cluster }: Survey, id: string): boolean {
 }
 
 const help = `
-When it is done, no client that watches the service begins anything new at this instance, so its process can be stopped.
-undrain takes it back into use.
+When the command returns, no subscriber sends new calls to the instance, so you can stop its process.
+undrain puts the instance back into service.
   ${rollcall} drain web/a1 --reason "deploy 7"
   ${rollcall} drain --host 10.0.0.7`;

@@ -38,11 +38,11 @@ export function define(command: Command): void {
   command
     .argument("<service>", "or SERVICE/ID, for only this instance")
     .argument("[id]", "only this instance")
-    .option("--status <status>", "as if these were asked for; may be repeated (default: up)", collect)
-    .option("--tag <tag>", "as if this tag were asked for; may be repeated", collect)
-    .option("--release <version>", "as if this version were asked for")
-    .option("--zone <zone>", "as if this zone were asked for")
-    .option("--meta <key=value>", "as if this metadata were asked for; may be repeated", collectPair)
+    .option("--status <status>", "as for a query with this status; may be repeated (default: up)", collect)
+    .option("--tag <tag>", "as for a query with this tag; may be repeated", collect)
+    .option("--release <version>", "as for a query with this version")
+    .option("--zone <zone>", "as for a query with this zone")
+    .option("--meta <key=value>", "as for a query with this metadata; may be repeated", collectPair)
     .addOption(watchOption())
     .action(async (first: string, second: string | undefined, options: Options) => {
       const { service, id } = serviceAndId(first, second);
@@ -71,7 +71,7 @@ export function define(command: Command): void {
         if (wanted.length === 0 && id !== undefined)
           throw new CommandFailure(
             exitCodes.notFound,
-            `${writeName(service)} has no instance ${writeName(id)}, and its history knows of none. Instances: ${rows.map((row) => writeName(row.id)).join(", ")}.`,
+            `${writeName(service)} has no instance ${writeName(id)}, and none in its history. Instances: ${rows.map((row) => writeName(row.id)).join(", ")}.`,
           );
         return { rows: wanted, columns, json: { instances: wanted } };
       });

@@ -16,7 +16,7 @@ interface Options {
 export function define(command: Command): void {
   command
     .argument("[services...]")
-    .option("--all-empty", "all that have no instances, after a list of them and a question")
+    .option("--all-empty", "all services without instances; lists them and asks for confirmation")
     .option("-y, --yes", "does not ask")
     .addHelpText("after", help)
     .action(async (given: readonly string[], options: Options) => {
@@ -49,4 +49,4 @@ const columns = [
 ];
 
 const help = `
-Empty services are forgotten by themselves after a day. Until then their history tells who left, and why.`;
+Empty services are forgotten after a day. Until then their history shows which instances left, and why.`;

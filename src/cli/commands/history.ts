@@ -107,6 +107,6 @@ function instanceIn({ service, id }: Event): string | undefined {
 }
 
 const help = `
-Who left last night:
+Instances that left last night:
   ${rollcall} history --since 12h --type expired --type deregistered
 A service keeps its newest 200 events, and an empty service is forgotten after a day.`;

@@ -20,8 +20,12 @@ interface Options extends WatchOptions {
 export function define(command: Command): void {
   command
     .argument("[service]", "default: all services", readName)
-    .option("--status <status>", "only these: up, starting, draining, down; or any", "any")
-    .option("--tag <tag>", "only those with this tag; may be repeated", collect)
+    .option(
+      "--status <status>",
+      "only instances with this status: up, starting, draining, down; or any",
+      "any",
+    )
+    .option("--tag <tag>", "only instances with this tag; may be repeated", collect)
     .option("-A, --all-namespaces", "of every namespace, if no service is given")
     .addOption(watchOption())
     .action(async (service: string | undefined, options: Options) => {
@@ -102,7 +106,7 @@ function remark({ service, protected: isProtected, trafficSplit, instances }: Se
     );
   if (trafficSplit !== undefined)
     remarks.push(
-      `The calls are split by version: ${writeSplit(Object.entries(trafficSplit))}. What each gets now: ${rollcall} split ${writeName(service)}`,
+      `The calls are split by version: ${writeSplit(Object.entries(trafficSplit))}. To see the current shares: ${rollcall} split ${writeName(service)}`,
     );
   return remarks.join("\n");
 }

@@ -21,9 +21,9 @@ export function define(member: Command): void {
   const add = member
     .command("add")
     .argument("<id>")
-    .description("adds a learner: it receives everything and does not vote until it is promoted")
-    .requiredOption("--peer-url <url>", "where the members reach it")
-    .requiredOption("--client-url <url>", "where clients reach it")
+    .description("adds a learner: it replicates the log and does not vote until it is promoted")
+    .requiredOption("--peer-url <url>", "the member's peer URL")
+    .requiredOption("--client-url <url>", "the member's client URL")
     .action(async (id: string, urls: Urls) => {
       const { api, printDone } = contextOf(add);
       await api.get<Cluster>("/v1/cluster");
@@ -48,7 +48,7 @@ export function define(member: Command): void {
   const remove = member
     .command("remove")
     .argument("<member>")
-    .description("removes a member from the cluster for good")
+    .description("removes a member from the cluster permanently")
     .action(async (id: string) => {
       const { api, printDone } = contextOf(remove);
       await api.get<Cluster>("/v1/cluster");
@@ -59,10 +59,10 @@ export function define(member: Command): void {
     .command("replace")
     .argument("<member>")
     .description(
-      "replaces a member that lost its data with a new one that has an empty folder; waits for the new one",
+      "replaces a member that lost its data with a new, empty member, and waits until that has caught up",
     )
-    .option("--peer-url <url>", "where the members reach it, if that changed")
-    .option("--client-url <url>", "where clients reach it, if that changed")
+    .option("--peer-url <url>", "the member's peer URL, if it changed")
+    .option("--client-url <url>", "the member's client URL, if it changed")
     .option("--force", "even if the member is reachable and healthy")
     .action(async (id: string, options: Partial<Urls> & { readonly force?: true }) => {
       await replace(contextOf(replaced), id, options);
@@ -112,7 +112,7 @@ async function replace(
 function refuseToReplace(id: string): never {
   throw new CommandFailure(
     exitCodes.conflict,
-    `${id} is reachable and votes: replacing it would make it start from nothing. --force does so.`,
+    `${id} is reachable and votes: replacing it would discard its data. To replace it anyway, add --force.`,
   );
 }
 
@@ -142,7 +142,7 @@ async function mustWaitForCluster({ connection }: Context, id: string, clientUrl
   if (start === "member")
     throw new CommandFailure(
       exitCodes.conflict,
-      `What runs at ${clientUrl} has data, so it does not need to be replaced. If you do not need its data, start it with an empty folder.`,
+      `The member at ${clientUrl} has data, so it does not need to be replaced. If you do not need its data, start it with an empty folder.`,
     );
   if (start === "starting") throw tooEarly(`is not ready to join at ${clientUrl}`);
 }

@@ -22,9 +22,9 @@ export function define(command: Command): void {
     .addOption(new Option("--status <status>").choices(["up", "starting", "draining", "down"]))
     .option("--weight <n>", "its share of the calls; 0 for none", wholeNumber)
     .option("--tag <tag>", "replaces its tags; may be repeated", collect)
-    .option("--reason <text>", "shown to everybody who asks why; required, except with --clear")
-    .option("--for <time>", "ends by itself, such as 1h; otherwise it lasts until --clear", duration)
-    .option("--clear", "ends the override: what the instance says about itself counts again");
+    .option("--reason <text>", "shown with the instance; required, except with --clear")
+    .option("--for <time>", "how long the override lasts, such as 1h (default: until --clear)", duration)
+    .option("--clear", "removes the override: the instance's own values apply again");
   addSelectionOptions(command)
     .addHelpText("after", help)
     .action(async (first: string | undefined, second: string | undefined, options: Options) => {
@@ -34,7 +34,7 @@ export function define(command: Command): void {
       if (!isClear && status === undefined && weight === undefined && tag === undefined)
         command.error("error: give --status, --weight or --tag, or --clear");
       if (!isClear && reason === undefined)
-        command.error("error: --reason is missing: it is shown to everybody who looks at the instance");
+        command.error("error: --reason is missing: it is shown with the instance");
       if (selects(options))
         return changeSelected(context, [first, second], options, {
           done: isClear ? "freed of their overrides" : "overridden",
@@ -49,7 +49,7 @@ export function define(command: Command): void {
       context.printDone(
         isClear
           ? `${written} has no override; it is ${instance.status}.`
-          : `${written} is ${instance.status} with weight ${instance.weight}, whatever it says about itself. To end that: ${rollcall} override ${written} --clear`,
+          : `${written} is ${instance.status} with weight ${instance.weight}, whatever it declares. To remove the override: ${rollcall} override ${written} --clear`,
         answer,
         [written],
       );
@@ -68,6 +68,6 @@ function change({ api }: Context, name: InstanceName, options: Options): Promise
 }
 
 const help = `
-An override survives restarts of the instance. It is for taking an instance out of use that would register itself again:
+An override survives restarts of the instance. Use it to take an instance out of service that would otherwise register again:
   ${rollcall} override pay/a1 --status down --reason "bad disk, ticket 4711"
   ${rollcall} override --host 10.0.0.7 --status down --reason "bad disk, ticket 4711"`;

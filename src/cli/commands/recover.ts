@@ -21,7 +21,10 @@ type Recovery =
 export function define(command: Command): void {
   command
     .argument("<dirs...>", "data folders of members of the old cluster")
-    .option("--i-accept-data-loss", "what only the lost members knew is gone; needs --data and --id")
+    .option(
+      "--i-accept-data-loss",
+      "accepts that writes which only the lost members had are gone; needs --data and --id",
+    )
     .option(...dataOption)
     .option(...idOption);
   addAddressOptions(command)
@@ -100,7 +103,7 @@ const columns: readonly Column<Row>[] = [
 ];
 
 function consentInWords({ dir }: Survivor): string {
-  return `${dir} knows most, and the new cluster would begin with it. What only members knew that are not listed here would be lost for good. Stop all members of the old cluster, then repeat this with --i-accept-data-loss, --data and --id.`;
+  return `${dir} has the most recent log, and the new cluster would begin with it. Writes that only unlisted members have would be lost permanently. Stop all members of the old cluster, then repeat this with --i-accept-data-loss, --data and --id.`;
 }
 
 /** Reads one folder after the other, because reading locks a folder, and it may have been named twice. */

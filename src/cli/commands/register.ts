@@ -22,13 +22,13 @@ export function define(command: Command): void {
   addDeclarationOptions(
     command
       .argument("[service]", "as SERVICE, or SERVICE/ID")
-      .argument("[id]", "its name (default: HOST:PORT)"),
+      .argument("[id]", "the instance id (default: HOST:PORT)"),
   )
     .option("--keep", "renews the lease until Ctrl-C, then deregisters")
     .addOption(
       new Option(
         "--permanent",
-        "keeps it until it is deregistered: for what cannot renew a lease, such as a database",
+        "keeps the instance until it is deregistered: for servers that send no heartbeats, such as databases",
       ).conflicts(["ttl", "keep"]),
     )
     .option("-f, --file <file>", "registers everything in a JSON file; - reads standard input")
@@ -70,12 +70,12 @@ async function register(context: Context, service: string, id: string, options: 
     path,
     isPermanent ? permanently(declaration) : declaration,
   );
-  const what = answer.created ? "registered" : "was registered already; it is as given now";
+  const what = answer.created ? "registered" : "was already registered, and is updated";
   const written = writeInstance({ service, id });
   context.printDone(`${written} ${what} (revision ${answer.revision}).`, answer, [written]);
   if (options.ttl !== undefined || isPermanent) return;
   note(
-    `Nobody renews its lease, so it is gone in ${timeInWords(answer.instance.ttlMs)}. --ttl makes it last longer, --keep renews it, and ${rollcall} run does so for as long as a program works.`,
+    `Nothing renews its lease, so it expires in ${timeInWords(answer.instance.ttlMs)}. --ttl makes it last longer, --keep renews it, and ${rollcall} run renews it while a program runs.`,
   );
 }
 

@@ -25,14 +25,14 @@ export function define(command: Command): void {
   addDeclarationOptions(
     command.argument("<program...>").usage("--service NAME --port PORT [options] -- PROGRAM [ARGUMENTS]"),
   )
-    .requiredOption("--service <name>", "the service that it is an instance of")
-    .option("--id <name>", "its name (default: HOST:PORT)")
-    .option("--restart", "starts the program again when it ends")
+    .requiredOption("--service <name>", "the service name")
+    .option("--id <name>", "the instance id (default: HOST:PORT)")
+    .option("--restart", "restarts the program when it exits")
     .addHelpText("after", help)
     .action(async ([program = "", ...args]: readonly string[], options: Options) => {
       const context = contextOf(command);
       const { service, id, port, restart } = options;
-      if (port === undefined) command.error("error: --port is missing: where others reach the program");
+      if (port === undefined) command.error("error: --port is missing: the port that the program listens on");
       const { namespace } = context;
       const declaration = {
         ...declarationOf(options),
@@ -48,8 +48,8 @@ export function define(command: Command): void {
 }
 
 const help = `
-The program is registered as soon as its port accepts connections, and deregistered when it ends. SIGTERM and Ctrl-C deregister it first and
-then end it. The exit status is the program's.
+The program is registered as soon as its port accepts connections, and deregistered when it exits. SIGTERM and Ctrl-C deregister it first and
+then stop it. The exit status is the program's.
   ${rollcall} run --service web --port 8080 --restart -- node server.js`;
 
 /**

@@ -16,8 +16,8 @@ interface Options extends WatchOptions {
 
 export function define(command: Command): void {
   command
-    .option("-a, --all", "also those that have no instance since the last one deregistered")
-    .option("--unhealthy", "only those with a problem, as doctor has them")
+    .option("-a, --all", "includes services whose last instance deregistered")
+    .option("--unhealthy", "only services with a problem that doctor reports")
     .option("-A, --all-namespaces", "of every namespace")
     .addOption(watchOption())
     .addHelpText("after", help)
@@ -64,4 +64,4 @@ const columns: readonly Column<Service>[] = [
 const namespaceColumn: Column<Service> = { title: "NAMESPACE", of: ({ namespace }) => namespace };
 
 const help = `
-A service without instances is listed if its last one expired, because that is a fault. To forget it: ${rollcall} forget`;
+A service without instances is listed if its last instance expired, because that is a fault. To forget it: ${rollcall} forget`;

@@ -22,7 +22,7 @@ export function define(command: Command): void {
   command
     .argument("<service>", "", readName)
     .argument("[shares...]", "VERSION=PERCENT; without any, prints how the calls are shared now")
-    .option("--clear", "ends the split: every instance gets calls again")
+    .option("--clear", "removes the split: every instance gets calls again")
     .option("--create", "also for versions that have no instance yet")
     .addHelpText("after", help)
     .action(async (service: string, given: readonly string[], { clear, create }: Options) => {
@@ -65,7 +65,7 @@ export function define(command: Command): void {
 function readShare(command: Command, text: string): TrafficSplit[number] {
   const [, version = "", percent = ""] = /^(.+)=(\d{1,3})%?$/s.exec(text) ?? [];
   if (version === "")
-    command.error(`error: ${text} is no share. Write VERSION=PERCENT with a whole number, such as v2=5`);
+    command.error(`error: ${text} is not a share. Write VERSION=PERCENT with a whole number, such as v2=5`);
   return [version, Number(percent)];
 }
 
@@ -82,7 +82,7 @@ function mustHaveVersions({ service, instances }: ServiceList, split: TrafficSpl
       ? ` Did you mean ${meant}?`
       : known.length > 0
         ? ` It has ${known.join(", ")}.`
-        : " Its instances say no version when they register.";
+        : " Its instances register without a version.";
   throw new CommandFailure(
     exitCodes.notFound,
     `${writeName(service)} has no instance of version ${unknown}.${hint} Nothing was changed. ${createAdvice}`,
@@ -90,10 +90,10 @@ function mustHaveVersions({ service, instances }: ServiceList, split: TrafficSpl
 }
 
 const help = `
-What is left of 100 goes to all other versions. While a version has no instance that is up, its share goes to the others.
+The remainder of 100% goes to all other versions. While a version has no instance that is up, its share goes to the others.
 CALLS says what each version gets now. ${rollcall} history SERVICE says who has changed the split.
   ${rollcall} split payments v2=5           5% for version v2, the rest as before
   ${rollcall} split payments v1=95 v2=5     and nothing for any other version
   ${rollcall} split payments v3=0 --create  v3 can be deployed, and gets no calls yet
   ${rollcall} split payments --clear
-Our own client for Node, gRPC and Envoy follow it. Programs that read the list themselves do not.`;
+The Node client, gRPC and Envoy follow the split. Programs that read the list themselves do not.`;

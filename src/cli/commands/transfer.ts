@@ -4,7 +4,7 @@ import { contextOf } from "../context.ts";
 
 export function define(command: Command): void {
   command
-    .argument("[member]", "who should lead (default: the voter with the most complete log)")
+    .argument("[member]", "the new leader (default: the voter with the most complete log)")
     .action(async (to: string | undefined) => {
       const { api, printDone } = contextOf(command);
       // This also finds a member that answers. The transfer itself is sent to that one only.

@@ -17,7 +17,11 @@ export function define(command: Command): void {
   command
     .argument("[services...]", "default: all services")
     .option("--prefix <text>", "also services whose names begin with this; may be repeated", collect)
-    .option("--after <revision>", "what has changed since, instead of what is listed now", wholeNumber)
+    .option(
+      "--after <revision>",
+      "replays the changes after this revision, instead of the current list",
+      wholeNumber,
+    )
     .action(async (names: readonly string[], { prefix: prefixes, after: afterRevision }: Options) => {
       const context = contextOf(command);
       const { namespace, isJson } = context;

@@ -49,15 +49,20 @@ export const instance = z
     suspect: z
       .literal(true)
       .optional()
-      .describe("Its lease has run out, but protection keeps it; or its presence connection broke."),
+      .describe(
+        "The instance's lease expired and mass-expiry protection keeps it, or its presence connection broke.",
+      ),
     override: z
       .strictObject({ ...overridable, reason: z.string(), endsInMs: ms.optional() })
       .optional()
-      .describe("What an operator has set instead of what the client declares."),
-    declared: z.strictObject(overridable).optional().describe("What the client declares for these fields."),
+      .describe("The operator's override, which wins over the client's values."),
+    declared: z
+      .strictObject(overridable)
+      .optional()
+      .describe("The client's own values for the overridden fields."),
     expiresInMs: ms
       .optional()
-      .describe("Time until the lease ends, as the answering member sees it. Not in lists."),
+      .describe("Time until the lease ends, as the responding member sees it. Not in lists."),
     load: load.optional(),
   })
   .meta({ id: "Instance" });
@@ -143,7 +148,7 @@ export const batchResults = z
 
 const trafficSplit = z
   .record(z.string(), z.int())
-  .describe("The percentage of the calls for each version. What is left of 100 goes to the other versions.");
+  .describe("The percentage of the calls for each version. The remainder of 100 goes to the other versions.");
 
 export const discovered = z
   .strictObject({
@@ -181,7 +186,7 @@ export const services = z
         lastInstance: z
           .strictObject({ id: z.string(), reason: z.enum(["deregistered", "expired"]), at: time })
           .optional()
-          .describe("Only for a service without instances: the one that left last."),
+          .describe("Only for a service without instances: the instance that left last."),
       }),
     ),
     next,
@@ -220,15 +225,18 @@ export const caller = z
   .strictObject({
     name: z.string().nullable().describe("The name of the token; null without tokens."),
     rights: z.array(z.enum(accessRights)),
-    namespace: z.string().nullable().describe("The only namespace that the token reaches; null for all."),
+    namespace: z.string().nullable().describe("The only namespace that the token covers; null for all."),
     servicePrefix: z
       .string()
       .nullable()
-      .describe("What the services that it reaches begin with; null for all."),
+      .describe("The prefix of the services that the token covers; null for all."),
   })
   .meta({ id: "Caller" });
 
-const slowest = z.number().nullable().describe("99 % were faster, milliseconds. Null if there was none.");
+const slowest = z
+  .number()
+  .nullable()
+  .describe("The 99th percentile, in milliseconds. Null if there was none.");
 export const activity = z
   .strictObject({
     stepMs: ms,
@@ -278,7 +286,7 @@ export const serviceSettings = z
         .int()
         .describe("At most this share of a service may expire within a window. 100 turns protection off."),
       protectionWindowMs: ms,
-      protectionHoldMs: ms.describe("How long protection keeps an instance whose lease has run out."),
+      protectionHoldMs: ms.describe("How long protection keeps an instance whose lease has expired."),
       trafficSplit,
     }),
     revision,
@@ -305,7 +313,7 @@ export const cluster = z
         peerUrl: z.string(),
         reachable: z
           .boolean()
-          .describe("Whether the leader reaches it. Always true for the answering member."),
+          .describe("Whether the leader reaches it. Always true for the responding member."),
         lastContactMs: z.int().nullable(),
         matchIndex: z.int().nullable(),
         appliedIndex: z.int().nullable(),
@@ -317,7 +325,7 @@ export const cluster = z
         eventLoopLagMs: z
           .number()
           .nullable()
-          .describe("How late its event loop is, as it reports itself. Null while unknown."),
+          .describe("Its event-loop lag, as it reports itself. Null while unknown."),
       }),
     ),
     checks: z
@@ -331,7 +339,7 @@ export const cluster = z
         }),
       )
       .describe(
-        "The checks of the answering member, as in /readyz. `detail` says what is wrong and what to do. A check that is ok may have one too.",
+        "The checks of the responding member, as in /readyz. `detail` says what is wrong and what to do. A check that is ok may have one too.",
       ),
   })
   .meta({ id: "Cluster" });
@@ -373,7 +381,7 @@ const watchEventKinds = [
     loads: z
       .record(z.string(), z.record(z.string(), load))
       .optional()
-      .describe("By service and id: what instances said with their last renewal."),
+      .describe("By service and id: the load that each instance reported with its last renewal."),
   }),
   z.strictObject({ type: z.literal("goaway"), revision, reconnectInMs: ms }),
 ] as const;
@@ -391,7 +399,7 @@ export const presenceLine = z
     }),
     z
       .strictObject({ type: z.literal("alive") })
-      .describe("The answer to each line of the client. With `renewedBy: client` it comes every 15 s."),
+      .describe("The reply to each line from the client. With `renewedBy: client` it comes every 15 s."),
     z.strictObject({
       type: z.literal("lost"),
       namespace: z.string(),

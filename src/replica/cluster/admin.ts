@@ -257,11 +257,14 @@ function refusal(what: string, { reason, silent }: Extract<PeerReply, { kind: "r
   switch (reason) {
     case "noQuorumAnswers": {
       const names = silent === undefined || silent.length === 0 ? "some of them" : silent.join(" and ");
-      const detail = `${what} was refused: it would leave a cluster that cannot decide, because too few of its voters answer. No answer from ${names}: start or remove the silent ones first`;
+      const detail = `${what} was refused: the cluster would lose its quorum, because too few of its voters respond. No response from ${names}: start or remove these members first`;
       return new RollcallError("conflict", detail);
     }
     case "invalidChange":
-      return new RollcallError("conflict", `${what} does not fit the membership; look at GET /v1/cluster`);
+      return new RollcallError(
+        "conflict",
+        `${what} conflicts with the current membership; look at GET /v1/cluster`,
+      );
     case "changeInProgress":
       return new RollcallError(
         "conflict",

@@ -39,9 +39,9 @@ export class Upgrades {
     for (const { id } of this.#driver.core.membership.members) {
       const known = this.#knownBy(id);
       if (known === null) return `${id} does not answer; start it, or remove it from the cluster`;
-      if (known < version) return `${id} runs an older one; upgrade ${id}`;
+      if (known < version) return `${id} runs an older release; upgrade ${id}`;
     }
-    return "the last one was upgraded just now; try again";
+    return "the last member was upgraded just now; try again";
   }
 
   /** Once a turn: raises the version on the leader. */

@@ -92,7 +92,7 @@ function parse(bytes: Buffer): Backup {
   const frames = framesOf(bytes);
   const [first, ...rest] = frames;
   const end = rest.pop();
-  if (first?.type !== backupFrames.header) throw new Error("it does not begin like one");
+  if (first?.type !== backupFrames.header) throw new Error("it has no backup header");
   const header = JSON.parse(Buffer.from(first.body).toString()) as BackupHeader;
   if (header.format > backupFormat) {
     throw new StorageRefusal(
@@ -116,9 +116,9 @@ interface Frame {
 function framesOf(bytes: Buffer): readonly Frame[] {
   const frames: Frame[] = [];
   for (let from = 0; from < bytes.length;) {
-    if (from + frameHeaderBytes > bytes.length) throw new Error("it is cut off");
+    if (from + frameHeaderBytes > bytes.length) throw new Error("it is truncated");
     const to = from + frameHeaderBytes + bytes.readUInt32LE(from);
-    if (to > bytes.length) throw new Error("it is cut off");
+    if (to > bytes.length) throw new Error("it is truncated");
     frames.push({ from, type: bytes.readUInt8(from + 4), body: bytes.subarray(from + frameHeaderBytes, to) });
     from = to;
   }

@@ -72,7 +72,7 @@ export function decodeChunk(bytes: Uint8Array): SnapshotChunk | null {
   if (stored !== crc32(body)) return null;
   try {
     return decode(body, "snapshot chunk", (fields) => {
-      if (fields.integer() !== transferFormat) fields.refuse("its format is another one");
+      if (fields.integer() !== transferFormat) fields.refuse("it has another format");
       return {
         position: fields.integer(),
         base: fields.nested("log base", readBase),

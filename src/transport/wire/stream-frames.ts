@@ -64,7 +64,7 @@ export function readStreamFrame(body: Uint8Array): StreamFrame {
       case kinds.reply:
         return { kind: "reply", number: fields.integer(0), reply: fields.nested("reply", readReply) };
       default:
-        return fields.refuse(`${kind} is no kind of frame`);
+        return fields.refuse(`${kind} is not a frame type`);
     }
   });
 }
