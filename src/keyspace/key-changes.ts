@@ -21,8 +21,8 @@ interface Change {
 export class KeyChanges {
   readonly #context: KeyspaceContext;
   readonly #keyspace: Keyspace;
-  /** The keys as they were before, by name. */
-  readonly #before = new Map<string, StoredKey | null>();
+  /** By the name of the key. */
+  readonly #touched = new Map<string, { readonly before: StoredKey | null; after: StoredKey | null }>();
   /** Leases to be renewed. */
   readonly #renewed = new Set<string>();
   /** The instances that new keys describe, by the name of the key. */
@@ -55,13 +55,13 @@ export class KeyChanges {
     if (described === "same") key.incarnation = present?.incarnation ?? 0;
     if (typeof described === "string") this.#described.delete(name);
     else this.#described.set(name, described);
-    this.#remember(name, present);
+    this.#remember(name, present, key);
     this.#keyspace.keys.set(key);
     return key;
   }
 
   delete(key: StoredKey): void {
-    this.#remember(key.name, key);
+    this.#remember(key.name, key, null);
     this.#keyspace.keys.delete(key.name);
   }
 
@@ -128,20 +128,20 @@ export class KeyChanges {
   }
 
   undo(): void {
-    for (const [name, before] of this.#before) {
+    for (const [name, { before }] of this.#touched) {
       if (before === null) this.#keyspace.keys.delete(name);
       else this.#keyspace.keys.set(before);
     }
   }
 
   #changes(): Change[] {
-    return [...this.#before]
-      .map(([name, before]) => ({ before, after: this.#keyspace.keys.get(name) }))
-      .filter(({ before, after }) => before !== after);
+    return [...this.#touched.values()].filter(({ before, after }) => before !== after);
   }
 
-  #remember(name: string, present: StoredKey | null): void {
-    if (!this.#before.has(name)) this.#before.set(name, present);
+  #remember(name: string, before: StoredKey | null, after: StoredKey | null): void {
+    const known = this.#touched.get(name);
+    if (known === undefined) this.#touched.set(name, { before, after });
+    else known.after = after;
   }
 }
 

@@ -15,18 +15,22 @@ export function transactionFault(transaction: TransactionParts, commandVersion: 
   let level: readonly TransactionParts[] = [transaction];
   for (let depth = 0; level.length > 0; depth += 1) {
     if (depth > branchesNested) return failure("too_large", `branches may be nested ${branchesNested} deep`);
-    const operations = level.flatMap(({ success, failure }) => [...success, ...failure]);
-    count += operations.length + level.reduce((sum, { compare }) => sum + compare.length, 0);
+    for (const { compare, success, failure } of level)
+      count += compare.length + success.length + failure.length;
     if (count > operationsPerTransaction)
       return failure(
         "too_large",
         `a transaction may have ${operationsPerTransaction} comparisons and operations`,
       );
-    const fault = operations
-      .map((operation) => operationFault(operation, limits))
-      .find((one) => one !== null);
-    if (fault !== undefined) return fault;
-    level = operations.filter((operation) => operation.kind === "branch");
+    const branches: TransactionParts[] = [];
+    for (const { success, failure } of level) {
+      for (const operation of success.concat(failure)) {
+        const fault = operationFault(operation, limits);
+        if (fault !== null) return fault;
+        if (operation.kind === "branch") branches.push(operation);
+      }
+    }
+    level = branches;
   }
   return null;
 }

@@ -11,7 +11,6 @@ import { bytesOf, type Keyspace } from "./keyspace.ts";
 import { noSuchLease } from "./leases.ts";
 import { keyspaceLimits } from "./limits.ts";
 import type {
-  Branch,
   Comparison,
   DeleteRange,
   Key,
@@ -21,6 +20,7 @@ import type {
   OperationResult,
   Put,
   ReadRange,
+  TransactionParts,
 } from "./model.ts";
 import type { StoredKey } from "./stored-key.ts";
 import { transactionFault } from "./transaction-fault.ts";
@@ -34,22 +34,20 @@ export function applyTransaction(context: KeyspaceContext, command: Transaction)
   const { session } = command;
   if (session !== undefined && keyspace.lease(session) === null) return noSuchLease(session);
   const changes = new KeyChanges(context);
-  const done = { ok: true, kind: "transaction" } as const;
   try {
-    const { succeeded, results } = new Run(keyspace, changes, commandVersion).start({
-      ...command,
-      kind: "branch",
-    });
+    const { succeeded, results } = new Run(keyspace, changes, commandVersion).start(command);
     const tooLarge = changes.fault();
     if (tooLarge !== null) throw new Refused(tooLarge);
     changes.commit();
-    return { ...done, revision: state.counters.revision, succeeded, results, failedCheck: null };
+    const { revision } = state.counters;
+    return { ok: true, kind: "transaction", revision, succeeded, results, failedCheck: null };
   } catch (error) {
     changes.undo();
     if (error instanceof Refused) return error.failure;
     if (!(error instanceof CheckFailed)) throw error;
     const { position: failedCheck } = error;
-    return { ...done, revision: state.counters.revision, succeeded: false, results: [], failedCheck };
+    const { revision } = state.counters;
+    return { ok: true, kind: "transaction", revision, succeeded: false, results: [], failedCheck };
   }
 }
 
@@ -80,8 +78,8 @@ class Run {
   readonly #changes: KeyChanges;
   readonly #commandVersion: number;
   /** Which branches are taken. */
-  readonly #succeeded = new Map<Branch, boolean>();
-  #visited = 0;
+  readonly #succeeded = new Map<TransactionParts, boolean>();
+  #visits = 0;
   #answerBytes = 0;
 
   constructor(keyspace: Keyspace, changes: KeyChanges, commandVersion: number) {
@@ -90,19 +88,19 @@ class Run {
     this.#commandVersion = commandVersion;
   }
 
-  start(branch: Branch): Extract<OperationResult, { kind: "branch" }> {
+  start(branch: TransactionParts): Extract<OperationResult, { kind: "branch" }> {
     this.#compare(branch);
     return this.#branch(branch);
   }
 
-  #compare(branch: Branch): void {
+  #compare(branch: TransactionParts): void {
     const succeeded = branch.compare.every((comparison) => this.#holds(comparison));
     this.#succeeded.set(branch, succeeded);
     for (const operation of succeeded ? branch.success : branch.failure)
       if (operation.kind === "branch") this.#compare(operation);
   }
 
-  #branch(branch: Branch): Extract<OperationResult, { kind: "branch" }> {
+  #branch(branch: TransactionParts): Extract<OperationResult, { kind: "branch" }> {
     const succeeded = this.#succeeded.get(branch) === true;
     const operations = succeeded ? branch.success : branch.failure;
     return {
@@ -182,18 +180,22 @@ class Run {
     return !isEmpty || holds(comparison, null);
   }
 
-  *#range(range: KeyRange): Generator<StoredKey> {
-    for (const key of this.#keyspace.range(range)) {
-      this.#visited += 1;
-      if (this.#visited > keyspaceLimits.keysVisited)
-        throw new Refused(
-          failure(
-            "too_large",
-            `the transaction looks at more than ${keyspaceLimits.keysVisited} keys; split it`,
-          ),
-        );
-      yield key;
-    }
+  #range({ name, end }: KeyRange): Iterable<StoredKey> {
+    if (end !== undefined) return this.#visit(this.#keyspace.keys.range(name, end));
+    const key = this.#keyspace.keys.get(name);
+    return key === null ? [] : [this.#visited(key)];
+  }
+
+  *#visit(keys: Iterable<StoredKey>): Generator<StoredKey> {
+    for (const key of keys) yield this.#visited(key);
+  }
+
+  #visited(key: StoredKey): StoredKey {
+    this.#visits += 1;
+    if (this.#visits <= keyspaceLimits.keysVisited) return key;
+    throw new Refused(
+      failure("too_large", `the transaction looks at more than ${keyspaceLimits.keysVisited} keys; split it`),
+    );
   }
 
   #answer(key: Key): Key {
@@ -209,8 +211,16 @@ class Run {
   }
 }
 
-function factsOf({ value: _, ...facts }: Key): KeyFacts {
-  return facts;
+function factsOf({
+  name,
+  createRevision,
+  modRevision,
+  version,
+  lease,
+  createdAt,
+  modifiedAt,
+}: Key): KeyFacts {
+  return { name, createRevision, modRevision, version, lease, createdAt, modifiedAt };
 }
 
 /** Before version 4 of the commands an identical put on the key of an instance only renewed its lease. */
