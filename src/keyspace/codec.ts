@@ -2,6 +2,7 @@
 
 import type { FieldReader } from "../lib/message-pack.ts";
 import { declarationFields, keyFields as instanceKeyFields, readDeclaration } from "../registry/codec.ts";
+import type { RevokeLease, Transaction, WriterLimits } from "./commands.ts";
 import type {
   Comparison,
   DescribedInstance,
@@ -70,13 +71,45 @@ export function readLease(fields: FieldReader): Lease {
   };
 }
 
+export function revocationFields({ id, owners }: RevokeLease): unknown[] {
+  return owners === undefined ? [id] : [id, owners];
+}
+
+export function readRevocation(fields: FieldReader): RevokeLease {
+  const id = fields.text();
+  return { kind: "revokeLease", id, ...(fields.hasMore() && { owners: readTexts(fields) }) };
+}
+
+function readTexts(fields: FieldReader): string[] {
+  return fields.list("names", (item) => item.text());
+}
+
 // ------------------------------------------------------------------ transactions
 
-export function transactionFields({ compare, success, failure }: TransactionParts): unknown[] {
+export function transactionFields(transaction: Transaction): unknown[] {
+  const { session, limits } = transaction;
+  const fields = partsFields(transaction);
+  if (limits !== undefined) fields.push(session ?? null, [limits.servicePrefixes, limits.leaseOwners]);
+  else if (session !== undefined) fields.push(session);
+  return fields;
+}
+
+export function readTransaction(fields: FieldReader): Transaction {
+  const { compare, success, failure } = readParts(fields);
+  const session = fields.hasMore() ? (fields.textOrNull() ?? undefined) : undefined;
+  const limits = fields.hasMore() ? fields.nested("limits", readLimits) : undefined;
+  return { kind: "transaction", compare, success, failure, session, limits };
+}
+
+function readLimits(fields: FieldReader): WriterLimits {
+  return { servicePrefixes: readTexts(fields), leaseOwners: readTexts(fields) };
+}
+
+function partsFields({ compare, success, failure }: TransactionParts): unknown[] {
   return [compare.map(comparisonFields), success.map(operationFields), failure.map(operationFields)];
 }
 
-export function readTransaction(fields: FieldReader): TransactionParts {
+function readParts(fields: FieldReader): TransactionParts {
   return {
     compare: readComparisons(fields),
     success: readOperations(fields),
@@ -120,7 +153,7 @@ function operationFields(operation: Operation): unknown[] {
     case "check":
       return [kind, operation.comparisons.map(comparisonFields)];
     case "branch":
-      return [kind, transactionFields(operation)];
+      return [kind, partsFields(operation)];
   }
 }
 
@@ -148,7 +181,7 @@ function readOperation(fields: FieldReader): Operation {
     case "check":
       return { kind, comparisons: readComparisons(fields) };
     case "branch":
-      return { kind, ...fields.nested("branch", readTransaction) };
+      return { kind, ...fields.nested("branch", readParts) };
   }
 }
 

@@ -8,6 +8,19 @@ export interface Transaction extends TransactionParts {
   readonly kind: "transaction";
   /** The id of a lease. If it has ended, nothing is done (`not_found`): the client may have lost a lock. */
   readonly session?: string | undefined;
+  /** Absent for a token without limits. */
+  readonly limits?: WriterLimits | undefined;
+}
+
+/**
+ * The rights of a token that depend on the state. The member that takes a request may not have applied the newest keys
+ * and leases, so these are checked when the command is applied. It then fails with `forbidden`.
+ */
+export interface WriterLimits {
+  /** A key that has registered an instance can be changed only if its service begins with one of these. */
+  readonly servicePrefixes: readonly string[];
+  /** A key can be attached only to a lease of one of these owners, or to a lease without an owner. */
+  readonly leaseOwners: readonly string[];
 }
 
 /** Fails with `conflict` if there is a lease with this id. */
@@ -25,6 +38,8 @@ export interface RenewLease {
 export interface RevokeLease {
   readonly kind: "revokeLease";
   readonly id: string;
+  /** Fails with `forbidden` unless the lease has one of these owners. "" stands for no owner. Absent: any lease. */
+  readonly owners?: readonly string[] | undefined;
 }
 
 export type KeyspaceSuccess =

@@ -51,9 +51,10 @@ export function applyRenewLease(context: KeyspaceContext, { id }: RenewLease): K
   return { ok: true, kind: "renewLease", incarnation: lease.incarnation, ttlMs: lease.lease.ttlMs };
 }
 
-export function applyRevokeLease(context: KeyspaceContext, { id }: RevokeLease): KeyspaceResult {
+export function applyRevokeLease(context: KeyspaceContext, { id, owners }: RevokeLease): KeyspaceResult {
   const lease = context.keyspace.lease(id);
   if (lease === null) return noSuchLease(id);
+  if (owners?.includes(lease.owner ?? "") === false) return foreignLease(id);
   endLease(context, lease);
   return { ok: true, kind: "revokeLease", revision: context.state.counters.revision };
 }
@@ -83,4 +84,8 @@ export function endLease(
 
 export function noSuchLease(id: string): Failure {
   return failure("not_found", `there is no lease ${JSON.stringify(id)}: it has ended, or was never granted`);
+}
+
+export function foreignLease(id: string): Failure {
+  return failure("forbidden", `the lease ${JSON.stringify(id)} belongs to another token`);
 }

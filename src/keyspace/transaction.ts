@@ -4,11 +4,13 @@
  */
 
 import type { KeyspaceContext } from "./context.ts";
-import type { KeyspaceResult, Transaction } from "./commands.ts";
+import type { KeyspaceResult, Transaction, WriterLimits } from "./commands.ts";
 import { failure, type Failure } from "../state/failure.ts";
+import { holdsForAll } from "./comparison.ts";
+import { instanceOf } from "./described-instance.ts";
 import { KeyChanges } from "./key-changes.ts";
 import { bytesOf, type Keyspace } from "./keyspace.ts";
-import { noSuchLease } from "./leases.ts";
+import { foreignLease, noSuchLease } from "./leases.ts";
 import { keyspaceLimits } from "./limits.ts";
 import type {
   Comparison,
@@ -35,7 +37,7 @@ export function applyTransaction(context: KeyspaceContext, command: Transaction)
   if (session !== undefined && keyspace.lease(session) === null) return noSuchLease(session);
   const changes = new KeyChanges(context);
   try {
-    const { succeeded, results } = new Run(keyspace, changes, commandVersion).start(command);
+    const { succeeded, results } = new Run(context, changes, command.limits).start(command);
     const tooLarge = changes.fault();
     if (tooLarge !== null) throw new Refused(tooLarge);
     changes.commit();
@@ -74,18 +76,20 @@ class CheckFailed extends Error {
 
 /** One transaction while it is applied. */
 class Run {
+  readonly #context: KeyspaceContext;
   readonly #keyspace: Keyspace;
   readonly #changes: KeyChanges;
-  readonly #commandVersion: number;
+  readonly #limits: WriterLimits | undefined;
   /** Which branches are taken. */
   readonly #succeeded = new Map<TransactionParts, boolean>();
   #visits = 0;
   #answerBytes = 0;
 
-  constructor(keyspace: Keyspace, changes: KeyChanges, commandVersion: number) {
-    this.#keyspace = keyspace;
+  constructor(context: KeyspaceContext, changes: KeyChanges, limits: WriterLimits | undefined) {
+    this.#context = context;
+    this.#keyspace = context.keyspace;
     this.#changes = changes;
-    this.#commandVersion = commandVersion;
+    this.#limits = limits;
   }
 
   start(branch: TransactionParts): Extract<OperationResult, { kind: "branch" }> {
@@ -134,8 +138,9 @@ class Run {
     const lease = put.lease ?? before?.lease ?? "";
     if (put.lease !== undefined && lease !== "" && this.#keyspace.lease(lease) === null)
       throw new Refused(failure("not_found", `there is no lease ${JSON.stringify(lease)}; grant one`));
+    this.#mustBeAllowed(before, put.lease);
     const shown = put.withBefore === true && before !== null ? this.#answer(before) : null;
-    const counts = isInForce("everyPutCounts", { commandVersion: this.#commandVersion });
+    const counts = isInForce("everyPutCounts", this.#context.state.counters);
     if (!counts && before !== null && isRenewal(put, before, lease)) {
       this.#changes.renew(lease);
       return { kind: "put", key: factsOf(before), before: shown };
@@ -148,6 +153,18 @@ class Run {
     return { kind: "put", key: factsOf(key), before: shown };
   }
 
+  /** Throws unless the writer may change the key, and attach it to the lease. */
+  #mustBeAllowed(key: StoredKey | null, lease = ""): void {
+    if (this.#limits === undefined) return;
+    const { servicePrefixes, leaseOwners } = this.#limits;
+    const owner = this.#keyspace.lease(lease)?.owner ?? null;
+    if (owner !== null && !leaseOwners.includes(owner)) throw new Refused(foreignLease(lease));
+    const service = key === null ? undefined : instanceOf(this.#context, key)?.instance.service;
+    if (service === undefined || servicePrefixes.some((prefix) => service.startsWith(prefix))) return;
+    const reason = `the key announces an instance of ${JSON.stringify(service)}, which the token may not write`;
+    throw new Refused(failure("forbidden", reason));
+  }
+
   /** Formatted like the numbers of ZooKeeper's sequential nodes. */
   #number(counter: string): string {
     return String(this.#keyspace.keys.get(counter)?.version ?? 0).padStart(10, "0");
@@ -155,7 +172,10 @@ class Run {
 
   #delete(operation: DeleteRange): OperationResult {
     const deleted = [...this.#range(operation)];
-    for (const key of deleted) this.#changes.delete(key);
+    for (const key of deleted) {
+      this.#mustBeAllowed(key);
+      this.#changes.delete(key);
+    }
     const before = operation.withBefore === true ? deleted.map((key) => this.#answer(key)) : [];
     return { kind: "delete", count: deleted.length, before };
   }
@@ -172,12 +192,7 @@ class Run {
   }
 
   #holds(comparison: Comparison): boolean {
-    let isEmpty = true;
-    for (const key of this.#range(comparison)) {
-      isEmpty = false;
-      if (!holds(comparison, key)) return false;
-    }
-    return !isEmpty || holds(comparison, null);
+    return holdsForAll(comparison, this.#range(comparison));
   }
 
   #range({ name, end }: KeyRange): Iterable<StoredKey> {
@@ -227,27 +242,4 @@ function factsOf({
 function isRenewal({ value, instance }: Put, before: StoredKey, lease: string): boolean {
   if (instance === undefined || before.incarnation === 0 || before.lease !== lease) return false;
   return value === undefined || Buffer.compare(before.value, value) === 0;
-}
-
-/** `key`: null for a missing one. */
-function holds({ target, is, value }: Comparison, key: Key | null): boolean {
-  if (target === "value") {
-    if (key === null) return false;
-    return isOrdered(is, Buffer.compare(key.value, value));
-  }
-  const actual = key?.[target] ?? (target === "lease" ? "" : 0);
-  return isOrdered(is, actual === value ? 0 : actual < value ? -1 : 1);
-}
-
-function isOrdered(is: Comparison["is"], order: number): boolean {
-  switch (is) {
-    case "=":
-      return order === 0;
-    case "!=":
-      return order !== 0;
-    case "<":
-      return order < 0;
-    case ">":
-      return order > 0;
-  }
 }

@@ -18,7 +18,14 @@ import type {
   SetSettings,
 } from "../registry/commands.ts";
 import { decode, encode, type FieldReader } from "../lib/message-pack.ts";
-import { leaseFields, readLease, readTransaction, transactionFields } from "../keyspace/codec.ts";
+import {
+  leaseFields,
+  readLease,
+  readRevocation,
+  readTransaction,
+  revocationFields,
+  transactionFields,
+} from "../keyspace/codec.ts";
 import { definitionFields, readProbe } from "../registry/check-codec.ts";
 import { checkStatuses } from "../registry/checks.ts";
 import {
@@ -174,12 +181,13 @@ function commandFields(command: Command): readonly unknown[] {
         command.voters,
       ];
     case "transaction":
-      return [...transactionFields(command), ...(command.session === undefined ? [] : [command.session])];
+      return transactionFields(command);
     case "grantLease":
       return leaseFields(command);
     case "renewLease":
-    case "revokeLease":
       return [command.id];
+    case "revokeLease":
+      return revocationFields(command);
   }
 }
 
@@ -211,17 +219,13 @@ function readCommand(fields: FieldReader): Command {
     case kindNumbers.reportChecks:
       return readReportChecks(fields);
     case kindNumbers.transaction:
-      return {
-        kind: "transaction",
-        ...readTransaction(fields),
-        ...(fields.hasMore() ? { session: fields.text() } : {}),
-      };
+      return readTransaction(fields);
     case kindNumbers.grantLease:
       return { kind: "grantLease", ...readLease(fields) };
     case kindNumbers.renewLease:
       return { kind: "renewLease", id: fields.text() };
     case kindNumbers.revokeLease:
-      return { kind: "revokeLease", id: fields.text() };
+      return readRevocation(fields);
     default:
       throw new UnknownCommandError(`a command of kind ${number}`);
   }

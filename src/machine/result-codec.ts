@@ -19,6 +19,7 @@ const failureCodes = [
   "storage_full",
   "invalid_argument",
   "too_large",
+  "forbidden",
 ] as const satisfies readonly Failure["code"][];
 
 const kinds = [

@@ -23,6 +23,8 @@ export function versionOf(command: Command): number {
   if (command.kind === "setSettings" && command.changes.trafficSplit !== undefined)
     return ruleVersions.trafficSplits;
   if (needsWideLimits(command)) return ruleVersions.wideLimits;
+  if (command.kind === "transaction" && command.limits !== undefined) return ruleVersions.writerLimits;
+  if (command.kind === "revokeLease" && command.owners !== undefined) return ruleVersions.writerLimits;
   if (command.kind === "transaction" && command.session !== undefined)
     return ruleVersions.transactionSessions;
   if (command.kind === "register" && command.health !== undefined) return ruleVersions.healthRules;

@@ -14,6 +14,7 @@ export interface Failure {
     | "storage_full"
     | "invalid_argument"
     | "too_large"
+    | "forbidden"
   >;
   /** One sentence for the client. */
   readonly detail: string;

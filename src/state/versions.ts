@@ -63,6 +63,8 @@ export const ruleVersions = {
   // Version 7: keys.
   /** A lease of keys remembers the name of the token that was granted it. */
   leaseOwners: 7,
+  /** Transactions and revocations may name the services and the lease owners that their token covers. */
+  writerLimits: 7,
 
   // Version 7: what gateways store.
 
