@@ -132,7 +132,7 @@ test("who registers without a time is told when the instance is gone, and how to
   const { url } = await servedMember();
   const { printed, noted } = await rollcall("register", "web", ...address, "-s", url);
   expect(printed).toContain("web/10.0.0.1:80 registered");
-  expect(noted).toMatch(/gone in 30s.*--keep/);
+  expect(noted).toMatch(/expires in 30s.*--keep/);
 });
 
 test("a permanent instance is marked, so that the members renew it", async () => {
