@@ -1,11 +1,7 @@
 /** An Envoy configuration that balances requests to all services of a registry. */
 
 import { isIP } from "node:net";
-
-interface Address {
-  readonly host: string;
-  readonly port: number;
-}
+import type { HostAndPort } from "../lib/host-and-port.ts";
 
 const extension = "type.googleapis.com/envoy.extensions";
 
@@ -14,13 +10,17 @@ const reconnect = { retry_back_off: { base_interval: "0.5s", max_interval: "2s" 
 
 interface Settings {
   /** Where it takes requests. */
-  readonly listen: Address;
+  readonly listen: HostAndPort;
   /** With TLS: the file with the authority that the members' certificates come from. */
   readonly caFile: string | undefined;
 }
 
 /** `members`: where they serve xDS. `node`: who the Envoy is. */
-export function forEnvoy(members: readonly Address[], node: object, { listen, caFile }: Settings): object {
+export function forEnvoy(
+  members: readonly HostAndPort[],
+  node: object,
+  { listen, caFile }: Settings,
+): object {
   const fromMembers = { ads: {}, resource_api_version: "V3" };
   return {
     node: { cluster: "rollcall", ...node },
@@ -46,7 +46,7 @@ export function forEnvoy(members: readonly Address[], node: object, { listen, ca
   };
 }
 
-function socketAddress({ host, port }: Address): object {
+function socketAddress({ host, port }: HostAndPort): object {
   return { socket_address: { address: host, port_value: port } };
 }
 
@@ -56,8 +56,19 @@ function httpFilter(): object {
     cluster_header: ":authority",
     // Answers may be streams.
     timeout: "0s",
-    // The instance has not seen the request in these cases.
-    retry_policy: { retry_on: "connect-failure,refused-stream", num_retries: 3 },
+    retry_policy: {
+      // The instance has not seen the request in these cases.
+      retry_on: "connect-failure,refused-stream",
+      num_retries: 3,
+      // With many callers, round robin can pick the failed instance again.
+      retry_host_predicate: [
+        {
+          name: "previous_hosts",
+          typed_config: { "@type": `${extension}.retry.host.previous_hosts.v3.PreviousHostsPredicate` },
+        },
+      ],
+      host_selection_retry_max_attempts: 5,
+    },
   };
   return {
     name: "http",
@@ -65,6 +76,7 @@ function httpFilter(): object {
       "@type": `${extension}.filters.network.http_connection_manager.v3.HttpConnectionManager`,
       stat_prefix: "services",
       strip_any_host_port: true,
+      upgrade_configs: [{ upgrade_type: "websocket" }],
       route_config: {
         name: "services",
         virtual_hosts: [{ name: "services", domains: ["*"], routes: [{ match: { prefix: "/" }, route }] }],
@@ -76,7 +88,7 @@ function httpFilter(): object {
   };
 }
 
-function tls(members: readonly Address[], caFile: string): object {
+function tls(members: readonly HostAndPort[], caFile: string): object {
   const names = members.map(({ host }) => ({
     san_type: isIP(host) === 0 ? "DNS" : "IP_ADDRESS",
     matcher: { exact: host },
@@ -94,7 +106,7 @@ function tls(members: readonly Address[], caFile: string): object {
   };
 }
 
-function memberCluster(members: readonly Address[]): object {
+function memberCluster(members: readonly HostAndPort[]): object {
   return {
     name: "rollcall",
     type: "STRICT_DNS",

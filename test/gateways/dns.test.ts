@@ -93,6 +93,7 @@ test("a name can have a tag, a protocol, a namespace and Consul's data center", 
   expect(await portsOf("v2.web.service.consul")).toEqual([2]);
   expect(await portsOf("web.api.service.consul")).toEqual([3]);
   expect(await portsOf("web.service.shop.ns.dc1.dc.consul")).toEqual([4]);
+  expect(await portsOf("web.service.sHOp.ns.consul")).toEqual([4]);
 });
 
 test("names of services and tags have no case, and tags may have dots", async () => {
@@ -156,28 +157,40 @@ test("an unknown name differs from a name without such records, and both are soo
   expect(await negative("web.service.consul", "A")).toBe(codes.unknownName);
 });
 
-test("a large answer is truncated over UDP, and complete over TCP", async () => {
+function offering(udpPayloadSize: number, packet: Packet): Packet {
+  const fixed = { extendedRcode: 0, ednsVersion: 0, flags: 0, flag_do: false };
+  const edns: Answer = { type: "OPT", name: ".", udpPayloadSize, options: [], ...fixed };
+  return { ...packet, additionals: [edns] };
+}
+
+test("a response over UDP fills the size that the client offers, and is truncated beyond it", async () => {
   const { member, resolver, ask } = await serveDns();
   for (let i = 0; i < 100; i += 1) member.commit(register(`a${i}`, { host: `10.0.0.${i}`, port: 1 + i }));
-  const small = await ask(query("web.service.consul"));
-  expect(small.flag_tc).toBe(true);
-  expect(encode(small).length).toBeLessThanOrEqual(512);
-  const edns: Answer = {
-    type: "OPT",
-    name: ".",
-    udpPayloadSize: 4_096,
-    extendedRcode: 0,
-    ednsVersion: 0,
-    flags: 0,
-    flag_do: false,
-    options: [],
-  };
-  const larger = await ask({ ...query("web.service.consul"), additionals: [edns] });
-  expect(larger.flag_tc).toBe(true);
-  expect(encode(larger).length).toBeLessThanOrEqual(1_232);
-  expect(larger.answers?.length).toBeGreaterThan(small.answers?.length ?? 0);
-  // Node's resolver asks again over TCP.
+  const srv = query("web.service.consul");
+  for (const [asked, bytesMax] of [
+    [srv, 512],
+    [query("web.service.consul", "A"), 512],
+    [offering(100, srv), 512],
+    [offering(1_232, srv), 1_232],
+  ] as const) {
+    expect((await ask(asked)).flag_tc).toBe(true);
+    expect(decode.bytes).toBeLessThanOrEqual(bytesMax);
+    expect(decode.bytes).toBeGreaterThan(bytesMax - 40);
+  }
+  // As HAProxy asks.
+  const whole = await ask(offering(8_192, srv));
+  expect(whole.flag_tc).toBe(false);
+  expect(whole.answers?.map(({ name }) => name)).toEqual(Array(100).fill("web.service.consul"));
+  expect(whole.additionals?.filter(({ type }) => type === "A")).toHaveLength(100);
+  // Node's resolver retries over TCP.
   expect(await resolver.resolveSrv("web.service.consul")).toHaveLength(100);
+});
+
+test("a host name that DNS cannot express does not hide the other instances", async () => {
+  const { member, resolver } = await serveDns();
+  member.commit(register("a", { host: `${"x".repeat(200)}.example.com` }));
+  member.commit(register("b", { host: "web.example.com" }));
+  expect(await resolver.resolveSrv("web.service.consul")).toMatchObject([{ name: "web.example.com" }]);
 });
 
 test("what is no query for a service is refused, or gets no response", async () => {

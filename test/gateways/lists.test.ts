@@ -8,7 +8,7 @@ import { serve } from "../http/harness.ts";
 async function serveLists(): Promise<(target: string) => Promise<Response>> {
   const { url, register } = await serve({ gateways: gatewayEndpoints(defaultConfig()) });
   await register("b", { host: "::1", port: 2, weight: 5 });
-  await register("a", { port: 1, tags: ["blue", "0/3\n9.9.9.9:9"], metadata: { "team-name": "pay" } });
+  await register("a", { port: 1, tags: ["blue", "0/3\n9.9.9.9:9", "\u001b[2J\u009b\u202e"], metadata: { "team-name": "pay" } });
   await register("c", { port: 3, status: "draining" });
   await register("d", { port: 4, zone: "z1" }, "api");
   return (target) => fetch(url + target);
@@ -19,7 +19,7 @@ test("a service as text has one line for each instance, with a second column if 
   const textOf = async (target: string): Promise<string> => (await get(target)).text();
   expect(await textOf("/text/web")).toBe("10.0.0.1:1\n[::1]:2\n");
   expect(await textOf("/text/web?column=weight&status=any")).toBe("10.0.0.1:1 1\n[::1]:2 5\n10.0.0.1:3 1\n");
-  expect(await textOf("/text/web?column=tags")).toBe("10.0.0.1:1 blue,0/3_9.9.9.9:9\n[::1]:2\n");
+  expect(await textOf("/text/web?column=tags")).toBe("10.0.0.1:1 blue,0/3_9.9.9.9:9,_[2J__\n[::1]:2\n");
   expect(await textOf("/text/unknown")).toBe("");
 });
 

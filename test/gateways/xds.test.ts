@@ -1,7 +1,7 @@
 /** xDS as gRPC speaks it. test/compatibility/xds runs real clients. */
 
 import { createHash } from "node:crypto";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { endpointsOf } from "../../src/gateways/xds/endpoints.ts";
 import { HostNames } from "../../src/gateways/xds/host-names.ts";
 import { xdsServer } from "../../src/gateways/xds/server.ts";
@@ -241,18 +241,58 @@ test("Envoy gets a cluster for each service, and another when there is a new one
   await provide("a1");
   const envoy = new XdsClient(xdsPort);
   envoy.ask("cluster", []);
-  expect((await envoy.take([])).resources).toMatchObject([{ name: "web", outlier_detection: {} }]);
+  expect((await envoy.take([])).resources).toMatchObject([
+    { name: "web", outlier_detection: { max_ejection_percent: { value: 50 } } },
+  ]);
   await provide("a1", {}, "pay");
   expect((await envoy.next()).resources).toMatchObject([{ name: "pay" }, { name: "web" }]);
 });
 
-test("host names are looked up", async () => {
+test("the wildcard stands for all clusters beside the named ones, and for no listener", async () => {
+  const { xdsPort, register: provide } = await serveXds();
+  await provide("a1");
+  const envoy = new XdsClient(xdsPort);
+  envoy.ask("listener", []);
+  expect(await envoy.take([])).toMatchObject({ type: "listener", resources: [] });
+  envoy.ask("cluster", ["*"]);
+  expect((await envoy.take(["*", "web;version=2"])).resources).toMatchObject([{ name: "web" }]);
+  expect((await envoy.take(["pay"])).resources).toMatchObject([{ name: "web" }, { name: "web;version=2" }]);
+  expect((await envoy.next()).resources).toMatchObject([{ name: "pay" }]);
+});
+
+test("clusters limit neither concurrent calls nor retries", async () => {
+  const { xdsPort, register: provide } = await serveXds();
+  await provide("a1");
+  const high = { value: 1_000_000_000 };
+  for (const names of [["web"], []]) {
+    const client = new XdsClient(xdsPort);
+    client.ask("cluster", names);
+    expect((await client.next()).resources).toMatchObject([
+      { circuit_breakers: { thresholds: [{ max_requests: high, max_retries: high }] } },
+    ]);
+  }
+});
+
+test("no response goes out before the host names in it have been looked up", async () => {
   const { xdsPort, register: provide } = await serveXds();
   const client = new XdsClient(xdsPort);
-  await provide("a1", { host: "localhost" });
+  await provide("a1", { host: "localhost", port: 1 });
   client.ask("endpoints", ["web"]);
-  expect((await client.take(["web"])).resources).toEqual([{ cluster_name: "web" }]);
-  expect(JSON.stringify((await client.next()).resources)).toContain('"address":"127.0.0.1"');
+  expect(JSON.stringify((await client.take(["web"])).resources)).toContain('"127.0.0.1","port_value":1');
+  await provide("a1", { host: "LOCALHOST", port: 2 });
+  expect(JSON.stringify((await client.next()).resources)).toContain('"127.0.0.1","port_value":2');
+});
+
+test("a lookup that hangs delays responses for two seconds only", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const names = new HostNames(() => new Promise(() => {}));
+  names.watch("a.hangs.example", () => {});
+  const waited = names.firstLookup("a.hangs.example");
+  expect(waited).not.toBeNull();
+  vi.advanceTimersByTime(2_000);
+  await waited;
+  expect(names.firstLookup("a.hangs.example")).toBeNull();
 });
 
 test("an Envoy with thousands of services gets them in several answers", async () => {

@@ -4,7 +4,6 @@ import {
   AUTHORITATIVE_ANSWER,
   decode,
   encode,
-  encodingLength,
   RECURSION_DESIRED,
   TRUNCATED_RESPONSE,
   type Answer,
@@ -32,17 +31,21 @@ const codes = { done: 0, malformed: 1, failed: 2, unknownName: 3, notImplemented
 const headerBytes = 12;
 /** The bits of the operation in the flags of the header. */
 const operationBits = 0x7800;
-/** The size that every client accepts over UDP (RFC 1035, 4.2.1), and the largest that is not fragmented. */
-const udpBytes = { always: 512, max: 1_232 } as const;
+/** The size that every client accepts over UDP (RFC 1035, 4.2.1), and the largest payload of a datagram. */
+const udpBytes = { min: 512, max: 65_507 } as const;
 const tcpBytesMax = 65_535;
-/** More do not fit into an answer. */
-const instancesMax = { udp: 50, tcp: 1_000 } as const;
+/** The most instances in one response. */
+const instancesMax = 1_000;
+/** An A record with a compressed name. No record is shorter. */
+const recordBytesMin = 16;
+/** A compressed name that stands for the name in the question (RFC 1035, 4.1.4). */
+const questionPointer = Buffer.from([0xc0, headerBytes]);
 
 /** Tells clients how much may be sent to this server over UDP (RFC 6891). */
 const ownEdns: Answer = {
   type: "OPT",
   name: ".",
-  udpPayloadSize: udpBytes.max,
+  udpPayloadSize: 1_232,
   extendedRcode: 0,
   ednsVersion: 0,
   flags: 0,
@@ -78,22 +81,23 @@ export async function respond(
   if (domain === null || question.class !== "IN") return refuse(codes.refused);
   if (member === null || !(await mayRead(member))) return refuse(codes.failed);
 
+  const edns = query.additionals?.find((record) => record.type === "OPT");
+  // HAProxy never retries over TCP, and removes every server that a response lacks. So the whole offered size is used.
+  const offered = Math.min(Math.max(edns?.udpPayloadSize ?? 0, udpBytes.min), udpBytes.max);
+  const bytesMax = transport === "udp" ? offered : tcpBytesMax;
   const records = await recordsFor({
     question,
     domain,
     datacenter,
     member,
-    instancesMax: instancesMax[transport],
+    instancesMax: Math.min(instancesMax, Math.ceil(bytesMax / recordBytesMin)),
     random,
   });
-  const edns = query.additionals?.find((record) => record.type === "OPT");
-  const udpBytesMax = Math.min(Math.max(edns?.udpPayloadSize ?? 0, udpBytes.always), udpBytes.max);
-  const response = {
+  const head = encode({
     ...responseTo(message, records.isKnown ? codes.done : codes.unknownName, question),
     authorities: records.answers.length === 0 ? [startOfAuthority(domain)] : [],
-    additionals: edns === undefined ? [] : [ownEdns],
-  };
-  return encode(fitted(response, records, transport === "udp" ? udpBytesMax : tcpBytesMax));
+  });
+  return withRecords(head, records, edns === undefined ? [] : [encodeRecord(ownEdns)], bytesMax);
 }
 
 async function mayRead(member: RegistryMember): Promise<boolean> {
@@ -135,24 +139,36 @@ function responseTo(message: Buffer, code: number, question?: Question): Packet 
 }
 
 /**
- * Adds as many records as fit. When some answers do not, the response says that it is truncated, and the client
- * asks again over TCP. Additional records may always be left out (RFC 2181, 9).
+ * Appends as many records as fit, and then `last`. If an answer does not fit, the response is marked as truncated.
+ * Additional records may always be left out (RFC 2181, 9).
  */
-function fitted(response: Packet, { answers, additionals }: Records, bytesMax: number): Packet {
-  let left = bytesMax - encodingLength(response);
-  const take = (records: readonly Answer[]): Answer[] => {
-    const end = records.findIndex((record) => {
-      left -= encodingLength({ answers: [record] }) - headerBytes;
-      return left < 0;
-    });
-    return end === -1 ? [...records] : records.slice(0, end);
+function withRecords(head: Buffer, records: Records, last: readonly Buffer[], bytesMax: number): Buffer {
+  let left = last.reduce((bytes, { length }) => bytes - length, bytesMax - head.length);
+  const take = (all: readonly Answer[], encoded: (record: Answer) => Buffer): Buffer[] => {
+    const taken = [];
+    for (const record of all) {
+      const bytes = encoded(record);
+      left -= bytes.length;
+      if (left < 0) break;
+      taken.push(bytes);
+    }
+    return taken;
   };
-  const taken = take(answers);
-  const isTruncated = taken.length < answers.length;
-  return {
-    ...response,
-    flags: (response.flags ?? 0) | (isTruncated ? TRUNCATED_RESPONSE : 0),
-    answers: taken,
-    additionals: [...(response.additionals ?? []), ...take(additionals)],
-  };
+  const answers = take(records.answers, encodeAnswer);
+  const additionals = [...take(records.additionals, encodeRecord), ...last];
+  const response = Buffer.concat([head, ...answers, ...additionals]);
+  if (answers.length < records.answers.length)
+    response.writeUInt16BE(head.readUInt16BE(2) | TRUNCATED_RESPONSE, 2);
+  response.writeUInt16BE(answers.length, 6);
+  response.writeUInt16BE(additionals.length, 10);
+  return response;
+}
+
+function encodeRecord(record: Answer): Buffer {
+  return encode({ answers: [record] }).subarray(headerBytes);
+}
+
+/** Every answer has the name of the question. dns-packet cannot compress names, and writes the root as one byte. */
+function encodeAnswer(record: Answer): Buffer {
+  return Buffer.concat([questionPointer, encodeRecord({ ...record, name: "." }).subarray(1)]);
 }

@@ -10,7 +10,7 @@ import type { RegistryMember } from "../../replica/registry-member.ts";
 import { isNodeUp, registeredNodes } from "../consul/health.ts";
 import { portOf, serversOf } from "../consul/servers.ts";
 import { instancesNamed } from "../services.ts";
-import { labelOfIp, meaningOf, type Candidate, type Meaning } from "./names.ts";
+import { labelOfIp, meaningOf, type Meaning } from "./names.ts";
 
 /**
  * How long resolvers may keep an answer, seconds, even a negative one. Short, because nothing tells them that an
@@ -58,7 +58,7 @@ export async function recordsFor(query: RecordQuery): Promise<Records> {
       return known(isAddress ? hostRecords(name, type, [{ host, port: 0, weight: 1 }]) : []);
     }
     case "service": {
-      const found = findInstances(member.registry, meaning.namespace, meaning.candidates);
+      const found = findInstances(member.registry, meaning);
       if (found.length === 0 && !isOfServers(meaning)) return unknownName;
       const some = part(found, instancesMax, random);
       const order = { order: "weighted", random, nearZone: "", turn: () => 0 } as const;
@@ -106,25 +106,35 @@ function isOfServers({ namespace, candidates }: Extract<Meaning, { kind: "servic
 /** Machines are named after their address, except for those that somebody else has registered. */
 function hostOfNode(registry: RegistryView, name: string): string | null {
   const known = registeredNodes(registry).find(({ id }) => id.toLowerCase() === name.toLowerCase());
-  return known?.declared.host ?? (isIP(name) === 0 ? null : name);
+  const host = known?.declared.host ?? canonicalIp(name);
+  return host !== null && fitsInDns(host) ? host : null;
 }
 
 /** DNS does not distinguish cases, and resolvers may change them at random. */
 function findInstances(
   registry: RegistryView,
-  namespace: string,
-  candidates: readonly Candidate[],
+  meaning: Extract<Meaning, { kind: "service" }>,
 ): readonly Instance[] {
+  const { namespace: written, candidates } = meaning;
+  const namespace = registry.serviceCount(written) > 0 ? written : written.toLowerCase();
   for (const { service, tag } of candidates) {
     const wanted = tag?.toLowerCase();
     const hasTag = (instance: Instance): boolean =>
       effective(instance).tags.some((one) => one.toLowerCase() === wanted);
     const instances = instancesNamed(registry, namespace, service, { statuses: ["up"] }).filter(
-      (instance) => (wanted === undefined || hasTag(instance)) && isNodeUp(registry, instance),
+      (instance) =>
+        (wanted === undefined || hasTag(instance)) &&
+        fitsInDns(instance.declared.host) &&
+        isNodeUp(registry, instance),
     );
     if (instances.length > 0) return instances;
   }
   return [];
+}
+
+/** One name that is too long would make the whole response unreadable (RFC 1035, 2.3.4). */
+function fitsInDns(host: string): boolean {
+  return host.length <= 63 || (host.length <= 253 && !/[^.]{64}/.test(host));
 }
 
 /** `max` of them, from a random place on. */

@@ -3,6 +3,7 @@
  * themselves (RFC 6762 and RFC 6763; the content of the TXT record is rpcx's own).
  */
 
+import { hash } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { isIP, isIPv4 } from "node:net";
@@ -88,9 +89,10 @@ function decoded(message: Buffer): DecodedPacket | null {
   }
 }
 
-/** A label has no dots, and at most 63 characters. Ids differ at their end. */
+/** A label has no dots, and at most 63 bytes. An id that needs more is replaced by its hash. */
 function nameOf({ id }: Instance): string {
-  return `${id.replaceAll(".", "-").slice(-63)}.${kind}`;
+  const label = id.replaceAll(".", "-");
+  return `${Buffer.byteLength(label) <= 63 ? label : hash("sha1", id)}.${kind}`;
 }
 
 function recordsOf(instance: Instance): Answer[] {

@@ -13,7 +13,7 @@ function lineOf(declared: Declaration, column: Column): string {
   const address = hostAndPort(declared);
   if (column === null) return address;
   if (column === "weight") return `${address} ${declared.weight}`;
-  // A tag may have any characters. A line break would begin a line of its own.
-  const tags = declared.tags.map((tag) => tag.replaceAll(/\s/g, "_")).join(",");
+  // A tag may have any characters. A line break would begin a line, and a terminal obeys escapes and bidi marks.
+  const tags = declared.tags.map((tag) => tag.replaceAll(/[\s\p{Cc}\p{Bidi_Control}]/gu, "_")).join(",");
   return tags === "" ? address : `${address} ${tags}`;
 }

@@ -122,6 +122,17 @@ export class Assignment {
     this.#life.emit("close");
   }
 
+  /**
+   * Resolves when the host names of the instances have been looked up. A response before that could be empty, and gRPC
+   * fails calls at once on an empty list.
+   */
+  async lookedUp(): Promise<void> {
+    if (this.#readAt !== this.#revision) this.#read();
+    await Promise.all(
+      [...this.#watchedNames].flatMap((name) => this.#shared.hostNames.firstLookup(name) ?? []),
+    );
+  }
+
   /** The resource for callers in a zone. */
   resourceFor(callerZone: string): Uint8Array {
     if (this.#readAt !== this.#revision) this.#read();
@@ -180,6 +191,9 @@ export class Assignment {
 
   readonly #addressChanged = (): void => {
     this.#clear();
+    // The results of first lookups go out together, after `lookedUp`.
+    const { hostNames } = this.#shared;
+    if ([...this.#watchedNames].some((name) => hostNames.firstLookup(name) !== null)) return;
     this.#tellAll().catch((error: unknown) => this.#failed(error));
   };
 
@@ -205,6 +219,7 @@ export class Assignment {
   }
 
   async #tellAll(): Promise<void> {
+    await this.lookedUp();
     let count = 0;
     for (const follower of this.#followers) {
       follower.changed(this);

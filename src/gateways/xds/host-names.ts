@@ -6,6 +6,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 /** How long an address counts before the name is looked up again. */
 const refreshMs = 30_000;
 
+/** The same for a name without an address. The name of a new container may reach DNS after its registration. */
+const retryMs = 3_000;
+
+/** How long responses wait for the first lookup of a name. */
+const firstLookupMs = 2_000;
+
 /** How often new names are looked for. */
 const lookEveryMs = 100;
 
@@ -13,6 +19,8 @@ interface HostName {
   /** Null until it is found. */
   address: string | null;
   dueAtMs: number;
+  /** Resolves when the first lookup ends, or has taken too long. Null from then on. */
+  firstLookup: PromiseWithResolvers<void> | null;
   /** Are called when it has another address, and must not throw. */
   readonly watchers: Set<() => void>;
 }
@@ -37,10 +45,15 @@ export class HostNames {
     return this.#domains.get(domainOf(host))?.get(host)?.address ?? null;
   }
 
+  /** Resolves when a watched name has been looked up once, or that has taken too long. Null if it is so already. */
+  firstLookup(host: string): Promise<void> | null {
+    return this.#domains.get(domainOf(host))?.get(host)?.firstLookup?.promise ?? null;
+  }
+
   watch(host: string, changed: () => void): void {
     const known = this.#domains.get(domainOf(host));
     const domain = known ?? new Map<string, HostName>();
-    const name = domain.get(host) ?? { address: null, dueAtMs: 0, watchers: new Set() };
+    const name = domain.get(host) ?? newHostName();
     domain.set(host, name);
     name.watchers.add(changed);
     if (known !== undefined) return;
@@ -68,12 +81,29 @@ export class HostNames {
   async #refresh(host: string, name: HostName): Promise<void> {
     // While it cannot be found, the last address counts.
     const addresses = await this.#lookUp(host).catch((): readonly string[] => []);
-    name.dueAtMs = performance.now() + refreshMs;
     // DNS may give them in another order each time.
-    if (addresses[0] === undefined || addresses.includes(name.address ?? "")) return;
-    name.address = addresses[0];
-    for (const changed of name.watchers) changed();
+    const isChanged = addresses.length > 0 && !addresses.includes(name.address ?? "");
+    if (isChanged) name.address = addresses[0]!;
+    name.dueAtMs = performance.now() + (name.address === null ? retryMs : refreshMs);
+    if (isChanged) for (const changed of name.watchers) changed();
+    endFirstLookup(name);
   }
+}
+
+function newHostName(): HostName {
+  const name: HostName = {
+    address: null,
+    dueAtMs: 0,
+    firstLookup: Promise.withResolvers(),
+    watchers: new Set(),
+  };
+  setTimeout(() => endFirstLookup(name), firstLookupMs).unref();
+  return name;
+}
+
+function endFirstLookup(name: HostName): void {
+  name.firstLookup?.resolve();
+  name.firstLookup = null;
 }
 
 /** `example.com` for `a1.example.com`. Names without a dot are together in one domain. */

@@ -17,6 +17,9 @@ export function packed<Value>(
   return { typeUrl, value: type.encode(value) };
 }
 
+/** A number that can be absent. */
+const optionalNumber = message({ value: [1, uint32] });
+
 // ── The stream ──
 
 const locality = message({ region: [1, text], zone: [2, text], subZone: [3, text] });
@@ -113,11 +116,22 @@ export const httpProtocolOptions = message({
   useDownstreamProtocolConfig: [4, embedded(() => useDownstreamHttpConfig)],
 });
 
+const thresholds = message({
+  maxConnections: [2, embedded(() => optionalNumber)],
+  maxPendingRequests: [3, embedded(() => optionalNumber)],
+  maxRequests: [4, embedded(() => optionalNumber)],
+  maxRetries: [5, embedded(() => optionalNumber)],
+});
+
 export const cluster = message({
   name: [1, text],
   type: [2, uint32],
   edsClusterConfig: [3, embedded(() => message({ edsConfig: [1, embedded(() => configSource)] }))],
-  outlierDetection: [19, embedded(() => message({}))],
+  circuitBreakers: [10, embedded(() => message({ thresholds: [1, repeated(embedded(() => thresholds))] }))],
+  outlierDetection: [
+    19,
+    embedded(() => message({ maxEjectionPercent: [4, embedded(() => optionalNumber)] })),
+  ],
   commonLbConfig: [27, embedded(() => commonLbConfig)],
   typedExtensionProtocolOptions: [
     36,
@@ -128,9 +142,6 @@ export const cluster = message({
 // ── Endpoints ──
 
 export const healthStatuses = { unhealthy: 2, draining: 3 } as const;
-
-/** A number that can be absent. */
-const optionalNumber = message({ value: [1, uint32] });
 
 const socketAddress = message({ address: [2, text], portValue: [3, uint32] });
 const address = message({ socketAddress: [1, embedded(() => socketAddress)] });

@@ -22,11 +22,27 @@ const routerUrl = `${typePrefix}envoy.extensions.filters.http.router.v3.Router`;
 
 const httpOptions = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
 
+/**
+ * By default gRPC and Envoy fail calls beyond 1,024 at a time, and Envoy retries beyond 3. A registry must not add a
+ * limit that the program does not have without it. Below 2^31, for clients that read a signed number.
+ */
+const unlimited = { value: 1_000_000_000 };
+
 function clusterFor(name: string) {
   return {
     name,
     type: of.clusterTypes.eds,
     edsClusterConfig: { edsConfig: of.sameStream },
+    circuitBreakers: {
+      thresholds: [
+        {
+          maxConnections: unlimited,
+          maxPendingRequests: unlimited,
+          maxRequests: unlimited,
+          maxRetries: unlimited,
+        },
+      ],
+    },
   };
 }
 
@@ -38,8 +54,9 @@ export function envoyCluster(name: string) {
   });
   return of.packed(typeUrls.cluster, of.cluster, {
     ...clusterFor(name),
-    // Avoid an instance after five failures in a row, until the registry knows that it is gone.
-    outlierDetection: {},
+    // Eject an instance after five failures in a row. The default of 10 % ejects none of fewer than ten instances.
+    // More than half would overload the rest when all instances fail for one cause, such as their database.
+    outlierDetection: { maxEjectionPercent: { value: 50 } },
     // Otherwise it would call draining instances if there are no others.
     commonLbConfig: { healthyPanicThreshold: {} },
     typedExtensionProtocolOptions: [{ key: httpOptions, value: options }],

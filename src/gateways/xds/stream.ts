@@ -26,6 +26,8 @@ const typeOf = new Map<string, ResourceType>(
   Object.entries(typeUrls).map(([type, url]) => [url, type as ResourceType]),
 );
 
+const wildcard = "*";
+
 const followPolicy: Policy = { right: "read", scope: "services in body", priority: "read" };
 
 /** Other work gets its turn after this many. Each takes about 40 µs. */
@@ -99,6 +101,7 @@ async function mustBeAsNew({ member, hub }: GrpcCall, version: string): Promise<
 /** What a client has asked for, of one type. */
 interface Asked {
   names: ReadonlySet<string>;
+  hasNamed: boolean;
   /** The nonce of the last answer; empty if there was none. */
   nonce: string;
 }
@@ -108,7 +111,7 @@ interface Identity {
   readonly grant: Grant;
   /** Where it runs. Empty for unknown. */
   readonly zone: string;
-  /** That of the names that say none. */
+  /** Default namespace for unqualified names. */
   readonly namespace: string;
 }
 
@@ -123,6 +126,8 @@ class Client implements Follower, TrackedStream {
   readonly #followed = new Map<string, Assignment>();
   /** Have changed while the client read too slowly. */
   readonly #missed = new Set<Assignment>();
+  /** The services of its namespace, once it has asked for all clusters. */
+  #services: ReadonlySet<string> | null = null;
   /** How many answers with endpoints it has been sent, and how many of them it has taken or refused. */
   #sent = 0;
   #settled = 0;
@@ -142,23 +147,27 @@ class Client implements Follower, TrackedStream {
     if (type === undefined) return;
     if (resourceNames.length > namesMax[type])
       throw new GrpcError("resourceExhausted", `a request for type ${type} can have ${namesMax[type]} names`);
-    if (type === "cluster" && resourceNames.length === 0 && !this.#asked.has(type)) this.#followAll();
-    const asked = this.#asked.get(type) ?? { names: new Set(), nonce: "" };
+    const asked = this.#asked.get(type) ?? { names: new Set(), hasNamed: false, nonce: "" };
     this.#asked.set(type, asked);
     // The client has not seen the last answer yet. When it has, it repeats all names.
     if (responseNonce !== asked.nonce && asked.nonce !== "") return;
     if (type === "endpoints") this.#settled = this.#sent;
     if (errorDetail !== null) this.#logRefusal(type, errorDetail.message);
+    // Listeners and clusters have a wildcard: `*`, or no name in any request so far.
+    asked.hasNamed ||= resourceNames.length > 0;
+    const hasWildcard = type === "listener" || type === "cluster";
+    const requested = hasWildcard && !asked.hasNamed ? [wildcard] : resourceNames;
     // An acknowledgement, as nearly every request.
-    if (resourceNames.length === asked.names.size && resourceNames.every((name) => asked.names.has(name)))
-      return;
-    const names = new Set(resourceNames);
+    if (requested.length === asked.names.size && requested.every((name) => asked.names.has(name))) return;
+    const names = new Set(requested);
     const added = [...names].filter((name) => !asked.names.has(name));
     asked.names = names;
     if (type === "endpoints") return this.#answerEndpoints(names, added);
     if (added.length === 0) return;
-    // An answer without a listener or a cluster that the client has would delete it.
-    const wanted = type === "route" ? added : [...names];
+    if (type === "cluster" && names.has(wildcard)) return this.#followAll();
+    // A response without a listener or a cluster that the client has would delete it. Listeners are for gRPC, which
+    // names them, so their wildcard matches none.
+    const wanted = type === "route" ? added : [...names].filter((name) => name !== wildcard);
     this.#send(
       type,
       wanted.map((name) => fixedResource[type](name)),
@@ -194,23 +203,33 @@ class Client implements Follower, TrackedStream {
     this.#unfollow(() => true);
   }
 
-  /** Envoy asks for clusters without naming any. */
-  #followAll(): void {
-    const tell = async (services: readonly string[]): Promise<void> => {
-      const clusters: Uint8Array[] = [];
-      for (const [i, service] of services.entries()) {
-        if (i > 0 && i % servicesPerTurn === 0) await nextTurn();
-        if (this.#refusal(service) === null) clusters.push(any.encode(envoyCluster(service)));
-      }
-      this.#send("cluster", clusters);
+  /** Envoy asks for all clusters. */
+  async #followAll(): Promise<void> {
+    if (this.#services !== null) return this.#sendAllClusters();
+    const changed = (services: ReadonlySet<string>): Promise<void> => {
+      this.#services = services;
+      return this.#sendAllClusters();
     };
-    followServices(this.#call, this.#namespace, this.#stream.output, tell).catch((error: unknown) => {
-      this.#shared.logger.error(
-        { err: error },
-        "the services could not be followed: this is a bug in Rollcall",
-      );
+    this.#services = new Set();
+    followServices(this.#call, this.#namespace, this.#stream.output, changed).catch((err: unknown) => {
+      this.#shared.logger.error({ err }, "the services could not be followed: this is a bug in Rollcall");
       this.lost();
     });
+  }
+
+  async #sendAllClusters(): Promise<void> {
+    const [services, { names }] = [this.#services!, this.#asked.get("cluster")!];
+    if (!names.has(wildcard)) return;
+    const clusters: Uint8Array[] = [];
+    let count = 0;
+    for (const name of new Set([...services, ...names])) {
+      count += 1;
+      if (count % servicesPerTurn === 0) await nextTurn();
+      const isListed = name !== wildcard && (names.has(name) || this.#refusal(name) === null);
+      if (isListed) clusters.push(any.encode(envoyCluster(name)));
+    }
+    // Otherwise a newer list is on its way.
+    if (services === this.#services) this.#send("cluster", clusters);
   }
 
   /** In several answers if there are many, so that other work gets its turn. */
@@ -222,6 +241,7 @@ class Client implements Follower, TrackedStream {
       if (this.#stream.output.destroyed) return;
       const part = added.slice(start, start + servicesPerTurn);
       for (const name of part) this.#follow(name);
+      await Promise.all(part.flatMap((name) => this.#followed.get(name)?.lookedUp() ?? []));
       this.#sendEndpoints(part);
     }
   }

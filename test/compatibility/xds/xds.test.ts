@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, writeFileSync } from "node:fs";
-import { get, type IncomingMessage } from "node:http";
+import { createServer as createHttpServer, get, type IncomingMessage } from "node:http";
 import { createServer, type ServerHttp2Session } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -250,4 +250,33 @@ test("Envoy balances HTTP to a service that has registered through Consul's API"
   await waitFor(bothAnswer, { what: "both providers are called" });
   await providers[0]!.stop();
   for (let i = 0; i < 20; i++) expect(await call(port!)).toBe(200);
+});
+
+test("Envoy leaves a zone whose only instance is dead, and passes WebSockets on", async (context) => {
+  needs(context, "envoy");
+  const { cluster, addresses } = await startServers("xds-listen");
+  const [port, dead] = await freePorts(2);
+  const alive = createHttpServer((_, response) => response.end()).listen(0, "127.0.0.1");
+  alive.on("upgrade", (_, socket) =>
+    socket.end("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n"),
+  );
+  onTestFinished(() => void alive.close());
+  await once(alive, "listening");
+  await write(cluster.members[0]!, "PUT", "alive", {
+    ...common,
+    port: (alive.address() as AddressInfo).port,
+    zone: "z2",
+  });
+  await write(cluster.members[0]!, "PUT", "dead", { ...common, port: dead, zone: "z1" });
+  const file = await bootstrap(`${addresses[0]} --zone z1 --envoy 127.0.0.1:${port}`);
+  new ShellProcess(`envoy -c ${file} --concurrency 1 --use-dynamic-base-id`);
+  await waitFor(async () => (await call(port!)) === 200, { what: "the other zone is called" });
+  expect(new Set(await Promise.all(Array.from({ length: 50 }, () => call(port!))))).toEqual(new Set([200]));
+
+  const headers = { Host: "names", Connection: "Upgrade", Upgrade: "websocket" };
+  const request = get({ host: "127.0.0.1", port, headers });
+  const [{ statusCode }] = (await Promise.race([once(request, "upgrade"), once(request, "response")])) as [
+    IncomingMessage,
+  ];
+  expect(statusCode).toBe(101);
 });
