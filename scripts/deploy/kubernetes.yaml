@@ -84,8 +84,13 @@ spec:
             # For `rollcall` in the container.
             - { name: ROLLCALL_SERVER, value: "https://127.0.0.1:7401" }
             - { name: ROLLCALL_CA_FILE, value: /etc/rollcall/ca.crt }
+          # Without the header, the service would lose all members when the cluster loses its majority.
           readinessProbe:
-            httpGet: { path: /readyz, port: clients, scheme: HTTPS }
+            httpGet:
+              path: /readyz
+              port: clients
+              scheme: HTTPS
+              httpHeaders: [{ name: Rollcall-Ready-For, value: reads }]
             periodSeconds: 5
             timeoutSeconds: 5
           # Generous, because a busy member is not a dead one.

@@ -116,3 +116,15 @@ test("a certificate that expires soon is among the checks of /readyz and of the 
   ]);
   expect((await get("/v1/cluster")).json.checks).toContainEqual(check);
 });
+
+test("a probe for reads keeps a member without a leader ready, but not one that has never caught up", async () => {
+  const { get, member } = await serve();
+  const statuses = async (): Promise<number[]> => [
+    (await get("/readyz")).status,
+    (await get("/readyz", { "Rollcall-Ready-For": "reads" })).status,
+  ];
+  member.checks = [{ name: "leader", ok: false, detail: "no leader is known" }];
+  expect(await statuses()).toEqual([503, 200]);
+  member.checks = [...member.checks, { name: "caught-up", ok: false, detail: "applied 0 of 9 entries" }];
+  expect(await statuses()).toEqual([503, 503]);
+});

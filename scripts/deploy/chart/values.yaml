@@ -10,6 +10,12 @@ partition: 0
 # The secret with tls.crt, tls.key, ca.crt and tokens.json. Default: the name of the release.
 secret: ""
 
+# The protocols to serve beside the HTTP API, such as [consul, dns]. Any of the names under `ports`.
+gateways: []
+
+# The port of each gateway, in the pods and in the services. Nacos also uses its port + 1000.
+ports: { consul: 8500, dns: 8600, etcd: 2379, nacos: 8848, xds: 7443, zookeeper: 2181 }
+
 # More options of each member, such as { ROLLCALL_LOG_LEVEL: debug }.
 environment: {}
 

@@ -3,6 +3,7 @@
 import { readinessInWords, startChecks, type ReadinessCheck } from "../../diagnosis/member.ts";
 import { text } from "../../ports/answer.ts";
 import { server, type Endpoint } from "../../ports/endpoint.ts";
+import type { Exchange } from "../../ports/exchange.ts";
 import { policies } from "../../serving/policy.ts";
 import type { ServerState } from "../../ports/server-state.ts";
 
@@ -27,8 +28,10 @@ const readiness = {
     { status: 200, description: "Ready.", schema: null, mediaTypes: plain },
     { status: 503, description: "Not ready. The lines with [-] say why.", schema: null, mediaTypes: plain },
   ],
-  handle: (state: ServerState) => {
-    const checks = readinessOf(state);
+  handle: (state: ServerState, _: unknown, { request }: Exchange) => {
+    // A header instead of a query parameter, which an earlier release would refuse after a rollback.
+    const isForReads = request.headers["rollcall-ready-for"] === "reads";
+    const checks = readinessOf(state).filter(({ name }) => !isForReads || name !== "leader");
     return text(checks.every(({ ok }) => ok) ? 200 : 503, readinessInWords(checks));
   },
 } as const;
@@ -38,7 +41,7 @@ export const ready: Endpoint = server({
   id: "ready",
   path: "/readyz",
   summary:
-    "Whether this member should get requests: it has a leader, has caught up and can write. One line for each check.",
+    "Whether this member should get requests: it has a leader, has caught up and can write. One line for each check. With the header `Rollcall-Ready-For: reads`, a member that has caught up once stays ready without a leader.",
 });
 
 export const readyAtRoot: Endpoint = server({

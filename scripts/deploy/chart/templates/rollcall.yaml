@@ -12,7 +12,7 @@ metadata:
   name: {{ .Release.Name }}
 spec:
   selector: { app: {{ .Release.Name }} }
-  ports: [{ name: clients, port: 7401 }]
+  ports: [{ name: clients, port: 7401 }{{ include "rollcall.gatewayPorts" (dict "values" .Values "field" "port") }}]
 ---
 # Gives each member a name of its own. Members must find each other before they are ready.
 apiVersion: v1
@@ -23,7 +23,7 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector: { app: {{ .Release.Name }} }
-  ports: [{ name: clients, port: 7401 }, { name: members, port: 7501 }]
+  ports: [{ name: clients, port: 7401 }, { name: members, port: 7501 }{{ include "rollcall.gatewayPorts" (dict "values" .Values "field" "port") }}]
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -60,7 +60,7 @@ spec:
       containers:
         - name: rollcall
           image: {{ .Values.image }}
-          ports: [{ name: clients, containerPort: 7401 }, { name: members, containerPort: 7501 }]
+          ports: [{ name: clients, containerPort: 7401 }, { name: members, containerPort: 7501 }{{ include "rollcall.gatewayPorts" (dict "values" .Values "field" "containerPort") }}]
           env:
             - name: ROLLCALL_ID
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -82,11 +82,19 @@ spec:
             # For `rollcall` in the container.
             - { name: ROLLCALL_SERVER, value: "https://127.0.0.1:7401" }
             - { name: ROLLCALL_CA_FILE, value: /etc/rollcall/ca.crt }
+{{- range .Values.gateways }}
+            - { name: ROLLCALL_{{ upper . }}_LISTEN, value: "0.0.0.0:{{ index $.Values.ports . | int }}" }
+{{- end }}
 {{- range $name, $value := .Values.environment }}
             - { name: {{ $name }}, value: {{ $value | quote }} }
 {{- end }}
+          # Without the header, the service would lose all members when the cluster loses its majority.
           readinessProbe:
-            httpGet: { path: /readyz, port: clients, scheme: HTTPS }
+            httpGet:
+              path: /readyz
+              port: clients
+              scheme: HTTPS
+              httpHeaders: [{ name: Rollcall-Ready-For, value: reads }]
             periodSeconds: 5
             timeoutSeconds: 5
           # Generous, because a busy member is not a dead one.
