@@ -1,9 +1,11 @@
 /** The discovery protocol, with the requests of brpc and of kratos. */
 
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { defaultConfig } from "../../src/config/options.ts";
 import { gatewayEndpoints } from "../../src/gateways/gateways.ts";
 import { serve, type Served } from "../http/harness.ts";
+import { checkAsyncProperty } from "../support/property.ts";
 
 interface Discovery extends Served {
   /** As brpc sends a form: nothing is escaped. */
@@ -78,7 +80,7 @@ test("kratos registers with a query, and waits for changes", async () => {
   for (const address of addrs) query.append("addrs", address);
   expect(await post(`register?${query.toString()}`, "")).toEqual({ code: 0 });
   const first = (await read("polls?appid=web&latest_timestamp=0")).data.web;
-  expect(first.instances).toMatchObject({ z1: [{ addrs, hostname: "web-1:prod" }] });
+  expect(first.instances).toMatchObject({ z1: [{ addrs, hostname: "web-1" }] });
   const next = read(
     `polls?appid=web&appid=none&latest_timestamp=${first.latest_timestamp}&latest_timestamp=0`,
   );
@@ -98,4 +100,65 @@ test.for([
   ["cancel", "appid=web"],
 ] as const)("%s with the form %s is refused", async ([name, form]) => {
   expect((await (await serveDiscovery()).post(name, form)).code).toBe(-400);
+});
+
+test("every field that a provider registers is read back unchanged", async () => {
+  const { post, read } = await serveDiscovery();
+  const word = fc.stringMatching(/^[A-Za-z][\w.-]{0,8}$/);
+  const orEmpty = fc.oneof(word, fc.constant(""));
+  const address = fc
+    .tuple(
+      fc.constantFrom("grpc://", "http://", ""),
+      fc.oneof(
+        fc.constant("Web.example"),
+        fc.ipV4(),
+        fc.ipV6().map((ip) => `[${ip}]`),
+      ),
+      fc.constantFrom(":0", ":9000", ":080"),
+      fc.constantFrom("", "?isSecure=true", "/path"),
+    )
+    .map((parts) => parts.join(""));
+  const key = fc.oneof(word, fc.constantFrom("env", "region", "endpoints", "rollcall.permanent"));
+  const provider = fc.record({
+    appid: word,
+    hostname: word,
+    env: orEmpty,
+    region: orEmpty,
+    zone: orEmpty,
+    version: orEmpty,
+    status: fc.constantFrom(1, 2),
+    addrs: fc.array(address, { minLength: 1, maxLength: 3 }),
+    metadata: fc.dictionary(key, fc.string({ unit: "grapheme" }), { maxKeys: 4 }),
+  });
+  await checkAsyncProperty("gateways/discovery", 100, provider, async (given) => {
+    const { addrs, metadata, status, ...names } = given;
+    const query = new URLSearchParams({
+      ...names,
+      status: String(status),
+      metadata: JSON.stringify(metadata),
+    });
+    for (const one of addrs) query.append("addrs", one);
+    expect(await post(`register?${query.toString()}`, "")).toEqual({ code: 0 });
+    const { data } = await read(`fetchs?appid=${given.appid}&status=3`);
+    expect(data[given.appid].instances).toEqual([{ ...given, latest_timestamp: expect.any(Number) }]);
+    await post(`cancel?${query.toString()}`, "");
+  });
+});
+
+test("kratos finds an instance without a zone in every known zone, also in one that appears later", async () => {
+  const { read, register } = await serveDiscovery();
+  await register("anywhere", { metadata: { endpoints: "/health /metrics" } });
+  await register("near", { zone: "z1" });
+  const first = (await read("polls?appid=web&latest_timestamp=0")).data.web;
+  const anywhere = { hostname: "anywhere", addrs: ["grpc://10.0.0.1:8080"] };
+  expect(first.instances.z1).toMatchObject([{ hostname: "near" }, anywhere]);
+  await register("consumer", { zone: "z2" }, "shop");
+  const { data } = await read(`polls?appid=web&latest_timestamp=${first.latest_timestamp}`);
+  expect(data.web.instances.z2).toMatchObject([anywhere]);
+});
+
+test("a client that remembers the nanoseconds of the original server gets the list at once", async () => {
+  const { read, register } = await serveDiscovery();
+  await register("a");
+  expect((await read("polls?appid=web&latest_timestamp=1797526069921000000")).code).toBe(0);
 });

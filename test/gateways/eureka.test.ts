@@ -4,8 +4,11 @@ import { expect, test, vi } from "vitest";
 import { defaultConfig } from "../../src/config/options.ts";
 import { areChangesMissing } from "../../src/gateways/eureka/recent-changes.ts";
 import { gatewayEndpoints } from "../../src/gateways/gateways.ts";
+import { linkMarks } from "../../src/lib/link-marks.ts";
 import { serve, type Served } from "../http/harness.ts";
 import { LocalMember } from "../support/local-member.ts";
+import { checkAsyncProperty } from "../support/property.ts";
+import { idOf, postedInstance, type PostedInstance } from "./eureka-instances.ts";
 
 interface Eureka extends Served {
   readonly send: (method: string, path: string, body?: string) => Promise<number>;
@@ -179,4 +182,149 @@ test("after a restore clients read everything, but not for longer than three min
     return areChangesMissing(registry);
   };
   expect([0, 179_000, 180_000].map(isMissingAfter)).toEqual([true, true, false]);
+});
+
+test("every field that a client registers is read back unchanged, and an unset one has Eureka's default", async () => {
+  const { send, read, readXml, get } = await serveEureka();
+  const portOf = (port: PostedInstance["port"], number: number, isEnabled: boolean) => ({
+    $: Number(port?.$ ?? number),
+    "@enabled": String(port?.["@enabled"] ?? isEnabled),
+  });
+  const positive = (seconds = 0): number | null => (seconds > 0 ? seconds : null);
+  await checkAsyncProperty("gateways/eureka", 100, postedInstance, async (instance) => {
+    const id = encodeURIComponent(idOf(instance));
+    expect(await send("POST", "/apps/WEB", JSON.stringify({ instance }))).toBe(204);
+    const { instance: found } = await read(`/apps/WEB/${id}`);
+    const { leaseInfo, metadata = {} } = instance;
+    expect(found).toEqual({
+      ...Object.fromEntries(Object.entries(instance).filter(([, value]) => value !== null)),
+      app: "WEB",
+      status: instance.status ?? "UP",
+      overriddenStatus: "UNKNOWN",
+      port: portOf(instance.port, 7001, true),
+      securePort: portOf(instance.securePort, 7002, false),
+      countryId: instance.countryId ?? 1,
+      leaseInfo: expect.objectContaining({
+        durationInSecs: positive(leaseInfo?.durationInSecs) ?? 90,
+        renewalIntervalInSecs: positive(leaseInfo?.renewalIntervalInSecs) ?? 30,
+      }),
+      metadata: Object.keys(metadata).length > 0 ? metadata : web.metadata,
+      isCoordinatingDiscoveryServer: "false",
+      lastDirtyTimestamp: String(instance.lastDirtyTimestamp ?? found.lastUpdatedTimestamp),
+      lastUpdatedTimestamp: expect.any(String),
+      actionType: "ADDED",
+    });
+    const stored: Record<string, string> = (await get(`/v1/services/web/instances/${id}`)).json.instance
+      .metadata;
+    const isPrivate = (key: string): boolean => key.startsWith("rollcall.") && !key.includes(".metadata.");
+    expect(Object.entries(stored).filter(([key, value]) => isPrivate(key) && value.startsWith("{"))).toEqual(
+      [],
+    );
+
+    // Through XML, the instance is the same again.
+    const xml = await readXml(`/apps/WEB/${id}`);
+    expect(await send("DELETE", `/apps/WEB/${id}`)).toBe(200);
+    expect(await send("POST", "/apps/WEB", xml)).toBe(204);
+    const times = { lastUpdatedTimestamp: "", leaseInfo: null };
+    expect({ ...(await read(`/apps/WEB/${id}`)).instance, ...times }).toEqual({ ...found, ...times });
+    await send("DELETE", `/apps/WEB/${id}`);
+  });
+});
+
+test("the empty elements and zeros of Go's clients mean that a field is not set", async () => {
+  const { send, get } = await serveEureka();
+  const xml = `<instance><instanceId></instanceId><hostName>10.0.0.5</hostName><port enabled="true">8080</port>
+    <securePort enabled="false">0</securePort><countryId>0</countryId><overriddenstatus></overriddenstatus>
+    <dataCenterInfo><name>MyOwn</name><metadata><ami-id></ami-id></metadata></dataCenterInfo>
+    <leaseInfo><renewalIntervalInSecs>0</renewalIntervalInSecs><durationInSecs>0</durationInSecs></leaseInfo>
+    <metadata></metadata></instance>`;
+  expect(await send("POST", "/apps/WEB", xml)).toBe(204);
+  const { instance } = (await get("/v1/services/web/instances/10.0.0.5")).json;
+  expect(instance).toMatchObject({ port: 8080, status: "up", ttlMs: 90_000 });
+});
+
+test("metadata from another protocol cannot break the list or take another instance's identity", async () => {
+  const { read, readXml, register } = await serveEureka();
+  const fields = {
+    port: "x",
+    countryId: "9".repeat(30),
+    dataCenter: "Moon",
+    instanceId: "b",
+    hostName: "b",
+    unset: "instanceId port",
+    "@a": "",
+    status: "?",
+  };
+  const metadata = Object.fromEntries(
+    Object.entries(fields).map(([key, value]) => [`rollcall.eureka.${key}`, value]),
+  );
+  await register("a", { metadata: { ...metadata, "@a b": "1", "@a_b": "2", $: "3" } });
+  expect((await read("/apps/WEB/a")).instance).toMatchObject({
+    instanceId: "a",
+    hostName: "10.0.0.1",
+    status: "UP",
+    port: { $: 8080 },
+    countryId: 1,
+    dataCenterInfo: { name: "MyOwn" },
+  });
+  expect(await readXml("/apps")).toContain("<metadata><_>3</_><_a_b>1</_a_b><_a_b>2</_a_b></metadata>");
+});
+
+test("an override through Eureka ends with its instance, and UP does not hide that the instance is down", async () => {
+  const { send, read, ask } = await serveEureka();
+  const path = `/apps/WEB/${web.instanceId}`;
+  const statusAfter = async (status: string): Promise<string> => {
+    await send("POST", "/apps/WEB", JSON.stringify({ instance: { ...web, status } }));
+    return (await read(path)).instance.status;
+  };
+  await statusAfter("UP");
+  await send("PUT", `${path}/status?value=OUT_OF_SERVICE`);
+  await send("DELETE", path);
+  expect(await statusAfter("UP")).toBe("UP");
+  await send("PUT", `${path}/status?value=UP`);
+  expect(await statusAfter("DOWN")).toBe("DOWN");
+  expect(await send("PUT", `${path}/status?value=OUT_OF_ORDER`)).toBe(400);
+  // An operator's own override outlives the instance.
+  const body = { status: "draining", reason: "test" };
+  await ask("PUT", `/v1/services/web/instances/${web.instanceId}/override`, { body });
+  await send("DELETE", path);
+  expect(await statusAfter("UP")).toBe("OUT_OF_SERVICE");
+});
+
+test("a client whose newest registration was lost is told to repeat it, and a delayed one changes nothing", async () => {
+  const { send, read } = await serveEureka();
+  const path = `/apps/WEB/${web.instanceId}`;
+  const post = (status: string, lastDirtyTimestamp: string): Promise<number> =>
+    send("POST", "/apps/WEB", JSON.stringify({ instance: { ...web, status, lastDirtyTimestamp } }));
+  await post("STARTING", "1");
+  expect(await send("PUT", `${path}?status=UP&lastDirtyTimestamp=2`)).toBe(404);
+  await post("UP", "2");
+  expect(await send("PUT", `${path}?status=UP&lastDirtyTimestamp=2`)).toBe(200);
+  expect(await post("STARTING", "1")).toBe(204);
+  expect((await read(path)).instance.status).toBe("UP");
+});
+
+test("the heartbeat of a provider that has moved here does not renew a link's copy of it", async () => {
+  const { send, register } = await serveEureka();
+  await register("a", { metadata: { [linkMarks.copy]: "digest" } });
+  expect(await send("PUT", "/apps/WEB/a")).toBe(404);
+});
+
+test("ids and virtual addresses are found as instances come, change and go", async () => {
+  const { send, read, register } = await serveEureka();
+  const idsAt = async (vip: string): Promise<readonly string[]> =>
+    (await read(`/vips/${vip}`)).applications.application.flatMap(
+      ({ instance }: { instance: { instanceId: string }[] }) => instance.map(({ instanceId }) => instanceId),
+    );
+  expect(await idsAt("shop")).toEqual([]);
+  const post = (instanceId: string, vipAddress: string): Promise<number> =>
+    send("POST", "/apps/WEB", JSON.stringify({ instance: { ...web, instanceId, vipAddress } }));
+  await post("a", "web,shop");
+  await post("b", "shop");
+  await register("c", {}, "Shop");
+  expect([await idsAt("shop"), await idsAt("Shop")]).toEqual([["a", "b"], ["c"]]);
+  await post("a", "web");
+  expect(await send("DELETE", "/apps/SHOP/c")).toBe(200);
+  expect([await idsAt("shop"), await idsAt("web"), await idsAt("Shop")]).toEqual([["b"], ["a"], []]);
+  expect([await send("GET", "/instances/b"), await send("GET", "/instances/c")]).toEqual([200, 404]);
 });

@@ -1,10 +1,12 @@
 /** A registry in HTTP headers, used as GeeRPC's provider and client use it. */
 
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { gatewayEndpoints } from "../../src/gateways/gateways.ts";
 import { defaultConfig } from "../../src/config/options.ts";
 import { permanentMark } from "../../src/lib/permanent.ts";
 import { serve, type Served } from "../http/harness.ts";
+import { checkAsyncProperty } from "../support/property.ts";
 
 const rpc = { path: "/_rpc_/registry", headers: "X-rpc" };
 const geeRpc = { path: "/_geerpc_/registry", headers: "X-Geerpc" };
@@ -87,4 +89,27 @@ test.each([
   "tcp@::1:80",
 ])("%s is refused, because it would not come back as it was sent", async (address) => {
   expect((await beat(await serveGateways(), address)).status).toBe(400);
+});
+
+test("any address is listed exactly as it was sent", async () => {
+  const served = await serveGateways();
+  const address = fc
+    .tuple(
+      fc.constantFrom("", "tcp@", "HTTP@", "a+b.c@"),
+      fc.oneof(
+        fc.domain(),
+        fc.constant("Web_1."),
+        fc.ipV4(),
+        fc.ipV6().map((ip) => `[${ip}]`),
+      ),
+      fc.integer({ min: 0, max: 65_535 }),
+    )
+    .map(([scheme, host, port]) => `${scheme}${host}:${port}`);
+  let run = 0;
+  await checkAsyncProperty("gateways/header", 100, address, async (sent) => {
+    run += 1;
+    const service = { ...rpc, path: `${rpc.path}/service-${run}` };
+    expect((await beat(served, sent, service)).status).toBe(200);
+    expect(await list(served, service)).toEqual([sent]);
+  });
 });

@@ -8,7 +8,11 @@ import { serve } from "../http/harness.ts";
 async function serveLists(): Promise<(target: string) => Promise<Response>> {
   const { url, register } = await serve({ gateways: gatewayEndpoints(defaultConfig()) });
   await register("b", { host: "::1", port: 2, weight: 5 });
-  await register("a", { port: 1, tags: ["blue", "0/3\n9.9.9.9:9", "\u001b[2J\u009b\u202e"], metadata: { "team-name": "pay" } });
+  await register("a", {
+    port: 1,
+    tags: ["blue", "0/3\n9.9.9.9:9", "\u001b[2J\u009b\u202e"],
+    metadata: { "team-name": "pay" },
+  });
   await register("c", { port: 3, status: "draining" });
   await register("d", { port: 4, zone: "z1" }, "api");
   return (target) => fetch(url + target);

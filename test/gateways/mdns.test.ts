@@ -10,7 +10,9 @@ test("a query for rpcx's servers is answered with the instances of one service, 
   const member = new LocalMember();
   member.commit(register("10.0.0.5:1", { host: "10.0.0.5", port: 1, metadata: [["group", "a b"]] }, "Arith"));
   member.commit(register("named", { host: "example.com" }, "Arith"));
-  member.commit(register("长".repeat(70), { host: "fe80::1%eth0", metadata: [["text", "x".repeat(300)]] }, "Arith"));
+  member.commit(
+    register("长".repeat(70), { host: "fe80::1%eth0", metadata: [["text", "x".repeat(300)]] }, "Arith"),
+  );
   member.commit(register("other"));
   const ask = (name: string, answers: Answer[] = []): readonly (readonly Answer[])[] => {
     const query = encode({ type: "query", questions: [{ type: "PTR", name }], answers });

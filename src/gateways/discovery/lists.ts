@@ -1,11 +1,12 @@
 /** What consumers read: the servers of the registry, and the instances of services. */
 
 import { holdUntil } from "../../ports/hold-until.ts";
-import { effective, type Instance } from "../../registry/model.ts";
+import type { MachineView } from "../../machine/view.ts";
 import type { GatewayCall } from "../call.ts";
-import { endpointsOf } from "../endpoints-of.ts";
-import { givenMetadata } from "../given-metadata.ts";
-import type { Reply } from "./routes.ts";
+import { InstanceFeed } from "../instance-feed.ts";
+import { instanceJson } from "./instances.ts";
+import type { Reply } from "./reply.ts";
+import { Zones } from "./zones.ts";
 
 const namespace = "default";
 
@@ -34,7 +35,7 @@ export async function polls(call: GatewayCall): Promise<Reply> {
   const { query } = call;
   const services = servicesIn(call);
   const timestamps = query.getAll("latest_timestamp");
-  const known = new Map(query.getAll("appid").map((service, i) => [service, Number(timestamps[i]) || 0]));
+  const known = new Map(query.getAll("appid").map((service, i) => [service, knownTimestamp(timestamps[i])]));
   // Clients ignore an empty list, and would ask for it again at once.
   const changed = () =>
     services
@@ -52,7 +53,8 @@ export async function polls(call: GatewayCall): Promise<Reply> {
   if (found.length === 0) return { code: -304 };
   const lists = found.map(([service, instances]) => {
     const latest_timestamp = timestampOf(call, service);
-    return [service, { instances: byZone(instances), latest_timestamp }] as const;
+    const zones = service === ownService ? [] : zonesOf(call).names;
+    return [service, { instances: inEveryZone(instances, zones), latest_timestamp }] as const;
   });
   return { code: 0, data: Object.fromEntries(lists) };
 }
@@ -65,8 +67,22 @@ function servicesIn({ query, grant }: GatewayCall): string[] {
 }
 
 /** Clients take 0 for an error. */
-function timestampOf({ member }: GatewayCall, service: string): number {
-  return service === ownService ? 1 : member.registry.service(namespace, service).revision + 1;
+function timestampOf(call: GatewayCall, service: string): number {
+  if (service === ownService) return 1;
+  return 1 + Math.max(call.member.registry.service(namespace, service).revision, zonesOf(call).revision);
+}
+
+/** A client that comes from the original server knows a time in nanoseconds. It starts over. */
+function knownTimestamp(text: string | undefined): number {
+  return Number.isSafeInteger(Number(text)) ? Number(text) : 0;
+}
+
+const feeds = new WeakMap<MachineView, InstanceFeed<Zones>>();
+
+function zonesOf({ member: { registry } }: GatewayCall): Zones {
+  const feed = feeds.get(registry) ?? new InstanceFeed(() => new Zones());
+  feeds.set(registry, feed);
+  return feed.indexOf(registry, namespace);
 }
 
 interface Listed {
@@ -81,31 +97,23 @@ function instancesOf(call: GatewayCall, service: string): Listed[] {
   const status = query.get("status") ?? "1";
   return member.registry
     .instances(namespace, service)
-    .map((instance) => listed(instance))
+    .map((instance) => instanceJson(instance))
     .filter((one) => env === "" || one.env === "" || one.env === env)
     .filter((one) => zone === "" || one.zone === "" || one.zone === zone)
     .filter((one) => status === "3" || status === String(one.status));
 }
 
-function listed(instance: Instance) {
-  const declared = effective(instance);
-  const { env = "", region = "", endpoints: _, ...metadata } = Object.fromEntries(givenMetadata(declared));
-  return {
-    appid: instance.service,
-    hostname: instance.id,
-    env,
-    region,
-    zone: declared.zone ?? "",
-    addrs: endpointsOf(declared),
-    version: declared.version ?? "",
-    metadata,
-    status: declared.status === "up" ? 1 : 2,
-    latest_timestamp: instance.revision,
-  };
-}
-
 function byZone(instances: readonly Listed[]): Readonly<Record<string, readonly Listed[]>> {
   return Object.groupBy(instances, ({ zone }) => zone) as Record<string, Listed[]>;
+}
+
+/** Instances without a zone are also in each of `zones`. */
+function inEveryZone(instances: readonly Listed[], zones: Iterable<string>): ReturnType<typeof byZone> {
+  const grouped = byZone(instances);
+  const anywhere = grouped[""] ?? [];
+  if (anywhere.length === 0) return grouped;
+  const named = [...zones].map((zone) => [zone, [...(grouped[zone] ?? []), ...anywhere]] as const);
+  return { ...grouped, ...Object.fromEntries(named) };
 }
 
 /** By which the client has reached this member, perhaps through a balancer. */

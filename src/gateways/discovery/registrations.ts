@@ -2,47 +2,21 @@
 
 import { z } from "zod";
 import { bodyLimits, readText } from "../../ports/body.ts";
-import { parseJson, parseWith } from "../../serving/input/json.ts";
-import { registration, toDeclaration } from "../../serving/input/registration.ts";
+import type { InstanceKey } from "../../registry/model.ts";
+import { parseWith } from "../../serving/input/json.ts";
 import { serviceName } from "../../serving/input/schema-parts.ts";
 import { registerInstance, renew, submit } from "../../serving/submit.ts";
-import type { InstanceKey } from "../../registry/model.ts";
 import type { GatewayCall } from "../call.ts";
-import { endpointsMetadata } from "../endpoints-of.ts";
-import type { Reply } from "./routes.ts";
-
-/** Three missed renewals, as in the original server. */
-const ttlMs = 90_000;
+import { declarationIn, idOf } from "./instances.ts";
+import type { Reply } from "./reply.ts";
 
 const done: Reply = { code: 0 };
 
 const names = z.object({ appid: serviceName, hostname: serviceName, env: z.string().default("") });
-const texts = z.record(z.string(), z.string());
 
 export async function register(call: GatewayCall): Promise<Reply> {
   const fields = await readFields(call);
-  const { env = "", region = "", zone, version, status, metadata } = Object.fromEntries(fields);
-  const addresses = fields.getAll("addrs").flatMap((list) => list.split(",").filter((one) => one !== ""));
-  const [, scheme, host = "", port] =
-    /^(?:([a-z0-9+.-]+):\/\/)?([^/?]+):(\d{1,5})(?:[/?].*)?$/i.exec(addresses[0] ?? "") ?? [];
-  const declared = toDeclaration(
-    parseWith(registration, {
-      host,
-      port: Number(port),
-      ...(scheme && { scheme }),
-      ...(zone && { zone }),
-      ...(version && { version }),
-      status: status === undefined || status === "1" ? "up" : "starting",
-      metadata: {
-        ...(metadata && parseWith(texts, parseJson(metadata))),
-        ...(env && { env }),
-        ...(region && { region }),
-        ...endpointsMetadata(addresses),
-      },
-      ttlMs,
-    }),
-  );
-  await registerInstance(call, { ...keyOf(call, fields), declared });
+  await registerInstance(call, { ...keyOf(call, fields), declared: declarationIn(fields) });
   return done;
 }
 
@@ -61,7 +35,7 @@ export async function cancel(call: GatewayCall): Promise<Reply> {
 
 function keyOf({ grant }: GatewayCall, fields: URLSearchParams): InstanceKey {
   const { appid: service, hostname, env } = parseWith(names, Object.fromEntries(fields));
-  const key = { namespace: "default", service, id: env === "" ? hostname : `${hostname}:${env}` };
+  const key = { namespace: "default", service, id: idOf(hostname, env) };
   grant.mustReach([key]);
   return key;
 }

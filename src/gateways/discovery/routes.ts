@@ -9,12 +9,7 @@ import { policies, type Policy } from "../../serving/policy.ts";
 import { problemKinds } from "../../ports/problem.ts";
 import type { RollcallError } from "../../lib/errors.ts";
 import { answerOr, awaitLevel, gatewayRoute, openCall, type GatewayCall } from "../call.ts";
-
-/** `code`: 0, or the negative HTTP status of a failure. */
-export interface Reply {
-  readonly code: number;
-  readonly data?: object;
-}
+import type { Reply } from "./reply.ts";
 
 type Handler = (call: GatewayCall) => Promise<Reply> | Reply;
 

@@ -3,122 +3,83 @@
  * attribute of XML is a field that begins with @, and the text beside it is in `$`.
  */
 
-import { hostAndPort } from "../../lib/host-and-port.ts";
-import { compareText } from "../../lib/names.ts";
-import { effective, type Declaration, type Instance, type InstanceStatus } from "../../registry/model.ts";
+import { effective, type Declaration, type Instance } from "../../registry/model.ts";
 import { givenMetadata } from "../given-metadata.ts";
-
-/**
- * The fields that only Eureka knows. They are kept as metadata with keys such as
- * `rollcall.eureka.statusPageUrl`, unless they are as in `usualFields`.
- */
-export const onlyOfEureka = [
-  "ipAddr",
-  "homePageUrl",
-  "statusPageUrl",
-  "healthCheckUrl",
-  "vipAddress",
-  "secureVipAddress",
-] as const;
-export const eurekaPrefix = "rollcall.eureka.";
-
-type OnlyOfEureka = Readonly<Record<(typeof onlyOfEureka)[number], string>>;
-
-export function usualFields(
-  service: string,
-  { host, port, scheme }: Pick<Declaration, "host" | "port" | "scheme">,
-): OnlyOfEureka {
-  return {
-    ipAddr: host,
-    homePageUrl: `${scheme ?? "http"}://${hostAndPort({ host, port })}/`,
-    statusPageUrl: "",
-    healthCheckUrl: "",
-    vipAddress: service,
-    secureVipAddress: service,
-  };
-}
-
-const statuses = {
-  up: "UP",
-  starting: "STARTING",
-  draining: "OUT_OF_SERVICE",
-  down: "DOWN",
-} as const satisfies Record<InstanceStatus, string>;
-
-/** Any other status of Eureka counts as down. */
-export function statusFrom(text: string): InstanceStatus {
-  const found = Object.entries(statuses).find(([, known]) => known === text.toUpperCase());
-  return (found?.[0] as InstanceStatus | undefined) ?? "down";
-}
+import { pairsUnder } from "../private-metadata.ts";
+import { dataCenterOf, fieldsOf, prefixes } from "./fields.ts";
+import { statusNames } from "./statuses.ts";
+import { TextMap } from "./xml.ts";
 
 export type Action = "ADDED" | "MODIFIED" | "DELETED";
 
+/** A field that the client did not set is undefined. */
 export function instanceJson(instance: Instance, action: Action = "ADDED") {
-  const { service, id, override, registeredAt } = instance;
-  const declared = effective(instance);
-  const { host, port, scheme, status, zone, version, ttlMs, metadata } = declared;
-  const own = {
-    ...(zone !== null && { zone }),
-    ...(version !== null && { version }),
-    ...Object.fromEntries(givenMetadata(declared)),
-  };
-  const kept = metadata
-    .filter(([key]) => key.startsWith(eurekaPrefix))
-    .map(([key, value]) => [key.slice(eurekaPrefix.length), value]);
-  const isSecure = scheme === "https";
-  const at = String(registeredAt);
+  const { service, override, registeredAt, declared } = instance;
+  const fields = fieldsOf(instance);
   return {
-    ...usualFields(service, declared),
-    ...(Object.fromEntries(kept) as Partial<OnlyOfEureka>),
-    instanceId: id,
-    hostName: host,
+    instanceId: fields.instanceId,
+    hostName: fields.hostName,
     app: service.toUpperCase(),
-    status: statuses[status],
-    overriddenStatus: typeof override?.status === "string" ? statuses[override.status] : "UNKNOWN",
-    port: portJson(isSecure ? 80 : port, !isSecure),
-    securePort: portJson(isSecure ? port : 443, isSecure),
-    countryId: 1,
-    dataCenterInfo: {
-      "@class": "com.netflix.appinfo.InstanceInfo$DefaultDataCenterInfo",
-      name: "MyOwn",
-    },
+    ipAddr: fields.ipAddr,
+    sid: fields.sid,
+    status: statusOf(instance),
+    overriddenStatus: typeof override?.status === "string" ? statusNames[override.status] : "UNKNOWN",
+    port: { $: Number(fields.port), "@enabled": fields.portEnabled },
+    securePort: { $: Number(fields.securePort), "@enabled": fields.securePortEnabled },
+    countryId: Number(fields.countryId),
+    dataCenterInfo:
+      fields.dataCenter === "Amazon"
+        ? {
+            "@class": "com.netflix.appinfo.AmazonInfo",
+            name: "Amazon",
+            metadata: new TextMap(dataCenterOf(declared)),
+          }
+        : { "@class": "com.netflix.appinfo.InstanceInfo$DefaultDataCenterInfo", name: fields.dataCenter },
     leaseInfo: {
-      renewalIntervalInSecs: Math.max(1, Math.round(ttlMs / 3_000)),
-      durationInSecs: Math.round(ttlMs / 1_000),
+      renewalIntervalInSecs: Number(fields.renewalIntervalInSecs),
+      durationInSecs: Number(fields.durationInSecs),
       registrationTimestamp: registeredAt,
       lastRenewalTimestamp: registeredAt,
       evictionTimestamp: 0,
       serviceUpTimestamp: registeredAt,
     },
-    // Java's clients cannot read an empty map without its class.
-    metadata: Object.keys(own).length > 0 ? own : { "@class": "java.util.Collections$EmptyMap" },
+    metadata: metadataJson(declared),
+    appGroupName: fields.appGroupName,
+    homePageUrl: fields.homePageUrl,
+    statusPageUrl: fields.statusPageUrl,
+    healthCheckUrl: fields.healthCheckUrl,
+    secureHealthCheckUrl: fields.secureHealthCheckUrl,
+    vipAddress: fields.vipAddress,
+    secureVipAddress: fields.secureVipAddress,
     isCoordinatingDiscoveryServer: "false",
-    lastUpdatedTimestamp: at,
-    lastDirtyTimestamp: at,
+    lastUpdatedTimestamp: String(registeredAt),
+    lastDirtyTimestamp: fields.lastDirtyTimestamp ?? String(registeredAt),
     actionType: action,
+    asgName: fields.asgName,
   };
 }
 
 export type InstanceJson = ReturnType<typeof instanceJson>;
 
-function portJson(port: number, isEnabled: boolean) {
-  return { $: port, "@enabled": String(isEnabled) };
+export function statusOf(instance: Instance): string {
+  const { status } = effective(instance);
+  const isOwn = status === "down" && (instance.override?.status ?? null) === null;
+  return isOwn && fieldsOf(instance).isStatusUnknown === "true" ? "UNKNOWN" : statusNames[status];
+}
+
+function metadataJson(declared: Declaration): object {
+  const { zone, version, metadata } = declared;
+  const own = {
+    ...(zone !== null && { zone }),
+    ...(version !== null && { version }),
+    ...Object.fromEntries([...givenMetadata(declared), ...pairsUnder(prefixes.metadata, metadata)]),
+  };
+  // Java's clients cannot read an empty map without its class.
+  return Object.keys(own).length > 0 ? new TextMap(own) : { "@class": "java.util.Collections$EmptyMap" };
 }
 
 /** Services whose names differ only in their case are one application. */
 export function applicationsJson(instances: readonly InstanceJson[]) {
   const byApp = Map.groupBy(instances, ({ app }) => app);
   return [...byApp].map(([name, instance]) => ({ name, instance }));
-}
-
-/**
- * All instances as `UP_3_` or `DOWN_1_UP_2_`. A client that takes only changes compares it with what it has, and
- * reads everything again if they differ.
- */
-export function hashcodeOf(instances: readonly Instance[]): string {
-  const counts = Map.groupBy(instances, (instance) => statuses[effective(instance).status]);
-  return [...counts]
-    .toSorted(([left], [right]) => compareText(left, right))
-    .map(([status, { length }]) => `${status}_${length}_`)
-    .join("");
 }

@@ -6,38 +6,45 @@ import { RollcallError } from "../../lib/errors.ts";
 import type { MachineView } from "../../machine/view.ts";
 import type { Instance } from "../../registry/model.ts";
 import type { GatewayCall } from "../call.ts";
+import { InstanceFeed } from "../instance-feed.ts";
 import { instancesIn, instancesNamed } from "../services.ts";
+import { Applications, hashcodeOf, type Lookup } from "./applications.ts";
 import { namespace } from "./call.ts";
-import { applicationsJson, hashcodeOf, instanceJson, type InstanceJson } from "./instances.ts";
+import { applicationsJson, instanceJson } from "./instances.ts";
 import { areChangesMissing, recentChanges } from "./recent-changes.ts";
 import { writeXml } from "./xml.ts";
 
+const feeds = new WeakMap<MachineView, InstanceFeed<Applications>>();
+
+function applicationsOf({ member: { registry } }: GatewayCall): Applications {
+  const feed = feeds.get(registry) ?? new InstanceFeed(() => new Applications());
+  feeds.set(registry, feed);
+  return feed.indexOf(registry, namespace);
+}
+
 export function allApplications(call: GatewayCall): Answer {
-  return answerEncodedOnce(call, "all", (registry, present) => applicationsWith(registry, present));
+  return answerEncodedOnce(call, "all", () => listOf(call, instancesIn(call.member.registry, namespace)));
 }
 
 /** Only what has changed, but the hash code of everything. */
 export function changedApplications(call: GatewayCall): Answer {
-  const isMissingSome = areChangesMissing(call.member.registry);
-  return answerEncodedOnce(call, `changes ${isMissingSome}`, (registry, present) => ({
-    ...applicationsWith(registry, present, recentChanges(registry)),
-    // Clients do not have this hash code, so they read everything again.
-    ...(isMissingSome && { apps__hashcode: "MISSING_1_" }),
+  const { registry } = call.member;
+  const isMissingSome = areChangesMissing(registry);
+  return answerEncodedOnce(call, `changes ${isMissingSome}`, () => ({
+    versions__delta: String(registry.revision),
+    // No client has this hash code, so all of them fetch everything.
+    apps__hashcode: isMissingSome ? "MISSING_1_" : applicationsOf(call).hashcode,
+    application: applicationsJson(recentChanges(registry)),
   }));
 }
 
-/** Every client asks every 30 s, so an answer is encoded once for each revision. */
-function answerEncodedOnce(
-  call: GatewayCall,
-  what: string,
-  list: (registry: MachineView, present: readonly Instance[]) => object,
-): Answer {
+/** Every client asks every 30 s, so a response is encoded once for each revision. */
+function answerEncodedOnce(call: GatewayCall, what: string, list: () => object): Answer {
   const { answers, exchange, member } = call;
-  const { registry } = member;
   const isJson = wantsJson(call);
   const key = `eureka ${what} ${isJson}`;
-  const { body, headers } = answers.answer(exchange.request, key, registry.revision, () =>
-    encoded(isJson, "applications", list(registry, instancesIn(registry, namespace))),
+  const { body, headers } = answers.answer(exchange.request, key, member.registry.revision, () =>
+    encoded(isJson, "applications", list()),
   );
   return answerWith(isJson, body, headers);
 }
@@ -48,44 +55,46 @@ export function oneApplication(call: GatewayCall): Answer {
 }
 
 export function oneInstance(call: GatewayCall): Answer {
-  const instance = ofApplication(call).find(({ id }) => id === call.names["id"]) ?? notFound();
-  return answer(call, "instance", instanceJson(instance));
+  const {
+    names,
+    member: { registry },
+    grant,
+  } = call;
+  const { app = "", id = "" } = names;
+  const found = registry
+    .spellings(namespace, app)
+    .flatMap((service) => registry.instance({ namespace, service, id }) ?? []);
+  grant.mustReach(found);
+  return answer(call, "instance", instanceJson(found[0] ?? notFound()));
 }
 
 export function instanceById(call: GatewayCall): Answer {
-  const instance =
-    instancesIn(call.member.registry, namespace).find(({ id }) => id === call.names["id"]) ?? notFound();
-  return answer(call, "instance", instanceJson(instance));
+  const [instance] = applicationsOf(call).find("id", call.names["id"] ?? "");
+  return answer(call, "instance", instanceJson(instance ?? notFound()));
 }
 
 export function byVip(call: GatewayCall): Answer {
-  return withAddress(call, ({ vipAddress }) => vipAddress);
+  return withAddress(call, "vipAddress");
 }
 
 export function bySecureVip(call: GatewayCall): Answer {
-  return withAddress(call, ({ secureVipAddress }) => secureVipAddress);
+  return withAddress(call, "secureVipAddress");
 }
 
-/** An instance may have several virtual addresses, separated by commas. */
-function withAddress(call: GatewayCall, addresses: (instance: InstanceJson) => string): Answer {
-  const { vip = "" } = call.names;
-  const found = instancesIn(call.member.registry, namespace).filter((instance) =>
-    addresses(instanceJson(instance)).split(",").includes(vip),
+/** An address without instances has an empty list. After a 404, Java's client would keep its old list. */
+function withAddress(call: GatewayCall, lookup: Lookup): Answer {
+  return answer(
+    call,
+    "applications",
+    listOf(call, applicationsOf(call).find(lookup, call.names["vip"] ?? "")),
   );
-  if (found.length === 0) notFound();
-  return answer(call, "applications", applicationsWith(call.member.registry, found));
 }
 
-/** The hash code describes all of `present`, also if others are listed. */
-function applicationsWith(
-  { revision }: MachineView,
-  present: readonly Instance[],
-  listed = present.map((instance) => instanceJson(instance)),
-): object {
+function listOf({ member }: GatewayCall, instances: readonly Instance[]): object {
   return {
-    versions__delta: String(revision),
-    apps__hashcode: hashcodeOf(present),
-    application: applicationsJson(listed),
+    versions__delta: String(member.registry.revision),
+    apps__hashcode: hashcodeOf(instances),
+    application: applicationsJson(instances.map((instance) => instanceJson(instance))),
   };
 }
 

@@ -1,77 +1,73 @@
-/**
- * Handles the writes of Eureka's clients: registrations, heartbeats, metadata, and a status that overrides their own.
- */
+/** Handles the writes of Eureka's clients: registrations, heartbeats, metadata, and status overrides. */
 
-import { z } from "zod";
+import { RollcallError } from "../../lib/errors.ts";
+import { isCopy } from "../../lib/link-marks.ts";
 import type { Answer } from "../../ports/answer.ts";
 import { bodyLimits, readText } from "../../ports/body.ts";
-import { parseJson, parseWith } from "../../serving/input/json.ts";
+import type { Instance, InstanceKey, InstanceStatus } from "../../registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
-import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { registerInstance, renew, submit } from "../../serving/submit.ts";
-import { registryLimits } from "../../registry/limits.ts";
-import type { Declaration, InstanceKey, InstanceStatus } from "../../registry/model.ts";
 import { overrideStatusOf, type GatewayCall } from "../call.ts";
 import { namespace, serviceOf } from "./call.ts";
-import { eurekaPrefix, onlyOfEureka, statusFrom, usualFields } from "./instances.ts";
-import { readXml } from "./xml.ts";
+import { fieldsOf, prefixes } from "./fields.ts";
+import { readInstance, splitMetadata } from "./registration-body.ts";
+import { statusFrom, statusNames } from "./statuses.ts";
 
-/** Clients write numbers and truth values in both ways. */
-const plain = z.union([z.string(), z.number(), z.boolean()]).transform(String);
-const optional = plain.nullish().transform((value) => value ?? "");
-
-/** `8080`, or with whether it is used: `{"$": 8080, "@enabled": "true"}`. */
-const port = z
-  .union([
-    plain.transform((number) => ({ number, isEnabled: true })),
-    z
-      .object({ $: plain, "@enabled": plain.default("true") })
-      .transform(({ $, "@enabled": enabled }) => ({ number: $, isEnabled: enabled === "true" })),
-  ])
-  .nullish();
-
-/** The fields of an instance that have a meaning here. Others are accepted, and not kept. */
-const registrationBody = z.object({
-  instance: z.object({
-    instanceId: optional,
-    hostName: optional,
-    ipAddr: optional,
-    status: plain.default("UP"),
-    port,
-    securePort: port,
-    leaseInfo: z.object({ durationInSecs: plain.nullish() }).nullish(),
-    metadata: z.record(z.string(), optional).nullish(),
-    vipAddress: optional,
-    secureVipAddress: optional,
-    homePageUrl: optional,
-    statusPageUrl: optional,
-    healthCheckUrl: optional,
-  }),
-});
-
-type RegistrationRequest = z.output<typeof registrationBody>["instance"];
-
-/** The lease that Eureka's clients expect if they do not set one. */
-const leaseSecondsDefault = 90;
+/** Tells the overrides that follow Eureka's rules from those of an operator. */
+const overrideReason = "status set through Eureka's API";
 
 const done = { kind: "whole", status: 200, headers: {}, content: null } as const satisfies Answer;
 
+/** Clients take no other status for a success. */
+const registered: Answer = { ...done, status: 204 };
+
 export async function register(call: GatewayCall): Promise<Answer> {
-  const text = await readText(call.exchange, { bytesMax: bodyLimits.bytesMax, ...call.arrival });
-  const body = text.trimStart().startsWith("<") ? readXml(text) : parseJson(text);
-  const { instance } = parseWith(registrationBody, body);
-  // Without an id, the host stands for the instance, also in the paths that the client uses.
-  const id = instance.instanceId === "" ? hostOf(instance) : instance.instanceId;
-  const declared = declarationOf(instance, serviceOf(call.names) ?? "");
-  await registerInstance(call, { ...keyOf(call, id), declared });
-  // Clients take no other status for a success.
-  return { ...done, status: 204 };
+  const content = await readText(call.exchange, { bytesMax: bodyLimits.bytesMax, ...call.arrival });
+  const service = serviceOf(call.names) ?? "";
+  const { id, declared, overriddenStatus, lastDirtyTimestamp } = readInstance(content, service);
+  const key = { namespace, service, id };
+  const present = call.member.registry.instance(key);
+  // A delayed registration must not undo a newer one.
+  const isOutdated = present !== null && dirtyMsAfter(present, lastDirtyTimestamp) < 0;
+  const latest = isOutdated ? present.declared : declared;
+  const { instance, created } = await registerInstance(call, { ...key, declared: latest });
+  const overridden = instance.override?.status ?? null;
+  // In Eureka an override ends with its instance, and never keeps an instance up that says it is not.
+  const isOver =
+    overridden !== null &&
+    instance.override?.reason === overrideReason &&
+    (created || (overridden === "up" && latest.status !== "up"));
+  if (isOver || (overridden === null && overriddenStatus !== null))
+    await overrideStatusOf(call, key, isOver && !created ? null : overriddenStatus, overrideReason);
+  return registered;
 }
 
-/** It never changes the status, as with Eureka. After a 404, the client registers again. */
+/** A heartbeat never changes the status. After a 404, the client registers again. */
 export async function beat(call: GatewayCall): Promise<Answer> {
-  await renew(call, { key: keyOf(call), incarnation: null, status: null });
+  const key = keyOf(call);
+  const present = call.member.registry.instance(key);
+  if (present !== null && isCopy(present.declared.metadata)) throw mustRegister("only a link's copy");
+  await renew(call, { key, incarnation: null, status: null });
+  if (present !== null && dirtyMsAfter(present, call.query.get("lastDirtyTimestamp")) > 0)
+    throw mustRegister("an older registration");
   return done;
+}
+
+function mustRegister(what: string): RollcallError {
+  return new RollcallError("not_registered", `The registry has ${what} of this instance. Register again.`);
+}
+
+/**
+ * How much later the client changed its instance than it last registered it, by the client's own clock. NaN if either
+ * time is unknown.
+ */
+function dirtyMsAfter(instance: Instance, lastDirtyTimestamp: string | null | undefined): number {
+  const isOwn = !isCopy(instance.declared.metadata);
+  // Go's clients send 0 for a time that they do not keep.
+  const [given, stored] = [lastDirtyTimestamp, isOwn && fieldsOf(instance).lastDirtyTimestamp].map(
+    (time) => Number(time) || Number.NaN,
+  );
+  return given! - stored!;
 }
 
 export async function deregister(call: GatewayCall): Promise<Answer> {
@@ -79,68 +75,59 @@ export async function deregister(call: GatewayCall): Promise<Answer> {
   return done;
 }
 
-/** Each query parameter is one pair. */
+/** Each query parameter is one pair. Of a repeated one, the first value counts. */
 export async function setMetadata(call: GatewayCall): Promise<Answer> {
-  const metadata = [...call.query];
-  const change = { changes: { metadata }, incarnation: null, ifRevision: null };
-  await submit(call, { kind: "patch", ...keyOf(call), ...change });
+  const given = [...new Map([...call.query].toReversed())];
+  const { metadata, ...lifted } = splitMetadata(given);
+  // `zone` and `version` are either fields or metadata. The new value removes the old one from the other place.
+  const names = (["zone", "version"] as const).filter((name) => call.query.has(name));
+  const changes = {
+    ...Object.fromEntries(names.map((name) => [name, lifted[name] ?? null])),
+    metadata: [...metadata, ...names.filter((name) => name in lifted).map((name) => [name, null] as const)],
+  };
+  await submit(call, { kind: "patch", ...keyOf(call), changes, incarnation: null, ifRevision: null });
   return done;
 }
 
 export async function overrideStatus(call: GatewayCall): Promise<Answer> {
-  const value = call.query.get("value") ?? "";
-  if (value === "") throw invalidArgument([{ pointer: "value", detail: "is missing" }]);
-  return override(call, statusFrom(value));
-}
-
-export function removeStatusOverride(call: GatewayCall): Promise<Answer> {
-  return override(call, null);
-}
-
-/** Other overrides of an operator stay. */
-async function override(call: GatewayCall, status: InstanceStatus | null): Promise<Answer> {
-  await overrideStatusOf(call, keyOf(call), status, "status set through Eureka's API");
+  await overrideStatusOf(call, keyOf(call), statusIn(call) ?? "down", overrideReason);
   return done;
 }
 
-function declarationOf(instance: RegistrationRequest, service: string): Declaration {
-  const host = hostOf(instance);
-  const isSecure = instance.port?.isEnabled !== true && instance.securePort?.isEnabled === true;
-  const port = Number((isSecure ? instance.securePort : instance.port)?.number ?? Number.NaN);
-  const { ttlMsMin, ttlMsMax } = registryLimits;
-  const ttlMs = 1_000 * Number(instance.leaseInfo?.durationInSecs ?? leaseSecondsDefault);
-  const { "@class": _, zone = "", version = "", ...metadata } = instance.metadata ?? {};
-  const scheme = isSecure ? "https" : null;
-  return toDeclaration(
-    parseWith(registration, {
-      host,
-      port,
-      ...(scheme !== null && { scheme }),
-      ...(zone !== "" && { zone }),
-      ...(version !== "" && { version }),
-      metadata: { ...metadata, ...onlyForEureka(instance, usualFields(service, { host, port, scheme })) },
-      status: statusFrom(instance.status),
-      ttlMs: Math.min(Math.max(ttlMs, ttlMsMin), ttlMsMax),
-    }),
-  );
+/** `value` is the status from now on. Without it, the instance has the status that it registered. */
+export async function removeStatusOverride(call: GatewayCall): Promise<Answer> {
+  const key = keyOf(call);
+  const status = call.query.has("value") ? statusIn(call) : null;
+  const present = call.member.registry.instance(key);
+  if (
+    status !== null &&
+    typeof present?.override?.status === "string" &&
+    status !== present.declared.status
+  ) {
+    const changes = { status, metadata: [[`${prefixes.field}isStatusUnknown`, null] as const] };
+    await submit(call, { kind: "patch", ...key, changes, incarnation: null, ifRevision: null });
+  }
+  await overrideStatusOf(call, key, null, overrideReason);
+  return done;
 }
 
-function hostOf({ hostName, ipAddr }: RegistrationRequest): string {
-  return hostName === "" ? ipAddr : hostName;
+/** Null for `UNKNOWN`. */
+function statusIn({ query }: GatewayCall): InstanceStatus | null {
+  const value = query.get("value") ?? "";
+  const status = statusFrom(value);
+  if (status !== null || value.toUpperCase() === "UNKNOWN") return status;
+  const detail = `must be one of ${Object.values(statusNames).join(", ")}, UNKNOWN`;
+  throw invalidArgument([{ pointer: "value", detail }]);
 }
 
-/** Fields that only Eureka's clients read become metadata, unless `instanceJson` would write the same without it. */
-function onlyForEureka(
-  instance: RegistrationRequest,
-  usual: Readonly<Record<(typeof onlyOfEureka)[number], string>>,
-) {
-  return Object.fromEntries(
-    onlyOfEureka
-      .filter((field) => !["", usual[field]].includes(instance[field]))
-      .map((field) => [eurekaPrefix + field, instance[field]]),
-  );
-}
-
-function keyOf({ names }: GatewayCall, id = names["id"] ?? ""): InstanceKey {
-  return { namespace, service: serviceOf(names) ?? "", id };
+/** The instance in the path. If it registered through another protocol, its service may have capital letters. */
+function keyOf({ names, member: { registry }, grant }: GatewayCall): InstanceKey {
+  const usual = { namespace, service: serviceOf(names) ?? "", id: names["id"] ?? "" };
+  const keys = [
+    usual,
+    ...registry.spellings(namespace, usual.service).map((service) => ({ ...usual, service })),
+  ];
+  const key = keys.find((one) => registry.instance(one) !== null) ?? usual;
+  grant.mustReach([key]);
+  return key;
 }

@@ -6,11 +6,35 @@
 import { parseXml, XmlElement } from "@rgrove/parse-xml";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 
-const entities = { "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&apos;" } as const;
+const entities = {
+  "&": "&amp;",
+  "<": "&lt;",
+  ">": "&gt;",
+  '"': "&quot;",
+  "'": "&apos;",
+  "\r": "&#13;",
+} as const;
+
+/** A map whose keys come from clients. In XML each entry is an element, even if its key is `$` or begins with @. */
+export class TextMap {
+  readonly #entries: Readonly<Record<string, string>>;
+
+  constructor(entries: Readonly<Record<string, string>>) {
+    this.#entries = entries;
+  }
+
+  toJSON(): Readonly<Record<string, string>> {
+    return this.#entries;
+  }
+}
 
 export function writeXml(name: string, value: unknown): string {
+  if (value === undefined) return "";
   if (Array.isArray(value)) return value.map((item) => writeXml(name, item)).join("");
-  const fields = Object.entries(typeof value === "object" && value !== null ? value : { $: value });
+  const fields =
+    value instanceof TextMap
+      ? Object.entries(value.toJSON()).map(([key, text]) => [nameFor(key), text] as const)
+      : Object.entries(typeof value === "object" && value !== null ? value : { $: value });
   const tag = [
     nameFor(name),
     ...fields.flatMap(([key, text]) =>
@@ -34,7 +58,7 @@ function escaped(value: unknown): string {
       // XML cannot express these at all.
       // oxlint-disable-next-line no-control-regex
       .replaceAll(/[\0-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]/g, " ")
-      .replaceAll(/[&<>"']/g, (character) => entities[character as keyof typeof entities])
+      .replaceAll(/[&<>"'\r]/g, (character) => entities[character as keyof typeof entities])
   );
 }
 

@@ -39,9 +39,7 @@ export async function keepRegistered(
   }
 }
 
-/**
- * The address itself. Names have no brackets and do not begin with a colon, so `[::1]:80` becomes `0::1:80`.
- */
+/** The address, with `[::1]:80` written as `0::1:80`. Stored instances have such ids, so the form must stay. */
 function idOf(address: string): string {
   return address.replaceAll(/[[\]]/g, "").replace(/^:/, "0:");
 }

@@ -1,0 +1,92 @@
+/** Translates between an instance of the discovery protocol and one of the registry, in both directions. */
+
+import { z } from "zod";
+import { hostAndPort, withoutBrackets } from "../../lib/host-and-port.ts";
+import { effective, type Declaration, type Instance } from "../../registry/model.ts";
+import { invalidArgument, preview } from "../../serving/input/invalid.ts";
+import { parseJson, parseWith } from "../../serving/input/json.ts";
+import { registration, toDeclaration } from "../../serving/input/registration.ts";
+import { oneOf } from "../../serving/input/schema-parts.ts";
+import { givenMetadata } from "../given-metadata.ts";
+import { pairsUnder, withReservedKeysMoved } from "../private-metadata.ts";
+
+/** Three missed renewals, as in the original server. */
+const ttlMs = 90_000;
+
+/** The metadata keys for fields of the protocol. A provider's own keys of these names are stored under `movedPrefix`. */
+const fieldKeys = ["env", "region", "endpoints"];
+const movedPrefix = "rollcall.discovery.metadata.";
+
+/** `grpc://10.0.0.7:9000?isSecure=true`, or only the host and the port. */
+const addressPattern = /^(?:([a-z][a-z0-9+.-]*):\/\/)?([^\s/?]+):(\d{1,5})(?:[/?]\S*)?$/i;
+/** Further addresses may also be without a port. */
+const urlPattern = /^[a-z][a-z0-9+.-]*:\/\/\S+$/i;
+
+const metadataField = z.record(z.string(), z.string()).nullable();
+const statusField = z.object({ status: oneOf(["1", "2"]).default("1") });
+
+export function idOf(hostname: string, env: string): string {
+  return env === "" ? hostname : `${hostname}:${env}`;
+}
+
+/** Throws `invalid_argument`. */
+export function declarationIn(fields: URLSearchParams): Declaration {
+  const { env, region, zone, version, metadata, status } = Object.fromEntries(fields);
+  const addresses = fields.getAll("addrs").flatMap((list) => list.split(",").filter((one) => one !== ""));
+  const [, scheme = null, host, digits] = addressPattern.exec(addresses[0] ?? "") ?? [];
+  if (host === undefined || !addresses.every(isAddress)) {
+    const detail = `must be addresses such as grpc://10.0.0.7:9000; got ${preview(addresses.join(","))}`;
+    throw invalidArgument([{ pointer: "addrs", detail }]);
+  }
+  const place = { host: withoutBrackets(host), port: Number(digits) };
+  const endpoints = addresses.join(" ");
+  const own = Object.entries((metadata && parseWith(metadataField, parseJson(metadata))) || {});
+  return toDeclaration(
+    parseWith(registration, {
+      ...place,
+      ...(scheme && { scheme }),
+      ...(zone && { zone }),
+      ...(version && { version }),
+      status: parseWith(statusField, { status }).status === "1" ? "up" : "starting",
+      metadata: {
+        ...Object.fromEntries(withReservedKeysMoved(movedPrefix, own, fieldKeys)),
+        ...(env && { env }),
+        ...(region && { region }),
+        ...(endpoints !== usualAddress({ ...place, scheme }) && { endpoints }),
+      },
+      ttlMs,
+    }),
+  );
+}
+
+export function instanceJson(instance: Instance) {
+  const { id } = instance;
+  const declared = effective(instance);
+  const { env = "", region = "", ...given } = Object.fromEntries(givenMetadata(declared));
+  // To a program of another protocol, `endpoints` may mean something else.
+  const { endpoints = "", ...others } = given;
+  const hasEndpoints = endpoints.split(" ").every(isAddress);
+  return {
+    appid: instance.service,
+    hostname: env !== "" && id.endsWith(`:${env}`) ? id.slice(0, -env.length - 1) : id,
+    env,
+    region,
+    zone: declared.zone ?? "",
+    addrs: hasEndpoints ? endpoints.split(" ") : [usualAddress(declared)],
+    version: declared.version ?? "",
+    metadata: {
+      ...(hasEndpoints ? others : given),
+      ...Object.fromEntries(pairsUnder(movedPrefix, declared.metadata)),
+    },
+    status: declared.status === "up" ? 1 : 2,
+    latest_timestamp: instance.revision,
+  };
+}
+
+function isAddress(text: string): boolean {
+  return addressPattern.test(text) || urlPattern.test(text);
+}
+
+function usualAddress({ scheme, host, port }: Pick<Declaration, "scheme" | "host" | "port">): string {
+  return `${scheme ?? "grpc"}://${hostAndPort({ host, port })}`;
+}
