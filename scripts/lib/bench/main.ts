@@ -7,6 +7,7 @@ import { installDelay, snapshotDelay } from "./event-loop-lag.ts";
 import { growth } from "./growth.ts";
 import { nacos } from "./nacos.ts";
 import { overload } from "./overload.ts";
+import { protocols } from "./protocols/protocols.ts";
 import { scale } from "./scale/scale.ts";
 import { storage } from "./storage.ts";
 import { watchers } from "./watchers.ts";
@@ -23,6 +24,8 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
                  --requests KIND@CLIENTS,... (discover@64,linear@64,register@64,register@512,renew@64,watch@1000)
   growth       whether a request costs the same with many instances
                  --count INSTANCES (200000)  --members N (3)  --seconds N (5)
+  protocols    whether register, renew, discover and remove of each protocol cost the same beside 100,000 instances and keys
+                 --requests PROTOCOL,... (all)  --rounds N (3)
   nacos        many clients of Nacos at one member: its memory and processor time
                  --clients N (10000)  --seconds N (20)
   overload     a multiple of the load that the cluster can handle. The members share core 0, the generator has core 1
@@ -46,6 +49,7 @@ const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> 
   baseline,
   compare,
   growth,
+  protocols,
   nacos,
   overload,
   watchers,
