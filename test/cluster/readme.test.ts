@@ -1,5 +1,5 @@
 /**
- * Runs the commands in README.md and scripts/example/README.md, and compares their output with what the pages
+ * Runs the commands in README.md, src/manual/getting-started.md and scripts/example/README.md, and compares their output with what the pages
  * show.
  *
  * The word after `sh` on a fenced block says how it is run:
@@ -8,6 +8,7 @@
  * - `try`: line by line against that cluster. The next block is the output. Numbers, times and the leader may
  *   differ.
  * - `example`: each line in the background. The next block begins like the output of the last line.
+ * - `checkout`: not here. start.test.ts runs ./scripts/start.
  * - `install`: not here. installed.test.ts installs the package.
  * - `develop`: not run, because it would run this test. Everything that it names must exist.
  */
@@ -43,7 +44,10 @@ function blocks(): readonly Block[] {
   return fences.flatMap(([, language, kind = "", body = ""], i) => {
     if (language !== "sh") return [];
     const [, next, , shown = ""] = fences[i + 1] ?? [];
-    const commands = body.trim().replaceAll("npx rollcall", "./scripts/rollcall").split("\n");
+    const commands = body
+      .trim()
+      .replaceAll(/^rollcall /gm, "./scripts/rollcall ")
+      .split("\n");
     return [{ kind, commands, output: next === "sh" ? "" : shown }];
   });
 }
@@ -71,7 +75,7 @@ function shape(output: string): string[] {
 
 test("every block of commands says how it is run", () => {
   const kinds = new Set(blocks().map(({ kind }) => kind));
-  expect(kinds).toEqual(new Set(["install", "start", "try", "example", "develop"]));
+  expect(kinds).toEqual(new Set(["checkout", "install", "start", "try", "example", "develop"]));
 });
 
 test("what the README has people try does what it shows", async () => {
@@ -139,9 +143,10 @@ test("what the other commands name is there", () => {
   );
 });
 
-test("the program in the README is the one that the client's README begins with, which is tried there", () => {
+test("the program in the README and the manual is the one that the client's README begins with, which is tried there", () => {
   const program = (text: string): string => /^```ts\n(.*?)^```$/ms.exec(text)?.[1] ?? "";
   expect(program(readme)).not.toBe("");
   const tried = program(readFileSync(join(root, "src/client/README.md"), "utf8"));
   expect(program(readme)).toBe(tried.replace("@rollcall/client", "rollcall"));
+  expect(program(readFileSync(join(root, "src/manual/node-client.md"), "utf8"))).toBe(tried);
 });
