@@ -67,6 +67,8 @@ export const ruleVersions = {
   writerLimits: 7,
 
   // Version 7: what gateways store.
+  /** A configuration that is too large as JSON is stored with its content unescaped. */
+  unescapedConfigurations: 7,
 
   // Version 7: the cluster.
 } as const satisfies Record<string, number>;

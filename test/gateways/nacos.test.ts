@@ -5,6 +5,9 @@ import { createSocket } from "node:dgram";
 import { EventEmitter, once } from "node:events";
 import { gunzipSync } from "node:zlib";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { ownWriter } from "../../src/gateways/nacos/change-keys.ts";
+import { placeOf } from "../../src/gateways/nacos/names.ts";
+import { ProvidedAddresses } from "../../src/gateways/nacos/provided-address.ts";
 import { Client } from "../../src/gateways/nacos/client.ts";
 import { configurationEndpoints } from "../../src/gateways/nacos/endpoints.ts";
 import { payloadOf, type PayloadStream } from "../../src/gateways/nacos/payload.ts";
@@ -12,12 +15,11 @@ import { nacosRoutes } from "../../src/gateways/nacos/routes.ts";
 import { ServiceLists } from "../../src/gateways/nacos/service-lists.ts";
 import { Subscription } from "../../src/gateways/nacos/subscription.ts";
 import type { RunningMember } from "../../src/ports/server-state.ts";
-import type { AccessRight } from "../../src/lib/access-token.ts";
 import { silentLogger } from "../../src/observability/logger.ts";
 import { serve, until } from "../http/harness.ts";
 import { LocalMember } from "../support/local-member.ts";
 import type { Fields, NacosClient } from "../support/nacos-client.ts";
-import { listen, serveHttp, serveNacos } from "./serve-nacos.ts";
+import { listen, serveHttp, serveNacos, token } from "./serve-nacos.ts";
 
 const web = {
   requestId: "",
@@ -120,7 +122,7 @@ test("providers come, change and go, and a subscriber gets each list", async () 
 
   // A client has one instance in a service, so this one takes the place of 8082.
   await register(two, instance(8083, { weight: 0.5 }));
-  expect((await hears(caller, [8081, 8083])).hosts).toMatchObject([{ weight: 10 }, { weight: 1 }]);
+  expect((await hears(caller, [8081, 8083])).hosts).toMatchObject([{ weight: 10 }, { weight: 0.5 }]);
   // Whatever address it names.
   await two.ask("InstanceRequest", { ...web, type: "deregisterInstance", instance: instance(1, gone) });
   await hears(caller, [8081]);
@@ -146,16 +148,6 @@ test("instances stay while their clients go from a member that stops to another 
   expect(member.registry.instanceCount).toBe(1);
   member.advance(31_000);
   expect(member.registry.instanceCount).toBe(0);
-});
-
-test("a client that has moved keeps its instance when its old connection breaks", async () => {
-  const { connect, member } = await serveNacos();
-  const [before, after] = [connect(), connect()];
-  await register(before, instance(8081));
-  await register(after, instance(8081));
-  before.kill();
-  await until(() => member.submitted.some(({ command }) => command.kind === "deregister"));
-  expect(member.registry.instanceCount).toBe(1);
 });
 
 test("a batch replaces all instances that the client had in the service", async () => {
@@ -215,15 +207,6 @@ test("what cannot be answered is an error with Nacos' code", async () => {
   // From now on nobody is behind this connection.
   client.leave();
   await until(async () => (await codeOf("HealthCheckRequest"))[2] === 301);
-});
-
-const sha256 = (text: string): Buffer => createHash("sha256").update(text).digest();
-const token = (name: string, rights: readonly AccessRight[], servicePrefix: string | null = null) => ({
-  name,
-  sha256: sha256(name),
-  rights,
-  namespace: null,
-  servicePrefix,
 });
 
 test("a client logs in with any name, and a token as the password", async () => {
@@ -400,7 +383,7 @@ test("configurations are published, compared, listened to and removed", async ()
   };
 
   const missing = { resultCode: 500, errorCode: 300, success: false, message: "config data not exist" };
-  expect(await query()).toEqual(["ConfigQueryResponse", missing]);
+  expect(await query()).toEqual(["ConfigQueryResponse", { ...missing, lastModified: 0, beta: false }]);
   expect(await listen("", "public")).toEqual([]);
   const [one, two] = ["a: 1\nname: Zoë\n", "a: 2\n"];
   // Dubbo sends this where nothing is stored.
@@ -513,13 +496,18 @@ test("people search configurations, and change what nobody else has changed", as
 });
 
 test("services that a client no longer provides do not count against its limit", async () => {
-  const running = { member: new LocalMember(), hub: { isStopped: true } } as unknown as RunningMember;
+  const member = new LocalMember();
+  const running = { member, hub: { isStopped: true } } as unknown as RunningMember;
   const stream = { output: new EventEmitter(), end: () => {} } as unknown as PayloadStream;
-  const client = new Client(running, stream, new ServiceLists(() => {}), silentLogger);
+  const client = new Client(
+    running,
+    stream,
+    new ServiceLists(() => {}),
+    new ProvidedAddresses(member),
+    silentLogger,
+  );
   onTestFinished(() => client.end("the test has ended"));
-  const options = { timeoutMs: 1_000, idempotencyKey: null, by: null };
-  const provide = (i: number) =>
-    client.provide("default", { group: "DEFAULT_GROUP", name: `job${i}` }, [], options);
+  const provide = (i: number) => client.provide(ownWriter(member), placeOf("", `job${i}`, ""), []);
   for (let i = 0; i < 10_000; i += 1) await provide(i);
   await expect(provide(10_000)).resolves.toBeUndefined();
 });

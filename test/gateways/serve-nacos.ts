@@ -1,10 +1,21 @@
 /** A member with ports for Nacos' clients, and the requests that they send. */
 
+import { createHash } from "node:crypto";
+import type { AccessRight, AccessToken } from "../../src/lib/access-token.ts";
 import { nacosRoutes } from "../../src/gateways/nacos/routes.ts";
 import { nacosServer } from "../../src/gateways/nacos/server.ts";
 import type { HttpServerOptions } from "../../src/ports/http-server.ts";
 import { serve } from "../http/harness.ts";
 import { NacosClient, type Fields } from "../support/nacos-client.ts";
+
+/** Its name is also its secret. */
+export function token(
+  name: string,
+  rights: readonly AccessRight[],
+  servicePrefix: string | null = null,
+): AccessToken {
+  return { name, sha256: createHash("sha256").update(name).digest(), rights, namespace: null, servicePrefix };
+}
 
 export const listen = { host: "127.0.0.1", port: 0 };
 
@@ -15,24 +26,25 @@ export async function serveNacos(options: Partial<HttpServerOptions> = {}) {
   return { ...served, connect: (setup?: object) => announced(port, setup) };
 }
 
-/** With the port for clients of Nacos 1. `ask` takes paths below `/nacos/v1/`. */
+/** With the HTTP port too. `ask` takes paths below `/nacos/v1/`, and those that begin with a version. */
 export async function serveHttp(options: Partial<HttpServerOptions> = {}) {
-  const { member, server } = await serve(options);
-  const port = await server.open(listen, nacosRoutes);
-  const ask = async (method: string, target: string, form?: Record<string, string>, headers = {}) => {
-    const body = form === undefined ? null : new URLSearchParams(form);
-    const response = await fetch(`http://127.0.0.1:${port}/nacos/v1/${target}`, { method, headers, body });
-    const text = await response.text();
+  const { ask: askNative, ...served } = await serveNacos(options);
+  const port = await served.server.open(listen, nacosRoutes);
+  const ask = async (method: string, target: string, given?: Body, headers = {}) => {
+    const isRaw = given instanceof Uint8Array || given instanceof FormData;
+    const body = given === undefined ? null : isRaw ? given : new URLSearchParams(given);
+    const path = /^(v\d|actuator)\//.test(target) ? target : `v1/${target}`;
+    const response = await fetch(`http://127.0.0.1:${port}/nacos/${path}`, { method, headers, body });
+    const bytes = Buffer.from(await response.arrayBuffer());
+    const text = bytes.toString();
     const isJson = response.headers.get("content-type") === "application/json";
-    return {
-      status: response.status,
-      headers: response.headers,
-      text,
-      json: (isJson ? JSON.parse(text) : undefined) as Fields,
-    };
+    const json = (isJson ? JSON.parse(text) : undefined) as Fields;
+    return { status: response.status, headers: response.headers, bytes, text, json };
   };
-  return { member, ask };
+  return { ...served, askNative, ask };
 }
+
+type Body = Record<string, string> | Uint8Array | FormData;
 
 const setupOfGo = {
   requestId: "",

@@ -9,13 +9,15 @@ import type { RunningMember } from "../../ports/server-state.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { joinNames } from "../../lib/names.ts";
 import type { Logger } from "../../observability/logger.ts";
-import type { Declaration } from "../../registry/model.ts";
-import type { WriteOptions } from "../../replica/registry-member.ts";
+import { connectionSession, type Declaration } from "../../registry/model.ts";
 import { GrpcError } from "../grpc/errors.ts";
-import { ConfigurationChanges, type GivenName } from "./configuration-changes.ts";
-import type { ConfigurationName } from "./configurations.ts";
-import type { Wanted } from "./instances.ts";
-import { serviceOf, type NacosService } from "./names.ts";
+import { ownWriter, type Writer } from "./change-keys.ts";
+import { ConfigurationChanges } from "./configuration-changes.ts";
+import type { GivenName } from "./configuration-fields.ts";
+import type { ProvidedAddress, ProvidedAddresses } from "./provided-address.ts";
+import type { ConfigurationName } from "../../keyspace/configuration-keys.ts";
+import type { Wanted } from "./service-info.ts";
+import { registryPlace, serviceOf, type Place } from "./names.ts";
 import { payloadOf, type PayloadStream } from "./payload.ts";
 import { ProvidedService } from "./provided-service.ts";
 import type { ServiceList, ServiceLists } from "./service-lists.ts";
@@ -37,7 +39,8 @@ export class Client {
   readonly #stream: PayloadStream;
   readonly #lists: ServiceLists;
   readonly #logger: Logger;
-  readonly #session = randomUUID();
+  readonly #session = connectionSession + randomUUID();
+  readonly #addresses: ProvidedAddresses;
   readonly #provided = new Map<string, ProvidedService>();
   readonly #subscriptions = new Map<string, Subscription>();
   readonly #timer: NodeJS.Timeout;
@@ -45,7 +48,14 @@ export class Client {
   #renewedAtMs = performance.now();
   #isGone = false;
 
-  constructor(running: RunningMember, stream: PayloadStream, lists: ServiceLists, logger: Logger) {
+  constructor(
+    running: RunningMember,
+    stream: PayloadStream,
+    lists: ServiceLists,
+    addresses: ProvidedAddresses,
+    logger: Logger,
+  ) {
+    this.#addresses = addresses;
     this.#running = running;
     this.#stream = stream;
     this.#lists = lists;
@@ -63,21 +73,15 @@ export class Client {
   }
 
   /** From now on the client has exactly these instances in the service. */
-  async provide(
-    namespace: string,
-    service: NacosService,
-    declared: readonly Declaration[],
-    options: WriteOptions,
-  ): Promise<void> {
+  async provide(writer: Writer, at: Place, declared: readonly Declaration[]): Promise<void> {
     this.#mustBeThere();
-    const place = { namespace, service: serviceOf(service) };
+    const place = registryPlace(at);
     const key = joinNames(place.namespace, place.service);
-    const provided =
-      this.#provided.get(key) ?? new ProvidedService(this.#running.member, place, this.#session);
+    const provided = this.#provided.get(key) ?? new ProvidedService(this.#addresses, place, this.#session);
     checkPlaceFor(key, this.#provided);
     this.#provided.set(key, provided);
     try {
-      await provided.replace(declared, options);
+      await provided.replace(writer, declared);
     } finally {
       if (provided.isUnused) this.#provided.delete(key);
     }
@@ -135,6 +139,7 @@ export class Client {
     for (const subscription of this.#subscriptions.values()) subscription.close();
     this.#stream.end(new GrpcError("unavailable", reason));
     if (!this.#running.hub.isStopped) void this.#leave(reason);
+    else for (const service of this.#provided.values()) void service.abandon();
   }
 
   #mustBeThere(): void {
@@ -143,9 +148,9 @@ export class Client {
 
   async #leave(reason: string): Promise<void> {
     const provided = [...this.#provided.values()];
-    const instances = provided.reduce((sum, { size }) => sum + size, 0);
+    const instances = provided.reduce((sum, { addresses }) => sum + addresses.size, 0);
     try {
-      await Promise.all(provided.map((service) => service.replace([])));
+      await Promise.all(provided.map((service) => service.leave(ownWriter(this.#running.member))));
       if (instances > 0) this.#logger.info({ instances, reason }, "Nacos client disconnected");
     } catch (error) {
       this.#logger.warn(
@@ -167,21 +172,26 @@ export class Client {
       );
     if (nowMs - this.#renewedAtMs < renewEveryMs) return;
     this.#renewedAtMs = nowMs;
-    for (const service of this.#provided.values()) renewTogether(service);
+    for (const { addresses } of this.#provided.values())
+      for (const address of addresses.values()) renewTogether(this.#running, address);
   }
 }
 
 /** Of all clients: services whose instances are renewed together, within a second. */
-const renewedNext = new Set<ProvidedService>();
+const renewedNext = new Map<ProvidedAddress, RunningMember>();
 
 /** Renewals of one turn share an entry of the log. With 1,500 idle clients this saves a quarter of processor time. */
-function renewTogether(service: ProvidedService): void {
+function renewTogether(running: RunningMember, address: ProvidedAddress): void {
   if (renewedNext.size === 0)
     setTimeout(() => {
-      for (const one of renewedNext) void one.renew();
+      for (const [one, { member }] of renewedNext)
+        void member.renew([{ key: one.key, incarnation: one.incarnation, status: null }], renewEveryMs).then(
+          () => one.restore(),
+          () => {},
+        );
       renewedNext.clear();
     }, 1_000).unref();
-  renewedNext.add(service);
+  renewedNext.set(address, running);
 }
 
 function keyOf({ namespace, service, clusters }: Wanted): string {

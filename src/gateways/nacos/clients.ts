@@ -8,6 +8,7 @@ import type { GrpcCall } from "../grpc/method.ts";
 import { GrpcError } from "../grpc/errors.ts";
 import { Client } from "./client.ts";
 import { fieldsOf, typeOf, type PayloadStream } from "./payload.ts";
+import { ProvidedAddresses } from "./provided-address.ts";
 import { ServiceLists } from "./service-lists.ts";
 
 /**
@@ -21,6 +22,7 @@ const acknowledgement = z.object({ requestId: z.string().nullish(), resultCode: 
 export class Clients {
   readonly #logger: Logger;
   readonly #lists: ServiceLists;
+  #addresses: ProvidedAddresses | null = null;
   readonly #byConnection = new WeakMap<Socket, PromiseWithResolvers<Client>>();
 
   constructor(logger: Logger) {
@@ -51,7 +53,13 @@ export class Clients {
         if (client === null) {
           if (typeOf(message) !== "ConnectionSetupRequest")
             throw new GrpcError("failedPrecondition", "the first message must be a ConnectionSetupRequest");
-          client = new Client(call, stream, this.#lists, this.#logger);
+          client = new Client(
+            call,
+            stream,
+            this.#lists,
+            (this.#addresses ??= new ProvidedAddresses(call.member)),
+            this.#logger,
+          );
           this.#announced(call.socket).resolve(client);
         } else {
           client.heard();

@@ -3,16 +3,10 @@
 import { KeyWatch } from "../keys/key-watch.ts";
 import type { Logger } from "../../observability/logger.ts";
 import type { RegistryMember } from "../../replica/registry-member.ts";
-import { keyNameOf, type ConfigurationName } from "./configurations.ts";
+import { configurationKeyName, type ConfigurationName } from "../../keyspace/configuration-keys.ts";
+import type { GivenName } from "./configuration-fields.ts";
 import { nextRequestId, payloadOf } from "./payload.ts";
 import type { Followed, Subscriber } from "./subscription.ts";
-
-/** As the client names it. It finds the configuration by these texts. */
-export interface GivenName {
-  readonly dataId: string;
-  readonly group: string;
-  readonly tenant: string;
-}
 
 export class ConfigurationChanges implements Followed {
   readonly #member: RegistryMember;
@@ -36,7 +30,7 @@ export class ConfigurationChanges implements Followed {
       this.messages = { requestId, notification: payloadOf("ConfigChangeNotifyRequest", fields) };
       subscriber.push();
     };
-    const range = { name: keyNameOf(this.#name) };
+    const range = { name: configurationKeyName(this.#name) };
     const from = this.#member.registry.revision + 1;
     const lost = (_: number, bug?: Error): void => {
       if (bug !== undefined)

@@ -1,146 +1,230 @@
-/** Configurations are keys, so they are replicated, limited and backed up as those of all other protocols. */
-
-import { createHash } from "node:crypto";
-import { submit } from "../../serving/submit.ts";
-import { keyRoots, type Comparison, type Key } from "../../keyspace/model.ts";
-import type { KeyspaceView } from "../../keyspace/view.ts";
-import { joinNames, splitNames } from "../../lib/names.ts";
-import type { RegistryMember, WriteOptions } from "../../replica/registry-member.ts";
-
-export interface ConfigurationName {
-  readonly namespace: string;
-  readonly group: string;
-  readonly dataId: string;
-}
-
-/** What somebody publishes. */
-export interface Publication {
-  readonly content: string;
-  /** Such as `yaml`. */
-  readonly type: string;
-  /** Of clients that encrypt the content. */
-  readonly encryptedDataKey: string;
-}
-
-export interface Version extends Publication {
-  /** The name of the token; null without tokens. */
-  readonly by: string | null;
-  /** Milliseconds since 1970. */
-  readonly modifiedAt: number;
-}
-
-export interface Configuration extends Version {
-  /** Clients compare contents by it. */
-  readonly md5: string;
-  /** The newest first. */
-  readonly earlier: readonly Version[];
-}
-
-/** The value of its key, as JSON. */
-type Stored = Publication & Pick<Configuration, "by" | "earlier">;
-
-/** Earlier versions are kept as long as everything together is small enough for one key. */
-const keptMax = { versions: 20, characters: 400_000 };
-
-/** The name of its key: text as bytes. */
-export function keyNameOf({ namespace, group, dataId }: ConfigurationName): string {
-  return keyRoots.nacos + Buffer.from(joinNames(namespace, group, dataId)).toString("latin1");
-}
-
-/** Keys never change, and thousands of clients ask whether theirs is still the same. */
-const known = new WeakMap<Key, Configuration>();
-
-export function findConfiguration(registry: KeyspaceView, name: ConfigurationName): Configuration | null {
-  const key = registry.key(keyNameOf(name));
-  if (key === null) return null;
-  const found = known.get(key) ?? read(key);
-  known.set(key, found);
-  return found;
-}
-
-function read({ value, modifiedAt }: Key): Configuration {
-  const stored = JSON.parse(Buffer.from(value).toString()) as Stored;
-  return { ...stored, modifiedAt, md5: createHash("md5").update(stored.content).digest("hex") };
-}
-
-/** Those of a namespace, in order of their groups and names. */
-export function* configurationNames(registry: KeyspaceView, namespace: string): Generator<ConfigurationName> {
-  const start = keyNameOf({ namespace, group: "", dataId: "" }).slice(0, -1);
-  // The names of its keys begin with this and a slash, after which comes 0.
-  const range = { name: start, end: `${start.slice(0, -1)}0` };
-  for (const key of registry.keys(range)?.keys ?? []) {
-    const joined = Buffer.from(key.name.slice(keyRoots.nacos.length), "latin1").toString();
-    const [, group = "", dataId = ""] = splitNames(joined);
-    yield { namespace, group, dataId };
-  }
-}
-
-/** Whether a client has another content than this. "" stands for none. */
-export function hasChanged(registry: KeyspaceView, name: ConfigurationName, md5: string): boolean {
-  return (findConfiguration(registry, name)?.md5 ?? "") !== md5;
-}
-
-interface Writer {
-  readonly member: RegistryMember;
-  readonly options: WriteOptions;
-}
-
 /**
- * With `casMd5` only if the content has that now. Where there is none, any value is right, as in Nacos. Resolves with
- * whether it is published.
+ * Reads and changes configurations. They are keys, so they are replicated, limited and backed up like the keys of all
+ * other protocols. A deleted configuration moves to another key, with its history.
  */
-export async function publish(
+
+import {
+  configurationKeyName,
+  nacosKeyName,
+  nacosKeysBelow,
+  namesInKey,
+  type ConfigurationName,
+} from "../../keyspace/configuration-keys.ts";
+import { keyspaceLimits } from "../../keyspace/limits.ts";
+import type { Key, Operation } from "../../keyspace/model.ts";
+import type { KeyspaceView } from "../../keyspace/view.ts";
+import { RollcallError } from "../../lib/errors.ts";
+import { isInForce } from "../../state/versions.ts";
+import { changeKeys, type Decision, type Writer } from "./change-keys.ts";
+import {
+  configurationIn,
+  encodeConfiguration,
+  noDetails,
+  type Configuration,
+  type Details,
+  type Stored,
+  type Version,
+} from "./stored-configuration.ts";
+
+/** Details that are left out keep their values. */
+export interface Publication extends Pick<Version, "content" | "type" | "encryptedDataKey"> {
+  readonly details: Partial<Details>;
+}
+
+const deletedFolder = ".deleted";
+
+/** For each namespace. Beyond either limit, the configurations that were deleted first are forgotten. */
+const deletedMax = { count: 500, bytes: 8 * 1024 * 1024 };
+
+function deletedKeyName({ namespace, group, dataId }: ConfigurationName): string {
+  return nacosKeyName(deletedFolder, namespace, group, dataId);
+}
+
+export function findConfiguration(keyspace: KeyspaceView, name: ConfigurationName): Configuration | null {
+  return configurationIn(keyspace.key(configurationKeyName(name)));
+}
+
+/** Null while a configuration of this name exists. */
+export function findDeleted(keyspace: KeyspaceView, name: ConfigurationName): Configuration | null {
+  if (findConfiguration(keyspace, name) !== null) return null;
+  return configurationIn(keyspace.key(deletedKeyName(name)));
+}
+
+/** Whether a client has another content than this member. "" stands for none. */
+export function hasChanged(keyspace: KeyspaceView, name: ConfigurationName, md5: string): boolean {
+  return (findConfiguration(keyspace, name)?.md5 ?? "") !== md5;
+}
+
+/** A configuration that has not been decoded yet: `configurationIn(key)` is the expensive part of a search. */
+export interface Listed extends ConfigurationName {
+  readonly key: Key;
+}
+
+/** Sorted by group and data id. */
+export function listConfigurations(keyspace: KeyspaceView, namespace: string): readonly Listed[] {
+  return (keyspace.keys(nacosKeysBelow(namespace))?.keys ?? []).map((key) => listed(namespace, key));
+}
+
+export function listDeleted(keyspace: KeyspaceView, namespace: string): readonly Listed[] {
+  return deletedKeys(keyspace, namespace)
+    .map((key) => listed(namespace, key))
+    .filter((name) => keyspace.key(configurationKeyName(name)) === null);
+}
+
+function deletedKeys(keyspace: KeyspaceView, namespace: string): readonly Key[] {
+  return keyspace.keys(nacosKeysBelow(deletedFolder, namespace))?.keys ?? [];
+}
+
+function listed(namespace: string, key: Key): Listed {
+  const [group = "", dataId = ""] = namesInKey(key.name).slice(-2);
+  return { namespace, group, dataId, key };
+}
+
+/** Decides whether a write may go ahead. It gets null if the configuration does not exist. */
+export type Condition = (present: Configuration | null) => boolean;
+
+export const always: Condition = () => true;
+export const ifAbsent: Condition = (present) => present === null;
+
+/** Nacos' `casMd5`: any value matches a configuration that does not exist, and "" matches every one. */
+export function ifCasMd5(md5: string): Condition {
+  return (present) => md5 === "" || present === null || present.md5 === md5;
+}
+
+/** Resolves with false if the condition does not hold. */
+export function publish(
   writer: Writer,
   name: ConfigurationName,
-  publication: Publication,
-  casMd5: string,
+  { details, ...published }: Publication,
+  condition: Condition,
 ): Promise<boolean> {
   const { registry } = writer.member;
-  const key = keyNameOf(name);
-  for (;;) {
+  return change(writer, name, () => {
     const present = findConfiguration(registry, name);
-    if (casMd5 !== "" && present !== null && present.md5 !== casMd5) return false;
-    // Programs publish the same at each start.
-    if (present !== null && isSame(present, publication)) return true;
-    const earlier = present === null ? [] : keptWith(publication, present);
-    const stored: Stored = { ...publication, by: writer.options.by, earlier };
-    const put = { kind: "put", name: key, value: Buffer.from(JSON.stringify(stored)), lease: "" } as const;
-    const compare = [isUnchanged(registry, key)];
-    const command = { kind: "transaction", compare, success: [put], failure: [] } as const;
-    const { succeeded } = await submit(writer, command);
-    // Otherwise this member has applied the other change, so the next turn begins with that.
-    if (succeeded) return true;
-  }
-}
-
-/** Nobody has written the key since this member read it. */
-function isUnchanged(registry: KeyspaceView, name: string): Comparison {
-  return { name, target: "modRevision", is: "=", value: registry.key(name)?.modRevision ?? 0 };
-}
-
-function isSame(present: Publication, { content, type, encryptedDataKey }: Publication): boolean {
-  return (
-    present.content === content && present.type === type && present.encryptedDataKey === encryptedDataKey
-  );
-}
-
-function keptWith({ content: next }: Publication, present: Configuration): readonly Version[] {
-  const { content, type, encryptedDataKey, by, modifiedAt, earlier } = present;
-  const versions = [{ content, type, encryptedDataKey, by, modifiedAt }, ...earlier];
-  let characters = next.length;
-  return versions.slice(0, keptMax.versions).filter((version) => {
-    characters += version.content.length;
-    return characters <= keptMax.characters;
+    if (!condition(present)) return { operations: [], result: false };
+    const fields = { ...detailsOf(present ?? noDetails), ...details, ...published };
+    // Programs publish the same content at each start. That must not push real changes out of the history.
+    if (present !== null && hasFields(present, fields)) return { operations: [], result: true };
+    return { operations: supersede(writer, name, fields), result: true };
   });
 }
 
-/** With `casMd5` only if the content has that now. Resolves with whether it is gone. */
-export async function remove(writer: Writer, name: ConfigurationName, casMd5 = ""): Promise<boolean> {
+/** Publishes the version that was deleted. */
+export function restore(writer: Writer, name: ConfigurationName): Promise<"restored" | "exists" | "unknown"> {
   const { registry } = writer.member;
-  if (casMd5 !== "" && hasChanged(registry, name, casMd5)) return false;
-  const key = keyNameOf(name);
-  const compare = casMd5 === "" ? [] : [isUnchanged(registry, key)];
-  const success = [{ kind: "delete", name: key }] as const;
-  const { succeeded } = await submit(writer, { kind: "transaction", compare, success, failure: [] });
-  return succeeded;
+  return change(writer, name, () => {
+    if (findConfiguration(registry, name) !== null) return { operations: [], result: "exists" };
+    const deleted = findDeleted(registry, name);
+    if (deleted === null) return { operations: [], result: "unknown" };
+    const { content, type, encryptedDataKey } = deleted;
+    const fields = { ...detailsOf(deleted), content, type, encryptedDataKey };
+    return { operations: supersede(writer, name, fields), result: "restored" };
+  });
+}
+
+/** Keeps the history, unless there is no space for it. Resolves with false if the condition does not hold. */
+export async function remove(
+  writer: Writer,
+  name: ConfigurationName,
+  condition: Condition,
+): Promise<boolean> {
+  const { registry } = writer.member;
+  try {
+    const isRemoved = await change(writer, name, () => {
+      const present = findConfiguration(registry, name);
+      if (!condition(present)) return { operations: [], result: false };
+      const operations: Operation[] = [{ kind: "delete", name: configurationKeyName(name) }];
+      if (present === null) return { operations, result: true };
+      const deleted = { by: writer.options.by, at: Date.now() };
+      const value = encode(writer, { ...versionOf(present), deleted, earlier: [...present.earlier] });
+      if (value.length <= keyspaceLimits.keyValueBytes)
+        operations.push({ kind: "put", name: deletedKeyName(name), value, lease: "" });
+      return { operations, result: true };
+    });
+    await forgetOldest(writer, name.namespace);
+    return isRemoved;
+  } catch (error) {
+    // Deleting is how a full cluster gets space again.
+    if (error instanceof RollcallError && error.code === "storage_full")
+      return purge(writer, name, condition);
+    throw error;
+  }
+}
+
+/** Removes a configuration together with its history. Resolves with false if the condition does not hold. */
+export function purge(writer: Writer, name: ConfigurationName, condition: Condition): Promise<boolean> {
+  return change(writer, name, () => {
+    if (!condition(findConfiguration(writer.member.registry, name))) return { operations: [], result: false };
+    const operations = keysOf(name).map((key) => ({ kind: "delete", name: key }) as const);
+    return { operations, result: true };
+  });
+}
+
+function keysOf(name: ConfigurationName): readonly string[] {
+  return [configurationKeyName(name), deletedKeyName(name)];
+}
+
+function change<const Result>(
+  writer: Writer,
+  name: ConfigurationName,
+  decide: () => Decision<Result>,
+): Promise<Result> {
+  return changeKeys(writer, keysOf(name), decide);
+}
+
+type Fields = Details & Omit<Publication, "details">;
+
+/** The operations that put a new version on top of the history, whether the last one is published or deleted. */
+function supersede(writer: Writer, name: ConfigurationName, fields: Fields): readonly Operation[] {
+  const { registry } = writer.member;
+  const present = findConfiguration(registry, name);
+  const last = present ?? findDeleted(registry, name);
+  const earlier = last === null ? [] : [versionOf(last), ...last.earlier];
+  const value = encode(writer, { ...fields, by: writer.options.by, isFirst: present === null, earlier });
+  if (value.length > keyspaceLimits.keyValueBytes)
+    throw new RollcallError(
+      "too_large",
+      `The configuration takes ${value.length} bytes with its fields. The limit is ${keyspaceLimits.keyValueBytes}.`,
+    );
+  return [
+    { kind: "put", name: configurationKeyName(name), value, lease: "" },
+    { kind: "delete", name: deletedKeyName(name) },
+  ];
+}
+
+function encode({ member }: Writer, configuration: Stored): Buffer {
+  return encodeConfiguration(configuration, isInForce("unescapedConfigurations", member.registry));
+}
+
+function versionOf({ md5: _md5, earlier: _earlier, ...version }: Configuration): Version {
+  return version;
+}
+
+function detailsOf({ description, appName, tags, use, effect, schema }: Details): Details {
+  return { description, appName, tags, use, effect, schema };
+}
+
+function hasFields(present: Configuration, fields: Fields): boolean {
+  return Object.entries(fields).every(([name, value]) => present[name as keyof Fields] === value);
+}
+
+/** One transaction for each key, because a few large values exceed the limit of one. */
+async function forgetOldest(writer: Writer, namespace: string): Promise<void> {
+  const newestFirst = deletedKeys(writer.member.registry, namespace).toSorted(
+    (left, right) => right.modRevision - left.modRevision,
+  );
+  let bytes = 0;
+  const surplus = newestFirst.filter(({ value }, i) => {
+    bytes += value.length;
+    return i >= deletedMax.count || bytes > deletedMax.bytes;
+  });
+  // The deletion itself has succeeded. What fails here is tried again after the next one.
+  await Promise.allSettled(
+    surplus.map(({ name, modRevision }) =>
+      changeKeys(writer, [name], () => {
+        const isSame = writer.member.registry.key(name)?.modRevision === modRevision;
+        return { operations: isSame ? [{ kind: "delete", name }] : [], result: null };
+      }),
+    ),
+  );
 }

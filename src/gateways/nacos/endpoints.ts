@@ -1,62 +1,149 @@
-/** Configurations for people: the console finds, shows and changes them through the port of the HTTP API. */
+/** Configurations in our own API, for the console and the command line. They work without `--nacos-listen`. */
 
 import { z } from "zod";
-import { json } from "../../ports/answer.ts";
-import { read, write, type Endpoint } from "../../ports/endpoint.ts";
-import { policies } from "../../serving/policy.ts";
-import { body, noBody } from "../../ports/body.ts";
-import { integerParameter } from "../../ports/parameters.ts";
-import { name, serviceName, strict, text } from "../../serving/input/schema-parts.ts";
 import { RollcallError } from "../../lib/errors.ts";
+import { json, type Answer } from "../../ports/answer.ts";
+import { body, noBody, readBytes, type BodyRule } from "../../ports/body.ts";
+import { read, write, type Endpoint } from "../../ports/endpoint.ts";
+import { integerParameter } from "../../ports/parameters.ts";
+import type { KeyspaceView } from "../../keyspace/view.ts";
+import { name, oneOf, serviceName, strict, text } from "../../serving/input/schema-parts.ts";
+import { policies } from "../../serving/policy.ts";
+import { archiveBytesMax, exportArchive, readArchive, zipAnswer } from "./configuration-archive.ts";
+import { readPublication } from "./configuration-fields.ts";
+import * as configurations from "./configurations.ts";
+import { configurationIn } from "./stored-configuration.ts";
 
 const path = "/v1/configurations/{group}/{dataId}";
 const params = { group: serviceName, dataId: serviceName };
 const query = { namespace: name.default("default") };
-/** More than the largest configuration, which is a key of 1.5 MiB. */
-const bodyBytesMax = 2 * 1024 * 1024;
+const search = text(512, 0).default("");
+const flag = oneOf(["true", "false"])
+  .default("false")
+  .transform((value) => value === "true");
+const md5 = text(32, 0).default("");
+
+/** The largest configuration has 1.5 MiB, and JSON escapes make it longer. */
+const bodyBytesMax = 4 * 1024 * 1024;
+
+const zipBody: BodyRule<Buffer> = {
+  schema: z.unknown(),
+  mediaTypes: ["application/zip"],
+  isRequired: true,
+  read: (exchange, limits) => readBytes(exchange, { bytesMax: archiveBytesMax, ...limits }),
+};
+
+function matching(
+  listed: readonly configurations.Listed[],
+  wanted: string,
+): readonly configurations.Listed[] {
+  const words = wanted.toLowerCase().split(/\s+/);
+  return listed.filter(({ group, dataId }) => {
+    const names = `${group}/${dataId}`.toLowerCase();
+    return words.every((word) => names.includes(word));
+  });
+}
+
+function written(
+  { revision }: KeyspaceView,
+  isWritten: boolean,
+  otherwise = "Somebody else has changed it meanwhile.",
+): Answer {
+  if (isWritten) return json(200, { revision });
+  throw new RollcallError("precondition_failed", otherwise);
+}
 
 export const configurationEndpoints: readonly Endpoint[] = [
   read({
     id: "listConfigurations",
     policy: { ...policies.readKeys, priority: "list" },
     path: "/v1/configurations",
-    summary: "The configurations of a namespace whose group and name have all words of the search.",
-    query: {
-      ...query,
-      search: text(512, 0).default(""),
-      limit: integerParameter(1, 1_000).default(200),
-    },
+    summary:
+      "The configurations of a namespace whose group and data id have all words of the search. With `deleted`, those that can be restored.",
+    query: { ...query, search, limit: integerParameter(1, 1_000).default(200), deleted: flag },
     answers: [{ status: 200, description: "The first ones.", schema: null }],
-    handle: async ({ member, query: { namespace, search, limit } }) => {
-      const { configurationNames, findConfiguration } = await import("./configurations.ts");
-      const words = search.toLowerCase().split(/\s+/);
-      // Contents take long to read, so only those of the first ones are.
-      const found = configurationNames(member.registry, namespace)
-        .filter(({ group, dataId }) => {
-          const names = `${group}/${dataId}`.toLowerCase();
-          return words.every((word) => names.includes(word));
-        })
-        .take(limit)
-        .map((one) => {
-          const { type, by, modifiedAt } = findConfiguration(member.registry, one)!;
-          return { group: one.group, dataId: one.dataId, type, by, modifiedAt };
+    handle: ({ member, query: { namespace, search, limit, deleted: areDeleted } }) => {
+      const list = areDeleted ? configurations.listDeleted : configurations.listConfigurations;
+      const found = matching(list(member.registry, namespace), search)
+        .slice(0, limit)
+        .flatMap(({ group, dataId, key }) => {
+          const configuration = configurationIn(key);
+          if (configuration === null) return [];
+          const { type, by, modifiedAt, deleted } = configuration;
+          return [{ group, dataId, type, by, modifiedAt, deleted }];
         });
-      return json(200, { configurations: [...found] });
+      return json(200, { configurations: found });
+    },
+  }),
+  read({
+    id: "exportConfigurations",
+    policy: { ...policies.readKeys, priority: "list" },
+    path: "/v1/configurations/export",
+    summary: "The configurations of a namespace that match the search, as a ZIP in Nacos' format.",
+    query: { ...query, search },
+    answers: [{ status: 200, description: "The ZIP.", schema: null, mediaTypes: ["application/zip"] }],
+    handle: async ({ member, query: { namespace, search } }) => {
+      const listed = matching(configurations.listConfigurations(member.registry, namespace), search);
+      return zipAnswer(await exportArchive(listed, "current"));
+    },
+  }),
+  write({
+    id: "importConfigurations",
+    policy: policies.writeKeys,
+    method: "POST",
+    path: "/v1/configurations/import",
+    summary:
+      "Publish the configurations of a ZIP in Nacos' format. With `ifPresent=abort`, nothing is published if one of them exists.",
+    query: { ...query, ifPresent: oneOf(["abort", "skip", "overwrite"]).default("abort") },
+    keepsResult: false,
+    body: zipBody,
+    errors: ["conflict"],
+    answers: [{ status: 200, description: "What was imported, skipped, and not recognized.", schema: null }],
+    handle: async (call) => {
+      const { namespace, ifPresent } = call.query;
+      const { configurations: given, unrecognized } = await readArchive(call.body, namespace);
+      if (ifPresent === "abort") {
+        await call.member.read({
+          consistency: "linearizable",
+          waitMs: call.options.timeoutMs,
+          minRevision: null,
+          maxStaleMs: null,
+        });
+        const present = given.find(
+          (one) => configurations.findConfiguration(call.member.registry, one.name) !== null,
+        );
+        if (present !== undefined)
+          throw new RollcallError(
+            "conflict",
+            `${present.name.group}/${present.name.dataId} exists already, so nothing was imported. Choose to skip or to overwrite existing configurations.`,
+          );
+      }
+      const condition = ifPresent === "overwrite" ? configurations.always : configurations.ifAbsent;
+      const [imported, skipped]: [object[], object[]] = [[], []];
+      for (const one of given) {
+        const isWritten = await configurations.publish(call, one.name, one.publication, condition);
+        (isWritten ? imported : skipped).push({ group: one.name.group, dataId: one.name.dataId });
+      }
+      return json(200, { imported, skipped, unrecognized });
     },
   }),
   read({
     id: "getConfiguration",
     policy: policies.readKeys,
     path,
-    summary: "One configuration with its earlier versions, the newest first.",
+    summary:
+      "One configuration with its earlier versions, the newest first. With `deleted`, one that can be restored.",
     params,
-    query,
+    query: { ...query, deleted: flag },
     answers: [{ status: 200, description: "The configuration.", schema: null }],
-    handle: async ({ member, params: { group, dataId }, query: { namespace } }) => {
-      const { findConfiguration } = await import("./configurations.ts");
-      const found = findConfiguration(member.registry, { namespace, group, dataId });
-      if (found === null) throw new RollcallError("not_found", `There is no ${group}/${dataId}.`);
-      return json(200, found);
+    handle: ({ member, params: { group, dataId }, query: { namespace, deleted } }) => {
+      const find = deleted ? configurations.findDeleted : configurations.findConfiguration;
+      const found = find(member.registry, { namespace, group, dataId });
+      if (found !== null) return json(200, found);
+      throw new RollcallError(
+        "not_found",
+        `There is no ${deleted ? "deleted " : ""}configuration ${group}/${dataId}.`,
+      );
     },
   }),
   write({
@@ -64,7 +151,8 @@ export const configurationEndpoints: readonly Endpoint[] = [
     policy: policies.writeKeys,
     method: "PUT",
     path,
-    summary: "Publish a configuration. With `ifMd5` only if its content has that MD5 now.",
+    summary:
+      "Publish a configuration. With `ifMd5` only if its content has that MD5 now, and with `ifAbsent` only if it does not exist.",
     params,
     query,
     keepsResult: false,
@@ -73,19 +161,25 @@ export const configurationEndpoints: readonly Endpoint[] = [
         content: z.string().min(1, { error: "must not be empty" }),
         type: text(32).default("text"),
         encryptedDataKey: text(4_096, 0).default(""),
-        ifMd5: text(32, 0).default(""),
+        description: text(1_024, 0).optional(),
+        ifMd5: md5,
+        ifAbsent: z.boolean({ error: "must be true or false" }).default(false),
       }),
       { bytesMax: bodyBytesMax },
     ),
     answers: [{ status: 200, description: "It is published.", schema: null }],
     handle: async (call) => {
-      const { publish } = await import("./configurations.ts");
-      const { readPublication } = await import("./configuration-requests.ts");
-      const { namespace } = call.query;
-      const { ifMd5, ...given } = call.body;
-      if (await publish(call, { namespace, ...call.params }, readPublication(given), ifMd5))
-        return json(200, { revision: call.member.registry.revision });
-      throw changedMeanwhile();
+      const { ifMd5, ifAbsent, description: desc, ...given } = call.body;
+      const named = { namespace: call.query.namespace, ...call.params };
+      const condition = ifAbsent ? configurations.ifAbsent : configurations.ifCasMd5(ifMd5);
+      const isWritten = await configurations.publish(
+        call,
+        named,
+        readPublication({ ...given, desc }),
+        condition,
+      );
+      const exists = `The configuration ${named.group}/${named.dataId} exists already.`;
+      return written(call.member.registry, isWritten, ifAbsent ? exists : undefined);
     },
   }),
   write({
@@ -94,22 +188,43 @@ export const configurationEndpoints: readonly Endpoint[] = [
     method: "DELETE",
     path,
     summary:
-      "Remove a configuration and its earlier versions. With `ifMd5` only if its content has that MD5 now.",
+      "Delete a configuration. Its history is kept, unless `purge` is set. With `ifMd5` only if its content has that MD5 now.",
     params,
-    query: { ...query, ifMd5: text(32, 0).default("") },
+    query: { ...query, ifMd5: md5, purge: flag },
     keepsResult: false,
     body: noBody,
     answers: [{ status: 200, description: "It is gone, or there was none.", schema: null }],
     handle: async (call) => {
-      const { remove } = await import("./configurations.ts");
-      const { namespace, ifMd5 } = call.query;
-      if (await remove(call, { namespace, ...call.params }, ifMd5))
-        return json(200, { revision: call.member.registry.revision });
-      throw changedMeanwhile();
+      const { namespace, ifMd5, purge } = call.query;
+      const remove = purge ? configurations.purge : configurations.remove;
+      const isRemoved = await remove(call, { namespace, ...call.params }, (present) =>
+        ["", present?.md5].includes(ifMd5),
+      );
+      return written(call.member.registry, isRemoved);
+    },
+  }),
+  write({
+    id: "restoreConfiguration",
+    policy: policies.writeKeys,
+    method: "POST",
+    path: `${path}/restore`,
+    summary: "Publish a deleted configuration again, as it was when it was deleted.",
+    params,
+    query,
+    keepsResult: false,
+    body: noBody,
+    errors: ["not_found", "conflict"],
+    answers: [{ status: 200, description: "It is published.", schema: null }],
+    handle: async (call) => {
+      const { group, dataId } = call.params;
+      const outcome = await configurations.restore(call, { namespace: call.query.namespace, group, dataId });
+      if (outcome === "restored") return written(call.member.registry, true);
+      throw outcome === "exists"
+        ? new RollcallError(
+            "conflict",
+            `${group}/${dataId} exists. Publish one of its earlier versions instead.`,
+          )
+        : new RollcallError("not_found", `There is no deleted configuration ${group}/${dataId}.`);
     },
   }),
 ];
-
-function changedMeanwhile(): RollcallError {
-  return new RollcallError("precondition_failed", "Somebody else has changed it meanwhile.");
-}

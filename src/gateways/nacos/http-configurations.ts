@@ -1,50 +1,92 @@
-/** Configurations over HTTP. Clients wait for changes with a request that is answered late. */
+/** Reads, publishes and deletes configurations over HTTP. Clients wait for changes with a long poll. */
 
-import { text, type Answer } from "../../ports/answer.ts";
+import { unescape } from "node:querystring";
+import { configurationKeyName, type ConfigurationName } from "../../keyspace/configuration-keys.ts";
 import { RollcallError } from "../../lib/errors.ts";
+import { json, text, type Answer } from "../../ports/answer.ts";
 import { holdForKeys } from "../keys/hold-for-keys.ts";
-import {
-  findConfiguration,
-  hasChanged,
-  keyNameOf,
-  publish,
-  remove,
-  type ConfigurationName,
-} from "./configurations.ts";
-import { listenedMax, readName, readPublication } from "./configuration-requests.ts";
-import type { HttpCall } from "./http-call.ts";
+import { listenedMax, readName, readPublication } from "./configuration-fields.ts";
+import { always, findConfiguration, hasChanged, ifCasMd5, publish, remove } from "./configurations.ts";
+import { consoleSuccess, failure, success, type HttpCall } from "./http-call.ts";
+import { invalidParameter } from "./parameters.ts";
 
-function nameIn({ parameters }: HttpCall): ConfigurationName {
-  const [dataId, group, tenant] = ["dataId", "group", "tenant"].map((name) => parameters.text(name));
-  return readName({ dataId, group, tenant });
+/** Version 1 calls it `tenant`, and later versions `namespaceId`. */
+export function tenantIn({ parameters, api }: HttpCall): string {
+  return api === 1 ? parameters.text("tenant") : parameters.text("namespaceId", "tenant");
 }
 
+export function nameIn(call: HttpCall): ConfigurationName {
+  const { parameters } = call;
+  const group = parameters.text("group", "groupName");
+  return readName({ dataId: parameters.required("dataId"), group, tenant: tenantIn(call) });
+}
+
+/** No configuration has a variant for a beta or a tag, because publishing one is refused. */
 export function read(call: HttpCall): Answer {
   const found = findConfiguration(call.member.registry, nameIn(call));
-  if (found === null) return text(404, "config data not exist");
-  const headers = { "Content-MD5": found.md5, "Config-Type": found.type };
-  return { ...text(200, found.content), headers };
+  if (call.parameters.flag("beta") === true) return consoleSuccess(call, null);
+  if (found === null || call.parameters.text("tag") !== "")
+    return failure(call, "notFound", "config data not exist", call.api === 3 ? 200 : 404);
+  const { content, md5, type: contentType, encryptedDataKey, modifiedAt: lastModified } = found;
+  if (call.api === 3) {
+    const fields = { content, encryptedDataKey, contentType, md5, lastModified, beta: false, tag: null };
+    return success(call, { resultCode: 200, errorCode: 0, success: true, ...fields });
+  }
+  const headers = {
+    "Content-MD5": md5,
+    "Config-Type": contentType,
+    // Such keys are Base64. Other text could not be sent as a header.
+    ...(/^[\x20-\x7e]{1,4096}$/.test(encryptedDataKey) && { "Encrypted-Data-Key": encryptedDataKey }),
+  };
+  return { ...success(call, content), headers };
 }
 
+const publishedFields = [
+  "content",
+  "type",
+  "encryptedDataKey",
+  "tag",
+  "desc",
+  "appName",
+  "use",
+  "effect",
+  "schema",
+];
+
+/** `src_user` is ignored: the history names the token. */
 export async function write(call: HttpCall): Promise<Answer> {
   const { parameters, exchange } = call;
-  const names = ["content", "type", "encryptedDataKey", "tag"];
-  const given = Object.fromEntries(names.map((name) => [name, parameters.text(name)]));
-  const { betaips: betaIps = "", casmd5: casMd5 = "" } = exchange.request.headers;
-  const stored = readPublication({ ...given, betaIps });
-  return text(200, String(await publish(call, nameIn(call), stored, String(casMd5))));
+  if (parameters.flag("clone") === true)
+    throw invalidParameter("clone", "is not supported: export and import instead");
+  if (parameters.text("grayName") !== "") throw invalidParameter("grayName", "is not supported");
+  const given = Object.fromEntries(publishedFields.map((name) => [name, parameters.optional(name)]));
+  const { betaips: betaIps, casmd5: casMd5 } = exchange.request.headers;
+  const publication = readPublication({
+    ...given,
+    config_tags: parameters.optional("config_tags") ?? parameters.optional("configTags"),
+    betaIps: betaIps || parameters.text("betaIps"),
+  });
+  const condition = ifCasMd5(String(casMd5 ?? parameters.text("casMd5")));
+  if (await publish(call, nameIn(call), publication, condition)) return success(call, true);
+  return failure(call, "changedMeanwhile", "Cas publish fail, server md5 may have changed.");
 }
 
 export async function erase(call: HttpCall): Promise<Answer> {
-  await remove(call, nameIn(call));
-  return text(200, "true");
+  const { parameters } = call;
+  if (parameters.text("delType") !== "")
+    throw invalidParameter("delType", "is not supported: delete by dataId and group");
+  const name = nameIn(call);
+  // These delete only a variant of the configuration, and there is none.
+  if (parameters.flag("beta") === true) return json(200, { code: 200, message: "stop beta ok", data: true });
+  if (parameters.text("tag", "grayName") === "") await remove(call, name, always);
+  return success(call, true);
 }
 
-/** Clients end the request themselves after the time that they give, so the answer comes a little earlier. */
+/** Clients end the request themselves after the time that they give, so the response comes a little earlier. */
 const earlierMs = 500;
 const waitMsMax = 60_000;
 
-/** Answers with those that have changed, at once or when it happens, or with nothing. */
+/** Responds with the configurations that have changed: at once, when one changes, or with none after the timeout. */
 export async function waitForChange(call: HttpCall): Promise<Answer> {
   const { exchange, member, parameters } = call;
   const { headers } = exchange.request;
@@ -53,7 +95,7 @@ export async function waitForChange(call: HttpCall): Promise<Answer> {
   const waitMs = Math.min(Number(headers["long-pulling-timeout"]) || 0, waitMsMax) - earlierMs;
   const isPatient = headers["long-pulling-timeout-no-hangup"] !== "true" && waitMs > 0;
   if (isPatient && changed().length === 0) {
-    const ranges = awaited.map(({ name }) => ({ name: keyNameOf(name) }));
+    const ranges = awaited.map(({ name }) => ({ name: configurationKeyName(name) }));
     await holdForKeys(call, ranges, { after: member.registry.revision, waitMs });
   }
   return text(
@@ -66,9 +108,11 @@ export async function waitForChange(call: HttpCall): Promise<Answer> {
 
 const [betweenFields, afterEach] = ["\u0002", "\u0001"];
 
-/** `shown`: as the answer names it, which is as the client does. */
+/** `shown`: the name in the response, which must be the client's own spelling. */
 function readAwaited(listening: string) {
-  const entries = listening.split(afterEach).filter((entry) => entry !== "");
+  // Nacos decodes this parameter twice, and some clients encode it twice.
+  const decoded = listening.includes(afterEach) ? listening : unescape(listening);
+  const entries = decoded.split(afterEach).filter((entry) => entry !== "");
   if (entries.length > listenedMax)
     throw new RollcallError("too_large", `A request can name ${listenedMax} configurations.`);
   return entries.map((entry) => {

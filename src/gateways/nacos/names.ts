@@ -1,7 +1,9 @@
-/** How namespaces, groups and services of Nacos' clients are called here. */
+/** Maps Nacos' names of namespaces, groups and services to the registry's. */
 
-import type { RegistryView } from "../../registry/view.ts";
-import { servicesIn } from "../services.ts";
+import { RollcallError } from "../../lib/errors.ts";
+import { isName, isServiceName, nameRule, serviceNameRule } from "../../lib/names.ts";
+import type { InstanceKey } from "../../registry/model.ts";
+import { preview } from "../../serving/input/invalid.ts";
 
 /** The group of services that name none. */
 export const defaultGroup = "DEFAULT_GROUP";
@@ -14,33 +16,56 @@ export interface NacosService {
   readonly name: string;
 }
 
+/** A service in its namespace. */
+export interface Place {
+  readonly namespace: string;
+  readonly service: NacosService;
+}
+
 /** Clients call the default namespace `public`, or leave it out. */
 export function namespaceOf(given: string): string {
   return ["", "public"].includes(given) ? "default" : given;
 }
 
-/** Clients may write the group before the name, as `GROUP@@name`. Then `group` does not count. */
+/** The same, for a namespace that is to be written to. Throws `invalid_argument`. */
+export function readNamespace(given: string): string {
+  const namespace = namespaceOf(given);
+  if (isName(namespace)) return namespace;
+  throw new RollcallError("invalid_argument", `The namespace ${preview(given)} must have ${nameRule}.`);
+}
+
+/** How the API for configurations writes a namespace. */
+export function tenantOf(namespace: string): string {
+  return namespace === "default" ? "" : namespace;
+}
+
+export function placeOf(namespace: string, serviceName: string, groupName: string): Place {
+  return { namespace: namespaceOf(namespace), service: readService(serviceName, groupName) };
+}
+
+export function registryPlace({ namespace, service }: Place): Pick<InstanceKey, "namespace" | "service"> {
+  return { namespace, service: serviceOf(service) };
+}
+
+/** Throws `invalid_argument` unless the registry could have this service. */
+export function checkPlace({ namespace, service }: Place): void {
+  readNamespace(namespace);
+  if (!isServiceName(serviceOf(service)))
+    throw new RollcallError("invalid_argument", `The service name must have ${serviceNameRule}.`);
+}
+
+/** Clients may write the group before the name, as `GROUP@@name`. Then `group` is ignored. */
 export function readService(given: string, group: string): NacosService {
   const at = given.indexOf(separator);
   if (at < 0) return { group: group || defaultGroup, name: given };
   return { group: given.slice(0, at) || defaultGroup, name: given.slice(at + separator.length) };
 }
 
-/** With its group, as clients know it. */
 export function groupedName({ group, name }: NacosService): string {
   return group + separator + name;
 }
 
-/** The name of the service here. The default group is left out, so that clients of all protocols find the service. */
+/** The name in the registry. The default group is left out, so that clients of all protocols find the service. */
 export function serviceOf(service: NacosService): string {
   return service.group === defaultGroup ? service.name : groupedName(service);
-}
-
-/** The services of one group, without the name of the group. Those without instances are left out, as in Nacos. */
-export function servicesOf(registry: RegistryView, namespace: string, groupName: string): readonly string[] {
-  const { group } = readService("", groupName);
-  return servicesIn(registry, namespace)
-    .map(({ name }) => readService(name, ""))
-    .filter((one) => one.group === group)
-    .map(({ name }) => name);
 }

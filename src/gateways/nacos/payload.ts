@@ -1,5 +1,6 @@
 /** The one message of Nacos' gRPC: the name of a type, and its fields in JSON. */
 
+import { z } from "zod";
 import { parseJson } from "../../serving/input/json.ts";
 import type { Stream } from "../grpc/method.ts";
 import { bytes, embedded, message, repeated, text, type Decoded, type Sendable } from "../grpc/protobuf.ts";
@@ -52,3 +53,14 @@ export function nextRequestId(): string {
   lastRequestId += 1;
   return String(lastRequestId);
 }
+
+/** A field of the JSON. Empty if it is missing. */
+export const optionalText = z
+  .string()
+  .nullish()
+  .transform((value) => value ?? "");
+/** False if it is missing. */
+export const optionalFlag = z
+  .boolean()
+  .nullish()
+  .transform((value) => value === true);

@@ -1,6 +1,6 @@
 /** What a type of requests is: the rights that it needs, its fields, and the function that answers it. */
 
-import { z } from "zod";
+import type { z } from "zod";
 import type { Grant } from "../../serving/access.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { parseWith } from "../../serving/input/json.ts";
@@ -30,14 +30,3 @@ export function requestType<Schema extends z.ZodType>(
 ): RequestType {
   return { policy, answer: (asked, fields) => answer(asked, parseWith(schema, fields)) };
 }
-
-/** Empty if it is missing. */
-export const text = z
-  .string()
-  .nullish()
-  .transform((value) => value ?? "");
-/** False if it is missing. */
-export const flag = z
-  .boolean()
-  .nullish()
-  .transform((value) => value === true);

@@ -1,50 +1,80 @@
-/** What clients ask over HTTP. */
+/** The paths of the HTTP port, below `/nacos/`. Versions 1, 2 and 3 of Nacos' Open API share their handlers. */
 
-import { json, text, type Answer } from "../../ports/answer.ts";
 import type { Route } from "../../ports/endpoint.ts";
-import type { Exchange } from "../../ports/exchange.ts";
 import { policies } from "../../serving/policy.ts";
-import type { ServerState } from "../../ports/server-state.ts";
-import { RollcallError } from "../../lib/errors.ts";
-import { gatewayRoute } from "../call.ts";
-import { nacosRoute, parametersOf } from "./http-call.ts";
+import { nacosRoute as route, type Handler } from "./http-call.ts";
+import * as search from "./http-configuration-search.ts";
 import * as configurations from "./http-configurations.ts";
-import * as naming from "./http-naming.ts";
+import * as history from "./http-history.ts";
+import * as instances from "./http-instances.ts";
+import * as namespaces from "./http-namespaces.ts";
+import { serverInfoRoutes } from "./http-server-info.ts";
+import * as services from "./http-services.ts";
 
-const { probe, readService, listServices, writeInstance, keepInstance, readKeys, writeKeys } = policies;
+const { readKeys, writeKeys, listEverything, writeInstances: write, keepInstances: keep } = policies;
+const read = { ...policies.readService, scope: "services in body" } as const;
+const list = { ...policies.listServices, scope: "services in body" } as const;
+
+/** Version 1 tells the operations at one path apart by their parameters. */
+const readConfigurations: Handler = (call) => {
+  const { parameters } = call;
+  if (parameters.flag("export") === true || parameters.flag("exportV2") === true)
+    return search.exportZip(call);
+  if (parameters.text("search") !== "") return search.search(call);
+  return parameters.text("show") === "all" ? search.details(call) : configurations.read(call);
+};
+const writeConfigurations: Handler = (call) =>
+  call.parameters.flag("import") === true ? search.importZip(call) : configurations.write(call);
+const readHistory: Handler = (call) =>
+  call.parameters.text("search") === "" ? history.read(call) : history.list(call);
 
 export const nacosRoutes: readonly Route[] = [
-  ...["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"].map((path) =>
-    gatewayRoute("POST", `/nacos/${path}`, probe, logIn),
-  ),
-  nacosRoute("POST", "v1/ns/instance", writeInstance, naming.register),
-  nacosRoute("PUT", "v1/ns/instance", writeInstance, naming.register),
-  nacosRoute("GET", "v1/ns/instance", readService, naming.read),
-  nacosRoute("DELETE", "v1/ns/instance", keepInstance, naming.deregister),
-  nacosRoute("PUT", "v1/ns/instance/beat", keepInstance, naming.beat),
-  nacosRoute("GET", "v1/ns/instance/list", readService, naming.list),
-  nacosRoute("GET", "v1/ns/service/list", listServices, naming.listServices),
-  nacosRoute("GET", "v1/ns/operator/metrics", probe, naming.tellHealth),
-  nacosRoute("GET", "v1/cs/configs", readKeys, configurations.read),
-  nacosRoute("POST", "v1/cs/configs", writeKeys, configurations.write),
-  nacosRoute("DELETE", "v1/cs/configs", writeKeys, configurations.erase),
-  nacosRoute("POST", "v1/cs/configs/listener", readKeys, configurations.waitForChange),
+  ...serverInfoRoutes,
+
+  ...["v1/ns/instance", "v2/ns/instance", "v3/client/ns/instance"].flatMap((path) => [
+    // In version 3 this is also the heartbeat.
+    route("POST", path, path.startsWith("v3") ? keep : write, instances.register),
+    route("DELETE", path, keep, instances.deregister),
+    route("GET", `${path}/list`, read, instances.list),
+  ]),
+  ...["v1", "v2"].flatMap((version) => [
+    route("GET", `${version}/ns/instance`, read, instances.read),
+    route("PUT", `${version}/ns/instance`, write, instances.replaceUpdate),
+    route("PATCH", `${version}/ns/instance`, write, instances.patchUpdate),
+    route("PUT", `${version}/ns/instance/beat`, keep, instances.beat),
+    route("PUT", `${version}/ns/instance/metadata/batch`, write, instances.addMetadata),
+    route("DELETE", `${version}/ns/instance/metadata/batch`, write, instances.removeMetadata),
+    route("GET", `${version}/ns/service`, read, services.read),
+    route("POST", `${version}/ns/service`, write, services.create),
+    route("PUT", `${version}/ns/service`, write, services.update),
+    route("DELETE", `${version}/ns/service`, write, services.remove),
+    route("GET", `${version}/ns/service/list`, list, services.list),
+    route("GET", `${version}/cs/history/previous`, readKeys, history.readNewest),
+    route("GET", `${version}/cs/history/configs`, readKeys, search.names),
+  ]),
+  route("GET", "v1/ns/catalog/services", list, services.catalogServices),
+  route("GET", "v1/ns/catalog/service", read, services.catalogService),
+  route("GET", "v1/ns/catalog/instances", read, services.catalogInstances),
+
+  route("GET", "v1/cs/configs", readKeys, readConfigurations),
+  route("POST", "v1/cs/configs", writeKeys, writeConfigurations),
+  route("DELETE", "v1/cs/configs", writeKeys, configurations.erase),
+  route("POST", "v1/cs/configs/listener", readKeys, configurations.waitForChange),
+  route("GET", "v1/cs/history", readKeys, readHistory),
+  route("GET", "v2/cs/config", readKeys, configurations.read),
+  route("POST", "v2/cs/config", writeKeys, configurations.write),
+  route("DELETE", "v2/cs/config", writeKeys, configurations.erase),
+  route("GET", "v2/cs/config/searchDetail", readKeys, search.search),
+  route("GET", "v2/cs/history", readKeys, history.read),
+  route("GET", "v2/cs/history/list", readKeys, history.list),
+  route("GET", "v3/client/cs/config", readKeys, configurations.read),
+
+  route("GET", "v1/console/namespaces", listEverything, namespaces.readAny),
+  route("GET", "v2/console/namespace", listEverything, namespaces.read),
+  route("GET", "v2/console/namespace/list", listEverything, namespaces.list),
+  ...["v1/console/namespaces", "v2/console/namespace"].flatMap((path) => [
+    route("POST", path, writeKeys, namespaces.create),
+    route("PUT", path, writeKeys, namespaces.update),
+    route("DELETE", path, writeKeys, namespaces.remove),
+  ]),
 ];
-
-/** How long until a client logs in again, seconds. As in Nacos. */
-const tokenTtl = 18_000;
-
-/** The password is one of our tokens, and stays what the client sends. The name does not matter. */
-async function logIn(server: ServerState, exchange: Exchange): Promise<Answer> {
-  const parameters = await parametersOf(server, exchange, policies.inspectMember);
-  const accessToken = parameters.text("password");
-  try {
-    const headers = { authorization: `Bearer ${accessToken}` };
-    server.access.grant({ headers, socket: exchange.request.socket }, policies.inspectMember);
-  } catch (error) {
-    if (!(error instanceof RollcallError)) throw error;
-    // A token without the right to read is one, too.
-    if (error.code !== "forbidden") return text(403, error.message);
-  }
-  return json(200, { accessToken, tokenTtl, globalAdmin: false, username: parameters.text("username") });
-}

@@ -3,7 +3,8 @@
 import { EventEmitter } from "node:events";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { RunningMember } from "../../ports/server-state.ts";
-import { hostsOf, serviceInfo, type ServiceInfo, type Wanted } from "./instances.ts";
+import { listTime } from "./list-clock.ts";
+import { selectHosts, serviceInfo, type Selection, type ServiceInfo, type Wanted } from "./service-info.ts";
 import { serviceOf } from "./names.ts";
 import { answerOf, nextRequestId, payloadOf } from "./payload.ts";
 import type { Followed, Subscriber } from "./subscription.ts";
@@ -68,7 +69,7 @@ export class ServiceList implements Followed {
     this.#running = running;
     this.#wanted = wanted;
     this.#owner = owner;
-    this.#info = serviceInfo(wanted, [], 0);
+    this.#info = serviceInfo(wanted, { hosts: [], reachProtectionThreshold: false }, 0);
     this.#update();
   }
 
@@ -84,7 +85,7 @@ export class ServiceList implements Followed {
 
   subscribe(subscriber: Subscriber): void {
     // A client that comes from another member only takes what is newer than the list that it has from there.
-    if (Date.now() - this.#info.lastRefTime > firstPushMs) this.#make(this.#info.hosts);
+    if (listTime(this.#running.member) - this.#info.lastRefTime > firstPushMs) this.#make(this.#info);
     this.#subscribers.add(subscriber);
     subscriber.pushLater(firstPushMs);
     if (this.#subscribers.size === 1) void this.#follow();
@@ -122,7 +123,7 @@ export class ServiceList implements Followed {
 
   /** Returns whether it has changed. */
   #update(): boolean {
-    const hosts = hostsOf(this.#running.member.registry, this.#wanted);
+    const hosts = selectHosts(this.#running.member.registry, this.#wanted);
     const text = JSON.stringify(hosts);
     if (text === this.#hosts) return false;
     this.#hosts = text;
@@ -130,9 +131,9 @@ export class ServiceList implements Followed {
     return true;
   }
 
-  #make(hosts: readonly object[]): void {
-    const madeAt = Math.max(Date.now(), this.#info.lastRefTime + 1);
-    const info = serviceInfo(this.#wanted, hosts, madeAt);
+  #make({ hosts, reachProtectionThreshold }: Selection): void {
+    const madeAt = Math.max(listTime(this.#running.member), this.#info.lastRefTime + 1);
+    const info = serviceInfo(this.#wanted, { hosts, reachProtectionThreshold }, madeAt);
     const requestId = nextRequestId();
     const pushed = { headers: {}, requestId, serviceInfo: info, module: "naming" };
     this.#info = info;

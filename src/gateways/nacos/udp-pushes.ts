@@ -8,7 +8,7 @@ import { isIPv4 } from "node:net";
 import { gzipSync } from "node:zlib";
 import type { RegistryMember } from "../../replica/registry-member.ts";
 import type { HttpCall } from "./http-call.ts";
-import { infoForHttp, type Wanted } from "./instances.ts";
+import { infoForHttp, type Wanted } from "./service-info.ts";
 import { ServiceLists, type ServiceList } from "./service-lists.ts";
 import type { Subscriber } from "./subscription.ts";
 

@@ -94,7 +94,8 @@ test("clients for Go and Java log in with a token, over TLS", async (context) =>
   for (const client of [clientForGo, clientForJava])
     await new ShellProcess(`${client} consume ${registry}`).printed("2 listed, answers from go java");
   // Java's client may register twice.
-  expect(new Set(member.submitted.map(({ options: { by } }) => by))).toEqual(new Set(["app"]));
+  const registrations = member.submitted.filter(({ command }) => command.kind === "register");
+  expect(new Set(registrations.map(({ options: { by } }) => by))).toEqual(new Set(["app"]));
 });
 
 test("clients of Nacos, Consul and DNS list the same instances", async (context) => {

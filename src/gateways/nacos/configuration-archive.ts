@@ -1,0 +1,151 @@
+/**
+ * Imports and exports configurations in Nacos' ZIP format: a file `GROUP/DATA_ID` for each, and their other fields in
+ * `.metadata.yml`. Nacos' older format has only application names, in `.meta.yml`.
+ */
+
+import { parse, stringify } from "yaml";
+import { z } from "zod";
+import type { ConfigurationName } from "../../keyspace/configuration-keys.ts";
+import { RollcallError } from "../../lib/errors.ts";
+import type { Answer } from "../../ports/answer.ts";
+import { readName, readPublication } from "./configuration-fields.ts";
+import type { Listed, Publication } from "./configurations.ts";
+import { configurationIn } from "./stored-configuration.ts";
+import { unzipTexts, zipTexts } from "./zip.ts";
+
+const metadataFile = ".metadata.yml";
+const oldMetadataFile = ".meta.yml";
+
+/** The limit of an upload, as in Nacos. */
+export const archiveBytesMax = 10 * 1024 * 1024;
+
+type FileName = Pick<ConfigurationName, "group" | "dataId">;
+
+/** Nacos' own names never have these characters. Escaping them keeps every file inside the folder of its group. */
+function pathOf({ group, dataId }: FileName): string {
+  return [group, dataId].map((name) => name.replaceAll(/[%/\\]/g, encodeURIComponent)).join("/");
+}
+
+function nameAt(path: string): FileName | null {
+  const [group, dataId, ...more] = path
+    .split("/")
+    .map((name) => name.replaceAll(/%(25|2F|5C)/g, decodeURIComponent));
+  return group && dataId && more.length === 0 ? { group, dataId } : null;
+}
+
+export function exportArchive(listed: readonly Listed[], format: "current" | "old"): Promise<Uint8Array> {
+  return zipTexts(filesOf(listed, format));
+}
+
+function* filesOf(
+  listed: readonly Listed[],
+  format: "current" | "old",
+): Generator<readonly [string, string]> {
+  const items: string[] = [];
+  for (const { group, dataId, key } of listed) {
+    const found = configurationIn(key);
+    if (found === null) continue;
+    yield [pathOf({ group, dataId }), found.content];
+    const { type, appName, description: desc, tags: configTags, encryptedDataKey } = found;
+    const fields = Object.entries({ appName, configTags, dataId, desc, encryptedDataKey, group, type });
+    // Nacos reads YAML 1.1, in which a bare `no` is a boolean.
+    const item = [Object.fromEntries(fields.filter(([, value]) => value !== ""))];
+    if (format === "current") items.push(stringify(item, { version: "1.1", lineWidth: 0 }));
+    else if (appName !== "") items.push(`${oldMetadataKey({ group, dataId })}=${appName}\r\n`);
+  }
+  if (items.length === 0) return;
+  yield format === "current"
+    ? [metadataFile, `metadata:\n${items.join("")}`]
+    : [oldMetadataFile, items.join("")];
+}
+
+export function zipAnswer(body: Uint8Array): Answer {
+  const time = new Date().toISOString().replaceAll(/\D/g, "").slice(0, 14);
+  const headers = { "Content-Disposition": `attachment;filename=nacos_config_export_${time}.zip` };
+  return { kind: "whole", status: 200, headers, content: { mediaType: "application/zip", body } };
+}
+
+function oldMetadataKey({ group, dataId }: FileName): string {
+  return `${group}.${dataId.replace(/\.(?=[^.]*$)/, "~")}.app`;
+}
+
+export interface Archive {
+  readonly configurations: readonly { readonly name: ConfigurationName; readonly publication: Publication }[];
+  /** Files that are not configurations, and configurations that only the metadata names. */
+  readonly unrecognized: readonly string[];
+}
+
+/** Validates everything before anything is imported. Throws `invalid_argument` or `too_large`. */
+export async function readArchive(zip: Uint8Array, namespace: string): Promise<Archive> {
+  const files = await unzipTexts(zip);
+  const described = readMetadata(files.get(metadataFile));
+  const appNames = readOldMetadata(files.get(oldMetadataFile) ?? "");
+  const configurations = [];
+  const unrecognized = [...(described?.keys() ?? [])].filter((path) => !files.has(path));
+  for (const [path, content] of files) {
+    if (path === metadataFile || path === oldMetadataFile) continue;
+    const name = nameAt(path);
+    const item = described?.get(path);
+    if (name === null || (described !== null && item === undefined)) {
+      unrecognized.push(path);
+      continue;
+    }
+    const fields = item ?? {
+      type: typeByExtension(name.dataId),
+      appName: appNames.get(oldMetadataKey(name)),
+    };
+    try {
+      const publication = readPublication({ ...fields, config_tags: item?.configTags, content });
+      configurations.push({ name: readName({ ...name, tenant: namespace }), publication });
+    } catch (error) {
+      if (!(error instanceof RollcallError)) throw error;
+      throw new RollcallError(error.code, `${path} cannot be imported: ${error.message}`);
+    }
+  }
+  if (configurations.length === 0)
+    throw new RollcallError(
+      "invalid_argument",
+      "The ZIP has no configurations. Each is a file GROUP/DATA_ID.",
+    );
+  return { configurations, unrecognized };
+}
+
+const optional = z.string().optional();
+const metadata = z.object({
+  metadata: z.array(
+    z.object({
+      group: z.string(),
+      dataId: z.string(),
+      type: optional,
+      desc: optional,
+      appName: optional,
+      configTags: optional,
+      encryptedDataKey: optional,
+    }),
+  ),
+});
+
+/** By path. Null if the archive has no such file. */
+function readMetadata(text: string | undefined) {
+  if (text === undefined) return null;
+  try {
+    // With the failsafe schema every value is a string, so the data id 1.10 stays as it is.
+    const document: unknown = parse(text, { schema: "failsafe", uniqueKeys: false, logLevel: "error" });
+    return new Map(metadata.parse(document).metadata.map((item) => [pathOf(item), item]));
+  } catch {
+    throw new RollcallError(
+      "invalid_argument",
+      `${metadataFile} must be YAML with a list "metadata" of items that have a group and a dataId.`,
+    );
+  }
+}
+
+function readOldMetadata(text: string): ReadonlyMap<string, string | undefined> {
+  const pairs = text.split(/[\r\n]+/).map((line) => line.split("=", 2));
+  return new Map(pairs.map(([key = "", value]) => [key, value]));
+}
+
+function typeByExtension(dataId: string): string {
+  const extension = /\.(json|xml|yaml|yml|html|properties|toml)$/.exec(dataId)?.[1] ?? "text";
+  return extension === "yml" ? "yaml" : extension;
+}

@@ -1,0 +1,122 @@
+/**
+ * Namespaces over HTTP. A namespace needs no creation here: it is listed as soon as it has services or configurations.
+ * Creating one stores its display name and description, and lists it while it is empty.
+ */
+
+import { randomUUID } from "node:crypto";
+import { z } from "zod";
+import {
+  configurationCounts,
+  nacosKeyName,
+  nacosKeysBelow,
+  namesInKey,
+} from "../../keyspace/configuration-keys.ts";
+import { compareText } from "../../lib/names.ts";
+import type { Answer } from "../../ports/answer.ts";
+import { parseWith } from "../../serving/input/json.ts";
+import { text } from "../../serving/input/schema-parts.ts";
+import { changeKeys } from "./change-keys.ts";
+import { listConfigurations } from "./configurations.ts";
+import { consoleSuccess, failure, success, type HttpCall } from "./http-call.ts";
+import { namespaceOf, readNamespace, tenantOf } from "./names.ts";
+import { putRecord, recordIn } from "./records.ts";
+
+const folder = ".namespaces";
+const namespaceRecord = z.object({ namespaceName: text(128), namespaceDesc: text(256, 0) });
+
+function recordOf({ member }: HttpCall, namespace: string) {
+  return recordIn(namespaceRecord, member.registry.key(nacosKeyName(folder, namespace)));
+}
+
+function exists(call: HttpCall, namespace: string): boolean {
+  const { registry } = call.member;
+  if (namespace === "default" || recordOf(call, namespace) !== null) return true;
+  return registry.serviceCount(namespace) > 0 || listConfigurations(registry, namespace).length > 0;
+}
+
+function describe(call: HttpCall, namespace: string, configCount: number): object {
+  const record = recordOf(call, namespace);
+  const id = tenantOf(namespace);
+  return {
+    namespace: id,
+    namespaceShowName: record?.namespaceName ?? (id || "public"),
+    namespaceDesc: record?.namespaceDesc ?? null,
+    // Nacos' default. Neither it nor this gateway enforces it.
+    quota: 200,
+    configCount,
+    type: id === "" ? 0 : 2,
+  };
+}
+
+/** Version 1 has three reads at one path. */
+export function readAny(call: HttpCall): Answer {
+  const { parameters } = call;
+  if (parameters.text("show") === "all") return read(call);
+  if (parameters.flag("checkNamespaceIdExist") !== true) return list(call);
+  const id = parameters.text("customNamespaceId");
+  // Scripts ask this before they create a namespace, so it is true only if creating would fail.
+  return success(call, id !== "" && (namespaceOf(id) === "default" || recordOf(call, id) !== null));
+}
+
+export function list(call: HttpCall): Answer {
+  const { registry } = call.member;
+  const counts = configurationCounts(registry);
+  const created = (registry.keys(nacosKeysBelow(folder))?.keys ?? []).map(
+    ({ name }) => namesInKey(name).at(-1) ?? "",
+  );
+  const withServices = registry.namespaces().map(({ name }) => name);
+  // Rollcall keeps its own records in namespaces such as `rollcall.consul`.
+  const others = [...counts.keys(), ...created, ...withServices].filter(
+    (name) => !name.startsWith("rollcall."),
+  );
+  const names = [...new Set(["default", ...others.sort(compareText)])];
+  return consoleSuccess(
+    call,
+    names.map((name) => describe(call, name, counts.get(name) ?? 0)),
+  );
+}
+
+export function read(call: HttpCall): Answer {
+  const namespace = namespaceOf(call.parameters.text("namespaceId"));
+  if (!exists(call, namespace)) return failure(call, "noNamespace", `namespaceId [ ${namespace} ] not exist`);
+  return success(call, describe(call, namespace, listConfigurations(call.member.registry, namespace).length));
+}
+
+function recordFrom({ parameters }: HttpCall): object {
+  return parseWith(namespaceRecord, {
+    namespaceName: parameters.text("namespaceName", "namespaceShowName"),
+    namespaceDesc: parameters.text("namespaceDesc"),
+  });
+}
+
+export function create(call: HttpCall): Promise<Answer> {
+  const namespace = readNamespace(
+    call.parameters.text("customNamespaceId", "namespaceId").trim() || randomUUID(),
+  );
+  const [name, record] = [nacosKeyName(folder, namespace), recordFrom(call)];
+  return changeKeys(call, [name], () => {
+    if (namespace !== "default" && recordOf(call, namespace) === null)
+      return { operations: [putRecord(name, record)], result: success(call, true) };
+    const exists = failure(call, "illegalNamespace", `The namespace ${namespace} exists already.`);
+    return { operations: [], result: call.api === 1 ? success(call, false) : exists };
+  });
+}
+
+export function update(call: HttpCall): Promise<Answer> {
+  const namespace = readNamespace(call.parameters.required(call.api === 1 ? "namespace" : "namespaceId"));
+  const [name, record] = [nacosKeyName(folder, namespace), recordFrom(call)];
+  return changeKeys(call, [name], () =>
+    exists(call, namespace)
+      ? { operations: [putRecord(name, record)], result: success(call, true) }
+      : { operations: [], result: failure(call, "noNamespace", `namespaceId [ ${namespace} ] not exist`) },
+  );
+}
+
+/** As in Nacos, its services and configurations stay. */
+export function remove(call: HttpCall): Promise<Answer> {
+  const name = nacosKeyName(folder, readNamespace(call.parameters.required("namespaceId")));
+  return changeKeys(call, [], () => ({
+    operations: [{ kind: "delete", name }],
+    result: success(call, true),
+  }));
+}

@@ -1,0 +1,68 @@
+/** What clients ask before anything else, and what load balancers probe: the login and the health paths. */
+
+import { RollcallError } from "../../lib/errors.ts";
+import { json, text, type Answer } from "../../ports/answer.ts";
+import type { Route } from "../../ports/endpoint.ts";
+import type { Exchange } from "../../ports/exchange.ts";
+import type { ServerState } from "../../ports/server-state.ts";
+import { readinessOf } from "../../http/routes/health.ts";
+import { policies } from "../../serving/policy.ts";
+import { answerOr, gatewayRoute } from "../call.ts";
+import { parametersOf, refusal, success } from "./http-call.ts";
+
+/** Seconds until a client logs in again, as in Nacos. */
+const tokenTtl = 18_000;
+
+/** The password is one of our tokens, and the client gets it back as its access token. The user name is ignored. */
+async function logIn(server: ServerState, exchange: Exchange): Promise<Answer> {
+  const parameters = await parametersOf(server, exchange, policies.probe);
+  const accessToken = parameters.text("password");
+  try {
+    const headers = { authorization: `Bearer ${accessToken}` };
+    server.access.grant({ headers, socket: exchange.request.socket }, policies.inspectMember);
+  } catch (error) {
+    if (!(error instanceof RollcallError)) throw error;
+    // Write-only tokens may log in.
+    if (error.code !== "forbidden") return text(403, error.message);
+  }
+  return json(200, { accessToken, tokenTtl, globalAdmin: false, username: parameters.text("username") });
+}
+
+const alive = { v1: text(200, "OK"), v2: success({ api: 2 }, "ok") };
+const up = json(200, { status: "UP" });
+
+function probe(path: string, answer: (server: ServerState) => Answer): Route {
+  return gatewayRoute("GET", `/nacos/${path}`, policies.probe, async (server) => answer(server));
+}
+
+/** Ready means the same as at `/readyz`. */
+function readiness(path: string, ready: Answer, notReady: (reason: string) => Answer): Route {
+  return probe(path, (server) => {
+    const failed = readinessOf(server).find(({ ok }) => !ok);
+    return failed === undefined ? ready : notReady(`${failed.name}: ${failed.detail}`);
+  });
+}
+
+const down = (message: string): Answer => json(503, { status: "DOWN", message });
+const wrappedDown = (message: string): Answer => json(503, { code: 30_000, message, data: null });
+
+export const serverInfoRoutes: readonly Route[] = [
+  ...["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"].map((path) =>
+    gatewayRoute("POST", `/nacos/${path}`, policies.probe, (server, exchange) =>
+      answerOr(
+        (error) => refusal(1, error),
+        () => logIn(server, exchange),
+      ),
+    ),
+  ),
+  probe("v1/console/health/liveness", () => alive.v1),
+  readiness("v1/console/health/readiness", alive.v1, (reason) => text(500, reason)),
+  ...["v2/console/health", "v3/console/health", "v3/admin/core/state"].flatMap((path) => [
+    probe(`${path}/liveness`, () => alive.v2),
+    readiness(`${path}/readiness`, alive.v2, wrappedDown),
+  ]),
+  readiness("actuator/health", up, down),
+  readiness("v1/ns/operator/metrics", up, down),
+  readiness("v2/ns/operator/metrics", success({ api: 2 }, { status: "UP" }), wrappedDown),
+  readiness("v1/cs/health", text(200, "UP"), (reason) => text(503, `DOWN:${reason}`)),
+];

@@ -1,0 +1,60 @@
+/** The list of a service's instances, as clients query it and as it is pushed to them. */
+
+import type { MachineView } from "../../machine/view.ts";
+import { hostOf, type Host } from "./instances.ts";
+import { groupedName, serviceOf, type Place } from "./names.ts";
+import { findServiceRecord } from "./services.ts";
+
+/** What a client wants of a service. */
+export interface Wanted extends Place {
+  /** Separated by commas; empty for all. */
+  readonly clusters: string;
+  readonly healthyOnly: boolean;
+}
+
+/** Includes disabled instances. */
+export function allHosts(registry: MachineView, { namespace, service }: Place): Host[] {
+  return registry.instances(namespace, serviceOf(service)).map((instance) => hostOf(instance, service));
+}
+
+export interface Selection {
+  readonly hosts: readonly Host[];
+  readonly reachProtectionThreshold: boolean;
+}
+
+/** As in Nacos, only a service that was created or updated through the API has a protection threshold. */
+export function selectHosts(registry: MachineView, wanted: Wanted): Selection {
+  const clusters = new Set(wanted.clusters.split(",").filter((cluster) => cluster !== ""));
+  const hosts = allHosts(registry, wanted).filter(
+    ({ enabled, clusterName }) => enabled && (clusters.size === 0 || clusters.has(clusterName)),
+  );
+  const healthy = hosts.filter((host) => host.healthy);
+  const threshold = findServiceRecord(registry, wanted)?.protectThreshold ?? -1;
+  if (healthy.length / hosts.length <= threshold)
+    return { hosts: hosts.map((host) => ({ ...host, healthy: true })), reachProtectionThreshold: true };
+  return { hosts: wanted.healthyOnly ? healthy : hosts, reachProtectionThreshold: false };
+}
+
+/** Clients keep a list under the clusters that they asked for. `lastRefTime` comes from `list-clock.ts`. */
+export function serviceInfo({ service, clusters }: Wanted, selection: Selection, lastRefTime: number) {
+  return {
+    name: service.name,
+    groupName: service.group,
+    clusters,
+    cacheMillis: 10_000,
+    ...selection,
+    lastRefTime,
+    checksum: "",
+    allIPs: false,
+    valid: true,
+  };
+}
+
+export type ServiceInfo = ReturnType<typeof serviceInfo>;
+
+/** How often Nacos 1 clients poll. It is half of Nacos' interval, because not all of them receive UDP pushes. */
+const cacheMillis = 5_000;
+
+export function infoForHttp(info: ServiceInfo): ServiceInfo {
+  return { ...info, name: groupedName({ group: info.groupName, name: info.name }), cacheMillis };
+}

@@ -1,0 +1,107 @@
+/** Packs and unpacks ZIP archives of text files, in steps that leave the event loop to other work. */
+
+import { isUtf8 } from "node:buffer";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { Unzip, UnzipInflate, unzipSync, Zip, ZipDeflate } from "fflate";
+import { keyspaceLimits } from "../../keyspace/limits.ts";
+import { RollcallError } from "../../lib/errors.ts";
+
+const unpackedMax = { files: 10_000, bytes: 64 * 1024 * 1024, fileBytes: keyspaceLimits.keyValueBytes };
+
+/** Deflate expands data about 1,000 times at most, so one step yields up to 4 MiB. */
+const stepBytes = 4_096;
+
+export async function zipTexts(files: Iterable<readonly [path: string, text: string]>): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  const zip = new Zip((error, chunk) => {
+    if (error !== null) throw error;
+    chunks.push(chunk);
+  });
+  for (const [path, text] of files) {
+    const file = new ZipDeflate(path);
+    zip.add(file);
+    file.push(Buffer.from(text), true);
+    await nextTurn();
+  }
+  zip.end();
+  return Buffer.concat(chunks);
+}
+
+/** The files by path, without folders. Throws `invalid_argument` or `too_large`. */
+export async function unzipTexts(zip: Uint8Array): Promise<Map<string, string>> {
+  try {
+    const sizes = announcedSizes(zip);
+    const texts = await unpack(zip, sizes);
+    if (texts.size < sizes.size) throw new Error("files are missing");
+    return texts;
+  } catch (error) {
+    if (error instanceof RollcallError) throw error;
+    throw new RollcallError("invalid_argument", `The ZIP cannot be read: ${(error as Error).message}.`);
+  }
+}
+
+/** Reads only the directory at the end of the archive. */
+function announcedSizes(zip: Uint8Array): ReadonlyMap<string, number> {
+  const sizes = new Map<string, number>();
+  let [entries, bytes] = [0, 0];
+  unzipSync(zip, {
+    filter: ({ name, originalSize }) => {
+      entries += 1;
+      bytes += originalSize;
+      if (entries > unpackedMax.files || bytes > unpackedMax.bytes || originalSize > unpackedMax.fileBytes)
+        throw new RollcallError(
+          "too_large",
+          `A ZIP may have ${unpackedMax.files} files of up to ${unpackedMax.fileBytes} bytes, and ${unpackedMax.bytes} bytes in all. This one exceeds that at ${name}.`,
+        );
+      // macOS adds the folder __MACOSX, with binary files.
+      if (!name.endsWith("/") && !name.startsWith("__MACOSX/")) sizes.set(name, originalSize);
+      return false;
+    },
+  });
+  return sizes;
+}
+
+/** Stops as soon as a file is larger than the directory says. */
+async function unpack(zip: Uint8Array, sizes: ReadonlyMap<string, number>): Promise<Map<string, string>> {
+  const texts = new Map<string, string>();
+  const started = new Set<string>();
+  let failure = null as Error | null;
+  const unzip = new Unzip((file) => {
+    const size = sizes.get(file.name);
+    if (size === undefined) return;
+    if (started.has(file.name)) throw new Error(`${file.name} occurs twice`);
+    started.add(file.name);
+    const chunks: Uint8Array[] = [];
+    let bytes = 0;
+    file.ondata = (error, chunk, isLast) => {
+      failure ??= error;
+      if (failure !== null) return;
+      bytes += chunk.length;
+      chunks.push(chunk);
+      if (bytes > size || (isLast && bytes < size)) failure = new Error(`${file.name} has a wrong size`);
+      else if (isLast) {
+        const text = utf8Text(Buffer.concat(chunks));
+        if (text === null) failure = new Error(`${file.name} is not UTF-8`);
+        else texts.set(pathOf(file.name), text);
+      }
+    };
+    file.start();
+  });
+  unzip.register(UnzipInflate);
+  for (let at = 0; at < zip.length; at += stepBytes) {
+    unzip.push(zip.subarray(at, at + stepBytes), at + stepBytes >= zip.length);
+    if (failure !== null) throw failure;
+    await nextTurn();
+  }
+  return texts;
+}
+
+/** Some programs write UTF-8 names without marking them. fflate reads such names as Latin-1. */
+function pathOf(name: string): string {
+  const bytes = Buffer.from(name, "latin1");
+  return (bytes.toString("latin1") === name ? utf8Text(bytes) : null) ?? name;
+}
+
+function utf8Text(bytes: Buffer): string | null {
+  return isUtf8(bytes) ? bytes.toString() : null;
+}
