@@ -24,7 +24,7 @@ export const layers: Readonly<Record<string, Layer>> = {
     outside: "node and packages",
   },
   net: { imports: ["lib"], outside: "node and packages" },
-  runtime: { imports: ["replica", "observability", "lib"], outside: "node and packages" },
+  runtime: { imports: ["replica", "diagnosis", "observability", "lib"], outside: "node and packages" },
   storage: {
     imports: ["replica", "raft", "machine", "registry", "state", "runtime", "lib"],
     outside: "node and packages",
@@ -40,6 +40,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       "ports",
       "serving",
       "replica",
+      "keyspace",
       "machine",
       "registry",
       "state",

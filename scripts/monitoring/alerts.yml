@@ -93,6 +93,38 @@ groups:
           summary: "{{ $labels.about }} has too little free disk space, so registrations are rejected."
           action: Free some space there. Registrations then resume.
           runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/disk_full"
+      - alert: RollcallMemoryFull
+        expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="memory_full"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The memory of {{ $labels.about }} is full, so new instances and keys are rejected."
+          action: "See who stores most: rollcall usage"
+          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/memory_full"
+      - alert: RollcallMemoryLow
+        expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="memory_low"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.about }} has filled 80 % of the memory that the registry may use."
+          action: "See who stores most: rollcall usage"
+          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/memory_low"
+      - alert: RollcallKeysFull
+        expr: max by (job) (rollcall_problems{job="rollcall", code="keys_full"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Keys and configurations have reached their limit, so new ones are rejected."
+          action: "See who stores most: rollcall usage"
+          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/keys_full"
+      - alert: RollcallKeysLow
+        expr: max by (job) (rollcall_problems{job="rollcall", code="keys_low"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Keys and configurations have reached 80 % of their limit."
+          action: "See who stores most: rollcall usage"
+          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/keys_low"
       - alert: RollcallDiskSlow
         expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="disk_slow"}) > 0
         for: 5m

@@ -3,6 +3,7 @@
 import { problemsOf, type Cluster } from "../diagnosis/cluster.ts";
 import { problemsOfInstance, problemsOfService, type Service } from "../diagnosis/service.ts";
 import { problemsOfSplit } from "../diagnosis/split.ts";
+import { isAboutRoom, withLargestUsers, type LargestUsers } from "../diagnosis/usage.ts";
 import type { Verdict } from "../diagnosis/verdict.ts";
 import type { Api } from "./api.ts";
 import { CommandFailure, exitCodeOf, exitCodes } from "./exit-codes.ts";
@@ -25,6 +26,18 @@ export async function examine(
     throw new CommandFailure(exitCodeOf(refusal.status ?? 0, null), `${refusal.url}: ${refusal.why}`);
   const why = problems.map(({ problem, advice }) => `${problem} ${advice}`).join("\n");
   throw new CommandFailure(exitCodes.unavailable, why);
+}
+
+/** A token that may not see the largest users, or a member of an older release, leaves the verdicts as they are. */
+export async function nameLargestUsers(api: Api, problems: readonly Verdict[]): Promise<readonly Verdict[]> {
+  if (!problems.some(isAboutRoom)) return problems;
+  try {
+    const users = await api.get<LargestUsers>("/v1/usage");
+    return problems.map((problem) => withLargestUsers(problem, users));
+  } catch (error) {
+    if (error instanceof CommandFailure) return problems;
+    throw error;
+  }
 }
 
 /** Says why a command has no answer yet. Takes `waitMs` at most. */

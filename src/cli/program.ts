@@ -36,6 +36,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       summary: "why discovery returns an instance, or does not",
       load: () => import("./commands/explain.ts"),
     },
+    usage: { summary: "shows who stores how much", load: () => import("./commands/usage.ts") },
     history: {
       summary: "what happened to the instances of a service",
       load: () => import("./commands/history.ts"),
@@ -51,7 +52,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: () => import("./commands/run.ts"),
     },
     register: { summary: "registers an instance", load: () => import("./commands/register.ts") },
-    deregister: { summary: "removes an instance", load: () => import("./commands/deregister.ts") },
+    deregister: { summary: "removes an instance, or many", load: () => import("./commands/deregister.ts") },
     bootstrap: {
       summary: "prints the file with which gRPC programs or Envoy find services",
       load: () => import("./commands/bootstrap.ts"),

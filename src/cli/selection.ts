@@ -20,6 +20,8 @@ export interface SelectionOptions {
   readonly host?: string;
   readonly zone?: string;
   readonly withTag?: string;
+  /** Every instance of the service that is named. Only `deregister` has this option. */
+  readonly all?: true;
   readonly allNamespaces?: true;
   readonly yes?: true;
 }
@@ -45,6 +47,8 @@ export interface Change<Answer extends object> {
   readonly missing?: (answers: readonly Answer[]) => Promise<readonly string[]>;
 }
 
+const targetsShown = 1_000;
+
 export function addSelectionOptions(command: Command): Command {
   // The --tag of `override` is what an instance gets.
   const hasTag = command.options.some(({ long }) => long === "--tag");
@@ -57,8 +61,8 @@ export function addSelectionOptions(command: Command): Command {
     .option("-y, --yes", "does not ask");
 }
 
-export function selects({ host, zone, withTag }: SelectionOptions): boolean {
-  return host !== undefined || zone !== undefined || withTag !== undefined;
+export function selects({ host, zone, withTag, all }: SelectionOptions): boolean {
+  return all === true || host !== undefined || zone !== undefined || withTag !== undefined;
 }
 
 /**
@@ -73,6 +77,8 @@ export async function changeSelected<Answer extends object>(
 ): Promise<void> {
   if (id !== undefined || service?.includes("/") === true)
     throw new CommandFailure(exitCodes.usage, "Name one instance, or a host, a zone or a tag: not both.");
+  if (options.all === true && service === undefined)
+    throw new CommandFailure(exitCodes.usage, "--all needs the name of a service.");
   const all = await instancesIn(context, service, options.allNamespaces === true);
   const selected = all.filter(({ instance }) => isSelected(instance, options));
   const targets = selected.filter(({ instance }) => change.concerns(instance));
@@ -86,7 +92,8 @@ export async function changeSelected<Answer extends object>(
   }
   const columns = columnsFor(options, change.takesOut ? leftWithout(all, targets) : new Set());
   note(`${counted(targets.length, "instance")} ${inWords(options)} will be ${change.done}:`);
-  note(asText({ rows: targets, columns, json: null }, forPeople));
+  note(asText({ rows: targets.slice(0, targetsShown), columns, json: null }, forPeople));
+  if (targets.length > targetsShown) note(`And ${targets.length - targetsShown} more.`);
   if (options.yes !== true) await mustAgree();
 
   const outcomes = await changeEach(targets, change.make);
@@ -143,8 +150,9 @@ function whatThereIs(all: readonly Target[], { host, zone, withTag }: SelectionO
   return choices.length === 0 ? "" : ` There are: ${choices.slice(0, choicesShown).join(", ")}${more}.`;
 }
 
-function inWords({ host, zone, withTag }: SelectionOptions): string {
+function inWords({ host, zone, withTag, all }: SelectionOptions): string {
   const parts = [
+    all === true ? "of this service" : [],
     host === undefined ? [] : `at host ${host}`,
     zone === undefined ? [] : `in zone ${zone}`,
     withTag === undefined ? [] : `with tag ${withTag}`,

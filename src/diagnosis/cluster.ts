@@ -290,10 +290,18 @@ function codeBefore(name: string): Code {
 const newCertificate =
   "Write a new certificate into the same file: the member reads it within 10 s, without a restart.";
 
+const lessMemory = `Stop the program that stores too much, and remove its instances: ${rollcall} deregister SERVICE --all. Or restart the member with more memory. To see who stores what: ${rollcall} usage`;
+
+const fewerKeys = `Delete the keys that are no longer needed. To see who stores what: ${rollcall} usage`;
+
 /** What to do about a check. For the others, the log says more. */
 const adviceOn: Partial<Record<Code, string>> = {
   disk_full:
     "On its machine, df -h shows which disk is full. Instances that are listed are not affected. New ones can register again as soon as there is more free disk space than --disk-soft-bytes.",
+  memory_full: lessMemory,
+  memory_low: lessMemory,
+  keys_full: fewerKeys,
+  keys_low: fewerKeys,
   certificate_expires: `${newCertificate} Once it has expired, clients and other members refuse the connection.`,
 };
 

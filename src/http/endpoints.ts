@@ -25,6 +25,7 @@ import { getLeases } from "./routes/leases.ts";
 import { renewMany, renewOne } from "./routes/renewals.ts";
 import { listNamespaces, listServices, removeService } from "./routes/services.ts";
 import { deleteOverride, getSettings, putOverride, putSettings } from "./routes/settings.ts";
+import { getUsage } from "./routes/usage.ts";
 import { watchServices } from "./routes/watch.ts";
 
 export const endpoints: readonly Endpoint[] = [
@@ -53,6 +54,7 @@ export const endpoints: readonly Endpoint[] = [
   getCluster,
   getHash,
   getActivity,
+  getUsage,
   whoAmI,
   addMember,
   promoteMember,

@@ -12,6 +12,7 @@ import { bytesOf, type Keyspace } from "./keyspace.ts";
 import { keyspaceLimits } from "./limits.ts";
 import type { DescribedInstance, Key } from "./model.ts";
 import { StoredKey } from "./stored-key.ts";
+import { isUserKey } from "./user-keys.ts";
 
 interface Change {
   readonly before: StoredKey | null;
@@ -42,16 +43,21 @@ export class KeyChanges {
     const { state, envelope } = this.#context;
     const present = this.#keyspace.keys.get(name);
     const revision = state.counters.revision + 1;
-    const key = new StoredKey({
-      name,
-      value,
-      lease,
-      createRevision: present?.createRevision ?? revision,
-      modRevision: revision,
-      version: (present?.version ?? 0) + 1,
-      createdAt: present?.createdAt ?? envelope.at,
-      modifiedAt: envelope.at,
-    });
+    const writer = isUserKey(name) ? state.ownerFor(envelope) : null;
+    const owner = present !== null && value === present.value ? present.owner : writer;
+    const key = new StoredKey(
+      {
+        name,
+        value,
+        lease,
+        createRevision: present?.createRevision ?? revision,
+        modRevision: revision,
+        version: (present?.version ?? 0) + 1,
+        createdAt: present?.createdAt ?? envelope.at,
+        modifiedAt: envelope.at,
+      },
+      owner,
+    );
     if (described === "same") key.incarnation = present?.incarnation ?? 0;
     if (typeof described === "string") this.#described.delete(name);
     else this.#described.set(name, described);

@@ -1,22 +1,28 @@
 /** All keys, and the leases that they end with. */
 
 import type { ChangedRecords } from "../state/records.ts";
+import type { Holder, Usage } from "../state/usage.ts";
 import type { KeyLease } from "./key-lease.ts";
 import type { Key, KeyChange, KeyRange } from "./model.ts";
 import { SortedKeys } from "./sorted-keys.ts";
 import type { StoredKey } from "./stored-key.ts";
 import type { KeyQuery, KeysFound } from "./view.ts";
+import { namespaceOfKey } from "./user-keys.ts";
 
 export class Keyspace {
   readonly #changed: ChangedRecords;
+  readonly #usage: Usage;
   readonly keys = new SortedKeys();
   readonly #leases = new Map<string, KeyLease>();
   /** The names of keys that describe instances, by incarnation. */
   readonly #describing = new Map<number, string>();
   /** The size of all keys, as `bytesOf` counts it. */
   bytes = 0;
+  /** The part of it that is in the heap. V8 keeps all but the smallest values outside. */
+  heapBytes = 0;
 
-  constructor(changed: ChangedRecords) {
+  constructor(changed: ChangedRecords, usage: Usage) {
+    this.#usage = usage;
     this.#changed = changed;
   }
 
@@ -113,9 +119,11 @@ export class Keyspace {
     this.#describing.set(key.incarnation, key.name);
   }
 
-  #count(key: Key, sign: 1 | -1): void {
+  #count(key: StoredKey, sign: 1 | -1): void {
     const bytes = sign * bytesOf(key);
     this.bytes += bytes;
+    this.heapBytes += bytes - sign * key.value.length;
+    this.#usage.add(holderOf(key), 0, bytes);
     const lease = this.lease(key.lease);
     if (lease !== null) lease.bytes += bytes;
   }
@@ -125,8 +133,12 @@ export class Keyspace {
  * The size of a key, in memory and between members: never less than its encoding, in which a character of the name
  * can have two bytes. Writes are refused by this size, so it is the same on every member.
  */
-export function bytesOf({ name, value }: Key): number {
+export function bytesOf({ name, value }: Pick<Key, "name" | "value">): number {
   return 256 + 2 * name.length + value.length;
+}
+
+export function holderOf({ name, owner }: StoredKey): Holder {
+  return { namespace: namespaceOfKey(name), token: owner };
 }
 
 export function bytesOfChange({ before, after }: KeyChange): number {

@@ -2,6 +2,7 @@
 
 import type { FieldReader } from "../lib/message-pack.ts";
 import { Recorded } from "../state/records.ts";
+import type { Usage } from "../state/usage.ts";
 import { keyFields, readKey } from "./codec.ts";
 import type { Key } from "./model.ts";
 
@@ -18,9 +19,11 @@ export class StoredKey extends Recorded implements Key {
   readonly value: Uint8Array;
   /** See `incarnation`. Private, because events show keys as they are in the model. */
   #incarnation = 0;
+  readonly #owner: string | null;
 
-  constructor(key: Key) {
+  constructor(key: Key, owner: string | null) {
     super();
+    this.#owner = owner;
     this.name = key.name;
     this.createRevision = key.createRevision;
     this.modRevision = key.modRevision;
@@ -40,17 +43,26 @@ export class StoredKey extends Recorded implements Key {
     this.#incarnation = incarnation;
   }
 
+  /** The name of the token that wrote its value. */
+  get owner(): string | null {
+    return this.#owner;
+  }
+
+  /** Older releases cannot read the owner. They read `meta` before `owned-key`, and end there with the right advice. */
   override get recordKey(): string {
-    return `key/${this.name}`;
+    return `${this.#owner === null ? "key" : "owned-key"}/${this.name}`;
   }
 
   override recordValue(): readonly unknown[] {
-    return [this.incarnation, keyFields(this)];
+    return [this.incarnation, keyFields(this), ...(this.#owner === null ? [] : [this.#owner])];
   }
 
-  static read(fields: FieldReader): StoredKey {
+  static read(fields: FieldReader, usage: Usage): StoredKey {
     const incarnation = fields.integer();
-    const key = new StoredKey(fields.nested("key", readKey));
+    const key = new StoredKey(
+      fields.nested("key", readKey),
+      fields.hasMore() ? usage.sharedName(fields.text()) : null,
+    );
     key.incarnation = incarnation;
     return key;
   }

@@ -29,6 +29,15 @@ export interface LeaseState extends Lease {
   readonly keys: () => readonly string[];
 }
 
+/** How full the keyspace is. */
+export interface KeyspaceUse {
+  readonly bytes: number;
+  readonly bytesMax: number;
+  readonly valueBytesMax: number;
+  readonly leases: number;
+  readonly leasesMax: number;
+}
+
 export interface KeyspaceView {
   /** The revision of the newest change, of a key or of an instance. */
   readonly revision: number;

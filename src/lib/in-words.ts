@@ -14,3 +14,11 @@ export function timeInWords(ms: number): string {
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
+
+/** 512 B, 1.5 KiB, 256 MiB. */
+export function bytesInWords(bytes: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  const number = bytes / 1024 ** power;
+  return `${number < 10 ? Math.round(number * 10) / 10 : Math.round(number)} ${units[power]}`;
+}

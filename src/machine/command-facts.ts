@@ -8,6 +8,7 @@ import type { Declaration } from "../registry/model.ts";
 import { transactionFault } from "../keyspace/transaction-fault.ts";
 import type { Failure } from "../state/failure.ts";
 import type { MachineView } from "./view.ts";
+import { bytesOfInstance, bytesToRegister } from "../registry/size.ts";
 
 /** Estimated bytes of a command besides its strings: names, numbers, framing. */
 const baseBytes = 128;
@@ -49,23 +50,42 @@ export function hasPriority({ kind }: Command): boolean {
   );
 }
 
+/** A process that restarts may bring a little more than it had, such as a longer version. */
+const restartBytes = 1024;
+
+type Stored = Pick<MachineView, "instance" | "key">;
+
 /**
- * Whether the command makes the registry larger. If so, it is refused when free disk space is short. A process that
- * restarts registers an instance that is listed already, or writes its key again with a new lease. Both must always
- * work.
+ * Whether the command makes the registry larger. If so, it is refused when disk space or memory is short. A process
+ * that restarts registers an instance that is listed already, or writes its key again with a new lease. Both must
+ * still work.
  */
-export function isGrowth(command: Command, registry: Pick<MachineView, "instance" | "key">): boolean {
+export function isGrowth(command: Command, registry: Stored): boolean {
+  return grows(command, registry, restartBytes);
+}
+
+/** Whether the command adds anything at all. Leases and slightly larger values add up too, if they never end. */
+export function addsAnything(command: Command, registry: Stored): boolean {
+  return command.kind === "grantLease" || command.kind === "setSettings" || grows(command, registry, 0);
+}
+
+/** `freeBytes`: by how much an instance or a key that exists may grow without counting. */
+function grows(command: Command, registry: Stored, freeBytes: number): boolean {
   const { kind } = command;
-  if (kind === "batch") return command.operations.some((operation) => isGrowth(operation, registry));
-  if (kind === "register") return registry.instance(command) === null;
+  if (kind === "batch") return command.operations.some((operation) => grows(operation, registry, freeBytes));
+  if (kind === "register") {
+    const present = registry.instance(command);
+    return present === null || bytesToRegister(command) > bytesOfInstance(present) + freeBytes;
+  }
   if (kind === "patch") return patchBytes(command.changes) > 0;
-  if (kind === "transaction") return operationsOf(command).some((operation) => isNewKey(operation, registry));
+  if (kind === "transaction") return operationsOf(command).some((one) => growsKeys(one, registry, freeBytes));
   return kind === "setOverride";
 }
 
-function isNewKey(operation: Operation, registry: Pick<MachineView, "key">): boolean {
+function growsKeys(operation: Operation, registry: Stored, freeBytes: number): boolean {
   if (operation.kind !== "put") return false;
-  return operation.numberedBy !== undefined || registry.key(operation.name) === null;
+  const present = operation.numberedBy === undefined ? registry.key(operation.name) : null;
+  return present === null || (operation.value?.length ?? 0) > present.value.length + freeBytes;
 }
 
 /** The operations of all branches, whichever is taken. */

@@ -57,8 +57,8 @@ class KeptEvent extends Recorded {
 
 export class EventWindow {
   readonly #changed: ChangedRecords;
-  /** In order of revision. The first ones have been dropped. */
-  readonly #events: (KeptEvent | ServiceChange)[] = [];
+  /** In order of revision. The places of dropped events at the start are empty. */
+  readonly #events: (KeptEvent | ServiceChange | undefined)[] = [];
   #dropped = 0;
   /** The revision of the newest event. */
   #newest = 0;
@@ -118,7 +118,7 @@ export class EventWindow {
   since(revision: number, newest: number): EventsSince {
     const missed = Math.max(0, newest - revision);
     if (missed > this.size) return null;
-    return this.#events.slice(this.#events.length - missed).map(({ event }) => event);
+    return this.#events.slice(this.#events.length - missed).map((kept) => kept!.event);
   }
 
   /** At load, in order of revision. */
@@ -143,6 +143,7 @@ export class EventWindow {
   #dropOldest(): void {
     const oldest = this.#events[this.#dropped];
     if (oldest === undefined) return;
+    this.#events[this.#dropped] = undefined;
     this.#dropped += 1;
     // Many at once, because a removal from the start of an array moves all others.
     if (this.#dropped === 1_000) {

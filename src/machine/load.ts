@@ -77,7 +77,7 @@ class Loading {
     const value = fieldsOf(bytes);
     const [kind = ""] = key.split("/", 1);
     // The names of keys are written as they are.
-    const isOfKeys = kind === "key" || kind === "key-lease";
+    const isOfKeys = kind === "key" || kind === "owned-key" || kind === "key-lease";
     const [, namespace = "", name = "", last = ""] = isOfKeys ? [] : splitNames(key);
     this.#isEmpty = false;
     switch (kind) {
@@ -95,8 +95,9 @@ class Loading {
       case "instance":
       case "registration":
         return this.#readInstance(this.#serviceOf(namespace, name, key), last, key, value);
-      case "key": {
-        const stored = decode(value, key, (fields) => StoredKey.read(fields));
+      case "key":
+      case "owned-key": {
+        const stored = decode(value, key, (fields) => StoredKey.read(fields, state.registry.usage));
         state.keyspace.load(stored);
         return stored;
       }
@@ -182,7 +183,8 @@ class Loading {
       const holdsChange = key.startsWith("registration/");
       const read = Registration.read({ namespace, service: name, id: copyOf(id) }, holdsChange, fields);
       if (fields.hasMore())
-        fields.nested("change", (inner) => this.#readChangeOfInstance(service, read, inner));
+        fields.nestedOrNull("change", (inner) => this.#readChangeOfInstance(service, read, inner));
+      if (fields.hasMore()) read.owner = this.state.registry.usage.sharedName(fields.text());
       return read;
     });
     const { instance } = registration;

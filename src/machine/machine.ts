@@ -24,10 +24,11 @@ import {
 } from "../registry/model.ts";
 import { matches, mismatches, noConditions } from "../registry/query.ts";
 import type { StateRecord } from "../state/record-format.ts";
+import type { UsageView } from "../state/usage.ts";
 import type { StateChanges } from "../state/records.ts";
 import { hasChecks } from "../registry/state/service.ts";
 import { MachineState } from "./state.ts";
-import type { KeyQuery, KeysFound, LeaseState } from "../keyspace/view.ts";
+import type { KeyQuery, KeysFound, KeyspaceUse, LeaseState } from "../keyspace/view.ts";
 import type {
   HistoryEvent,
   HistoryQuery,
@@ -36,8 +37,11 @@ import type {
   ServiceSummary,
 } from "../registry/view.ts";
 import type { EventsSince, MachineView } from "./view.ts";
+import { keyspaceLimitsOf } from "../keyspace/limits.ts";
+import { bytesOf } from "../keyspace/keyspace.ts";
 
 const revisionLeap = 2 ** 40;
+const leaseHeapBytes = 768;
 
 export class Machine implements MachineView {
   readonly #state: MachineState;
@@ -244,6 +248,39 @@ export class Machine implements MachineView {
 
   get keyBytes(): number {
     return this.#state.keyspace.bytes;
+  }
+
+  get keyspaceUse(): KeyspaceUse {
+    const { bytes, leaseCount: leases } = this.#state.keyspace;
+    const limits = keyspaceLimitsOf(this.commandVersion);
+    const { keyspaceBytes: bytesMax, keyValueBytes: valueBytesMax, leases: leasesMax } = limits;
+    return { bytes, bytesMax, valueBytesMax, leases, leasesMax };
+  }
+
+  get usage(): UsageView {
+    return this.#state.registry.usage;
+  }
+
+  /** About how much of the heap the instances, keys and leases take. */
+  get heapBytes(): number {
+    const { registry, keyspace } = this.#state;
+    return registry.usage.instanceBytes + keyspace.heapBytes + keyspace.leaseCount * leaseHeapBytes;
+  }
+
+  *serviceSizes(): ReturnType<MachineView["serviceSizes"]> {
+    for (const { namespace, name, instanceCount, bytes } of this.#state.registry.catalog.services())
+      yield { namespace, name, instances: instanceCount, bytes };
+  }
+
+  *keySizes(pageLength: number): ReturnType<MachineView["keySizes"]> {
+    for (let from = ""; ;) {
+      // The names are byte strings, so all of them come before this end.
+      const keys = this.#state.keyspace.range({ name: from, end: "\u0100" }).take(pageLength);
+      const page = keys.map((key) => ({ name: key.name, bytes: bytesOf(key) })).toArray();
+      if (page.length === 0) return;
+      from = `${page.at(-1)!.name}\0`;
+      yield page;
+    }
   }
 
   key(name: string): Key | null {

@@ -7,7 +7,7 @@ import { KeptResults } from "./idempotency.ts";
 
 export class MachineState {
   readonly registry = new RegistryState();
-  readonly keyspace = new Keyspace(this.registry.changed);
+  readonly keyspace = new Keyspace(this.registry.changed, this.registry.usage);
   readonly events = new EventWindow(this.registry.changed);
   readonly keptResults = new KeptResults(this.registry.changed);
 }

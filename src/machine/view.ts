@@ -1,7 +1,8 @@
 /** All queries on the replicated state. */
 
-import type { KeyspaceView } from "../keyspace/view.ts";
+import type { KeyspaceUse, KeyspaceView } from "../keyspace/view.ts";
 import type { RegistryView } from "../registry/view.ts";
+import type { Amount, UsageView } from "../state/usage.ts";
 import type { RegistryEvent } from "./commands.ts";
 
 /** Events after a revision, or null if they are no longer kept and a snapshot is needed. */
@@ -17,6 +18,12 @@ export interface MachineView extends RegistryView, KeyspaceView {
   eventsSince(revision: number): EventsSince;
   /** The revision of this many milliseconds ago, or `compactedRevision` if that is newer. */
   revisionBefore(ageMs: number): number;
+  readonly usage: UsageView;
+  readonly keyspaceUse: KeyspaceUse;
+  /** The size of each service, in no order. The state may change between two steps. */
+  serviceSizes(): Iterable<Amount & { readonly namespace: string; readonly name: string }>;
+  /** The same for keys, in order of their names and in pages of this length. */
+  keySizes(pageLength: number): Iterable<readonly { readonly name: string; readonly bytes: number }[]>;
   /**
    * A hash of the whole replicated state, 16 hex digits. The same on all members at the same applied index.
    */

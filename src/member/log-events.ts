@@ -4,6 +4,7 @@
  * ends.
  */
 
+import type { Level } from "../diagnosis/capacity.ts";
 import type { Logger } from "../observability/logger.ts";
 import type { Metrics } from "../observability/metrics.ts";
 import type { RaftEvent } from "../raft/io.ts";
@@ -24,6 +25,19 @@ const slowWriteMs = 1_000;
 
 /** At most one failure of a listener is logged in this time. */
 const listenerFailureLogMs = 10_000;
+
+const capacityLines = {
+  memory: {
+    ok: "memory is sufficient again",
+    low: "memory is low",
+    full: "memory is full: new instances and keys are rejected",
+  },
+  keys: {
+    ok: "room for keys is sufficient again",
+    low: "room for keys is low",
+    full: "room for keys is used up: new keys are rejected",
+  },
+} as const;
 
 export class LogEvents implements ReplicaObserver {
   readonly #id: NodeId;
@@ -174,6 +188,12 @@ export class LogEvents implements ReplicaObserver {
     if (isShort) {
       this.#logger.warn({ freeBytes, neededBytes }, "free disk space is low: registrations are refused");
     } else this.#logger.info({ freeBytes }, "free disk space is sufficient again");
+  }
+
+  capacityChanged(what: "memory" | "keys", level: Level): void {
+    const line = capacityLines[what][level];
+    if (level === "ok") this.#logger.info({}, line);
+    else this.#logger.warn({}, line);
   }
 
   unfitToLead(reason: string, { writeMs, lagMs }: Fitness, to: NodeId): void {

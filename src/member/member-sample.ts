@@ -21,6 +21,8 @@ export function sampleOf(replica: Replica, network: HttpPeerNetwork): MemberSamp
     revision: registry.revision,
     staleMs: replica.staleMs(),
     ...countsOf(registry),
+    memory: replica.capacity.own ?? { usedBytes: 0, limitBytes: 0 },
+    keyspace: registry.keyspaceUse,
     waiting: replica.waiting(),
     failuresTolerated: status.role === "leader" ? toleratedBy(status) : 0,
     connections: network.connections(),

@@ -22,6 +22,7 @@ import { Replica } from "../replica/replica.ts";
 import { defaultReplicaSettings, type ReplicaSettings } from "../replica/settings.ts";
 import { loadRegistry } from "../replica/snapshots/load-registry.ts";
 import { eventLoop } from "../runtime/event-loop.ts";
+import { ownMemory, ProcessMemoryGauge } from "../runtime/memory.ts";
 import { every, nodeClock, nodeScheduler } from "../runtime/node-runtime.ts";
 import { NodeDiskVolume } from "../storage/disk/disk-space.ts";
 import { openMemberStorage, type OpenedStorage } from "../storage/open-member.ts";
@@ -251,6 +252,7 @@ export class Member {
       scheduler: nodeScheduler,
       random: Math.random,
       volume: new NodeDiskVolume(data, diskReserveBytes),
+      memory: new ProcessMemoryGauge(ownMemory()),
     };
     const self = { id, incarnation, ...urls };
     const replica = new Replica(

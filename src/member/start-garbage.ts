@@ -4,8 +4,7 @@
  * this. With 500,000 instances: 400 MiB, and 1,020 MiB before it.
  */
 
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { collectGarbage } from "../runtime/memory.ts";
 
 interface StartedMember {
   readonly isStarting: boolean;
@@ -34,14 +33,4 @@ export class StartGarbage {
     this.#isCollected = true;
     this.#collect();
   }
-}
-
-/** Blocks until all garbage is collected and the heap has shrunk. */
-export function collectGarbage(): void {
-  // Only a context that is created after the flag was set has the function.
-  setFlagsFromString("--expose-gc");
-  const collect = runInNewContext("gc") as NodeJS.GCFunction;
-  setFlagsFromString("--no-expose-gc");
-  // The only kind of collection that also shrinks the young generation.
-  collect({ type: "major", execution: "sync", flavor: "last-resort" });
 }

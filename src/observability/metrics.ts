@@ -4,6 +4,7 @@
  * instance. `service-metrics.ts` has a limited number of services.
  */
 
+import type { KeyspaceUse, MemoryUse } from "../diagnosis/capacity.ts";
 import { codes, type Verdict } from "../diagnosis/verdict.ts";
 import { Activity } from "./activity.ts";
 import { droppedLogLines } from "./log-output.ts";
@@ -24,6 +25,8 @@ export interface MemberSample {
   readonly services: number;
   readonly suspectInstances: number;
   readonly protectedServices: number;
+  readonly memory: Pick<MemoryUse, "usedBytes" | "limitBytes">;
+  readonly keyspace: KeyspaceUse;
   /** Requests that wait in each queue of the member. */
   readonly waiting: Readonly<Record<string, number>>;
   /** How many more voters can fail before writes stop. Only a leader knows; others say 0. */
@@ -439,6 +442,32 @@ export class Metrics {
           "How many more voters can fail before writes stop. 0 on members that do not lead.",
         ),
         (sample) => sample.failuresTolerated,
+      ],
+      [
+        this.#gauge(
+          "rollcall_memory_used_bytes",
+          "Memory in use: the heap without garbage, or the whole process if the limit of its container is nearer.",
+        ),
+        (sample) => sample.memory.usedBytes,
+      ],
+      [
+        this.#gauge("rollcall_memory_limit_bytes", "The used memory at which the registry stops growing."),
+        (sample) => sample.memory.limitBytes,
+      ],
+      [
+        this.#gauge("rollcall_keys_bytes", "Size of all keys and configurations."),
+        (sample) => sample.keyspace.bytes,
+      ],
+      [
+        this.#gauge(
+          "rollcall_keys_limit_bytes",
+          "The size at which new keys and configurations are refused.",
+        ),
+        (sample) => sample.keyspace.bytesMax,
+      ],
+      [
+        this.#gauge("rollcall_key_leases", "Leases and sessions of keys."),
+        (sample) => sample.keyspace.leases,
       ],
       [this.#gauge("rollcall_services", "Services with at least one instance."), (sample) => sample.services],
     ];

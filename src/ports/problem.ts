@@ -89,9 +89,10 @@ export const problemKinds: Readonly<Record<ErrorCode, ProblemKind>> = {
   },
   storage_full: {
     status: 507,
-    title: "The cluster's disks are full",
+    title: "The cluster has no room for this",
     retryable: true,
-    meaning: "Free disk space on the members. Until then only renewals and deregistrations work.",
+    meaning:
+      "A disk, a member's memory or the keyspace is full; `detail` says which. Renewals, reads and removals still work.",
   },
   rate_limited: {
     status: 429,

@@ -3,6 +3,7 @@
  * does not depend on them.
  */
 
+import type { Level } from "../diagnosis/capacity.ts";
 import type { RaftEvent } from "../raft/io.ts";
 import type { Index, Member, NodeId } from "../raft/types.ts";
 import type { CommandKind, RegistryEvent } from "../machine/commands.ts";
@@ -41,6 +42,8 @@ export interface ReplicaObserver {
   storageFailed(part: "log" | "snapshot", failure: StorageFailure): void;
   /** Free disk space became short, or is enough again. `freeBytes`: null when it cannot be measured. */
   diskSpaceChanged(isShort: boolean, freeBytes: number | null, neededBytes: number): void;
+  /** The memory of this member, or the room for keys, has reached another level. */
+  capacityChanged(what: "memory" | "keys", level: Level): void;
   /** This leader transfers leadership, because another member can lead much better. */
   unfitToLead(reason: string, own: Fitness, to: NodeId): void;
   /** The membership now has the addresses that this member was started with. */
@@ -68,6 +71,7 @@ export const silentObserver: ReplicaObserver = {
   storageFailed: () => {},
   newcomerNotFound: () => {},
   diskSpaceChanged: () => {},
+  capacityChanged: () => {},
   unfitToLead: () => {},
   addressesChanged: () => {},
   stateDiffers: () => {},

@@ -4,7 +4,15 @@ import { defaultRaftConfig, type RaftConfig } from "../raft/config.ts";
 import type { Member } from "../raft/types.ts";
 import type { BootstrapClient } from "./bootstrap/bootstrap-port.ts";
 import type { ReplicaObserver } from "./observer.ts";
-import type { Clock, DiskVolume, LogStore, PeerNetwork, Scheduler, StateStore } from "./ports.ts";
+import type {
+  Clock,
+  DiskVolume,
+  LogStore,
+  MemoryGauge,
+  PeerNetwork,
+  Scheduler,
+  StateStore,
+} from "./ports.ts";
 import { commandVersion } from "../state/versions.ts";
 
 export interface ReplicaPorts {
@@ -17,6 +25,8 @@ export interface ReplicaPorts {
   readonly scheduler: Scheduler;
   /** Absent where free disk space cannot be measured. */
   readonly volume?: DiskVolume;
+  /** Absent where memory cannot be measured. */
+  readonly memory?: MemoryGauge;
   /** In [0, 1). Seeded in tests. */
   readonly random: () => number;
 }

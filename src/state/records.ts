@@ -10,6 +10,7 @@
  * | `registration/<namespace>/<service>/<id>` | a registration without its lease, and the change that made it what it is |
  * | `instance/<namespace>/<service>/<id>` | a registration from before version 5 of the commands, without the change |
  * | `key-lease/<id>`, `key/<name>` | a lease of keys without its end, and a key |
+ * | `owned-key/<name>` | a key, and the token that wrote it |
  * | `lease-block/<n>` | the leases of slots 256n to 256n+255 |
  * | `event/<revision>` | any other visible change, for watches and for the history of its service |
  * | `history/<namespace>/<service>/<revision>` | a line of history from before version 5 of the commands |

@@ -7,6 +7,7 @@ import type { FieldReader } from "../lib/message-pack.ts";
 import { Leases } from "./leases.ts";
 import { ChangedRecords, Recorded } from "./records.ts";
 import { isInForce } from "./versions.ts";
+import { Usage } from "./usage.ts";
 
 const recordVersion = 2;
 
@@ -71,6 +72,7 @@ export class SharedState {
   readonly changed = new ChangedRecords();
   readonly counters = new Counters();
   readonly leases = new Leases(this.changed);
+  readonly usage = new Usage();
 
   /** Cluster time. */
   get now(): number {
@@ -80,6 +82,11 @@ export class SharedState {
   nextRevision(): number {
     this.counters.revision += 1;
     return this.counters.revision;
+  }
+
+  /** The owner of the instances and keys that the sender stores. */
+  ownerFor({ by }: Sender): string | null {
+    return isInForce("owners", this.counters) ? this.usage.sharedName(by) : null;
   }
 
   /** The number by which leases name a member. */

@@ -71,6 +71,10 @@ export const ruleVersions = {
   unescapedConfigurations: 7,
 
   // Version 7: the cluster.
+  /** Members tell each other how much memory they have left. */
+  memoryReports: 7,
+  /** Instances and keys name the token that stored them. */
+  owners: 7,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

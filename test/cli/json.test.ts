@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { z } from "zod";
 import { commandNames } from "../../src/cli/program.ts";
+import { usage } from "../../src/http/routes/usage.ts";
 import * as answers from "../../src/http/schema/answer-schemas.ts";
 import { must } from "../../src/raft/assert.ts";
 import { backupBytes, backupFormat } from "../../src/replica/snapshots/backup.ts";
@@ -183,6 +184,7 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     ],
     [["remove", "ci-old", "--file", at("tokens.json")], z.strictObject({ name: z.string() })],
   ],
+  usage: [[[], usage]],
   completion: [[["bash"], z.strictObject({ script: z.string() })]],
 };
 

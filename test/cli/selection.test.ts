@@ -94,3 +94,16 @@ test("one instance and a host are not both meant", async () => {
   }
   expect(await statuses(url)).toBe("up up up");
 });
+
+test("deregister removes the instances of a host, or all of one service", async () => {
+  const url = await twoHosts();
+  const left = async (service: string): Promise<string> =>
+    (await rollcall("instances", service, "-o", "name", "-s", url)).printed.trim();
+  expect((await rollcall("deregister", "--all", "--yes", "-s", url)).status).toBe(2);
+  await rollcall("deregister", "--host", "10.0.0.2", "--yes", "-s", url);
+  expect(await left("web")).toMatch(/^(web\/)?a1$/);
+  const { printed } = await rollcall("deregister", "web", "--all", "--yes", "-s", url);
+  expect(printed).toContain("1 of 1 instance of this service deregistered.");
+  expect(await left("web")).toBe("");
+  expect(await left("solo")).toContain("x");
+});

@@ -75,7 +75,7 @@ function answers(registry: Machine): unknown {
     ),
     unknown: registry.service("default", "unknown"),
     keys: registry.keys({ name: "", end: "~" }),
-    leases: registry.leases(""),
+    leases: registry.leases("").map((lease) => ({ ...lease, keys: lease.keys() })),
   };
 }
 

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { collectGarbage, StartGarbage } from "../../src/member/start-garbage.ts";
+import { StartGarbage } from "../../src/member/start-garbage.ts";
+import { collectGarbage } from "../../src/runtime/memory.ts";
 
 function started({ voters }: { readonly voters: readonly string[] }) {
   const member = {

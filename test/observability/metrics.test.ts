@@ -15,6 +15,8 @@ const sample: MemberSample = {
   services: 2,
   suspectInstances: 1,
   protectedServices: 1,
+  memory: { usedBytes: 1_000, limitBytes: 4_000 },
+  keyspace: { bytes: 300, bytesMax: 900, valueBytesMax: 10, leases: 2, leasesMax: 50 },
   waiting: { writes: 4, renewals: 9 },
   failuresTolerated: 1,
   peers: [{ id: "n2", reachable: true, lagEntries: 5 }],

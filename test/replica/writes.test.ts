@@ -7,6 +7,7 @@ import { AppliedWaiters } from "../../src/replica/driver/applier.ts";
 import type { Applier } from "../../src/replica/driver/applier.ts";
 import type { RaftDriver, TimelessInput } from "../../src/replica/driver/raft-driver.ts";
 import type { Upgrades } from "../../src/replica/cluster/upgrades.ts";
+import type { Capacity } from "../../src/replica/leadership/capacity.ts";
 import type { Health } from "../../src/replica/leadership/health.ts";
 import type { PeerNetwork, PeerOutcome, PeerReply } from "../../src/replica/ports.ts";
 import type { ReplicaSettings } from "../../src/replica/settings.ts";
@@ -44,6 +45,7 @@ function bench(leader: string | null, settings: Partial<ReplicaSettings> = {}) {
     { appliedIndex: new AppliedWaiters(1_000), registry: new Machine() } as Applier,
     new Proposals(),
     { memberWithoutSpace: null } as Health,
+    { shortage: null } as Capacity,
     { obstacleTo: () => null } as unknown as Upgrades,
   );
   const submit = (command: Command, timeoutMs = 1_000): WriteAnswer[] => {

@@ -13,7 +13,7 @@ import { inspectFolder } from "../../src/storage/disaster/inspect.ts";
 import { openMemberStorage, type OpenedStorage } from "../../src/storage/open-member.ts";
 import { storageFormat } from "../../src/storage/identity.ts";
 import { StorageRefusal } from "../../src/storage/refusal.ts";
-import { collectGarbage } from "../../src/member/start-garbage.ts";
+import { collectGarbage } from "../../src/runtime/memory.ts";
 import { seededRandom } from "../support/random.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { anEntry, baseAt, entriesFrom, membership, plainEntry } from "./machine.ts";

@@ -56,6 +56,8 @@ export class VirtualCluster {
   messageFilter: (message: Message) => boolean = () => true;
   /** Free disk space of each member, bytes. Null if it is unknown. */
   freeBytes: (id: NodeId) => number | null = () => null;
+  /** The memory limit of each member, bytes. A member uses just as much as its state takes. */
+  memoryBytes: (id: NodeId) => number = () => 2 ** 40;
   /** What happened to the disk reserves, oldest first. */
   readonly reserves: string[] = [];
   /** Called when a member ends because of an error. Tests that expect this replace it. */
@@ -128,6 +130,10 @@ export class VirtualCluster {
           measure: (done: (freeBytes: number | null) => void) => process.soon(() => done(this.freeBytes(id))),
           releaseReserve: () => void this.reserves.push(`${id} released`),
           restoreReserve: () => void this.reserves.push(`${id} restored`),
+        },
+        memory: {
+          measure: (usedBytes: number) =>
+            ({ kind: "heap", usedBytes, limitBytes: this.memoryBytes(id) }) as const,
         },
         random: this.#options.random,
       },

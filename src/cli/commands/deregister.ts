@@ -6,21 +6,38 @@ import { contextOf } from "../context.ts";
 import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
 import { note } from "../output.ts";
 import { existingInstance } from "../registry.ts";
+import { addSelectionOptions, changeSelected, selects, type SelectionOptions } from "../selection.ts";
 import { rollcall } from "../../lib/own-command.ts";
 
 export function define(command: Command): void {
-  addInstanceArguments(command).action(async (first: string | undefined, second: string | undefined) => {
-    const context = contextOf(command);
-    const { api, namespace } = context;
-    const name = { namespace, ...namedInstance(command, first, second) };
-    const instance = await existingInstance(api, name);
-    const answer = await api.write<{ readonly revision: number }>("DELETE", instancePath(name));
-    const written = writeInstance(name);
-    context.printDone(`${written} deregistered (revision ${answer.revision}).`, answer, [written]);
-    const again = registersAgain(instance);
-    if (again !== null)
-      note(
-        `${again} Stop the process, or take the instance out of use: ${rollcall} override ${written} --status down --reason WHY`,
-      );
-  });
+  addSelectionOptions(addInstanceArguments(command))
+    .option("--all", "all instances of the service")
+    .addHelpText("after", help)
+    .action(async (first: string | undefined, second: string | undefined, options: SelectionOptions) => {
+      const context = contextOf(command);
+      const { api, namespace } = context;
+      if (selects(options))
+        return changeSelected(context, [first, second], options, {
+          done: "deregistered",
+          takesOut: true,
+          concerns: () => true,
+          make: (target) => api.write<{ readonly revision: number }>("DELETE", instancePath(target)),
+        });
+      const name = { namespace, ...namedInstance(command, first, second) };
+      const instance = await existingInstance(api, name);
+      const answer = await api.write<{ readonly revision: number }>("DELETE", instancePath(name));
+      const written = writeInstance(name);
+      context.printDone(`${written} deregistered (revision ${answer.revision}).`, answer, [written]);
+      const again = registersAgain(instance);
+      if (again !== null)
+        note(
+          `${again} Stop the process, or take the instance out of use: ${rollcall} override ${written} --status down --reason WHY`,
+        );
+    });
 }
+
+const help = `
+A program that still runs registers its instance again, so stop it first.
+  ${rollcall} deregister web/a1
+  ${rollcall} deregister web --all
+  ${rollcall} deregister --host 10.0.0.7`;

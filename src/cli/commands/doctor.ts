@@ -3,7 +3,7 @@ import { helpAddress, worstFirst, type Code, type Verdict } from "../../diagnosi
 import { counted } from "../../lib/in-words.ts";
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
-import { examine, examineInstances, examineServices } from "../examine.ts";
+import { examine, examineInstances, examineServices, nameLargestUsers } from "../examine.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 
 /** Many services can have the same problem. With `-o json` all are listed. */
@@ -16,7 +16,11 @@ export function define(command: Command): void {
       examine(connection),
       examineServices(api, namespace),
     ]);
-    const problems = worstFirst([...ofCluster, ...ofServices, ...(await examineInstances(api, services))]);
+    const problems = worstFirst([
+      ...(await nameLargestUsers(api, ofCluster)),
+      ...ofServices,
+      ...(await examineInstances(api, services)),
+    ]);
     const looked = `Looked at ${counted(cluster.members.length, "member")} and ${counted(services.length, "service")}.`;
     const isServerTyped = command.getOptionValueSourceWithGlobals("server") === "cli";
     const server = isServerTyped

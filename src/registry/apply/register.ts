@@ -142,6 +142,7 @@ function registerNew(context: Context, command: Register, declared: Declaration)
     state.leases.freeSlot(),
     isInForce("oneRecordPerChange", state.counters),
   );
+  registration.owner = state.ownerFor(envelope);
   service.add(registration);
   state.byNode.add(registration);
   state.changed.put(registration);
@@ -168,6 +169,7 @@ function replace(
   context.state.leases.release(present);
   // The heap orders equal times by incarnation, which changes now.
   context.state.checkEnds.delete(present.slot);
+  service.changeOwner(present, context.state.ownerFor(context.envelope));
   changeAlive(
     context,
     present,

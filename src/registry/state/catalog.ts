@@ -8,6 +8,7 @@ import { AgedMap } from "../../lib/aged-map.ts";
 import type { Registration } from "./registration.ts";
 import { Service } from "./service.ts";
 import { compareText } from "../../lib/names.ts";
+import type { Usage } from "../../state/usage.ts";
 import type { NamespaceSummary } from "../view.ts";
 
 class Namespace {
@@ -22,6 +23,11 @@ export class Catalog {
   readonly #namespaces = new Map<string, Namespace>();
   /** Services to be forgotten, in the order in which they became empty. */
   readonly #empty = new AgedMap<Service, Service>();
+  readonly #usage: Usage;
+
+  constructor(usage: Usage) {
+    this.#usage = usage;
+  }
 
   service(namespace: string, name: string): Service | null {
     return this.#namespaces.get(namespace)?.services.get(name) ?? null;
@@ -48,7 +54,7 @@ export class Catalog {
   ensure(namespace: string, name: string): Service {
     const known = this.service(namespace, name);
     if (known !== null) return known;
-    const service = new Service(namespace, name);
+    const service = new Service(namespace, name, this.#usage);
     this.add(service);
     return service;
   }

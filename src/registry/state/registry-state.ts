@@ -8,7 +8,7 @@ import { ParkedOverrides } from "./parked-overrides.ts";
 import { never, type Registration } from "./registration.ts";
 
 export class RegistryState extends SharedState {
-  readonly catalog = new Catalog();
+  readonly catalog = new Catalog(this.usage);
   readonly parkedOverrides = new ParkedOverrides(this.changed);
   /** The slots of instances whose override has an end, by that time. */
   readonly overrideEnds = new DueHeap(

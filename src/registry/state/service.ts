@@ -11,8 +11,10 @@ import { compareText, joinNames } from "../../lib/names.ts";
 import { isHeld, isSuspect } from "../status.ts";
 import { registryLimits } from "../limits.ts";
 import { type ChangedRecords, Recorded } from "../../state/records.ts";
+import type { Usage } from "../../state/usage.ts";
 import type { Registration } from "./registration.ts";
 import type { DepartedInstance, InstanceCounts, ServiceSummary } from "../view.ts";
+import { bytesOfInstance } from "../size.ts";
 
 /** The period in which expiries are counted together. The first expiry after its end opens the next one. */
 export interface ProtectionWindow {
@@ -53,9 +55,13 @@ export class Service extends Recorded {
   /** Instances with a check that mass-expiry protection holds. */
   #heldCount = 0;
   readonly #counts: MutableCounts = { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0 };
+  /** Of its instances, as `bytesOfInstance` counts them. */
+  bytes = 0;
+  readonly #usage: Usage;
 
-  constructor(namespace: string, name: string) {
+  constructor(namespace: string, name: string, usage: Usage) {
     super();
+    this.#usage = usage;
     this.namespace = namespace;
     this.name = name;
   }
@@ -79,20 +85,28 @@ export class Service extends Recorded {
   add(registration: Registration): void {
     this.#registrations.set(registration.instance.id, registration);
     this.#sorted = null;
-    this.#count(registration.instance, 1);
+    this.#count(registration, 1);
   }
 
   remove(registration: Registration): void {
     this.#registrations.delete(registration.instance.id);
     this.#sorted = null;
-    this.#count(registration.instance, -1);
+    this.#count(registration, -1);
   }
 
   /** Replaces the instance of a registration. */
   replace(registration: Registration, instance: Instance): void {
-    this.#count(registration.instance, -1);
+    this.#count(registration, -1);
     registration.instance = instance;
-    this.#count(instance, 1);
+    this.#count(registration, 1);
+  }
+
+  /** Call it together with a change of the instance, which writes the record. */
+  changeOwner(registration: Registration, owner: string | null): void {
+    if (owner === registration.owner) return;
+    this.#count(registration, -1);
+    registration.owner = owner;
+    this.#count(registration, 1);
   }
 
   sorted(): readonly Registration[] {
@@ -128,7 +142,10 @@ export class Service extends Recorded {
     if (this.history.length > registryLimits.historyPerService) this.history.shift()!.leaveHistory(changed);
   }
 
-  #count(instance: Instance, difference: 1 | -1): void {
+  #count({ instance, owner }: Registration, difference: 1 | -1): void {
+    const bytes = difference * bytesOfInstance(instance);
+    this.bytes += bytes;
+    this.#usage.add({ namespace: this.namespace, token: owner }, difference, bytes);
     const status = statusOf(instance);
     this.#counts.total += difference;
     this.#counts[status] += difference;

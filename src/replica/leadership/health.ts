@@ -1,13 +1,14 @@
 /**
  * Members report their health to each other once a second. From these reports a leader decides whether another member
- * should lead (`fitness.ts`), every member whether the registry may grow (`disk-space.ts`), and whether its state is
- * right (`state-hashes.ts`).
+ * should lead (`fitness.ts`), every member whether the registry may grow (`disk-space.ts`, `capacity.ts`), and
+ * whether its state is right (`state-hashes.ts`).
  */
 
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { MemberReport } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
+import type { Capacity } from "./capacity.ts";
 import { memberThatStopsGrowth, type DiskSpace } from "./disk-space.ts";
 import { betterLeader, timesBetter, type LeaderCandidate } from "./fitness.ts";
 import type { Measurements } from "./measurements.ts";
@@ -22,6 +23,7 @@ export class Health {
   readonly #driver: RaftDriver;
   readonly #measurements: Measurements;
   readonly #diskSpace: DiskSpace;
+  readonly #capacity: Capacity;
   readonly #stateHashes: StateHashes;
   readonly #attempts: TransferAttempts;
   readonly #reports = new Map<NodeId, { readonly report: MemberReport; readonly atMs: number }>();
@@ -33,12 +35,14 @@ export class Health {
     driver: RaftDriver,
     measurements: Measurements,
     diskSpace: DiskSpace,
+    capacity: Capacity,
     stateHashes: StateHashes,
   ) {
     this.#options = options;
     this.#driver = driver;
     this.#measurements = measurements;
     this.#diskSpace = diskSpace;
+    this.#capacity = capacity;
     this.#stateHashes = stateHashes;
     const { electionTicks, tickMs } = options.settings.raft;
     this.#attempts = new TransferAttempts(electionTicks * tickMs);
@@ -86,6 +90,7 @@ export class Health {
       isSpaceShort: this.#diskSpace.isShort,
       lagMs: this.#measurements.lagMs,
       checkpoints: this.#stateHashes.checkpoints,
+      memory: this.#capacity.report,
     };
   }
 
@@ -107,6 +112,7 @@ export class Health {
 
   #received(from: NodeId, report: MemberReport): void {
     this.#reports.set(from, { report, atMs: this.#options.ports.clock.monotonicMs() });
+    if (report.memory !== undefined) this.#capacity.received(from, report.memory);
     this.#stateHashes.compare(new Map([...this.#reports].map(([id, each]) => [id, each.report.checkpoints])));
   }
 

@@ -47,6 +47,10 @@ export class SnapshotInstallation {
     this.#snapshotWriter = snapshotWriter;
   }
 
+  get isInProgress(): boolean {
+    return this.#isInProgress;
+  }
+
   /** Fetches and installs the snapshot that the leader offers. One at a time. */
   begin(from: NodeId, meta: SnapshotMeta): void {
     if (this.#isInProgress) return this.#refuse(meta);

@@ -87,6 +87,10 @@ test.for<[string, Record<string, string>, readonly string[]]>([
   ],
   ["a member was upgraded", { "process_start_time_seconds n2": "1+0x60 2+0x59" }, []],
   ["a disk is nearly full", { [problem("n1", "disk_full", "n2")]: steady(1) }, ["RollcallDiskSpaceLow"]],
+  ["memory is full", { [problem("n1", "memory_full", "n2")]: steady(1) }, ["RollcallMemoryFull"]],
+  ["memory is low", { [problem("n1", "memory_low", "n1")]: steady(1) }, ["RollcallMemoryLow"]],
+  ["the keyspace is full", { [problem("n1", "keys_full")]: steady(1) }, ["RollcallKeysFull"]],
+  ["the keyspace is nearly full", { [problem("n1", "keys_low")]: steady(1) }, ["RollcallKeysLow"]],
   ["a disk is slow", { [problem("n1", "disk_slow", "n2")]: steady(1) }, ["RollcallDiskSlow"]],
   ["a member is busy", { [problem("n1", "member_slow", "n2")]: steady(1) }, ["RollcallMemberSlow"]],
   [

@@ -1,0 +1,44 @@
+import type { Command } from "commander";
+import type { LargestUsers } from "../../diagnosis/usage.ts";
+import { bytesInWords } from "../../lib/in-words.ts";
+import { writeName } from "../../lib/written-names.ts";
+import { contextOf } from "../context.ts";
+
+export function define(command: Command): void {
+  command.addHelpText("after", help).action(async () => {
+    const { api, printTable } = contextOf(command);
+    const usage = await api.get<LargestUsers>("/v1/usage");
+    const rows: readonly Row[] = [
+      ...usage.namespaces.map((one) => ({ kind: "namespace", ...one })),
+      ...usage.tokens.map((one) => ({ kind: "token", ...one })),
+      ...usage.services.map((one) => ({
+        kind: "service",
+        ...one,
+        name: `${one.namespace}/${writeName(one.name)}`,
+      })),
+      ...usage.keys.map(({ store, prefix, ...one }) => ({ kind: store, name: `${prefix}*`, ...one })),
+    ];
+    printTable({
+      rows,
+      columns: [
+        { title: "KIND", of: ({ kind }) => kind },
+        { title: "NAME", of: ({ name }) => name, isName: true },
+        { title: "INSTANCES", of: ({ instances }) => instances },
+        { title: "KEYS", of: ({ keys }) => keys },
+        { title: "SIZE", of: ({ bytes }) => bytesInWords(bytes) },
+      ],
+      json: usage,
+    });
+  });
+}
+
+interface Row {
+  readonly kind: string;
+  readonly name: string;
+  readonly instances?: number;
+  readonly keys?: number;
+  readonly bytes: number;
+}
+
+const help = `
+Lists the ten largest namespaces, tokens, services and prefixes of keys. A size is about the memory that they take.`;

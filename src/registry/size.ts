@@ -1,0 +1,25 @@
+/** About how much memory an instance takes. Quotas count this, so it is part of the state machine. */
+
+import { definitionLength, serviceCheckId, type DeclaredCheck } from "./checks.ts";
+import type { Register } from "./commands.ts";
+import { textLength } from "./declaration.ts";
+import type { Declaration } from "./model.ts";
+
+/** Only what its client has declared counts: an operator's override or check must not use up a team's quota. */
+export function bytesOfInstance({
+  declared,
+  checks = [],
+}: {
+  readonly declared: Pick<Declaration, "tags" | "metadata">;
+  readonly checks?: readonly Pick<DeclaredCheck, "definition">[] | undefined;
+}): number {
+  let bytes = 1024 + 32 * declared.tags.length + 96 * declared.metadata.length + textLength(declared);
+  for (const { definition } of checks)
+    if (definition.id !== serviceCheckId) bytes += 512 + definitionLength(definition);
+  return bytes;
+}
+
+/** Of the instance that the command makes. */
+export function bytesToRegister({ declared, monitoring }: Register): number {
+  return bytesOfInstance({ declared, checks: monitoring?.checks });
+}
