@@ -52,8 +52,13 @@ export const layers: Readonly<Record<string, Layer>> = {
     ],
     outside: "node and packages",
   },
+  health: {
+    imports: ["replica", "machine", "registry", "state", "runtime", "net", "lib"],
+    outside: "node and packages",
+  },
   gateways: {
     imports: [
+      "health",
       "http",
       "ports",
       "serving",

@@ -1,5 +1,6 @@
 /** The kinds of options: how text becomes a value, and how limits are described. */
 
+import { isIP } from "node:net";
 import { hostAndPort, parseHostAndPort } from "../lib/host-and-port.ts";
 import { isName, nameRule } from "../lib/names.ts";
 
@@ -207,6 +208,27 @@ export function nameList({ fallback, help }: OptionBase<readonly string[]>): Opt
       return names;
     },
   };
+}
+
+/** Networks in CIDR notation. */
+export function networkList(help: string): Option<readonly string[]> {
+  return {
+    placeholder: "CIDR,...",
+    fallback: [],
+    limits: "",
+    help,
+    shownDefault: "",
+    parse: (text) => {
+      const networks = text.split(",").map((network) => network.trim());
+      if (networks.every(isNetwork)) return networks;
+      throw new Error("networks such as 10.0.0.0/8 or fd00::/8");
+    },
+  };
+}
+
+function isNetwork(text: string): boolean {
+  const [, ip = "", bits] = /^([\da-f.:]+)\/(\d{1,3})$/i.exec(text) ?? [];
+  return isIP(ip) !== 0 && Number(bits) <= (isIP(ip) === 4 ? 32 : 128);
 }
 
 /** `id=peerUrl,id=peerUrl,...`, in the operator's order: the first member creates the cluster. */

@@ -15,6 +15,7 @@ import {
   optionalName,
   milliseconds,
   nameList,
+  networkList,
   optionalAddress,
   optionalPath,
   optionalUrl,
@@ -61,6 +62,9 @@ export const options = {
     fallback: [],
     help: "Host names by which browsers reach this member, such as registry.example.com. Other programs may use any name. Without --auth-tokens-file a member answers browsers only at IP addresses, localhost, names without a dot, the names in the URLs of the members, and these. Otherwise a web page could use the member through the browser of somebody on your network (DNS rebinding). Behind a proxy with plain http, the buttons of the console need it too, unless the proxy passes on the Host that the browser sent, with its port.",
   }),
+  checkNetworks: networkList(
+    "The networks that health checks may connect to. The rule applies to the resolved address, and again after each redirect. Default: every address except link-local ones, where clouds keep their metadata service. A link-local network must be listed by itself. Give every member the same list.",
+  ),
   insecure: yesOrNo({
     fallback: "no",
     help: "yes: start although others on the network can change everything: --listen leaves this machine without --auth-tokens-file, or --peer-listen does without --peer-tls-cert-file or --peer-secret-file. For trials only.",

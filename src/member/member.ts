@@ -9,7 +9,7 @@ import { options, type Config } from "../config/options.ts";
 import { readSecret } from "../config/read-file.ts";
 import { folderError, openPort, StartError } from "../config/start-error.ts";
 import { ownVersion } from "../config/version.ts";
-import { CheckRunner } from "../gateways/consul/checks/runner.ts";
+import { runHealthChecks } from "../health/health-checks.ts";
 import { gatewayEndpoints } from "../gateways/gateways.ts";
 import { createHttpServer, type HttpServer } from "../ports/http-server.ts";
 import { defaultAdmissionLimits } from "../serving/overload/admission.ts";
@@ -48,9 +48,6 @@ const credentialsCheckMs = 10_000;
 
 /** How often a certificate that expires soon is logged, milliseconds. */
 const certificateWarningMs = 86_400_000;
-
-/** How often the leader looks which checks of instances are due, milliseconds. */
-const checksEveryMs = 500;
 
 const cannotContinue = "This member could not continue; its log says why.";
 
@@ -277,8 +274,11 @@ export class Member {
     tick();
     const stopTicks = every(tickMs, tick);
     const stopRenewals = every(permanentRenewalMs, () => void renewPermanentInstances(replica));
-    const checks = new CheckRunner(replica);
-    const stopChecks = every(checksEveryMs, () => checks.tick(nodeClock.monotonicMs()));
+    const stopChecks = runHealthChecks(replica, {
+      networks: this.#config.checkNetworks,
+      openMax: connectionsWithin(openFilesMax(), this.#config.watchesMax).probes,
+      onProbe: (kind, outcome, delayMs) => this.#metrics.probeEnded(kind, outcome, delayMs),
+    });
     this.#stopTicks = () => {
       stopTicks();
       stopRenewals();

@@ -10,6 +10,8 @@ export interface ConnectionLimits {
   readonly presences: number;
   /** Connections of other members to this one. */
   readonly peers: number;
+  /** Connections of health checks. */
+  readonly probes: number;
 }
 
 /** For the data folder, the process itself, and its connections to other members. */
@@ -21,6 +23,7 @@ const othersMax = 10_000;
 /** The others need fewer when there are few: an idle connection is closed when a new one comes. */
 const othersMin = 5_000;
 const peersMax = 1_024;
+const probesMax = 1_024;
 
 /** The most files and connections that the system lets this process open (`ulimit -n`). */
 export function openFilesMax(): number {
@@ -41,13 +44,14 @@ export function openFilesMax(): number {
 export function connectionsWithin(filesMax: number, watchesMax: number): ConnectionLimits {
   const wanted = watchesMax + presencesMax + othersMax;
   const peers = Math.min(peersMax, Math.floor(filesMax / 4));
-  const clients = Math.max(8, Math.min(wanted, filesMax - ownFiles - peers));
+  const probes = Math.min(probesMax, Math.floor(filesMax / 32));
+  const clients = Math.max(8, Math.min(wanted, filesMax - ownFiles - peers - probes));
   const share = Math.min(1, clients / (watchesMax + presencesMax + othersMin));
   const part = (max: number): number => Math.max(1, Math.floor(max * share));
-  return { clients, watches: part(watchesMax), presences: part(presencesMax), peers };
+  return { clients, watches: part(watchesMax), presences: part(presencesMax), peers, probes };
 }
 
 /** The `ulimit -n` with which `watchesMax` watches fit. */
 export function filesNeeded(watchesMax: number): number {
-  return watchesMax + presencesMax + othersMax + ownFiles + peersMax;
+  return watchesMax + presencesMax + othersMax + ownFiles + peersMax + probesMax;
 }

@@ -137,6 +137,15 @@ export class Metrics {
     "rollcall_expirations_total",
     "Instances removed because their lease expired.",
   );
+  readonly #probes = this.#counter(
+    "rollcall_check_probes_total",
+    "Health check probes run by this member, by kind and outcome.",
+    ["kind", "outcome"],
+  );
+  readonly #probeDelays = this.#histogram(
+    "rollcall_check_delay_seconds",
+    "How much later than planned a health check probe began. It grows when this member has more checks than it can run.",
+  );
   readonly #changes = this.#counter("rollcall_changes_total", "Changes to the registry, by kind.", ["kind"]);
   readonly #listenerFailures = this.#counter(
     "rollcall_listener_failures_total",
@@ -301,6 +310,11 @@ export class Metrics {
 
   listenerFailed(): void {
     this.#listenerFailures.inc();
+  }
+
+  probeEnded(kind: string, outcome: string, delayMs: number): void {
+    this.#probes.inc({ kind, outcome });
+    this.#probeDelays.observe(delayMs / 1000);
   }
 
   expired(): void {

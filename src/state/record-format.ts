@@ -80,7 +80,7 @@ export function areEqual(left: Totals, right: Totals): boolean {
  * could cancel out. This is the last step of MurmurHash3, in which every bit of the input affects every bit of the
  * result.
  */
-function mix(value: number): number {
+export function mix(value: number): number {
   let mixed = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
   return mixed ^ (mixed >>> 16);

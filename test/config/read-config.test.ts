@@ -50,6 +50,7 @@ const texts: Partial<Record<OptionName, string>> = {
   peerTlsKeyFile: "peer.key",
   peerTlsCaFile: "peer-ca.crt",
   allowedHosts: "registry.example.com",
+  checkNetworks: "10.0.0.0/8,fd00::/8",
   insecure: "yes",
   headerRegistries: "/registry=X-Gee",
   consulListen: "127.0.0.1:8500",

@@ -3,12 +3,18 @@ import { connectionsWithin, filesNeeded, openFilesMax } from "../../src/member/o
 
 test("with enough file descriptors every limit is as configured", () => {
   const limits = connectionsWithin(filesNeeded(20_000), 20_000);
-  expect(limits).toEqual({ clients: 40_000, watches: 20_000, presences: 10_000, peers: 1_024 });
+  expect(limits).toEqual({
+    clients: 40_000,
+    watches: 20_000,
+    presences: 10_000,
+    peers: 1_024,
+    probes: 1_024,
+  });
 });
 
 test.each([256, 512, 1_024, 20_000])("with %i file descriptors some are left for the disk", (filesMax) => {
-  const { clients, watches, presences, peers } = connectionsWithin(filesMax, 20_000);
-  expect(clients + peers).toBeLessThanOrEqual(filesMax - 128);
+  const { clients, watches, presences, peers, probes } = connectionsWithin(filesMax, 20_000);
+  expect(clients + peers + probes).toBeLessThanOrEqual(filesMax - 128);
   expect(watches + presences).toBeLessThan(clients);
 });
 

@@ -28,6 +28,8 @@ export class LocalMember implements RegistryMember {
   readonly version = "0.0.0-test";
   clientUrl = "http://127.0.0.1:7401";
   registry = new Machine();
+  /** Of the next commands. An earlier one: as in a cluster that is not upgraded yet. */
+  commandVersion = commandVersion;
   /** The errors for the next writes and renewals, in this order. */
   readonly refusals: RollcallError[] = [];
   /** The number of reads that were allowed. */
@@ -287,7 +289,7 @@ export class LocalMember implements RegistryMember {
       by: options?.by ?? null,
     };
     // Encoded and decoded, as between members.
-    const payload = encodeCommands({ version: commandVersion, envelopes: [envelope] });
+    const payload = encodeCommands({ version: this.commandVersion, envelopes: [envelope] });
     const { results, events } = this.registry.apply(decodeCommands(payload), this.#clusterTime);
     this.#appliedIndex += 1;
     if (events.length > 0 && !this.isSilent) for (const listener of this.#listeners) listener(events);

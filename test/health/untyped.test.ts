@@ -1,0 +1,160 @@
+/** Checks in a cluster that is being upgraded. The stored forms here are those of the release e047a1e. */
+
+import { expect, test } from "vitest";
+import { checksOf, inVersionInForce, reportCheck } from "../../src/health/any-version.ts";
+import { UntypedRunner } from "../../src/health/untyped-runner.ts";
+import { versionOf } from "../../src/machine/versions.ts";
+import type { CheckDefinition } from "../../src/registry/checks.ts";
+import type { Register } from "../../src/registry/commands.ts";
+import { statusOf, type Instance } from "../../src/registry/model.ts";
+import { versionBefore } from "../../src/state/versions.ts";
+import { checked, httpCheck, tcpCheck, ttlCheck } from "../support/checks.ts";
+import { aKey, register } from "../support/commands.ts";
+import { settle } from "../support/hand-clock.ts";
+import { LocalMember } from "../support/local-member.ts";
+
+const options = { timeoutMs: 1_000, idempotencyKey: null, by: null };
+
+function earlierCluster(): LocalMember {
+  const member = new LocalMember();
+  member.commandVersion = versionBefore("typedChecks");
+  member.commit({ kind: "expire" });
+  return member;
+}
+
+function find(member: LocalMember, id = "a"): Instance {
+  return member.registry.instance(aKey(id))!;
+}
+
+function consulMarks(service: object): [string, string][] {
+  return [
+    ["rollcall.consul", "{}"],
+    ["rollcall.consul.service", JSON.stringify({ id: "a", node: "db1", ...service })],
+  ];
+}
+
+const storedByConsul: Register = {
+  ...register("a", {
+    status: "starting",
+    ttlMs: 11_000,
+    metadata: consulMarks({
+      checks: [
+        { id: "page", name: "Page", notes: "n", type: "http", removeAfterMs: 90_000 },
+        { id: "port", name: "Port", notes: "", type: "tcp" },
+      ],
+    }),
+  }),
+  health: {
+    keepDownMs: 90_000,
+    checks:
+      '{"intervalMs":2000,"timeoutMs":1000,"targets":[{"kind":"http","url":"https://me:p%40ss@[::1]/health?deep","method":"GET","headers":{"X":["1","2"]},"body":"","verify":false,"check":"page"},{"kind":"tcp","host":"db1","port":5432,"check":"port"}]}',
+  },
+};
+
+const storedByNacos: Register = {
+  ...register("n", { ttlMs: 10_000 }),
+  health: {
+    keepDownMs: 86_400_000,
+    checks: '{"intervalMs":2000,"timeoutMs":1000,"targets":[{"kind":"tcp","host":"db2","port":3306}]}',
+  },
+};
+
+/** As the Consul gateway registers it. */
+function throughConsul(member: LocalMember, definitions: readonly CheckDefinition[]): Register {
+  const command = checked("a", definitions, { node: "db1" });
+  const declared = { ...command.declared, metadata: consulMarks({}) };
+  return inVersionInForce(member.registry, { ...command, declared });
+}
+
+test("stored checks of Consul and Nacos are read as typed checks", () => {
+  const member = earlierCluster();
+  for (const command of [storedByConsul, storedByNacos]) member.commit(command);
+  const times = { intervalMs: 2_000, timeoutMs: 1_000 };
+  expect(checksOf(find(member)).map(({ definition }) => definition)).toEqual([
+    httpCheck({
+      ...times,
+      id: "page",
+      name: "Page",
+      notes: "n",
+      deregisterAfterMs: 90_000,
+      host: "::1",
+      port: 443,
+      tls: { verify: false, serverName: null },
+      path: "/health?deep",
+      headers: [
+        ["X", "1"],
+        ["X", "2"],
+        ["Authorization", `Basic ${btoa("me:p@ss")}`],
+      ],
+      followsRedirects: true,
+    }),
+    tcpCheck({ ...times, id: "port", name: "Port", host: "db1", port: 5432 }),
+  ]);
+  expect(checksOf(find(member, "n"))).toMatchObject([
+    { definition: tcpCheck({ ...times, host: "db2", port: 3306 }), result: { status: "passing" } },
+  ]);
+});
+
+test("metadata that only looks like stored checks is harmless", () => {
+  const member = earlierCluster();
+  member.commit(
+    register("a", { metadata: [...consulMarks({ checks: [null] }), ["rollcall.consul.results", "["]] }),
+  );
+  expect(checksOf(find(member))).toEqual([]);
+});
+
+test("before the upgrade is complete, probes are written in the earlier form, and lose nothing", () => {
+  const member = earlierCluster();
+  const definitions = [
+    httpCheck({ host: "h", port: 81, failuresBeforeCritical: 3, headers: [["Host", "shop"]] }),
+    tcpCheck({ host: "h", port: 82, intervalMs: 5_000, tls: { verify: true, serverName: "db" } }),
+  ];
+  const command = throughConsul(member, definitions);
+  expect(versionOf(command)).toBeLessThanOrEqual(member.commandVersion);
+  expect(JSON.parse(command.health!.checks)).toMatchObject({
+    intervalMs: 5_000,
+    targets: [
+      { kind: "http", url: "http://h:81/", check: "http" },
+      { kind: "tcp", host: "h", port: 82 },
+    ],
+  });
+  member.commit(command);
+  expect(checksOf(find(member)).map(({ definition }) => definition)).toEqual(definitions);
+  expect(statusOf(find(member))).toBe("starting");
+});
+
+test("before the upgrade is complete, a TTL check passes, keeps its result, and expires", async () => {
+  const member = earlierCluster();
+  member.commit(throughConsul(member, [ttlCheck("beat", 3_000)]));
+  await reportCheck({ member, options }, find(member), "beat", "warning", "slow");
+  member.commit(throughConsul(member, [ttlCheck("beat", 3_000)]));
+  expect(statusOf(find(member))).toBe("up");
+  expect(checksOf(find(member))[0]?.result).toMatchObject({ status: "warning", output: "slow" });
+  member.advance(3_001);
+  expect(checksOf(find(member))[0]?.result).toMatchObject({ status: "critical", output: "TTL expired" });
+  await reportCheck({ member, options }, find(member), "beat", "passing", "");
+  expect(statusOf(find(member))).toBe("up");
+});
+
+test("the leader keeps running stored probes: passes renew the lease, and failures let it end", async () => {
+  const member = earlierCluster();
+  member.commit(storedByConsul);
+  let outcome: "passing" | "critical" = "passing";
+  const runner = new UntypedRunner(member, { probe: async () => ({ outcome, output: "" }) }, 10);
+  const statusAfter = async (ms: number): Promise<string> => {
+    for (let passed = 0; passed < ms; passed += 2_000) {
+      member.advance(2_000);
+      runner.tick(member.clusterNow());
+      await settle();
+    }
+    return statusOf(find(member));
+  };
+  member.leaderId = "n2";
+  expect(await statusAfter(2_000)).toBe("starting");
+  member.leaderId = member.id;
+  expect(await statusAfter(20_000)).toBe("up");
+  outcome = "critical";
+  expect(await statusAfter(12_000)).toBe("down");
+  outcome = "passing";
+  expect(await statusAfter(2_000)).toBe("up");
+});
