@@ -33,8 +33,27 @@ export const layers: Readonly<Record<string, Layer>> = {
     imports: ["replica", "raft", "machine", "registry", "state", "runtime", "net", "observability", "lib"],
     outside: "node and packages",
   },
-  serving: { imports: "everything", outside: "node and packages" },
-  ports: { imports: "everything", outside: "node and packages" },
+  // LEGACY: "ports" goes.
+  serving: {
+    imports: [
+      "ports",
+      "replica",
+      "machine",
+      "keyspace",
+      "registry",
+      "state",
+      "diagnosis",
+      "runtime",
+      "observability",
+      "lib",
+    ],
+    outside: "node and packages",
+  },
+  // LEGACY: "replica" goes.
+  ports: {
+    imports: ["serving", "replica", "machine", "registry", "net", "lib"],
+    outside: "node and packages",
+  },
   http: {
     imports: [
       "ports",
@@ -60,6 +79,7 @@ export const layers: Readonly<Record<string, Layer>> = {
     imports: [
       "health",
       "http",
+      "config",
       "ports",
       "serving",
       "replica",

@@ -4,19 +4,17 @@
  * them, and a test compares the two.
  */
 
+import { gatewayOptions } from "./gateways.ts";
 import {
   address,
   bytes,
   choice,
   count,
-  headerRegistryList,
-  label,
   memberList,
   optionalName,
   milliseconds,
   nameList,
   networkList,
-  optionalAddress,
   optionalPath,
   optionalUrl,
   path,
@@ -69,48 +67,7 @@ export const options = {
     fallback: "no",
     help: "yes: start although others on the network can change everything: --listen leaves this machine without --auth-tokens-file, or --peer-listen does without --peer-tls-cert-file or --peer-secret-file. For trials only.",
   }),
-  headerRegistries: headerRegistryList({
-    fallback: [
-      { path: "/_rpc_/registry", headers: "X-rpc" },
-      { path: "/_geerpc_/registry", headers: "X-Geerpc" },
-    ],
-    help: "Where programs find a registry in HTTP headers, as GeeRPC has it: the path, and what the names of its headers begin with. X-rpc stands for X-rpc-Server, which a provider sends with POST, and X-rpc-Servers, which has the list in the answer to GET.",
-  }),
-  headerTtlMs: milliseconds({
-    fallback: 300_000,
-    min: 0,
-    max: 86_400_000,
-    help: "How long a provider stays listed after a heartbeat to one of --header-registries. 0 means forever.",
-  }),
-  consulListen: optionalAddress(
-    "The address for clients of Consul, such as 127.0.0.1:8500. Off by default. With --tls-cert-file, clients must use https. Any other host than 127.0.0.1 also needs --auth-tokens-file.",
-  ),
-  consulDatacenter: label({
-    fallback: "dc1",
-    help: "The name of the data center, as clients of Consul and DNS know the cluster.",
-  }),
-  dnsListen: optionalAddress(
-    "The address for DNS queries over UDP and TCP, such as 127.0.0.1:8600. Off by default. DNS has no tokens: everybody who reaches this address can look up every service.",
-  ),
-  dnsDomains: nameList({
-    fallback: ["consul", "rollcall"],
-    help: "The domains of the names in DNS, as in web.service.consul.",
-  }),
-  mdnsService: optionalName(
-    "The service whose instances are announced on the local network by mDNS, for clients of rpcx. Off by default. Everybody on that network can see the announcements.",
-  ),
-  etcdListen: optionalAddress(
-    "The address for clients of etcd, such as 127.0.0.1:2379. Off by default. With --tls-cert-file, clients must use https. Any other host than 127.0.0.1 also needs --auth-tokens-file.",
-  ),
-  zookeeperListen: optionalAddress(
-    "The address for clients of ZooKeeper, such as 127.0.0.1:2181. Off by default. With --tls-cert-file, clients must use TLS. Any other host than 127.0.0.1 also needs --auth-tokens-file.",
-  ),
-  nacosListen: optionalAddress(
-    "The address for clients of Nacos, such as 127.0.0.1:8848. Its port + 1000 is for their gRPC. Off by default. With --tls-cert-file, clients must use TLS. Any other host than 127.0.0.1 also needs --auth-tokens-file.",
-  ),
-  xdsListen: optionalAddress(
-    "The address for gRPC programs and Envoy, which find services through xDS, such as 127.0.0.1:7443. Off by default. With --tls-cert-file, clients must use TLS. Any other host than 127.0.0.1 also needs --auth-tokens-file.",
-  ),
+  ...gatewayOptions,
   tlsCertFile: optionalPath(
     "The certificate of the client port, in PEM. With it, clients use https://. It needs --tls-key-file. All files with certificates, keys and tokens are read again when they change, at the latest after 10 s, and at once after SIGHUP. Connections stay open.",
   ),

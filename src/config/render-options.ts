@@ -1,9 +1,10 @@
 /** The options table as text, for the command line and for options.md. */
 
+import { gatewayOptions } from "./gateways.ts";
 import { flagOf, optionNames, options, variableOf, type OptionName } from "./options.ts";
 
 const groups: Readonly<Record<string, (name: OptionName) => boolean>> = {
-  "Protocols of other registries": (name) => /^(?:header|consul|dns|mdns|etcd|zookeeper)[A-Z]/.test(name),
+  "Protocols of other registries": (name) => name in gatewayOptions,
   TLS: (name) => /tls/i.test(name),
   Times: (name) => name.endsWith("Ms"),
   "Limits and sizes": (name) => /(?:Bytes|Max|Entries)$/.test(name),

@@ -1,7 +1,8 @@
 /** Checks options against each other. The limits of each single option are in the options table. */
 
 import { hostAndPort } from "../lib/host-and-port.ts";
-import type { Config } from "./options.ts";
+import { gatewaysWithPort } from "./gateways.ts";
+import { flagOf, type Config } from "./options.ts";
 
 export function conflicts(config: Config): readonly string[] {
   return [...timing(config), ...membership(config), ...tls(config), ...security(config)];
@@ -37,22 +38,18 @@ function tls(config: Config): readonly string[] {
 
 /** Nobody should learn from an incident that a port was open to everybody. */
 function security(config: Config): readonly string[] {
-  const { listen, peerListen, authTokensFile, peerSecretFile, peerTlsCertFile } = config;
+  const { peerListen, authTokensFile, peerSecretFile, peerTlsCertFile } = config;
   if (config.insecure === "yes") return [];
   const remedy = "or --insecure yes for a trial on a network that you trust";
   const problems: string[] = [];
-  const ofClients = {
-    "--listen": listen,
-    "--consul-listen": config.consulListen,
-    "--etcd-listen": config.etcdListen,
-    "--zookeeper-listen": config.zookeeperListen,
-    "--nacos-listen": config.nacosListen,
-    "--xds-listen": config.xdsListen,
-  };
-  for (const [flag, address] of Object.entries(ofClients)) {
+  const ofGateways = gatewaysWithPort
+    .filter(({ port }) => port.hasTokens)
+    .map(({ switchedBy }) => switchedBy);
+  for (const name of ["listen", ...ofGateways] as const) {
+    const address = config[name];
     if (address === null || isLoopback(address.host) || authTokensFile !== null) continue;
     problems.push(
-      `${flag} ${hostAndPort(address)} lets anyone who can reach it use the registry: give --auth-tokens-file, ${remedy}.`,
+      `--${flagOf(name)} ${hostAndPort(address)} lets anyone who can reach it use the registry: give --auth-tokens-file, ${remedy}.`,
     );
   }
   if (!isLoopback(peerListen.host) && peerSecretFile === null && peerTlsCertFile === null) {

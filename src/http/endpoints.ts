@@ -82,15 +82,10 @@ export function pathsOf({ path }: Pick<Route, "path">): string[] {
   return [path, path.replace(defaultTree, "/v1/namespaces/{namespace}/services")];
 }
 
-/** Endpoints by path, in the order of the list. */
-export function endpointsByPath(all: readonly Route[]): ReadonlyMap<string, readonly Route[]> {
-  const byPath = new Map<string, Route[]>();
-  for (const endpoint of all) {
-    for (const path of pathsOf(endpoint)) {
-      const others = byPath.get(path);
-      if (others === undefined) byPath.set(path, [endpoint]);
-      else others.push(endpoint);
-    }
-  }
-  return byPath;
-}
+/** The endpoints at all their paths. */
+export const nativeRoutes: readonly Route[] = endpoints.flatMap((endpoint) =>
+  pathsOf(endpoint).map((path) => ({ ...endpoint, path })),
+);
+
+/** What probes and Prometheus ask, for the ports of gateways whose real servers have these paths too. */
+export const monitoringRoutes: readonly Route[] = [metrics, live, ready];

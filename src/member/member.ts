@@ -10,7 +10,10 @@ import { readSecret } from "../config/read-file.ts";
 import { folderError, openPort, StartError } from "../config/start-error.ts";
 import { ownVersion } from "../config/version.ts";
 import { runHealthChecks } from "../health/health-checks.ts";
-import { gatewayEndpoints } from "../gateways/gateways.ts";
+import { openApiDocument } from "../http/docs/openapi.ts";
+import { nativeRoutes } from "../http/endpoints.ts";
+import type { Route } from "../ports/endpoint.ts";
+import { MemberCore } from "../serving/core.ts";
 import { createHttpServer, type HttpServer } from "../ports/http-server.ts";
 import { defaultAdmissionLimits } from "../serving/overload/admission.ts";
 import type { Logger } from "../observability/logger.ts";
@@ -33,7 +36,7 @@ import { CredentialFiles, readCredentials, type Credentials } from "./credential
 import { connectionsWithin, filesNeeded, openFilesMax } from "./open-files.ts";
 import { LogEvents, logRecovered, logRecovery } from "./log-events.ts";
 import { sampleOf } from "./member-sample.ts";
-import { openProtocolPorts, type ProtocolPort } from "./protocol-ports.ts";
+import { gatewayRoutes, startGateways } from "./gateways.ts";
 import { permanentRenewalMs, renewPermanentInstances } from "./permanent-instances.ts";
 import { StartGarbage } from "./start-garbage.ts";
 import { rollcall } from "../lib/own-command.ts";
@@ -60,8 +63,8 @@ export class Member {
   readonly #version = ownVersion();
   readonly #metrics: Metrics;
   readonly #network: HttpPeerNetwork;
+  readonly #core: MemberCore;
   readonly #http: HttpServer;
-  readonly #protocolPorts: ProtocolPort[] = [];
   readonly #end = Promise.withResolvers<void>();
   readonly #stopLagReports: () => void;
   readonly #credentialFiles: CredentialFiles;
@@ -83,8 +86,9 @@ export class Member {
     if (id === null) throw new StartError("--id is missing.");
     const secret = config.peerSecretFile === null ? null : readSecret(config.peerSecretFile);
     const credentials = readCredentials(config, logger);
+    const routes = [...nativeRoutes, ...(await gatewayRoutes(config))];
     const storage = await openStorage({ ...config, id });
-    return new Member({ ...config, id }, logger, storage, { secret, ...credentials });
+    return new Member({ ...config, id }, logger, storage, { secret, ...credentials }, routes);
   }
 
   private constructor(
@@ -92,6 +96,7 @@ export class Member {
     logger: Logger,
     storage: OpenedStorage,
     access: Credentials & { readonly secret: string | null },
+    routes: readonly Route[],
   ) {
     this.#config = config;
     this.#logger = logger;
@@ -124,19 +129,13 @@ export class Member {
     const certificates = new CertificateExpiry(config, logger, this.#metrics);
     certificates.update(access);
     this.#stopCertificateWarnings = every(certificateWarningMs, () => certificates.log());
-    this.#http = createHttpServer({
-      listen: config.listen,
+    this.#core = new MemberCore({
       logger: logger.child({ component: "http" }),
       metrics: this.#metrics,
-      gateways: gatewayEndpoints(config),
       memberId: config.id,
       tokens: access.tokens,
-      tls: access.tls,
       certificateChecks: () => certificates.checks(),
-      hostNames: knownHostNames(config),
-      allowedHosts: config.allowedHosts,
       rates: { reads: config.readsPerSecondMax, writes: config.writesPerSecondMax },
-      connectionsMax: limits.clients,
       watchLimits: { streamsMax: limits.watches },
       presenceLimits: { sessionsMax: limits.presences },
       admissionLimits: {
@@ -145,10 +144,21 @@ export class Member {
         reserved: Math.floor(config.requestsMax / 5),
       },
     });
+    this.#http = createHttpServer(this.#core, {
+      listen: config.listen,
+      routes,
+      openapi: openApiDocument,
+      tls: access.tls,
+      hostNames: knownHostNames(config),
+      allowedHosts: config.allowedHosts,
+      connectionsMax: limits.clients,
+    });
+    this.#core.every("renewals of permanent instances", permanentRenewalMs, renewPermanentInstances);
     this.#credentialFiles = new CredentialFiles(config, logger, (changed) => {
       const { tokens, tls, peerTls } = changed;
       certificates.update(changed);
-      this.#http.setCredentials(tokens, tls);
+      this.#core.setTokens(tokens);
+      if (tls !== null) this.#http.setTls(tls);
       if (peerTls !== null) this.#network.setTls(peerTls);
     });
     this.#stopCredentialChecks = every(credentialsCheckMs, () => void this.#credentialFiles.check());
@@ -168,8 +178,7 @@ export class Member {
     try {
       const joinToken = joinTokenFile === null ? null : readSecret(joinTokenFile, "token file");
       const client = await openPort("--listen", listen, () => this.#http.start());
-      const logger = this.#logger.child({ component: "gateways" });
-      await openProtocolPorts(this.#config, this.#http, logger, this.#protocolPorts);
+      await startGateways(this.#config, this.#core, this.#http);
       const peer = await openPort("--peer-listen", peerListen, () => this.#network.listen());
       const urls = advertisedUrls(this.#config, { client: client.port, peer: peer.port });
       const { incarnation, clusterId } = this.#storage.identity;
@@ -198,7 +207,7 @@ export class Member {
     }
   }
 
-  /** Takes over changed certificates and tokens now. Open connections stay. */
+  /** Takes over changed certificates and tokens now. Only connections of removed tokens end. */
   reloadCredentials(): Promise<void> {
     return this.#credentialFiles.check();
   }
@@ -261,8 +270,7 @@ export class Member {
     this.#replica = replica;
     bootstrap.setReplica(replica);
     this.#metrics.sampleWith(() => sampleOf(replica, this.#network));
-    this.#http.setMember(replica);
-    for (const port of this.#protocolPorts) port.setMember(replica);
+    this.#core.setMember(replica);
     this.#network.start(clusterId, replica);
     replica.start();
     const garbage = isNew ? null : new StartGarbage(replica);
@@ -273,7 +281,6 @@ export class Member {
     // At once, because a member that is the only voter stands for election with its first tick.
     tick();
     const stopTicks = every(tickMs, tick);
-    const stopRenewals = every(permanentRenewalMs, () => void renewPermanentInstances(replica));
     const stopChecks = runHealthChecks(replica, {
       networks: this.#config.checkNetworks,
       openMax: connectionsWithin(openFilesMax(), this.#config.watchesMax).probes,
@@ -281,7 +288,6 @@ export class Member {
     });
     this.#stopTicks = () => {
       stopTicks();
-      stopRenewals();
       stopChecks();
     };
   }
@@ -299,7 +305,7 @@ export class Member {
           ? `${rollcall} member add ${id} --peer-url ${peerUrl} --client-url ${clientUrl}${server}`
           : null,
     }[kind];
-    this.#http.setWaiting([why, ...(command === null ? [] : [`to add it to the cluster: ${command}`])]);
+    this.#core.setWaiting([why, ...(command === null ? [] : [`to add it to the cluster: ${command}`])]);
     if (kind === "waiting") this.#logger.info({ reason: why }, "waiting for the cluster");
     else
       this.#logger.warn({ reason: why, ...(command !== null && { command }) }, "not a member of the cluster");
@@ -330,8 +336,7 @@ export class Member {
     this.#bootstrap?.stop();
     // Leadership first, so that no request waits for an election; then the requests, the peers, and the disk
     // last.
-    this.#http.setStopping();
-    await Promise.all(this.#protocolPorts.map((port) => port.close()));
+    this.#core.setStopping();
     if (replica !== null) await new Promise<void>((resolve) => replica.beginStop(resolve));
     await this.#http.stop(this.#config.shutdownMs / 2);
     if (replica !== null) await new Promise<void>((resolve) => replica.stop(resolve));

@@ -2,7 +2,7 @@
 
 import { setImmediate as turnOfTheLoop } from "node:timers/promises";
 import { permanentMark } from "../lib/permanent.ts";
-import type { RegistryMember } from "../replica/registry-member.ts";
+import type { Caller } from "../serving/contract.ts";
 
 /**
  * Often enough for the longest TTL, 24 h. Every member does it, so it does not matter who leads or restarts.
@@ -13,14 +13,14 @@ const timeoutMs = 10_000;
 const permanent = { metadata: [permanentMark] };
 
 /** Renewals that fail are tried again the next time. */
-export async function renewPermanentInstances(member: RegistryMember): Promise<void> {
-  for (const { name: namespace } of member.registry.namespaces()) {
-    for (const { name: service } of member.registry.services(namespace)) {
+export async function renewPermanentInstances(own: Pick<Caller, "registry" | "renewAll">): Promise<void> {
+  for (const { name: namespace } of own.registry.namespaces()) {
+    for (const { name: service } of own.registry.services(namespace)) {
       // Requests come first: there may be many services.
       await turnOfTheLoop();
-      const instances = member.registry.instances(namespace, service, permanent);
+      const instances = own.registry.instances(namespace, service, permanent);
       const renewals = instances.map((key) => ({ key, incarnation: key.incarnation, status: null }));
-      if (renewals.length > 0) await member.renew(renewals, timeoutMs).catch(() => []);
+      if (renewals.length > 0) await own.renewAll(renewals, timeoutMs).catch(() => []);
     }
   }
 }

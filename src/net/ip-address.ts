@@ -23,6 +23,8 @@ export function canonicalIp(host: string): string | null {
  * becomes `10.0.0.7`. Empty once the socket is closed.
  */
 export function remoteIp({ remoteAddress = "" }: { readonly remoteAddress?: string | undefined }): string {
+  // Every request asks, and nearly all come over IPv4.
+  if (!remoteAddress.includes(":")) return remoteAddress;
   return withoutZone(remoteAddress).replace(/^::ffff:(?=\d+\.)/, "");
 }
 

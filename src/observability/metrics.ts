@@ -72,8 +72,8 @@ export class Metrics {
 
   readonly #httpRequests = this.#histogram(
     "rollcall_http_request_duration_seconds",
-    "Duration of client requests, by route, method and status.",
-    ["route", "method", "status"],
+    "Duration of client requests in every protocol, without the time that they waited for a change.",
+    ["protocol", "route", "method", "status"],
   );
   readonly #rejected = this.#counter(
     "rollcall_http_rejected_total",
@@ -100,6 +100,11 @@ export class Metrics {
   );
   readonly #presences = this.#gauge("rollcall_presence_connections", "Open presence connections.");
   readonly #watchers = this.#gauge("rollcall_watchers", "Open watches.");
+  readonly #subscriptions = this.#gauge(
+    "rollcall_subscriptions",
+    "Open watches, long polls and client connections, by protocol.",
+    ["protocol"],
+  );
   readonly #deliveries = this.#histogram(
     "rollcall_watch_delivery_delay_seconds",
     "Time from applying a change to sending it to all watches.",
@@ -235,19 +240,25 @@ export class Metrics {
     this.#sample = sample;
   }
 
-  /** `route`: a template such as /v1/services/{service}/instances, or "other" for unknown paths. */
   httpRequest(request: {
+    /** LEGACY: becomes required. */
+    readonly protocol?: string;
+    /** A template such as /v1/services/{service}/instances, the type of a request, or "other". */
     readonly route: string;
     readonly method: string;
+    /** Protocols without HTTP's statuses give the nearest one. */
     readonly status: number;
+    /** Until it was answered, or began to wait for a change. */
     readonly ms: number;
-    /** It waited for something to happen, so its duration says nothing. */
-    readonly isWait?: boolean;
   }): void {
-    const { route, method, status, ms, isWait = false } = request;
+    const { protocol = "other", route, method, status, ms } = request;
     this.activity.count("requests");
-    if (!isWait) this.activity.took("requestMs", ms);
-    this.#httpRequests.observe({ route, method, status }, ms / 1000);
+    this.activity.took("requestMs", ms);
+    this.#httpRequests.observe({ protocol, route, method, status }, ms / 1000);
+  }
+
+  subscriptionsChanged(protocol: string, by: 1 | -1): void {
+    this.#subscriptions.inc({ protocol }, by);
   }
 
   /** From now on, `/metrics` includes the state of the client API. */

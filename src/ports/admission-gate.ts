@@ -12,29 +12,30 @@ import { endpointAt, type FindPlace, type Place } from "./routing.ts";
 import type { Connections } from "../net/connections.ts";
 import type { ReportedError } from "./problem.ts";
 import type { ServerState } from "./server-state.ts";
-import type { Admission } from "../serving/overload/admission.ts";
 import type { Backpressure } from "./backpressure.ts";
-import type { Pressure } from "../serving/overload/pressure.ts";
-import type { Turns } from "../serving/overload/turns.ts";
 
 type Handler = (request: IncomingMessage, response: ServerResponse) => void;
 
-export interface Overload {
+/** LEGACY */
+export type Overload = Pick<ServerState["core"]["overload"], "admission" | "turns"> & {
   readonly connections: Connections;
-  readonly admission: Admission;
-  readonly pressure: Pressure;
+};
+
+interface Gate {
+  readonly connections: Connections;
   readonly backpressure: Backpressure;
-  readonly turns: Turns;
+  readonly find: FindPlace;
+  /** Of requests for which there is no endpoint. */
+  readonly protocol: string;
 }
 
-/** `bodyMs`: how long a body may take to arrive, milliseconds. */
 export function admissionGate(
   server: ServerState,
-  { connections, admission, backpressure }: Overload,
-  find: FindPlace,
-  bodyMs: number,
+  { connections, backpressure, find, protocol }: Gate,
   application: App,
 ): Handler {
+  const { core, bodyMs } = server;
+  const { admission } = core.overload;
   return (request, response) => {
     const place = find(request);
     const priority = priorityOf(request, place);
@@ -42,14 +43,14 @@ export function admissionGate(
     const leave = admission.enter(priority);
     if (leave !== null) {
       response.on("close", leave);
-      return application(openExchange(request, response, priority, leave), place);
+      return application(openExchange(request, response, { priority, protocol }, leave), place);
     }
     const waitMs = backpressure.drawWaitMs();
     response.once("close", () => {
       if (!connections.hasRenewed(request.socket)) backpressure.refused(request.socket, waitMs);
       if (!request.complete) disconnectAfter(waitMs + bodyMs, request);
     });
-    const exchange = openExchange(request, response, priority, () => {});
+    const exchange = openExchange(request, response, { priority, protocol }, () => {});
     respondProblem(server, exchange, { ...overloaded, retryAfterMs: waitMs });
   };
 }

@@ -9,6 +9,8 @@
 import { createHash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { gzipSync } from "node:zlib";
+import { LRUCache } from "lru-cache";
+import type { Caller } from "../serving/contract.ts";
 import { preferred } from "./accept.ts";
 
 interface EncodedList {
@@ -37,42 +39,42 @@ interface Entry extends EncodedList {
   readonly cost: number;
 }
 
+/**
+ * The response to `query` at `revision`, compressed if the request accepts that. Calls `encode` unless the response is
+ * known. Tokens that see different services never share one.
+ */
+export function encodedOnce(
+  { caller, exchange }: { readonly caller: Caller; readonly exchange: { readonly request: IncomingMessage } },
+  query: string,
+  revision: number,
+  encode: () => string,
+): EncodedList {
+  const { scope } = caller.rights;
+  const key = scope === "" ? query : JSON.stringify([query, scope]);
+  return caller.core.shared(AnswersOfMember).answer(exchange.request, key, revision, encode);
+}
+
 export class AnswerCache {
-  readonly #entries = new Map<string, Entry>();
-  readonly #bytesMax: number;
-  #bytes = 0;
+  readonly #entries: LRUCache<string, Entry>;
 
   constructor(bytesMax = answerCacheBytesMax) {
-    this.#bytesMax = bytesMax;
+    this.#entries = new LRUCache({ maxSize: bytesMax, sizeCalculation: ({ cost }) => cost });
   }
 
-  /**
-   * The answer to `query` at `revision`, compressed if the request accepts that. Calls `encode` unless it is known.
-   */
   answer(request: IncomingMessage, query: string, revision: number, encode: () => string): EncodedList {
     const takesGzip = preferred(request.headers["accept-encoding"], ["gzip"]) !== null;
     const key = takesGzip ? `${query} gzip` : query;
     const known = this.#entries.get(key);
-    if (known !== undefined) this.#drop(key, known);
-    const entry = known?.revision === revision ? known : newEntry(key, revision, takesGzip, encode());
-    this.#keep(key, entry);
+    if (known?.revision === revision) return known;
+    const entry = newEntry(key, revision, takesGzip, encode());
+    this.#entries.set(key, entry);
     return entry;
   }
+}
 
-  #keep(key: string, entry: Entry): void {
-    if (entry.cost > this.#bytesMax) return;
-    this.#entries.set(key, entry);
-    this.#bytes += entry.cost;
-    for (const [oldest, { cost }] of this.#entries) {
-      if (this.#bytes <= this.#bytesMax) return;
-      this.#entries.delete(oldest);
-      this.#bytes -= cost;
-    }
-  }
-
-  #drop(key: string, entry: Entry): void {
-    this.#entries.delete(key);
-    this.#bytes -= entry.cost;
+class AnswersOfMember extends AnswerCache {
+  constructor() {
+    super(answerCacheBytesMax);
   }
 }
 

@@ -1,7 +1,7 @@
 /** What an endpoint answers, and how that is sent: with the headers that every answer carries. */
 
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
-import { unknownStaleMs } from "../replica/registry-member.ts";
+import { unknownStaleMs } from "../serving/member.ts";
 import type { Exchange } from "./exchange.ts";
 import { describeProblem, type ReportedError } from "./problem.ts";
 import type { ServerState } from "./server-state.ts";
@@ -107,17 +107,17 @@ export function disconnectAfter(ms: number, request: IncomingMessage): void {
  * The headers of every answer, as the member stands when it leaves: the revision of a write includes that
  * write.
  */
-export function commonHeaders(server: ServerState, requestId: string): OutgoingHttpHeaders {
-  const member = server.running?.member;
+export function commonHeaders({ core }: ServerState, requestId: string): OutgoingHttpHeaders {
+  const { member } = core;
   return {
     "Rollcall-Request-Id": requestId,
-    "Rollcall-Member": member?.id ?? server.memberId,
+    "Rollcall-Member": member?.id ?? core.memberId,
     "Rollcall-Cluster": member?.clusterId ?? "",
     "Rollcall-Leader": member?.leader() ?? "",
     "Rollcall-Term": member?.term() ?? 0,
-    "Rollcall-Revision": member?.registry.revision ?? 0,
+    "Rollcall-Revision": member === null ? 0 : core.own.registry.revision,
     "Rollcall-Stale-Ms": member?.staleMs() ?? unknownStaleMs,
     "Cache-Control": "no-store",
-    ...(server.isStopping ? { Connection: "close" } : {}),
+    ...(core.isStopping ? { Connection: "close" } : {}),
   };
 }

@@ -3,41 +3,35 @@
  *
  * ```
  *   pipelining                   waits for earlier requests of its connection
- *   overload/turns.ts            waits for its turn, if there are very many
+ *   turns                        waits for its turn, if there are very many
  *   checkHost                    exactly one Host
  *   endpointFor                  the endpoint for the method; else 404, or 405 with Allow
  *   browsers.ts                  refuses browsers that ask for web pages of other sites, or for an unknown Host
- *   endpoint.answer              checks token, path, query and body; then calls the function in routes/ (endpoint.ts)
+ *   endpoint.answer              checks token, path, query and body; then calls the endpoint's function (endpoint.ts)
  *   respond                      sends the answer with the Rollcall-... headers (answer.ts)
  *
- *   fail                         turns whatever was thrown on the way into a problem (schema/problem.ts)
+ *   fail                         turns whatever was thrown on the way into a problem (problem.ts)
  * ```
  */
 
 import type { IncomingMessage } from "node:http";
 import { shorten } from "../lib/characters.ts";
 import { RollcallError } from "../lib/errors.ts";
-import type { Logger } from "../observability/logger.ts";
 import { disconnectAfter, respond, respondProblem } from "./answer.ts";
 import { refuseForeignPages, refuseUnknownHosts } from "./browsers.ts";
 import type { Pipelining } from "./connections/pipelining.ts";
 import type { Route } from "./endpoint.ts";
 import { ClientGone, type Exchange } from "./exchange.ts";
-import type { Turns } from "../serving/overload/turns.ts";
 import { checkPath, endpointAt, type Place } from "./routing.ts";
 import { invalidArgument } from "../serving/input/invalid.ts";
 import { toRollcallError } from "./problem.ts";
-import { runningMember, type ServerState } from "./server-state.ts";
+import type { ServerState } from "./server-state.ts";
 
 export interface AppOptions {
   readonly server: ServerState;
   /** Whether this port serves the documentation. */
   readonly hasDocs: boolean;
-  readonly logger: Logger;
   readonly pipelining: Pipelining;
-  readonly turns: Turns;
-  /** How long the rest of an unwanted body may take to arrive, milliseconds. */
-  readonly bodyMs: number;
 }
 
 /** `place`: what is at the path of the request. */
@@ -49,7 +43,9 @@ export type App = (exchange: Exchange, place: Place | null) => void;
  */
 const lastReadMs = 500;
 
-export function createApp({ server, hasDocs, logger, pipelining, turns, bodyMs }: AppOptions): App {
+export function createApp({ server, hasDocs, pipelining }: AppOptions): App {
+  const { core, bodyMs } = server;
+  const { turns } = core.overload;
   const seeDocs = hasDocs ? " /docs shows every endpoint." : "";
   const answer = async (exchange: Exchange, found: Place | null): Promise<void> => {
     try {
@@ -60,27 +56,27 @@ export function createApp({ server, hasDocs, logger, pipelining, turns, bodyMs }
       // Pages, scripts and probes are for everybody.
       if (endpoint.policy.right !== "open") {
         refuseForeignPages(request, server.allowedHosts);
-        if (server.access.isOpen) refuseUnknownHosts(request, server.hostNames);
+        if (!core.hasTokens) refuseUnknownHosts(request, server.hostNames);
       }
       respond(server, exchange, await endpoint.answer(server, exchange, place.names));
     } catch (thrown) {
-      fail(server, logger, exchange, thrown);
+      fail(server, exchange, thrown);
     }
   };
 
   return (exchange, place) => {
     const { request, response } = exchange;
     response.on("close", () => {
-      server.metrics.httpRequest({
+      core.metrics.httpRequest({
+        protocol: exchange.protocol,
         route: exchange.route,
         method: request.method ?? "",
         status: response.statusCode,
-        ms: performance.now() - exchange.startedAtMs,
-        isWait: exchange.isWatch || exchange.isParked,
+        ms: (exchange.parkedAtMs ?? performance.now()) - exchange.startedAtMs,
       });
     });
     response.on("finish", () => {
-      if (!request.complete) disconnectAfter(server.isStopping ? lastReadMs : bodyMs, request);
+      if (!request.complete) disconnectAfter(core.isStopping ? lastReadMs : bodyMs, request);
     });
     pipelining.enter(exchange, () => turns.enter(exchange, () => void answer(exchange, place)));
   };
@@ -98,7 +94,7 @@ function nothingAt(server: ServerState, { url = "" }: IncomingMessage, seeDocs: 
   checkPath(url);
   const [path = ""] = url.split("?", 1);
   // Until a member runs, the reason for that is the more useful answer.
-  if (path === "/v1" || path.startsWith("/v1/")) runningMember(server);
+  if (path === "/v1" || path.startsWith("/v1/")) server.core.mustBeRunning();
   const hint = path.includes("//") ? " It has two slashes in a row." : seeDocs;
   throw new RollcallError("not_found", `There is no endpoint ${shorten(200, path)}.${hint}`);
 }
@@ -116,16 +112,17 @@ function endpointFor(exchange: Exchange, place: Place, seeDocs: string): Route {
       `${path} does not take ${request.method}, only ${allow.join(", ")}.${seeDocs}`,
     );
   }
+  exchange.protocol = endpoint.protocol ?? exchange.protocol;
   exchange.isWatch = endpoint.kind === "watch";
   return endpoint;
 }
 
-function fail(server: ServerState, logger: Logger, exchange: Exchange, thrown: unknown): void {
+function fail(server: ServerState, exchange: Exchange, thrown: unknown): void {
   const { requestId, route, request, response } = exchange;
   if (thrown instanceof ClientGone) return void response.destroy();
   const error = toRollcallError(thrown);
   if (error.code === "internal") {
-    logger.error(
+    server.core.logger.error(
       { requestId, route, method: request.method, err: error.cause ?? error },
       "request failed: this is a bug in Rollcall",
     );

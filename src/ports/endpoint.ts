@@ -1,6 +1,6 @@
 /**
  * An endpoint is data: its path, what it takes, what it may answer, and the function that does the work.
- * Routing, validation, the 405s and /openapi.json are all made from it. `endpoints.ts` lists every endpoint.
+ * Routing, validation, the 405s and /openapi.json are all made from it. `http/endpoints.ts` lists ours.
  *
  * `read`, `watch`, `write` and `server` make the kinds of endpoints. Each shows what happens to a request of
  * its kind before `handle`.
@@ -12,9 +12,12 @@ import { memoize } from "../lib/memoize.ts";
 import type { InstanceKey } from "../registry/model.ts";
 import type { WriteOptions } from "../replica/registry-member.ts";
 import { wasCallerGone } from "../net/caller-gone.ts";
-import { checkScope, type Grant } from "../serving/access.ts";
+import { checkScope, grantOf, type Grant } from "../serving/access.ts";
+import type { Caller, SuccessOf, WriteLimits } from "../serving/contract.ts";
+import type { MemberCore } from "../serving/core.ts";
+import type { Command } from "../machine/commands.ts";
 import type { Answer } from "./answer.ts";
-import { ClientGone, type Exchange } from "./exchange.ts";
+import { arrivalOf, ClientGone, type Exchange } from "./exchange.ts";
 import type { Policy } from "../serving/policy.ts";
 import type { BodyRule } from "./body.ts";
 import { invalidArgument } from "../serving/input/invalid.ts";
@@ -66,6 +69,8 @@ export interface Route {
   readonly method: Method;
   readonly path: string;
   readonly policy: Policy;
+  /** The name of the gateway, if the port is not its own. */
+  readonly protocol?: string;
   /** `diagnostic`: a read that also works while the member cannot say how fresh it is. */
   readonly kind: "read" | "diagnostic" | "watch" | "write" | "server";
   /** Checks the request, and does what it asks for. Throws a RollcallError for every refusal. */
@@ -85,9 +90,10 @@ export type PathNames = Readonly<Record<string, string>>;
 
 /** What the request itself says, checked against the endpoint's schemas. */
 interface CheckedParameters<Params extends ParameterShape, Query extends ParameterShape> {
-  /** The token's permission. It covers the path and the query; names in a body are checked by `handle`. */
+  readonly caller: Caller;
+  /** @deprecated LEGACY */
   readonly grant: Grant;
-  /** "default" where the path names none. */
+  /** That of the token where the path names none. */
   readonly namespace: string;
   readonly params: Parameters<Params>;
   readonly query: Parameters<Query>;
@@ -115,7 +121,12 @@ export interface WriteCall<
   Body,
 > extends EndpointCall<Params, Query> {
   readonly body: Body;
-  readonly options: WriteOptions;
+  /** From the request. LEGACY: becomes `Required<WriteLimits>`. */
+  readonly options: WriteOptions & WriteLimits;
+  /** `caller.write` with these options. */
+  readonly write: <Kind extends Command["kind"]>(
+    command: Extract<Command, { readonly kind: Kind }>,
+  ) => Promise<SuccessOf<Kind>>;
 }
 
 type Handler<Called> = (call: Called) => Promise<Answer> | Answer;
@@ -146,7 +157,7 @@ export function read<Params extends ParameterShape = None, Query extends Paramet
     answer: async (server, exchange, names) => {
       const [checked, level] = check(server, exchange, names);
       const running = runningMember(server);
-      if (kind === "read" || isLevelAsked(level)) await awaitLevel(running, exchange, level);
+      if (kind === "read" || isLevelAsked(level)) await awaitLevel(checked.caller, level);
       return endpoint.handle({ ...running, ...checked, exchange, level });
     },
   };
@@ -193,21 +204,27 @@ export function write<Body, Params extends ParameterShape = None, Query extends 
     answer: async (server, exchange, names) => {
       const [checked, { timeoutMs }] = check(server, exchange, names);
       const running = runningMember(server);
-      const body = await endpoint.body.read(exchange, arrivalLimits(running, endpoint.policy));
-      await checkCallerWaits(server, exchange);
+      const body = await endpoint.body.read(exchange, arrivalLimits(server, endpoint.policy));
       const key = idempotencyKey(exchange.request);
       const options = { timeoutMs, idempotencyKey: key, by: checked.grant.by };
-      return endpoint.handle({ ...running, ...checked, exchange, body, options });
+      return endpoint.handle({
+        ...running,
+        ...checked,
+        exchange,
+        body,
+        options,
+        write: (command) => checked.caller.write(command, options),
+      });
     },
   };
 }
 
 /**
- * To be called before a write. A client that gave up during a pause of this process may have written elsewhere
+ * @deprecated LEGACY: `Caller` does it. To be called before a write. A client that gave up during a pause of this process may have written elsewhere
  * meanwhile. Its old request must not undo that.
  */
-export async function checkCallerWaits({ pause }: ServerState, exchange: Exchange): Promise<void> {
-  if (pause.isRecent && (await wasCallerGone(exchange))) throw new ClientGone();
+export async function checkCallerWaits({ core }: ServerState, exchange: Exchange): Promise<void> {
+  if ((core as MemberCore).legacy.pause.isRecent && (await wasCallerGone(exchange))) throw new ClientGone();
 }
 
 /** Answered by the process, whether or not a member runs in it yet. */
@@ -219,7 +236,7 @@ export function server<Params extends ParameterShape = None>(
       server: ServerState,
       params: Parameters<Params>,
       exchange: Exchange,
-      grant: Grant,
+      caller: Caller,
     ) => Promise<Answer> | Answer;
   },
 ): Endpoint {
@@ -232,14 +249,13 @@ export function server<Params extends ParameterShape = None>(
     body: null,
     keepsResult: false,
     answer: async (server, exchange, names) => {
-      const [{ params, grant }] = check(server, exchange, names);
-      return endpoint.handle(server, params, exchange, grant);
+      const [{ params, caller }] = check(server, exchange, names);
+      return endpoint.handle(server, params, exchange, caller);
     },
   };
 }
 
 const namespaceSchema = z.object({ namespace: name });
-const defaultNamespace = { namespace: "default" };
 
 /**
  * Makes the function that checks the token, the path and the query of a request. `shared`: the query
@@ -270,17 +286,19 @@ function checkerOf<
     return query && sharedQuery && errors.length === 0 ? { query, sharedQuery } : undefined;
   });
   return (server, exchange, names) => {
-    const grant = server.access.grant(exchange.request, policy);
-    server.rateLimits.count(exchange, policy, grant.by);
+    const caller = server.core.identify(arrivalOf(exchange), policy);
     // Everything that is wrong is said at once.
     const errors: FieldError[] = [];
-    const place = "namespace" in names ? parseNamed(names, namespaceSchema, errors) : defaultNamespace;
+    const place = "namespace" in names ? parseNamed(names, namespaceSchema, errors) : caller;
     const params = parseNamed(names, paramsSchema, errors);
     const asked = parseQuery(queryOf(exchange.request.url ?? ""), errors);
     if (!place || !params || !asked) throw invalidArgument(errors);
     const { query, sharedQuery } = asked;
-    if (grant.isLimited) checkScope(grant, policy.scope, { ...place, ...params, ...query });
-    return [{ grant, namespace: place.namespace, params, query }, sharedQuery];
+    // LEGACY
+    const grant = grantOf(caller);
+    if (grant.isLimited && exchange.protocol !== "native")
+      checkScope(grant, policy.scope, { namespace: place.namespace, ...params, ...query });
+    return [{ caller, grant, namespace: place.namespace, params, query }, sharedQuery];
   };
 }
 
@@ -290,18 +308,12 @@ function isLevelAsked({ consistency, minRevision, maxStaleMs }: ReadLevel): bool
   return consistency === "linearizable" || minRevision !== undefined || maxStaleMs !== undefined;
 }
 
-async function awaitLevel(
-  { member, hub }: RunningMember,
-  { response, park }: Exchange,
-  level: ReadLevel,
-): Promise<void> {
+function awaitLevel(caller: Caller, level: ReadLevel): Promise<void> {
   const { consistency, waitMs, maxStaleMs = null } = level;
-  const minRevision = revisionIn(member.clusterId, level.minRevision);
-  if (minRevision !== null && minRevision > member.registry.revision) {
-    hub.takePlace(response);
-    park();
-  }
-  return member.read({ consistency, minRevision, waitMs, maxStaleMs });
+  const minRevision = revisionIn(caller.member.clusterId, level.minRevision);
+  const options = { consistency, minRevision, waitMs, maxStaleMs };
+  if (minRevision === null || minRevision <= caller.registry.revision) return caller.read(options);
+  return caller.readLater(options);
 }
 
 /** The instance that a path names. */

@@ -2,6 +2,10 @@
 
 import { randomBytes } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { isCallerGone } from "../net/caller-gone.ts";
+import { remoteIp } from "../net/ip-address.ts";
+import type { Arrival } from "../serving/arrival.ts";
+import { credentialsOf } from "./credentials.ts";
 import type { Priority } from "../serving/policy.ts";
 
 export interface Exchange {
@@ -17,11 +21,13 @@ export interface Exchange {
    * would grow with every name.
    */
   route: string;
+  /** The gateway that has the endpoint, or else the port. */
+  protocol: string;
   /** Nothing can have been written, so the outcome of a failure is `none`. */
   readonly isRead: boolean;
   isWatch: boolean;
-  /** Whether it has waited for long. */
-  isParked: boolean;
+  /** When it began to wait for long; null if it has not. Monotonic clock. */
+  parkedAtMs: number | null;
   /** Gives back the place of a request that will wait for long, and that is counted elsewhere from now on. */
   readonly park: () => void;
 }
@@ -43,7 +49,7 @@ export function nextRequestId(): string {
 export function openExchange(
   request: IncomingMessage,
   response: ServerResponse,
-  priority: Priority,
+  { priority, protocol }: Pick<Exchange, "priority" | "protocol">,
   park: () => void,
 ): Exchange {
   const given = request.headers["rollcall-request-id"];
@@ -54,13 +60,32 @@ export function openExchange(
     priority,
     startedAtMs: performance.now(),
     route: "other",
+    protocol,
     isRead: request.method === "GET" || request.method === "HEAD",
     isWatch: false,
-    isParked: false,
+    parkedAtMs: null,
     park: () => {
-      exchange.isParked = true;
+      exchange.parkedAtMs ??= performance.now();
       park();
     },
   };
   return exchange;
+}
+
+/** `token`: for protocols that have it elsewhere than in `Authorization`. */
+export function arrivalOf(exchange: Exchange, token: string | null = null): Arrival {
+  const { request, response, protocol, park } = exchange;
+  return {
+    protocol,
+    address: remoteIp(request.socket),
+    output: response,
+    credentials: () => credentialsOf(request.socket, request.headers.authorization, token),
+    park,
+    isGone: () => isCallerGone(exchange),
+    // https://datatracker.ietf.org/doc/draft-ietf-httpapi-ratelimit-headers/ (version 10)
+    tellRate: ({ kind, quota, windowSeconds, left, leftMs }) => {
+      response.setHeader("RateLimit-Policy", `"${kind}";q=${quota};w=${windowSeconds}`);
+      response.setHeader("RateLimit", `"${kind}";r=${left};t=${Math.ceil(leftMs / 1_000)}`);
+    },
+  };
 }

@@ -1,7 +1,7 @@
-/** For reads that wait for a change, in our API and in the protocols of other registries. */
+/** LEGACY: use `Caller.waitFor`. For reads that wait for a change, in our API and in the protocols of other registries. */
 
 import type { Exchange } from "./exchange.ts";
-import type { Changing, WatchHub } from "../http/watch/hub.ts";
+import type { Changing, LegacyHub as WatchHub } from "./legacy.ts";
 
 /**
  * Holds a request until `isMet`, which is asked at each change of `awaited`, or until it is `waitMs` old. It also ends

@@ -10,10 +10,10 @@ import { registryLimits } from "../registry/limits.ts";
 import { instanceStatuses, type InstanceStatus } from "../registry/model.ts";
 import { compareText, serviceNameChars } from "../lib/names.ts";
 import type { InstanceFilter } from "../registry/view.ts";
-import { unknownStaleMs } from "../replica/registry-member.ts";
+import { unknownStaleMs } from "../serving/member.ts";
 import { timeouts } from "../serving/timeouts.ts";
 import { fieldErrors, invalidArgument, preview, unknownName } from "../serving/input/invalid.ts";
-import { integerRule, oneOf, text } from "../serving/input/schema-parts.ts";
+import { integerRule, name, oneOf, text } from "../serving/input/schema-parts.ts";
 
 /** The parameters of an endpoint, by name. The schema of an array makes a parameter repeatable. */
 export type ParameterShape = Readonly<Record<string, z.ZodType>>;
@@ -55,6 +55,10 @@ export function revisionIn(clusterId: string, text: string | undefined): number 
   if (revision === undefined || (counter ?? clusterId) !== clusterId) return null;
   return Number(revision);
 }
+
+export const namespaceParameter = name
+  .optional()
+  .describe("Default: the namespace that the token is limited to, or else `default`.");
 
 /** Every write takes these. */
 export const writeParameters = {

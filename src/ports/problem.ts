@@ -5,9 +5,7 @@
  * code.
  */
 
-import type { z } from "zod";
-import { RollcallError, type ErrorCode } from "../lib/errors.ts";
-import type { problem } from "../http/schema/answer-schemas.ts";
+import { RollcallError, type ErrorCode, type FieldError, type Outcome } from "../lib/errors.ts";
 
 interface ProblemKind {
   readonly status: number;
@@ -154,7 +152,16 @@ export const problemKinds: Readonly<Record<ErrorCode, ProblemKind>> = {
 interface Problem {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
-  readonly body: z.output<typeof problem>;
+  readonly body: Omit<ProblemKind, "meaning"> & {
+    readonly type: string;
+    readonly code: ErrorCode;
+    readonly detail: string;
+    readonly outcome: Outcome;
+    readonly requestId: string;
+    readonly errors?: readonly FieldError[];
+    readonly currentRevision?: number;
+    readonly retryAfterMs?: number;
+  };
 }
 
 /** How long a client is told to wait if the error does not say, milliseconds. */

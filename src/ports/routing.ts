@@ -4,7 +4,6 @@ import type { IncomingMessage } from "node:http";
 import { Router, type Request, type Response } from "express";
 import { memoize } from "../lib/memoize.ts";
 import type { PathNames, Route } from "./endpoint.ts";
-import { endpointsByPath } from "../http/endpoints.ts";
 import { invalidArgument } from "../serving/input/invalid.ts";
 
 export interface Place {
@@ -24,7 +23,7 @@ export type FindPlace = (request: Pick<IncomingMessage, "method" | "url">) => Pl
 export function routing(endpoints: readonly Route[]): FindPlace {
   const router = Router({ caseSensitive: true });
   let found: Place | null = null;
-  for (const [path, those] of endpointsByPath(endpoints))
+  for (const [path, those] of Map.groupBy(endpoints, (one) => one.path))
     router.all(expressPath(path), ({ params }) => {
       found = { path, endpoints: those, names: namesIn(params) };
     });

@@ -1,10 +1,10 @@
 /**
- * What an endpoint requires before any work is done for a request: the right of its token, the services that
- * the token must cover, and its priority under overload. Every endpoint has one of these policies, and
+ * What an endpoint requires before any work is done for a request: the right of its token, the kind of
+ * resource that it is about, and its priority under overload. Every endpoint has one of these policies, and
  * /openapi.json shows it.
  */
 
-import type { AccessRight } from "../lib/access-token.ts";
+import type { AccessRight, ResourceKind } from "../lib/access-token.ts";
 
 /**
  * From the highest to the lowest. `high` is for renewals (an instance whose renewal is refused may expire),
@@ -15,14 +15,21 @@ export const priorities = ["high", "registration", "read", "list"] as const;
 export type Priority = (typeof priorities)[number];
 
 /**
- * Where a request names the services that it reads or changes, so that a limited token can be checked against
- * them. `nothing`: it is about no service. `everything`: a limited token cannot be used.
+ * The token needs the right on some resource of this kind, or with `nothing` on any. The caller checks the resources
+ * themselves, when they are read or written.
  */
-export type Scope = "nothing" | "service in path" | "services in query" | "services in body" | "everything";
+export type Scope =
+  | ResourceKind
+  | "nothing"
+  // LEGACY
+  | "service in path"
+  | "services in query"
+  | "services in body"
+  | "everything";
 
 export interface Policy {
-  /** "open": no token is needed. */
-  readonly right: AccessRight | "open";
+  /** "open": no token is needed. "any": a valid token is needed, whatever it allows. */
+  readonly right: AccessRight | "any" | "open";
   readonly scope: Scope;
   readonly priority: Priority;
 }
@@ -31,17 +38,21 @@ export const policies = {
   probe: { right: "open", scope: "nothing", priority: "high" },
   console: { right: "open", scope: "nothing", priority: "high" },
   documentation: { right: "open", scope: "nothing", priority: "list" },
+  logIn: { right: "any", scope: "nothing", priority: "high" },
   inspectMember: { right: "read", scope: "nothing", priority: "high" },
-  readService: { right: "read", scope: "service in path", priority: "read" },
-  listServices: { right: "read", scope: "services in query", priority: "list" },
-  listEverything: { right: "read", scope: "everything", priority: "list" },
-  writeInstance: { right: "write", scope: "service in path", priority: "registration" },
-  keepInstance: { right: "write", scope: "service in path", priority: "high" },
+  readCluster: { right: "read", scope: "cluster", priority: "list" },
+  readService: { right: "read", scope: "services", priority: "read" },
+  listServices: { right: "read", scope: "services", priority: "list" },
+  writeInstance: { right: "write", scope: "services", priority: "registration" },
+  keepInstance: { right: "write", scope: "services", priority: "high" },
+  // LEGACY: the same as the two above.
   writeInstances: { right: "write", scope: "services in body", priority: "registration" },
   keepInstances: { right: "write", scope: "services in body", priority: "high" },
-  readKeys: { right: "read", scope: "everything", priority: "read" },
-  writeKeys: { right: "write", scope: "everything", priority: "registration" },
-  keepKeys: { right: "write", scope: "everything", priority: "high" },
-  operateService: { right: "operate", scope: "service in path", priority: "registration" },
-  operateCluster: { right: "operate", scope: "everything", priority: "high" },
+  operateService: { right: "operate", scope: "services", priority: "registration" },
+  readKeys: { right: "read", scope: "keys", priority: "read" },
+  writeKeys: { right: "write", scope: "keys", priority: "registration" },
+  keepKeys: { right: "write", scope: "keys", priority: "high" },
+  readConfigurations: { right: "read", scope: "configurations", priority: "read" },
+  writeConfigurations: { right: "write", scope: "configurations", priority: "registration" },
+  operateCluster: { right: "operate", scope: "cluster", priority: "high" },
 } as const satisfies Record<string, Policy>;

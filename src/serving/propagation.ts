@@ -1,40 +1,43 @@
 /**
- * Finds out when every open watch of this member has been sent a revision, so that a drained instance gets no
- * more requests from there.
+ * Finds out when every subscriber of this member has been sent a revision, so that a drained instance gets no more
+ * requests from there.
  */
 
-/** A watch, or a stream of a gateway that tells its client of changes. */
+/** The progress of one subscriber. */
 export interface TrackedStream {
   /**
    * Marks what the client has been sent up to now, for `hasFlushed`. Null while it still misses changes up to the
    * revision.
    */
   mark(revision: number): number | null;
-  /** Also true for a client that has gone. */
   hasFlushed(mark: number): boolean;
 }
 
-const checkEveryMs = 10;
-
-export interface OpenWatches {
-  /** The streams have been given every change up to this one. */
-  readonly revision: number;
-  streams(): Iterable<TrackedStream>;
+/** Something that passes changes on to many subscribers, some time after they were applied. */
+export interface Publisher {
+  /** Whether it has handed every change up to this revision to its subscribers. */
+  hasTold(revision: number): boolean;
 }
 
+type OpenStream = TrackedStream & { readonly isOver: boolean };
+
+const checkEveryMs = 10;
+
 /**
- * Calls `done` once: with true when all streams that are open now have been sent `revision`, or with false
- * after `budgetMs`.
+ * Calls `done` once: with true when all publishers have told `revision`, and all subscribers of that moment have been
+ * sent it, or with false after `budgetMs`.
  */
 export function whenSent(
-  watches: OpenWatches,
+  open: { readonly publishers: ReadonlySet<Publisher>; streams(): Iterable<OpenStream> },
   { revision, budgetMs }: { readonly revision: number; readonly budgetMs: number },
   done: (reached: boolean) => void,
 ): void {
   const deadlineMs = performance.now() + budgetMs;
-  let marks: Map<TrackedStream, number | null> | null = null;
+  let marks: Map<OpenStream, number | null> | null = null;
   const check = (): void => {
-    if (watches.revision >= revision) marks = unfinished((marks ??= unmarked(watches)), revision);
+    if (marks === null && [...open.publishers].every((publisher) => publisher.hasTold(revision)))
+      marks = new Map([...open.streams()].map((stream) => [stream, null]));
+    if (marks !== null) dropFinished(marks, revision);
     if (marks?.size === 0) return done(true);
     if (performance.now() >= deadlineMs) return done(false);
     setTimeout(check, checkEveryMs).unref();
@@ -42,22 +45,11 @@ export function whenSent(
   check();
 }
 
-function unmarked(watches: OpenWatches): Map<TrackedStream, number | null> {
-  return new Map([...watches.streams()].map((stream) => [stream, null]));
-}
-
-/**
- * The streams that are not finished. A stream is marked once it has been given everything, so that it need
- * not flush later changes too.
- */
-function unfinished(
-  marks: ReadonlyMap<TrackedStream, number | null>,
-  revision: number,
-): Map<TrackedStream, number | null> {
-  const left = new Map<TrackedStream, number | null>();
+/** A stream is marked once it has been given everything, so that it need not flush later changes too. */
+function dropFinished(marks: Map<OpenStream, number | null>, revision: number): void {
   for (const [stream, known] of marks) {
-    const mark = known ?? stream.mark(revision);
-    if (mark === null || !stream.hasFlushed(mark)) left.set(stream, mark);
+    const mark = stream.isOver ? null : (known ?? stream.mark(revision));
+    if (stream.isOver || (mark !== null && stream.hasFlushed(mark))) marks.delete(stream);
+    else marks.set(stream, mark);
   }
-  return left;
 }

@@ -1,4 +1,4 @@
-/** Takes a write to the member, and throws if it failed. */
+/** LEGACY: use `Caller.write`, `register` and `renew`. Takes a write to the member, and throws if it failed. */
 
 import { RollcallError } from "../lib/errors.ts";
 import type { Command, CommandResult } from "../machine/commands.ts";

@@ -6,7 +6,7 @@ import { defaultConfig } from "../../src/config/options.ts";
 import { consulRoutes } from "../../src/gateways/consul/routes.ts";
 import { DnsServer } from "../../src/gateways/dns/server.ts";
 import { etcdServer } from "../../src/gateways/etcd/server.ts";
-import { gatewayEndpoints } from "../../src/gateways/gateways.ts";
+import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { nacosServer } from "../../src/gateways/nacos/server.ts";
 import { xdsServer } from "../../src/gateways/xds/server.ts";
 import { silentLogger } from "../../src/observability/logger.ts";
@@ -19,7 +19,7 @@ import { XdsClient } from "../support/xds-client.ts";
 const listen = { host: "127.0.0.1", port: 0 };
 
 test("an instance that registered through any protocol is found through all others", async () => {
-  const { url, server, member, register } = await serve({ gateways: gatewayEndpoints(defaultConfig()) });
+  const { url, server, member, register } = await serve({ gateways: await gatewayRoutes(defaultConfig()) });
   const consul = `http://127.0.0.1:${await server.open(listen, consulRoutes("dc1"))}`;
   const etcd = new EtcdClient(`http://127.0.0.1:${await server.openProtocol(listen, etcdServer)}`);
   const random = seededRandom(1);

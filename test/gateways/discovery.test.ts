@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { defaultConfig } from "../../src/config/options.ts";
-import { gatewayEndpoints } from "../../src/gateways/gateways.ts";
+import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { serve, type Served } from "../http/harness.ts";
 import { checkAsyncProperty } from "../support/property.ts";
 
@@ -15,7 +15,7 @@ interface Discovery extends Served {
 }
 
 async function serveDiscovery(): Promise<Discovery> {
-  const served = await serve({ gateways: gatewayEndpoints(defaultConfig()) });
+  const served = await serve({ gateways: await gatewayRoutes(defaultConfig()) });
   const root = `${served.url}/discovery`;
   const headers = { "Content-Type": "application/x-www-form-urlencoded" };
   return {

@@ -4,8 +4,7 @@ import { createHash } from "node:crypto";
 import { connect } from "node:net";
 import { expect, test, vi } from "vitest";
 import { etcdServer } from "../../src/gateways/etcd/server.ts";
-import type { HttpServerOptions } from "../../src/ports/http-server.ts";
-import { serve, until, type Served } from "../http/harness.ts";
+import { serve, until, type Served, type ServeOptions } from "../http/harness.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 import { restart, restLong } from "../support/long-rest.ts";
 
@@ -18,7 +17,7 @@ interface ServedEtcd extends Pick<Served, "member" | "server"> {
   readonly post: (path: string, body: unknown) => Promise<Reply>;
 }
 
-async function serveEtcd(options: Partial<HttpServerOptions> = {}): Promise<ServedEtcd> {
+async function serveEtcd(options: ServeOptions = {}): Promise<ServedEtcd> {
   const { member, server, get: getOwn } = await serve(options);
   const etcdPort = await server.openProtocol({ host: "127.0.0.1", port: 0 }, etcdServer);
   const url = `http://127.0.0.1:${etcdPort}`;

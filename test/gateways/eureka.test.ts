@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { defaultConfig } from "../../src/config/options.ts";
 import { areChangesMissing } from "../../src/gateways/eureka/recent-changes.ts";
-import { gatewayEndpoints } from "../../src/gateways/gateways.ts";
+import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { linkMarks } from "../../src/lib/link-marks.ts";
 import { serve, type Served } from "../http/harness.ts";
 import { LocalMember } from "../support/local-member.ts";
@@ -18,7 +18,7 @@ interface Eureka extends Served {
 }
 
 async function serveEureka(): Promise<Eureka> {
-  const served = await serve({ gateways: gatewayEndpoints(defaultConfig()) });
+  const served = await serve({ gateways: await gatewayRoutes(defaultConfig()) });
   const root = `${served.url}/eureka`;
   return {
     ...served,

@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { gatewayEndpoints } from "../../src/gateways/gateways.ts";
+import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { defaultConfig } from "../../src/config/options.ts";
 import { permanentMark } from "../../src/lib/permanent.ts";
 import { serve, type Served } from "../http/harness.ts";
@@ -11,8 +11,8 @@ import { checkAsyncProperty } from "../support/property.ts";
 const rpc = { path: "/_rpc_/registry", headers: "X-rpc" };
 const geeRpc = { path: "/_geerpc_/registry", headers: "X-Geerpc" };
 
-function serveGateways(headerTtlMs = defaultConfig().headerTtlMs): Promise<Served> {
-  return serve({ gateways: gatewayEndpoints({ ...defaultConfig(), headerTtlMs }) });
+async function serveGateways(headerTtlMs = defaultConfig().headerTtlMs): Promise<Served> {
+  return serve({ gateways: await gatewayRoutes({ ...defaultConfig(), headerTtlMs }) });
 }
 
 /** What GeeRPC's provider does every four minutes. */

@@ -2,11 +2,11 @@
 
 import { expect, test } from "vitest";
 import { defaultConfig } from "../../src/config/options.ts";
-import { gatewayEndpoints } from "../../src/gateways/gateways.ts";
+import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { serve } from "../http/harness.ts";
 
 async function serveLists(): Promise<(target: string) => Promise<Response>> {
-  const { url, register } = await serve({ gateways: gatewayEndpoints(defaultConfig()) });
+  const { url, register } = await serve({ gateways: await gatewayRoutes(defaultConfig()) });
   await register("b", { host: "::1", port: 2, weight: 5 });
   await register("a", {
     port: 1,

@@ -1,8 +1,7 @@
 /** A member with a port for Consul's clients, and the requests that they send. */
 
 import { consulRoutes } from "../../src/gateways/consul/routes.ts";
-import type { HttpServerOptions } from "../../src/ports/http-server.ts";
-import { serve, type Served } from "../http/harness.ts";
+import { serve, type Served, type ServeOptions } from "../http/harness.ts";
 
 export interface Reply {
   readonly status: number;
@@ -20,7 +19,7 @@ export interface Consul extends Omit<Served, "ask"> {
   readonly put: (path: string, body?: object, headers?: Record<string, string>) => Promise<number>;
 }
 
-export async function serveConsul(options: Partial<HttpServerOptions> = {}): Promise<Consul> {
+export async function serveConsul(options: ServeOptions = {}): Promise<Consul> {
   const served = await serve(options);
   const port = await served.server.open({ host: "127.0.0.1", port: 0 }, consulRoutes("dc1"));
   // Brings the newest commands into force, as a leader does.

@@ -4,8 +4,7 @@ import { createHash } from "node:crypto";
 import type { AccessRight, AccessToken } from "../../src/lib/access-token.ts";
 import { nacosRoutes } from "../../src/gateways/nacos/routes.ts";
 import { nacosServer } from "../../src/gateways/nacos/server.ts";
-import type { HttpServerOptions } from "../../src/ports/http-server.ts";
-import { serve } from "../http/harness.ts";
+import { serve, type ServeOptions } from "../http/harness.ts";
 import { NacosClient, type Fields } from "../support/nacos-client.ts";
 
 /** Its name is also its secret. */
@@ -20,14 +19,14 @@ export function token(
 export const listen = { host: "127.0.0.1", port: 0 };
 
 /** `connect`: a client that has announced itself, by default as Go's does. */
-export async function serveNacos(options: Partial<HttpServerOptions> = {}) {
+export async function serveNacos(options: ServeOptions = {}) {
   const served = await serve(options);
   const port = await served.server.openProtocol(listen, nacosServer);
   return { ...served, connect: (setup?: object) => announced(port, setup) };
 }
 
 /** With the HTTP port too. `ask` takes paths below `/nacos/v1/`, and those that begin with a version. */
-export async function serveHttp(options: Partial<HttpServerOptions> = {}) {
+export async function serveHttp(options: ServeOptions = {}) {
   const { ask: askNative, ...served } = await serveNacos(options);
   const port = await served.server.open(listen, nacosRoutes);
   const ask = async (method: string, target: string, given?: Body, headers = {}) => {

@@ -5,19 +5,18 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { endpointsOf } from "../../src/gateways/xds/endpoints.ts";
 import { HostNames } from "../../src/gateways/xds/host-names.ts";
 import { xdsServer } from "../../src/gateways/xds/server.ts";
-import type { HttpServerOptions } from "../../src/ports/http-server.ts";
 import type { TrafficSplit } from "../../src/lib/traffic-split.ts";
 import type { Declaration } from "../../src/registry/model.ts";
 import { register } from "../support/commands.ts";
 import { LocalMember } from "../support/local-member.ts";
 import { XdsClient } from "../support/xds-client.ts";
-import { serve, type Served } from "../http/harness.ts";
+import { serve, type Served, type ServeOptions } from "../http/harness.ts";
 
 interface ServedXds extends Served {
   readonly xdsPort: number;
 }
 
-async function serveXds(options: Partial<HttpServerOptions> = {}): Promise<ServedXds> {
+async function serveXds(options: ServeOptions = {}): Promise<ServedXds> {
   const served = await serve(options);
   return { ...served, xdsPort: await served.server.openProtocol({ host: "127.0.0.1", port: 0 }, xdsServer) };
 }

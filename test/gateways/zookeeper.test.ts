@@ -8,9 +8,8 @@ import { removeEmptyContainers } from "../../src/gateways/zookeeper/containers.t
 import { operations } from "../../src/gateways/zookeeper/operations.ts";
 import { zooKeeperServer } from "../../src/gateways/zookeeper/server.ts";
 import { sessionLimits, sessionName } from "../../src/gateways/zookeeper/tree.ts";
-import type { HttpServerOptions } from "../../src/ports/http-server.ts";
 import { keyspaceLimits } from "../../src/keyspace/limits.ts";
-import { serve, serveNothing, type Served } from "../http/harness.ts";
+import { serve, serveNothing, type Served, type ServeOptions } from "../http/harness.ts";
 import { transaction } from "../keyspace/keys.ts";
 import { aKey } from "../support/commands.ts";
 import { LocalMember } from "../support/local-member.ts";
@@ -22,7 +21,7 @@ interface ServedZooKeeper extends Served {
   readonly client: ZooKeeperClient;
 }
 
-async function serveZooKeeper(options: Partial<HttpServerOptions> = {}): Promise<ServedZooKeeper> {
+async function serveZooKeeper(options: ServeOptions = {}): Promise<ServedZooKeeper> {
   const served = await serve(options);
   const zooKeeperPort = await served.server.openProtocol({ host: "127.0.0.1", port: 0 }, zooKeeperServer);
   return { ...served, zooKeeperPort, client: await new ZooKeeperClient(zooKeeperPort).start() };
@@ -82,7 +81,7 @@ test("ephemeral nodes go with their session, which outlives its connection", asy
 test("a session that is continued at another member writes nothing more over its old connection", async () => {
   const { client, member } = await serveZooKeeper();
   const other = await serveNothing();
-  other.server.setMember(member);
+  other.core.setMember(member);
   const otherPort = await other.server.openProtocol({ host: "127.0.0.1", port: 0 }, zooKeeperServer);
   const moved = await new ZooKeeperClient(otherPort).start(4_000, client);
   expect(moved.session.id).toBe(client.session.id);

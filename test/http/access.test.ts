@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { failureLimits } from "../../src/serving/access.ts";
+import { failureLimits } from "../../src/serving/tokens.ts";
 import { endpoints, pathsOf } from "../../src/http/endpoints.ts";
-import { accessRights, type AccessRight, type AccessToken } from "../../src/lib/access-token.ts";
+import { accessRights, type AccessToken } from "../../src/lib/access-token.ts";
 import { loggerTo } from "../../src/observability/logger.ts";
+import type { Policy } from "../../src/serving/policy.ts";
 import { open, serve, type Ask, type Served } from "./harness.ts";
 
 function tokenOf(secret: string, more: Partial<AccessToken> = {}): AccessToken {
@@ -34,7 +35,7 @@ const body = { host: "h", port: 1 };
 const instance = "/v1/services/web-1/instances/a";
 
 /** Every endpoint, with names in its path. */
-function calls(): { readonly method: string; readonly path: string; readonly right: AccessRight | "open" }[] {
+function calls(): { readonly method: string; readonly path: string; readonly right: Policy["right"] }[] {
   return endpoints.flatMap((endpoint) =>
     pathsOf(endpoint).map((path) => ({
       method: endpoint.method,
@@ -123,10 +124,9 @@ test("a limited token covers its namespace and its services only", async () => {
   const cases: [secret: string, method: string, path: string, body: object | undefined, allowed: boolean][] =
     [
       ["only-team-a", "PUT", `${inA}/web/instances/a`, body, true],
-      ["only-team-a", "PUT", instance, body, false],
+      ["only-team-a", "PUT", "/v1/namespaces/default/services/web-1/instances/a", body, false],
       ["only-team-a", "GET", inA, undefined, true],
-      ["only-team-a", "GET", "/v1/services", undefined, false],
-      ["only-team-a", "GET", "/v1/namespaces", undefined, false],
+      ["only-team-a", "GET", "/v1/namespaces/default/services/web/instances", undefined, false],
       ["only-team-a", "GET", "/v1/cluster", undefined, true],
       ["only-team-a", "POST", "/v1/cluster/compact", undefined, false],
       ["only-team-a", "POST", "/v1/renewals", { renewals: [listed("web", "team-a")] }, true],
@@ -134,11 +134,9 @@ test("a limited token covers its namespace and its services only", async () => {
       ["only-web", "PUT", instance, body, true],
       ["only-web", "PUT", "/v1/services/db/instances/a", body, false],
       ["only-web", "GET", "/v1/services?prefix=web-1", undefined, true],
-      ["only-web", "GET", "/v1/services?prefix=we", undefined, false],
-      ["only-web", "GET", "/v1/services", undefined, false],
-      ["only-web", "GET", "/v1/watch", undefined, false],
+      ["only-web", "GET", "/v1/services/db/history", undefined, false],
+      ["only-web", "GET", "/v1/watch?prefix=db", undefined, false],
       ["only-web", "GET", "/v1/watch?service=web-1&service=db", undefined, false],
-      ["only-web", "GET", "/v1/watch?service=web-1&prefix=w", undefined, false],
       ["only-web", "GET", "/v1/watch?service=web-1&namespace=other", undefined, false],
       ["only-web", "POST", "/v1/batch", { operations: [{ op: "deregister", ...listed("web-1") }] }, true],
       ["only-web", "POST", "/v1/batch", { operations: [{ op: "deregister", ...listed("db") }] }, false],
@@ -154,6 +152,35 @@ test("a limited token covers its namespace and its services only", async () => {
   const headers = { "Content-Type": "application/x-ndjson" };
   const attached = await as("only-web", "POST", "/v1/presence", { raw: `${presence}\n`, headers });
   expect(attached.json.code).toBe("forbidden");
+});
+
+test("lists and watches leave out what a limited token does not cover", async () => {
+  const { as, port } = await serveWithTokens();
+  for (const path of ["services/web-1", "services/db", "namespaces/team-a/services/pay"])
+    await as("all-of-it", "PUT", `/v1/${path}/instances/a`, { body });
+  const names = async (secret: string, path: string, field: string): Promise<string[]> =>
+    (await as(secret, "GET", path)).json[field].map(({ name }: { name: string }) => name);
+  // First, so that the whole list is in the cache.
+  expect(await names("all-of-it", "/v1/services", "services")).toEqual(["db", "web-1"]);
+  expect(await names("only-web", "/v1/services", "services")).toEqual(["web-1"]);
+  expect(await names("only-web", "/v1/services?prefix=we", "services")).toEqual(["web-1"]);
+  expect(await names("only-team-a", "/v1/namespaces", "namespaces")).toEqual(["team-a"]);
+  expect((await as("only-web", "GET", "/v1/history")).json.events).toMatchObject([{ service: "web-1" }]);
+  const headers = { Authorization: "Bearer only-web", Accept: "application/x-ndjson" };
+  let text = "";
+  for await (const chunk of await open({ port, path: "/v1/watch", headers }))
+    if ((text += chunk).includes("\n")) break;
+  expect(Object.keys(JSON.parse(text).services)).toEqual(["web-1"]);
+});
+
+test("a token that is limited to one namespace uses it where a request names none", async () => {
+  const { as, member } = await serveWithTokens();
+  expect((await as("only-team-a", "PUT", instance, { body })).json.instance.namespace).toBe("team-a");
+  const renewals = [{ service: "web-1", id: "a" }];
+  expect(
+    (await as("only-team-a", "POST", "/v1/renewals", { body: { renewals } })).json.results,
+  ).toMatchObject([{ ok: true }]);
+  expect(member.registry.namespaces()).toMatchObject([{ name: "team-a" }]);
 });
 
 test("a limited token can watch its own services", async () => {

@@ -7,8 +7,11 @@ import { request, type IncomingHttpHeaders, type IncomingMessage, type RequestOp
 import { connect } from "node:net";
 import { onTestFinished } from "vitest";
 import { problem as problemSchema } from "../../src/http/schema/answer-schemas.ts";
-import { endpoints, pathsOf } from "../../src/http/endpoints.ts";
+import { endpoints, nativeRoutes, pathsOf } from "../../src/http/endpoints.ts";
 import { createHttpServer, type HttpServer, type HttpServerOptions } from "../../src/ports/http-server.ts";
+import { openApiDocument } from "../../src/http/docs/openapi.ts";
+import type { Route } from "../../src/ports/endpoint.ts";
+import { MemberCore, type CoreOptions } from "../../src/serving/core.ts";
 import { silentLogger } from "../../src/observability/logger.ts";
 import { Metrics } from "../../src/observability/metrics.ts";
 import { LocalMember } from "../support/local-member.ts";
@@ -32,6 +35,7 @@ export interface Ask {
 
 export interface Served {
   readonly member: LocalMember;
+  readonly core: MemberCore;
   readonly server: HttpServer;
   readonly port: number;
   readonly url: string;
@@ -43,23 +47,31 @@ export interface Served {
   readonly raw: (bytes: string) => Promise<string>;
 }
 
-export async function serve(options: Partial<HttpServerOptions> = {}): Promise<Served> {
+/** `gateways`: endpoints beside those of the HTTP API. */
+export type ServeOptions = Partial<CoreOptions & HttpServerOptions & { readonly gateways: readonly Route[] }>;
+
+export async function serve(options: ServeOptions = {}): Promise<Served> {
   const member = new LocalMember();
   const served = await serveNothing(options);
-  served.server.setMember(member);
+  served.core.setMember(member);
   return { ...served, member };
 }
 
 /** A server without a member. */
-export async function serveNothing(options: Partial<HttpServerOptions> = {}): Promise<Served> {
-  const server = createHttpServer({
-    listen: { host: "127.0.0.1", port: 0 },
+export async function serveNothing(options: ServeOptions = {}): Promise<Served> {
+  const core = new MemberCore({
     logger: silentLogger,
     metrics: new Metrics({ member: "n1", version: "0.0.0-test" }),
     memberId: "n1",
     random: seededRandom(1),
     // The machine that runs the tests may be busy.
     pressureLimits: { lagMs: Number.POSITIVE_INFINITY, waitMs: 1_000 },
+    ...options,
+  });
+  const server = createHttpServer(core, {
+    listen: { host: "127.0.0.1", port: 0 },
+    routes: [...nativeRoutes, ...(options.gateways ?? [])],
+    openapi: openApiDocument,
     ...options,
     timeouts: { headersMs: 120_000, bodyMs: 120_000, ...options.timeouts },
   });
@@ -68,6 +80,7 @@ export async function serveNothing(options: Partial<HttpServerOptions> = {}): Pr
   const ask: Served["ask"] = (method, target, asked = {}) => send(port, method, target, asked);
   return {
     member: new LocalMember(),
+    core,
     server,
     port,
     url,

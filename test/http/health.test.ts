@@ -3,12 +3,12 @@ import { errorCodes } from "../../src/lib/errors.ts";
 import { serve, serveNothing } from "./harness.ts";
 
 test("until a member runs, the process is live but not ready, and /v1 is unavailable, with the reasons", async () => {
-  const { get, server, ask } = await serveNothing();
+  const { get, core, ask } = await serveNothing();
   expect([(await get("/livez")).status, (await get("/readyz")).text]).toEqual([
     200,
     "[-]start the member is starting\n",
   ]);
-  server.setWaiting(["n2 at http://10.0.0.2:7501 does not answer", "n3 is not empty"]);
+  core.setWaiting(["n2 at http://10.0.0.2:7501 does not answer", "n3 is not empty"]);
   const ready = await get("/readyz");
   expect([ready.status, ready.text]).toEqual([
     503,
@@ -36,7 +36,7 @@ test("until a member runs, the process is live but not ready, and /v1 is unavail
 });
 
 test("/readyz is 200 when every check is ok, else 503 with a line for each check", async () => {
-  const { get, member, server } = await serve();
+  const { get, member, core } = await serve();
   expect([(await get("/readyz")).status, (await get("/readyz")).text]).toEqual([
     200,
     "[+]leader ok\n[+]server ok\n",
@@ -54,7 +54,7 @@ test("/readyz is 200 when every check is ok, else 503 with a line for each check
   const warned = await get("/readyz");
   expect([warned.status, warned.text]).toEqual([200, "[+]disk ok, but there is little room\n[+]server ok\n"]);
   member.checks = [];
-  server.setStopping();
+  core.setStopping();
   expect((await get("/readyz")).text).toBe("[-]server the server is stopping\n");
   expect((await get("/livez")).status).toBe(200);
 });
@@ -74,10 +74,10 @@ test("metrics have the checks of /readyz", async () => {
 });
 
 test("HAProxy's default check, OPTIONS / over HTTP/1.0, gets the readiness of the member", async () => {
-  const { raw, server } = await serve();
+  const { raw, core } = await serve();
   const check = (): Promise<string> => raw("OPTIONS / HTTP/1.0\r\n\r\n");
   expect(await check()).toMatch(/^HTTP\/1\.1 200 [^]*\[\+\]server ok\n$/);
-  server.setStopping();
+  core.setStopping();
   expect(await check()).toMatch(/^HTTP\/1\.1 503 [^]*\[-\]server /);
 });
 

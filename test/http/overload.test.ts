@@ -3,7 +3,7 @@
 import type { IncomingMessage } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import { Admission, defaultAdmissionLimits } from "../../src/serving/overload/admission.ts";
-import { endpoints, pathsOf } from "../../src/http/endpoints.ts";
+import { endpoints, nativeRoutes, pathsOf } from "../../src/http/endpoints.ts";
 import { priorityOf } from "../../src/ports/admission-gate.ts";
 import { routing } from "../../src/ports/routing.ts";
 import { priorities, type Priority } from "../../src/serving/policy.ts";
@@ -12,11 +12,10 @@ import type { Exchange } from "../../src/ports/exchange.ts";
 import { nextLevel, Pressure, pressureMax } from "../../src/serving/overload/pressure.ts";
 import { renewAfterMs } from "../../src/http/schema/render.ts";
 import { seededRandom } from "../support/random.ts";
-import type { HttpServerOptions } from "../../src/ports/http-server.ts";
 import { dial, statusesIn } from "./dial.ts";
-import { open, serve, until, type Served } from "./harness.ts";
+import { open, serve, until, type Served, type ServeOptions } from "./harness.ts";
 
-const find = routing(endpoints);
+const find = routing(nativeRoutes);
 const priorityAt = (method: string, url: string): Priority =>
   priorityOf({ method, url } as IncomingMessage, find({ method, url }));
 
@@ -188,7 +187,7 @@ test("reads that wait for a revision have places of their own", async () => {
   expect((await get("/v1/services/web/instances?minRevision=0")).status).toBe(200);
 });
 
-const refusing: Partial<HttpServerOptions> = {
+const refusing: ServeOptions = {
   admissionLimits: { ...defaultAdmissionLimits, servedAnyway: 0 },
 };
 
@@ -220,7 +219,7 @@ test("a refusal under overload comes at once, without waiting for the body, and 
 
 test("under load clients renew less often, but early enough for a second try within the TTL", () => {
   const pace = (load: number, random: number): number =>
-    renewAfterMs(30_000, { random: () => random, load: () => load });
+    renewAfterMs(30_000, { random: () => random, overload: { pressure: { load } } });
   expect([pace(0, 0), pace(0, 1), pace(0.5, 0), pace(1, 0), pace(1, 1)]).toEqual([
     10_000, 8_000, 12_499, 15_000, 12_000,
   ]);

@@ -92,8 +92,8 @@ test("a connection that ends after its instances were deregistered is not logged
   ]);
   await served.ask("DELETE", "/v1/services/web/instances/a");
   outgoing.destroy();
-  await until(() => logged.some((fields) => "connection" in fields));
-  expect(logged.filter((fields) => "connection" in fields)).toMatchObject([{ instances: 1 }]);
+  await until(() => logged.some((fields) => "instances" in fields));
+  expect(logged.filter((fields) => "instances" in fields)).toMatchObject([{ instances: 1 }]);
 });
 
 test("the end of the request body counts as the end of the client", async () => {

@@ -1,31 +1,38 @@
 import type { ServerResponse } from "node:http";
 import { PassThrough, Writable } from "node:stream";
-import { expect, onTestFinished, test, vi } from "vitest";
-import { defaultWatchLimits, WatchHub, type WatchLimits } from "../../src/http/watch/hub.ts";
-import { Metrics } from "../../src/observability/metrics.ts";
+import { expect, test, vi } from "vitest";
+import { WatchHub } from "../../src/http/watch/hub.ts";
+import type { MemberCore } from "../../src/serving/core.ts";
+import type { WatchLimits } from "../../src/serving/limits.ts";
+import { policies } from "../../src/serving/policy.ts";
 import { register } from "../support/commands.ts";
-import { LocalMember } from "../support/local-member.ts";
+import { anArrival, localCore } from "../support/local-core.ts";
 
 const filter = { namespace: "default", services: ["web"], prefixes: [] };
 
-function aHub(limits: Partial<WatchLimits> = {}): { readonly hub: WatchHub; readonly member: LocalMember } {
-  const member = new LocalMember();
-  const hub = new WatchHub(
-    member,
-    { ...defaultWatchLimits, ...limits },
-    new Metrics({ member: "n1", version: "0.0.0-test" }),
-  );
-  onTestFinished(() => hub.stop(() => 0));
-  return { hub, member };
+function aHub(watchLimits: Partial<WatchLimits> = {}) {
+  const { core, member } = localCore({ watchLimits });
+  core.shared(WatchHub);
+  return { core, member };
+}
+
+/** Subscribes now. Returns the function that opens the watch. */
+function subscribe(core: MemberCore, output: Writable): (afterRevision: number | null) => void {
+  const subscription = core.identify(anArrival(output), policies.listServices).subscribe();
+  // The stream only uses what every writable has.
+  const response = output as unknown as ServerResponse;
+  return (afterRevision) =>
+    core.shared(WatchHub).open(subscription, response, filter, "ndjson", afterRevision);
 }
 
 /** Opens a watch in this turn of the event loop. Returns what it has been sent so far, as "revision type". */
-function watch(hub: WatchHub, afterRevision: number | null): () => string[] {
+function watch(core: MemberCore, afterRevision: number | null, meanwhile = (): void => {}): () => string[] {
   const output = new PassThrough();
   let text = "";
   output.setEncoding("utf8").on("data", (chunk: string) => (text += chunk));
-  // The stream only uses what every writable has.
-  hub.open(output as unknown as ServerResponse, filter, "ndjson", afterRevision);
+  const open = subscribe(core, output);
+  meanwhile();
+  open(afterRevision);
   return () =>
     text
       .split("\n")
@@ -39,13 +46,13 @@ const delivered = async (): Promise<void> => {
 };
 
 test("a watch that opens between a change and its delivery gets the change once", async () => {
-  const { hub, member } = aHub();
-  const before = watch(hub, null);
+  const { core, member } = aHub();
+  const before = watch(core, null);
   member.commit(register("a"));
-  const fresh = watch(hub, null);
-  const resumed = watch(hub, 0);
+  const fresh = watch(core, null);
+  const resumed = watch(core, 0);
   member.commit(register("b"));
-  const late = watch(hub, null);
+  const late = watch(core, null);
   await delivered();
   expect(before()).toEqual(["0 snapshot", "1 put", "2 put"]);
   expect(fresh()).toEqual(["1 snapshot", "2 put"]);
@@ -54,8 +61,8 @@ test("a watch that opens between a change and its delivery gets the change once"
 });
 
 test("changes of one turn of the event loop reach a stream together, in order", async () => {
-  const { hub, member } = aHub();
-  const watching = watch(hub, null);
+  const { core, member } = aHub();
+  const watching = watch(core, null);
   for (let i = 0; i < 20; i += 1) member.commit(register(`i${i}`));
   expect(watching()).toEqual(["0 snapshot"]);
   await delivered();
@@ -63,13 +70,13 @@ test("changes of one turn of the event loop reach a stream together, in order", 
 });
 
 test("very many streams are written in several turns, and each still gets every change once and in order", async () => {
-  const { hub, member } = aHub({ syncEveryMs: 1 });
-  const watches = Array.from({ length: 1_200 }, () => watch(hub, null));
+  const { core, member } = aHub({ syncEveryMs: 1 });
+  const watches = Array.from({ length: 1_200 }, () => watch(core, null));
   for (const id of ["a", "b", "c"]) {
     member.commit(register(id));
     await new Promise((resolve) => setImmediate(resolve));
   }
-  const late = watch(hub, null);
+  const late = watch(core, null);
   member.commit(register("d"));
   await vi.waitFor(() => expect(late()).toContain("4 put"));
   await delivered();
@@ -79,8 +86,8 @@ test("very many streams are written in several turns, and each still gets every 
 });
 
 test("a stream misses nothing when the member does not report a change", async () => {
-  const { hub, member } = aHub();
-  const watching = watch(hub, null);
+  const { core, member } = aHub();
+  const watching = watch(core, null);
   await delivered();
   member.isSilent = true;
   member.commit(register("a"));
@@ -92,8 +99,8 @@ test("a stream misses nothing when the member does not report a change", async (
 });
 
 test("watches follow at once when the member installs a snapshot", async () => {
-  const { hub, member } = aHub();
-  const watching = watch(hub, null);
+  const { core, member } = aHub();
+  const watching = watch(core, null);
   member.isSilent = true;
   member.commit(register("a"));
   member.isSilent = false;
@@ -103,8 +110,8 @@ test("watches follow at once when the member installs a snapshot", async () => {
 });
 
 test("watches follow at once when a snapshot is installed right after a change", async () => {
-  const { hub, member } = aHub();
-  const watching = watch(hub, null);
+  const { core, member } = aHub();
+  const watching = watch(core, null);
   member.commit(register("a"));
   member.isSilent = true;
   member.commit(register("b"));
@@ -115,8 +122,8 @@ test("watches follow at once when a snapshot is installed right after a change",
 });
 
 test("watches get changes that the member did not report between two others", async () => {
-  const { hub, member } = aHub();
-  const watching = watch(hub, null);
+  const { core, member } = aHub();
+  const watching = watch(core, null);
   member.commit(register("a"));
   member.isSilent = true;
   member.commit(register("b"));
@@ -128,8 +135,8 @@ test("watches get changes that the member did not report between two others", as
 });
 
 test("a watch that missed more than missedChangesMax gets a snapshot", async () => {
-  const { hub, member } = aHub({ missedChangesMax: 3 });
-  const watching = watch(hub, null);
+  const { core, member } = aHub({ missedChangesMax: 3 });
+  const watching = watch(core, null);
   const miss = async (ids: readonly string[]): Promise<void> => {
     member.isSilent = true;
     for (const id of ids) member.commit(register(id));
@@ -143,22 +150,22 @@ test("a watch that missed more than missedChangesMax gets a snapshot", async () 
 });
 
 test("a member that stops right after a change does not send its clients back to an older revision", async () => {
-  const { hub, member } = aHub();
-  const before = watch(hub, null);
+  const { core, member } = aHub();
+  const before = watch(core, null);
   member.commit(register("a"));
-  const fresh = watch(hub, null);
-  hub.stop(() => 0);
+  const fresh = watch(core, null);
+  core.stop();
   await delivered();
   expect(before()).toEqual(["0 snapshot", "0 goaway"]);
   expect(fresh()).toEqual(["1 snapshot", "1 goaway"]);
 });
 
 test("a large snapshot waits in the registry for a client that reads slowly, and arrives whole", async () => {
-  const { hub, member } = aHub();
+  const { core, member } = aHub();
   for (let i = 0; i < 2_000; i += 1) member.commit(register(`i${i}`, { version: "1".padEnd(60, "0") }));
   await delivered();
   const output = new PassThrough();
-  hub.open(output as unknown as ServerResponse, filter, "ndjson", null);
+  subscribe(core, output)(null);
   expect(output.writableLength + output.readableLength).toBeLessThan(200_000);
   member.commit(register("later"));
   let text = "";
@@ -174,21 +181,20 @@ test("a large snapshot waits in the registry for a client that reads slowly, and
 });
 
 test("of clients that read nothing, the longest silent are disconnected when too much waits for them", async () => {
-  const { hub, member } = aHub({ unreadBytesMax: 100_000, syncEveryMs: 1 });
+  const { core, member } = aHub({ unreadBytesMax: 100_000, syncEveryMs: 1 });
   for (let i = 0; i < 500; i += 1) member.commit(register(`i${i}`, { version: "1".padEnd(60, "0") }));
   // They never say that they have taken a write.
   const outputs = Array.from({ length: 3 }, () => new Writable({ write: () => {} }));
-  for (const output of outputs) hub.open(output as unknown as ServerResponse, filter, "ndjson", null);
+  for (const output of outputs) subscribe(core, output)(null);
   while (outputs.filter(({ destroyed }) => destroyed).length < 2) await delivered();
   expect(outputs[2]!.destroyed).toBe(false);
 });
 
 test("a watch that waited for a revision while the member stopped is ended too", async () => {
-  const { hub, member } = aHub();
+  const { core, member } = aHub();
   member.commit(register("a"));
   await delivered();
-  hub.stop(() => 0);
-  const late = watch(hub, 0);
+  const late = watch(core, 0, () => core.stop());
   await delivered();
   expect(late()).toEqual(["1 put", "1 sync", "1 goaway"]);
 });

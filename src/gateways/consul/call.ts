@@ -13,7 +13,7 @@ import { timeouts } from "../../serving/timeouts.ts";
 import { problemKinds } from "../../ports/problem.ts";
 import type { ServerState } from "../../ports/server-state.ts";
 import { holdUntil } from "../../ports/hold-until.ts";
-import type { Changing } from "../../http/watch/hub.ts";
+import type { Changing } from "../../ports/legacy.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { answerOr, awaitLevel, openCall, queryOf, useToken, type GatewayCall } from "../call.ts";
 import { durationMs } from "./duration.ts";

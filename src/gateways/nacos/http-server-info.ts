@@ -5,7 +5,6 @@ import { json, text, type Answer } from "../../ports/answer.ts";
 import type { Route } from "../../ports/endpoint.ts";
 import type { Exchange } from "../../ports/exchange.ts";
 import type { ServerState } from "../../ports/server-state.ts";
-import { readinessOf } from "../../http/routes/health.ts";
 import { policies } from "../../serving/policy.ts";
 import { answerOr, gatewayRoute } from "../call.ts";
 import { parametersOf, refusal, success } from "./http-call.ts";
@@ -38,7 +37,7 @@ function probe(path: string, answer: (server: ServerState) => Answer): Route {
 /** Ready means the same as at `/readyz`. */
 function readiness(path: string, ready: Answer, notReady: (reason: string) => Answer): Route {
   return probe(path, (server) => {
-    const failed = readinessOf(server).find(({ ok }) => !ok);
+    const failed = server.core.readiness().find(({ ok }) => !ok);
     return failed === undefined ? ready : notReady(`${failed.name}: ${failed.detail}`);
   });
 }

@@ -11,7 +11,13 @@ import * as namespaces from "./http-namespaces.ts";
 import { serverInfoRoutes } from "./http-server-info.ts";
 import * as services from "./http-services.ts";
 
-const { readKeys, writeKeys, listEverything, writeInstances: write, keepInstances: keep } = policies;
+const {
+  readKeys,
+  writeKeys,
+  readCluster: listEverything,
+  writeInstances: write,
+  keepInstances: keep,
+} = policies;
 const read = { ...policies.readService, scope: "services in body" } as const;
 const list = { ...policies.listServices, scope: "services in body" } as const;
 

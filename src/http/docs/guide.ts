@@ -8,11 +8,10 @@ import { nameRule, serviceNameRule } from "../../lib/names.ts";
 import { registryLimits } from "../../registry/limits.ts";
 import { unknownStaleMs } from "../../replica/registry-member.ts";
 import { priorities } from "../../serving/policy.ts";
-import { defaultPresenceLimits } from "../presence/sessions.ts";
+import { defaultPresenceLimits, defaultWatchLimits } from "../../serving/limits.ts";
 import { bodyLimits } from "../../ports/body.ts";
 import { timeouts } from "../../serving/timeouts.ts";
 import { problemKinds, statusOf } from "../../ports/problem.ts";
-import { defaultWatchLimits } from "../watch/hub.ts";
 import { loadsMax } from "../watch/loads.ts";
 
 export interface GuideSection {

@@ -13,7 +13,11 @@ export const whoAmI: Endpoint = read({
   path: "/v1/whoami",
   summary: "What the token of this request may do. Without configured tokens everybody may do everything.",
   answers: [{ status: 200, description: "The rights.", schema: answers.caller }],
-  handle: ({ grant: { token } }) =>
+  handle: ({
+    caller: {
+      identity: { token },
+    },
+  }) =>
     json(200, {
       name: token?.name ?? null,
       rights: token?.rights ?? accessRights,
@@ -29,5 +33,5 @@ export const getActivity: Endpoint = server({
   summary:
     "What this member did in the last 15 minutes, in steps of 5 s. Registrations and expiries are those of the whole cluster, everything else is that of this member.",
   answers: [{ status: 200, description: "The steps, the oldest first.", schema: answers.activity }],
-  handle: ({ metrics }) => json(200, metrics.activity.recent()),
+  handle: ({ core }) => json(200, core.metrics.activity.recent()),
 });

@@ -7,13 +7,12 @@ import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
 import { body, bodyLimits } from "../../ports/body.ts";
 import { failureJson, successJson } from "../schema/render.ts";
-import { batch, toChanges, type BatchOperation } from "../schema/request-schemas.ts";
+import { batch, inNamespace, toChanges, type BatchOperation } from "../schema/request-schemas.ts";
 import { toDeclaration } from "../../serving/input/registration.ts";
-import { submit } from "../../serving/submit.ts";
 
 export const applyBatch: Endpoint = write({
   id: "applyBatch",
-  policy: policies.writeInstances,
+  policy: policies.writeInstance,
   method: "POST",
   path: "/v1/batch",
   summary:
@@ -24,15 +23,14 @@ export const applyBatch: Endpoint = write({
   ],
   errors: ["storage_full"],
   handle: async (call) => {
-    call.grant.mustReach(call.body.operations);
-    const operations = call.body.operations.map(toCommand);
-    const { results, revision } = await submit(call, { kind: "batch", operations });
+    const operations = call.body.operations.map((one) => toCommand(inNamespace(call, one)));
+    const { results, revision } = await call.write({ kind: "batch", operations });
     const rendered = results.map((result) => (result.ok ? successJson(result, call) : failureJson(result)));
     return json(200, { results: rendered.map(({ status, body }) => ({ status, ...body })), revision });
   },
 });
 
-function toCommand(operation: BatchOperation): Batch["operations"][number] {
+function toCommand(operation: BatchOperation & { readonly namespace: string }): Batch["operations"][number] {
   const { namespace, service, id } = operation;
   const key = { namespace, service, id };
   switch (operation.op) {

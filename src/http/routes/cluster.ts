@@ -5,7 +5,8 @@ import { pipeline } from "node:stream/promises";
 import { constants, createGzip } from "node:zlib";
 import type { Cluster, ClusterMember } from "../../diagnosis/cluster.ts";
 import { RollcallError } from "../../lib/errors.ts";
-import type { ClusterPicture, RegistryMember } from "../../replica/registry-member.ts";
+import type { Caller } from "../../serving/contract.ts";
+import type { ClusterPicture, MemberFacts } from "../../serving/member.ts";
 import { preferred } from "../../ports/accept.ts";
 import { json, type Answer } from "../../ports/answer.ts";
 import { read, write, type Endpoint } from "../../ports/endpoint.ts";
@@ -13,7 +14,6 @@ import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
 import { body, noBody, optionalBody } from "../../ports/body.ts";
 import { name } from "../../serving/input/schema-parts.ts";
-import type { RunningMember } from "../../ports/server-state.ts";
 import { leadership, newMember } from "../schema/request-schemas.ts";
 
 export const getCluster: Endpoint = read({
@@ -33,10 +33,11 @@ export const getHash: Endpoint = read({
   path: "/v1/cluster/hash",
   summary: "A hash of the replicated state. Members with the same `appliedIndex` have the same hash.",
   answers: [{ status: 200, description: "The hash.", schema: answers.stateHash }],
-  handle: async ({ member }) => {
+  handle: async ({ caller }) => {
+    const { member } = caller;
     const { raft } = await member.cluster();
     // Nothing is applied between these lines, so the hash belongs to the index.
-    const { registry } = member;
+    const { registry } = caller;
     return json(200, {
       member: member.id,
       appliedIndex: raft.appliedIndex,
@@ -57,11 +58,12 @@ export const addMember: Endpoint = write({
   body: body(newMember),
   answers: [{ status: 200, description: "The cluster with the new member.", schema: answers.cluster }],
   errors: ["conflict"],
-  handle: async ({ member, checks, body: { id, peerUrl, clientUrl }, options }) => {
-    await member
+  handle: async ({ caller, body: { id, peerUrl, clientUrl }, options }) => {
+    await caller
+      .operateCluster()
       .changeMembership({ kind: "addLearner", id, peerUrl, clientUrl }, options.timeoutMs)
-      .catch((error: unknown) => explainRefusal(error, member, id, `${id} is a member already`));
-    return clusterAnswer({ member, checks });
+      .catch((error: unknown) => explainRefusal(error, caller.member, id, `${id} is a member already`));
+    return clusterAnswer({ caller });
   },
 });
 
@@ -76,12 +78,15 @@ export const promoteMember: Endpoint = write({
   body: noBody,
   answers: [{ status: 200, description: "The cluster with the new voter.", schema: answers.cluster }],
   errors: ["conflict", "not_found"],
-  handle: async ({ member, checks, params: { id }, options }) => {
-    await mustBeMember(member, id);
-    await member
+  handle: async ({ caller, params: { id }, options }) => {
+    await mustBeMember(caller.member, id);
+    await caller
+      .operateCluster()
       .changeMembership({ kind: "promote", id }, options.timeoutMs)
-      .catch((error: unknown) => explainRefusal(error, member, id, `${id} is a voter already`, isVoter));
-    return clusterAnswer({ member, checks });
+      .catch((error: unknown) =>
+        explainRefusal(error, caller.member, id, `${id} is a voter already`, isVoter),
+      );
+    return clusterAnswer({ caller });
   },
 });
 
@@ -96,10 +101,10 @@ export const removeMember: Endpoint = write({
   body: noBody,
   answers: [{ status: 200, description: "The cluster without the member.", schema: answers.cluster }],
   errors: ["conflict", "not_found"],
-  handle: async ({ member, checks, params: { id }, options }) => {
-    await mustBeMember(member, id);
-    await member.changeMembership({ kind: "remove", id }, options.timeoutMs);
-    return clusterAnswer({ member, checks });
+  handle: async ({ caller, params: { id }, options }) => {
+    await mustBeMember(caller.member, id);
+    await caller.operateCluster().changeMembership({ kind: "remove", id }, options.timeoutMs);
+    return clusterAnswer({ caller });
   },
 });
 
@@ -114,10 +119,10 @@ export const transferLeadership: Endpoint = write({
   body: optionalBody(leadership),
   answers: [{ status: 200, description: "The new leader.", schema: answers.leader }],
   errors: ["conflict", "not_found"],
-  handle: async ({ member, body: { to }, options }) => {
-    if (to !== undefined) await mustBeMember(member, to);
-    await member.transferLeadership(to ?? null, options.timeoutMs);
-    return json(200, { leader: member.leader(), term: member.term() });
+  handle: async ({ caller, body: { to }, options }) => {
+    if (to !== undefined) await mustBeMember(caller.member, to);
+    await caller.operateCluster().transferLeadership(to ?? null, options.timeoutMs);
+    return json(200, { leader: caller.member.leader(), term: caller.member.term() });
   },
 });
 
@@ -132,7 +137,7 @@ export const compact: Endpoint = write({
   answers: [
     { status: 200, description: "The last index that the snapshot covers.", schema: answers.compacted },
   ],
-  handle: async ({ member }) => json(200, { index: await member.compact() }),
+  handle: async ({ caller }) => json(200, { index: await caller.operateCluster().compact() }),
 });
 
 export const backup: Endpoint = read({
@@ -144,8 +149,8 @@ export const backup: Endpoint = read({
   answers: [
     { status: 200, description: "The backup.", schema: null, mediaTypes: ["application/octet-stream"] },
   ],
-  handle: async ({ member, exchange }) => {
-    const bytes = await member.backup();
+  handle: async ({ caller, exchange }) => {
+    const bytes = await caller.operateCluster().backup();
     exchange.park();
     const isCompressed = preferred(exchange.request.headers["accept-encoding"], ["gzip"]) !== null;
     return {
@@ -170,7 +175,7 @@ export const backup: Endpoint = read({
  */
 async function explainRefusal(
   error: unknown,
-  member: RegistryMember,
+  member: MemberFacts,
   id: string,
   reason: string,
   holds: (picture: ClusterPicture, id: string) => boolean = () => true,
@@ -183,22 +188,19 @@ async function explainRefusal(
   throw new RollcallError("conflict", `${reason}. GET /v1/cluster shows every member.`, { cause: error });
 }
 
-async function mustBeMember(member: RegistryMember, id: string): Promise<void> {
+async function mustBeMember(member: MemberFacts, id: string): Promise<void> {
   const { members } = await member.cluster();
   if (members.some((one) => one.id === id)) return;
   const known = members.map((one) => one.id).join(", ");
   throw new RollcallError("not_found", `"${id}" is not a member of this cluster. Its members are ${known}.`);
 }
 
-async function clusterAnswer(running: Pick<RunningMember, "member" | "checks">): Promise<Answer> {
-  return json(200, await clusterFacts(running));
+async function clusterAnswer({ caller }: { readonly caller: Caller }): Promise<Answer> {
+  return json(200, await clusterFacts(caller));
 }
 
 /** The cluster as this member sees it. What it says about the other members comes from the leader. */
-export async function clusterFacts({
-  member,
-  checks,
-}: Pick<RunningMember, "member" | "checks">): Promise<Cluster> {
+export async function clusterFacts({ member, core }: Caller): Promise<Cluster> {
   const picture = await member.cluster();
   const { raft } = picture;
   return {
@@ -221,7 +223,7 @@ export async function clusterFacts({
       diskWriteMs: picture.health.get(id)?.writeMs ?? null,
       eventLoopLagMs: picture.health.get(id)?.lagMs ?? null,
     })),
-    checks: checks(),
+    checks: core.checks(),
   };
 }
 

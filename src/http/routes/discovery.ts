@@ -2,7 +2,7 @@
 
 import { joinNames } from "../../lib/names.ts";
 import { registryLimits } from "../../registry/limits.ts";
-import type { InstanceFilter } from "../../registry/view.ts";
+import type { InstanceFilter, ServiceSummary } from "../../registry/view.ts";
 import { json, type Answer } from "../../ports/answer.ts";
 import { read, type EndpointCall, type Endpoint } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
@@ -20,9 +20,8 @@ import { ifChangedHeader } from "../../ports/preconditions.ts";
 import { instanceJson, splitField } from "../schema/render.ts";
 import { serviceName, text } from "../../serving/input/schema-parts.ts";
 import { order } from "../schema/request-schemas.ts";
-import { holdUntil } from "../../ports/hold-until.ts";
 import { answerEncoded } from "./encoded-list.ts";
-import { ordered } from "../../serving/ordering.ts";
+import { ordered, Rotation } from "../../serving/ordering.ts";
 
 const query = {
   ...filterParameters,
@@ -63,7 +62,7 @@ export const discover: Endpoint = read({
   ],
   errors: ["overloaded"],
   handle: async (call) => {
-    const { member, namespace, params, query, level } = call;
+    const { caller, namespace, params, query, level } = call;
     checkOrder(query);
     const list: List = {
       namespace,
@@ -71,11 +70,14 @@ export const discover: Endpoint = read({
       filter: toFilter(query),
       limit: query.limit ?? null,
     };
-    const afterRevision = revisionIn(member.clusterId, query.afterRevision);
+    const afterRevision = revisionIn(caller.member.clusterId, query.afterRevision);
+    const summary = (): ServiceSummary => caller.registry.service(namespace, params.service);
     if (afterRevision !== null)
-      await holdUntil(call, { awaited: [list], waitMs: level.waitMs }, () => {
-        return member.registry.service(namespace, params.service).revision > afterRevision;
-      });
+      await caller.waitFor(
+        { awaited: [list], waitMs: level.waitMs },
+        () => summary().revision > afterRevision,
+      );
+    if (summary().instances.total === 0) caller.confirmAbsence();
     return query.order === "id" ? encodedList(call, list) : json(200, listJson(call, list, query));
   },
 });
@@ -88,8 +90,8 @@ export const explain: Endpoint = read({
   params: { service: serviceName },
   query: filterParameters,
   answers: [{ status: 200, description: "Every instance, with reasons.", schema: answers.explanation }],
-  handle: ({ member, namespace, params, query }) => {
-    const explained = member.registry.explain(namespace, params.service, toFilter(query));
+  handle: ({ caller, namespace, params, query }) => {
+    const explained = caller.registry.explain(namespace, params.service, toFilter(query));
     return json(200, { instances: withLimit(explained, query.limit ?? null) });
   },
 });
@@ -113,12 +115,12 @@ function checkOrder({ order, nearZone }: OrderQuery): void {
 
 /** The list in order of id is encoded once for each revision of the service. */
 function encodedList(call: EndpointCall, list: List): Answer {
-  const { revision } = call.member.registry.service(list.namespace, list.service);
+  const { revision } = call.caller.registry.service(list.namespace, list.service);
   return answerEncoded(call, listKey(list), revision, () => listJson(call, list, { order: "id" }));
 }
 
 function listJson(
-  { member: { registry }, rotation, random }: EndpointCall,
+  { caller: { registry, core } }: EndpointCall,
   list: List,
   { order, nearZone = "" }: OrderQuery,
 ): object {
@@ -127,8 +129,8 @@ function listJson(
   const instances = ordered(registry.instances(namespace, service, filter), {
     order,
     nearZone,
-    turn: () => rotation.turn(listKey(list)),
-    random,
+    turn: () => core.shared(Rotation).turn(listKey(list)),
+    random: core.random,
   });
   return {
     namespace,

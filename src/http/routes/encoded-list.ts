@@ -1,6 +1,7 @@
 /** Answers with a list that is encoded once for each revision. */
 
 import type { Answer } from "../../ports/answer.ts";
+import { encodedOnce } from "../../ports/answer-cache.ts";
 import type { EndpointCall } from "../../ports/endpoint.ts";
 import { clientHas } from "../../ports/preconditions.ts";
 
@@ -15,7 +16,7 @@ export function answerEncoded(
   list: () => object,
 ): Answer {
   const { request } = call.exchange;
-  const { body, etag, headers } = call.answers.answer(request, query, revision, () => JSON.stringify(list()));
+  const { body, etag, headers } = encodedOnce(call, query, revision, () => JSON.stringify(list()));
   // Clients and caches may keep it, but must ask each time whether it has changed.
   const all = { ...headers, ETag: etag, "Cache-Control": "no-cache" };
   if (clientHas(request, etag)) return { kind: "whole", status: 304, headers: all, content: null };

@@ -1,6 +1,6 @@
 /** What the process says about itself, whether or not a member runs in it yet. */
 
-import { readinessInWords, startChecks, type ReadinessCheck } from "../../diagnosis/member.ts";
+import { readinessInWords } from "../../diagnosis/member.ts";
 import { text } from "../../ports/answer.ts";
 import { server, type Endpoint } from "../../ports/endpoint.ts";
 import type { Exchange } from "../../ports/exchange.ts";
@@ -16,8 +16,8 @@ export const live: Endpoint = server({
   summary:
     "Whether the process works. It says nothing about the cluster, because a restart would not help that. If the disk has a problem, the text names it.",
   answers: [{ status: 200, description: "The process works.", schema: null, mediaTypes: plain }],
-  handle: ({ running }) => {
-    const disk = running?.member.readiness().find(({ name }) => name === "disk");
+  handle: ({ core }) => {
+    const disk = core.checks().find(({ name }) => name === "disk");
     return text(200, disk === undefined || disk.detail === "" ? "ok\n" : `ok, but ${disk.detail}\n`);
   },
 });
@@ -31,7 +31,7 @@ const readiness = {
   handle: (state: ServerState, _: unknown, { request }: Exchange) => {
     // A header instead of a query parameter, which an earlier release would refuse after a rollback.
     const isForReads = request.headers["rollcall-ready-for"] === "reads";
-    const checks = readinessOf(state).filter(({ name }) => !isForReads || name !== "leader");
+    const checks = state.core.readiness().filter(({ name }) => !isForReads || name !== "leader");
     return text(checks.every(({ ok }) => ok) ? 200 : 503, readinessInWords(checks));
   },
 } as const;
@@ -51,9 +51,3 @@ export const readyAtRoot: Endpoint = server({
   path: "/",
   summary: "The same as `GET /readyz`. HAProxy sends this unless its health check is configured.",
 });
-
-export function readinessOf({ running, waiting, isStopping }: ServerState): readonly ReadinessCheck[] {
-  if (running === null) return startChecks(waiting);
-  const stopping = { name: "server", ok: !isStopping, detail: isStopping ? "the server is stopping" : "" };
-  return [...running.checks(), stopping];
-}

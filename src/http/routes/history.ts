@@ -8,9 +8,15 @@ import { json } from "../../ports/answer.ts";
 import { read, type Endpoint } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
-import { badCursor, integerParameter, pageParameters, repeatable } from "../../ports/parameters.ts";
+import {
+  badCursor,
+  integerParameter,
+  namespaceParameter,
+  pageParameters,
+  repeatable,
+} from "../../ports/parameters.ts";
 import { historyJson } from "../schema/render.ts";
-import { name, oneOf, serviceName, text } from "../../serving/input/schema-parts.ts";
+import { oneOf, serviceName, text } from "../../serving/input/schema-parts.ts";
 
 const typeParameter = repeatable(oneOf(historyTypes), historyTypes.length)
   .optional()
@@ -29,10 +35,10 @@ export const listHistory: Endpoint = read({
     cursor: pageParameters.cursor,
   },
   answers: [{ status: 200, description: "One page, newest first.", schema: answers.history }],
-  handle: ({ member, namespace, params, query }) => {
+  handle: ({ caller, namespace, params, query }) => {
     const { id = null, type: types = historyTypes, limit, cursor } = query;
     // One more than asked for tells whether there is a next page.
-    const events = member.registry.history(namespace, params.service, {
+    const events = caller.registry.history(namespace, params.service, {
       id,
       types,
       beforeRevision: revisionIn(cursor),
@@ -61,15 +67,16 @@ export const listRecentEvents: Endpoint = read({
   path: "/v1/history",
   summary: "The newest events of all services in a namespace, such as the instances that expired last.",
   query: {
-    namespace: name.default("default"),
+    namespace: namespaceParameter,
     prefix: text(serviceNameChars, 0).default("").describe("Only services whose name begins like this."),
     type: typeParameter,
     limit: integerParameter(1, registryLimits.historyPerService).default(50).describe("The most events."),
     cursor: pageParameters.cursor,
   },
   answers: [{ status: 200, description: "One page, newest first.", schema: answers.recentEvents }],
-  handle: async ({ member: { registry }, query }) => {
-    const { namespace, prefix, type: types = historyTypes, limit, cursor } = query;
+  handle: async ({ caller, query }) => {
+    const { registry } = caller;
+    const { namespace = caller.namespace, prefix, type: types = historyTypes, limit, cursor } = query;
     // Events that come during the reading are left out: the services that have been read would lack theirs.
     const beforeRevision = revisionIn(cursor) ?? registry.revision + 1;
     const events = await recentEvents(registry, {

@@ -13,7 +13,6 @@ import { serviceName } from "../../serving/input/schema-parts.ts";
 import { drainRequest, instancePatch, toChanges } from "../schema/request-schemas.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { answerWith } from "./write-result.ts";
-import { submit } from "../../serving/submit.ts";
 
 const path = "/v1/services/{service}/instances/{id}";
 const params = { service: serviceName, id: serviceName };
@@ -42,7 +41,7 @@ export const register: Endpoint = write({
   ],
   errors: ["precondition_failed", "conflict", "storage_full"],
   handle: async (call) => {
-    const registered = await submit(call, {
+    const registered = await call.write({
       kind: "register",
       ...keyOf(call),
       declared: toDeclaration(call.body),
@@ -74,7 +73,7 @@ export const patch: Endpoint = write({
   errors: ["not_registered", "superseded", "precondition_failed", "storage_full"],
   handle: async (call) => {
     const { ifRevision } = preconditions(call.exchange.request, { takesIfNoneMatch: false });
-    const patched = await submit(call, {
+    const patched = await call.write({
       kind: "patch",
       ...keyOf(call),
       changes: toChanges(call.body),
@@ -98,7 +97,7 @@ export const deregister: Endpoint = write({
   errors: ["not_registered", "superseded"],
   handle: async (call) => {
     const { incarnation = null } = call.query;
-    return answerWith(call, await submit(call, { kind: "deregister", ...keyOf(call), incarnation }));
+    return answerWith(call, await call.write({ kind: "deregister", ...keyOf(call), incarnation }));
   },
 });
 
@@ -112,14 +111,15 @@ export const get: Endpoint = read({
   errors: ["not_registered"],
   handle: (call) => {
     const key = keyOf(call);
-    const instance = call.member.registry.instance(key);
+    const instance = call.caller.registry.instance(key);
+    if (instance === null) call.caller.confirmAbsence();
     if (instance === null)
       throw new RollcallError(
         "not_registered",
         `No instance "${key.id}" of service "${key.service}" is registered in namespace "${key.namespace}".`,
       );
     const { revision } = instance;
-    const body = { instance: singleInstanceJson(call.member, instance), revision };
+    const body = { instance: singleInstanceJson(call.caller, instance), revision };
     return json(200, body, { ETag: revisionTag(revision) });
   },
 });
@@ -138,7 +138,7 @@ export const drain: Endpoint = write({
   errors: ["not_registered", "superseded", "storage_full"],
   handle: async (call) => {
     const { reason, waitMs } = call.body;
-    const { revision } = await submit(call, {
+    const { revision } = await call.write({
       kind: "patch",
       ...keyOf(call),
       changes: { status: "draining" },
@@ -146,7 +146,7 @@ export const drain: Endpoint = write({
       ifRevision: null,
       ...(reason === undefined ? {} : { reason }),
     });
-    const waitingFor = await call.member.awaitWatches(revision, waitMs);
+    const waitingFor = await call.caller.awaitSubscribers(revision, waitMs);
     if (waitingFor.length === 0) return json(200, { revision, propagated: true });
     return json(200, { revision, propagated: false, waitingFor });
   },

@@ -21,10 +21,10 @@ export const getLeases: Endpoint = read({
       .describe("An instance. Those that are not registered are left out."),
   },
   answers: [{ status: 200, description: "The leases, by id.", schema: answers.leases }],
-  handle: ({ member, namespace, params: { service }, query }) => {
-    const now = member.clusterNow();
+  handle: ({ caller, namespace, params: { service }, query }) => {
+    const now = caller.member.clusterNow();
     const leases = query.id.flatMap((id) => {
-      const deadline = member.registry.deadline({ namespace, service, id });
+      const deadline = caller.registry.deadline({ namespace, service, id });
       return deadline === null ? [] : [[id, Math.max(0, Math.round(deadline - now))] as const];
     });
     return json(200, { leases: Object.fromEntries(leases) });

@@ -9,33 +9,33 @@ import type { RegistryView } from "../../registry/view.ts";
 import { text } from "../../ports/answer.ts";
 import { server, type Endpoint } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
-import type { ServerState } from "../../ports/server-state.ts";
+import type { Core } from "../../serving/contract.ts";
+import { allServices } from "../../serving/rights.ts";
 import { clusterFacts } from "./cluster.ts";
-import { readinessOf } from "./health.ts";
 
 export const metrics: Endpoint = server({
   id: "metrics",
   policy: policies.inspectMember,
   path: "/metrics",
   summary:
-    "Metrics of this member, for Prometheus. Those of single services are only for tokens without a limit.",
+    "Metrics of this member, for Prometheus. Those of single services are only for tokens that cover all services.",
   answers: [
     { status: 200, description: "Prometheus text format.", schema: null, mediaTypes: ["text/plain"] },
   ],
-  handle: async (state, _, __, { isLimited }) => {
-    const { metrics: ofMember, running, memberId } = state;
-    const services = running === null ? [] : await measured(running.member.registry);
-    const problems = [...(await problemsOfMembers(state)), ...services.flatMap((one) => one.problems)];
+  handle: async ({ core }, _, __, caller) => {
+    const { metrics: ofMember, member, memberId } = core;
+    const services = member === null ? [] : await measured(core.own.registry);
+    const problems = [...(await problemsOfMembers(core)), ...services.flatMap((one) => one.problems)];
     const parts = [await ofMember.render(problems)];
-    if (!isLimited) parts.push(await renderServices(memberId, services));
+    if (caller.rights.sees(allServices)) parts.push(await renderServices(memberId, services));
     return text(200, parts.join("\n"), ofMember.contentType);
   },
 });
 
-async function problemsOfMembers(state: ServerState): Promise<readonly Verdict[]> {
-  const { running, memberId } = state;
-  if (running !== null) return problemsSeenByOne(await clusterFacts(running), running.member.staleMs());
-  return readinessOf(state).map((check) => onCheck(memberId, check));
+async function problemsOfMembers(core: Core): Promise<readonly Verdict[]> {
+  const { member, memberId } = core;
+  if (member !== null) return problemsSeenByOne(await clusterFacts(core.own), member.staleMs());
+  return core.readiness().map((check) => onCheck(memberId, check));
 }
 
 /** There may be 100,000 services, so other work gets its turn after so many. */

@@ -1,19 +1,19 @@
 /**
  * Opens a connection that keeps instances registered for as long as it lives. What happens on it is in
- * `presence/sessions.ts`.
+ * `presence/session.ts`.
  */
 
 import { RollcallError } from "../../lib/errors.ts";
 import { write, type Endpoint } from "../../ports/endpoint.ts";
 import { ClientGone, type Exchange } from "../../ports/exchange.ts";
 import { policies } from "../../serving/policy.ts";
+import { PresenceSession } from "../presence/session.ts";
 import { firstOf, linesOf } from "../presence/lines.ts";
 import * as answers from "../schema/answer-schemas.ts";
 import { bodyLimits, streamedBody } from "../../ports/body.ts";
 import { parseJson, parseWith } from "../../serving/input/json.ts";
 import { preview } from "../../serving/input/invalid.ts";
-import { presence } from "../schema/request-schemas.ts";
-import { submit } from "../../serving/submit.ts";
+import { inNamespace, presence } from "../schema/request-schemas.ts";
 
 const ndjson = "application/x-ndjson";
 
@@ -21,7 +21,7 @@ export const attachPresence: Endpoint = write({
   id: "attachPresence",
   // As high as renewals: when a member dies, all its clients come at once, and an instance whose client is
   // refused may expire.
-  policy: policies.keepInstances,
+  policy: policies.keepInstance,
   method: "POST",
   path: "/v1/presence",
   summary:
@@ -39,25 +39,27 @@ export const attachPresence: Endpoint = write({
     },
   ],
   errors: ["unsupported_media_type", "too_large"],
-  handle: async (call) => {
-    const { exchange, grant, options } = call;
+  handle: async ({ caller, exchange, options, bodyMs }) => {
     checkMediaType(exchange);
-    call.presence.takePlace(exchange.response);
-    const lines = linesOf(exchange, bodyLimits.bulkBytesMax, call.bodyMemory.high);
+    const subscription = caller.subscribe({ kind: "presence" });
+    const lines = linesOf(exchange, bodyLimits.bulkBytesMax, caller.core.overload.bodyMemory("high"));
     exchange.response.once("finish", () => void dropRest(exchange, lines));
-    const first = parseWith(presence, parseJson(await firstOf(lines, call.bodyMs)));
-    const { instances, lingerMs, renewedBy } = first;
-    grant.mustReach(instances);
-    const { connection, attached } = await submit(
-      // Each connection gets a number of its own. With a repeated key two would share one, and the older
-      // could break the newer.
-      { ...call, options: { ...options, idempotencyKey: null } },
+    const first = parseWith(presence, parseJson(await firstOf(lines, bodyMs)));
+    const { lingerMs, renewedBy } = first;
+    const instances = first.instances.map((key) => inNamespace(caller, key));
+    const { connection, attached } = await caller.write(
       { kind: "presence", change: "attach", instances, connection: 0, lingerMs },
+      // Each connection gets a number of its own. With a repeated key two would share one, and the older could break
+      // the newer.
+      { timeoutMs: options.timeoutMs },
     );
     const present = instances.filter((_, i) => attached[i] === true);
     const attachment = { connection, instances: present, lingerMs, renewedBy };
+    const follow = (): void =>
+      void new PresenceSession(subscription, exchange.response, attachment).follow(lines);
+    // The client may have gone while its attachment was committed.
     if (exchange.response.destroyed) {
-      call.presence.start(exchange.response, attachment);
+      follow();
       throw new ClientGone();
     }
     return {
@@ -65,11 +67,9 @@ export const attachPresence: Endpoint = write({
       mediaType: ndjson,
       headers: { "Cache-Control": "no-cache, no-transform", "X-Accel-Buffering": "no" },
       open: (response) => {
-        exchange.park();
         response.write(`${JSON.stringify({ type: "attached", connection, attached })}\n`);
-        if (present.length === 0) return void response.end();
-        const session = call.presence.start(response, attachment);
-        if (renewedBy === "member") void session.follow(lines);
+        if (present.length === 0) response.end();
+        else follow();
       },
     };
   },

@@ -2,7 +2,7 @@
 
 import type { ErrorCode } from "../../lib/errors.ts";
 import { registryLimits } from "../../registry/limits.ts";
-import type { Renewal, RenewalResult } from "../../replica/registry-member.ts";
+import type { Renewal, RenewalResult } from "../../serving/member.ts";
 import { json } from "../../ports/answer.ts";
 import { keyOf, write, type Endpoint } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
@@ -11,7 +11,7 @@ import { body, bodyLimits, optionalBody } from "../../ports/body.ts";
 import { leftAfterRenewalMs, renewAfterMs, renewedJson } from "../schema/render.ts";
 import { serviceName } from "../../serving/input/schema-parts.ts";
 import { renewal, renewals } from "../schema/request-schemas.ts";
-import { renew, renewalError, type FailedRenewal } from "../../serving/submit.ts";
+import { renewalError, type FailedRenewal } from "../../serving/member.ts";
 
 export const renewOne: Endpoint = write({
   id: "renewInstance",
@@ -27,13 +27,13 @@ export const renewOne: Endpoint = write({
   handle: async (call) => {
     const { incarnation = null, status = null, load } = call.body;
     const renewal = { key: keyOf(call), incarnation, status, loadPercent: percent(load) };
-    return json(200, renewedJson(await renew(call, renewal), call));
+    return json(200, renewedJson(await call.caller.renew(renewal, call.options.timeoutMs), call));
   },
 });
 
 export const renewMany: Endpoint = write({
   id: "renewInstances",
-  policy: policies.keepInstances,
+  policy: policies.keepInstance,
   method: "POST",
   path: "/v1/renewals",
   summary: "Renew many leases. There is one result for each, in order.",
@@ -41,16 +41,15 @@ export const renewMany: Endpoint = write({
   body: body(renewals, { bytesMax: bodyLimits.bulkBytesMax }),
   answers: [{ status: 200, description: "The result of each renewal.", schema: answers.renewalResults }],
   handle: async (call) => {
-    call.grant.mustReach(call.body.renewals);
     const renewals = call.body.renewals.map(
-      ({ namespace, service, id, incarnation = null, load }): Renewal => ({
+      ({ namespace = call.namespace, service, id, incarnation = null, load }): Renewal => ({
         key: { namespace, service, id },
         incarnation,
         status: null,
         loadPercent: percent(load),
       }),
     );
-    const results = await call.member.renew(renewals, call.options.timeoutMs);
+    const results = await call.caller.renewAll(renewals, call.options.timeoutMs);
     const failure = commonFailure(results);
     if (failure !== null) throw renewalError(failure);
     const expiresInMs = (ttlMs: number): number => leftAfterRenewalMs(ttlMs, call);
@@ -60,7 +59,7 @@ export const renewMany: Endpoint = write({
           ? { ok: true, expiresInMs: expiresInMs(result.ttlMs), incarnation: result.incarnation }
           : { ok: false, code: result.code, detail: result.detail },
       ),
-      renewAfterMs: renewAfterMs(shortestTtlMs(results), call),
+      renewAfterMs: renewAfterMs(shortestTtlMs(results), call.caller.core),
     });
   },
 });

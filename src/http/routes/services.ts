@@ -11,7 +11,6 @@ import { serviceJson } from "../schema/render.ts";
 import { serviceName, text } from "../../serving/input/schema-parts.ts";
 import { ifChangedHeader } from "../../ports/preconditions.ts";
 import { answerWith } from "./write-result.ts";
-import { submit } from "../../serving/submit.ts";
 import { answerEncoded } from "./encoded-list.ts";
 
 export const listServices: Endpoint = read({
@@ -35,7 +34,7 @@ export const listServices: Endpoint = read({
   ],
   handle: (call) => {
     const { prefix, limit, cursor } = call.query;
-    const { registry } = call.member;
+    const { registry } = call.caller;
     const { revision } = registry;
     const after = nameIn(cursor);
     // Forgetting a service is no change that watches tell, so it has no revision.
@@ -61,23 +60,20 @@ export const removeService: Endpoint = write({
   errors: ["not_found", "conflict"],
   handle: async (call) => {
     const { namespace, params } = call;
-    return answerWith(
-      call,
-      await submit(call, { kind: "removeService", namespace, service: params.service }),
-    );
+    return answerWith(call, await call.write({ kind: "removeService", namespace, service: params.service }));
   },
 });
 
 export const listNamespaces: Endpoint = read({
   id: "listNamespaces",
-  policy: policies.listEverything,
+  policy: policies.listServices,
   path: "/v1/namespaces",
   summary: "The namespaces, sorted by name.",
   query: pageParameters,
   answers: [{ status: 200, description: "One page.", schema: answers.namespaces }],
-  handle: ({ member, query: { limit, cursor } }) => {
+  handle: ({ caller, query: { limit, cursor } }) => {
     const after = nameIn(cursor);
-    const rows = member.registry.namespaces().filter(({ name }) => after === null || name > after);
+    const rows = caller.registry.namespaces().filter(({ name }) => after === null || name > after);
     return json(200, pageOf("namespaces", rows, limit));
   },
 });

@@ -9,7 +9,6 @@ import { settingsJson } from "../schema/render.ts";
 import { serviceName } from "../../serving/input/schema-parts.ts";
 import { override, settingsChange, toSettings } from "../schema/request-schemas.ts";
 import { answerWith } from "./write-result.ts";
-import { submit } from "../../serving/submit.ts";
 
 const settingsPath = "/v1/services/{service}/settings";
 const overridePath = "/v1/services/{service}/instances/{id}/override";
@@ -21,7 +20,7 @@ export const getSettings: Endpoint = read({
   summary: "The settings of a service.",
   params: { service: serviceName },
   answers: [{ status: 200, description: "All settings.", schema: answers.serviceSettings }],
-  handle: ({ member: { registry }, namespace, params }) =>
+  handle: ({ caller: { registry }, namespace, params }) =>
     json(200, {
       settings: settingsJson(registry.settings(namespace, params.service)),
       revision: registry.revision,
@@ -41,7 +40,7 @@ export const putSettings: Endpoint = write({
   handle: async (call) => {
     const { namespace, params, body } = call;
     const command = { namespace, service: params.service, changes: toSettings(body) };
-    return answerWith(call, await submit(call, { kind: "setSettings", ...command }));
+    return answerWith(call, await call.write({ kind: "setSettings", ...command }));
   },
 });
 
@@ -66,7 +65,7 @@ export const putOverride: Endpoint = write({
   handle: async (call) => {
     const { weight = null, tags = null, status = null, reason, endsInMs = null } = call.body;
     const override = { weight, tags, status, reason, endsInMs };
-    return answerWith(call, await submit(call, { kind: "setOverride", ...keyOf(call), override }));
+    return answerWith(call, await call.write({ kind: "setOverride", ...keyOf(call), override }));
   },
 });
 
@@ -88,5 +87,5 @@ export const deleteOverride: Endpoint = write({
   ],
   errors: ["not_registered"],
   handle: async (call) =>
-    answerWith(call, await submit(call, { kind: "setOverride", ...keyOf(call), override: null })),
+    answerWith(call, await call.write({ kind: "setOverride", ...keyOf(call), override: null })),
 });

@@ -38,11 +38,11 @@ export const usage = z
 
 export const getUsage: Endpoint = read({
   id: "getUsage",
-  policy: policies.listEverything,
+  policy: policies.readCluster,
   path: "/v1/usage",
   summary: `Who stores most: the ${listedMax} largest namespaces, tokens, services and prefixes of keys.`,
   answers: [{ status: 200, description: "Each list has the largest first.", schema: usage }],
-  handle: async ({ member: { registry } }) =>
+  handle: async ({ caller: { registry } }) =>
     json(200, {
       instanceBytes: registry.usage.instanceBytes,
       keyBytes: registry.keyBytes,

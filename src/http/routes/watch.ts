@@ -7,8 +7,10 @@ import type { Exchange } from "../../ports/exchange.ts";
 import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
-import { repeatable, revisionCursor, revisionIn } from "../../ports/parameters.ts";
-import { name, serviceName, text } from "../../serving/input/schema-parts.ts";
+import { namespaceParameter, repeatable, revisionCursor, revisionIn } from "../../ports/parameters.ts";
+import { serviceName, text } from "../../serving/input/schema-parts.ts";
+import { coveredBy } from "../watch/filter.ts";
+import { WatchHub } from "../watch/hub.ts";
 import { mediaTypes, type WatchFormat } from "../watch/frames.ts";
 
 /** How many services and prefixes one watch may name. */
@@ -28,7 +30,7 @@ export const watchServices: Endpoint = watch({
       .describe(
         "Watch all services whose name begins like this. Without `service` and `prefix`: the whole namespace.",
       ),
-    namespace: name.default("default"),
+    namespace: namespaceParameter,
     afterRevision: revisionCursor
       .optional()
       .describe(
@@ -45,26 +47,23 @@ export const watchServices: Endpoint = watch({
     },
   ],
   errors: ["revision_not_reached", "overloaded"],
-  handle: async ({ member, hub, exchange, query }) => {
+  handle: async ({ caller, exchange, query }) => {
+    const { core, member } = caller;
     const format = formatFor(exchange);
     const cursor = query.afterRevision ?? lastEventId(exchange.request.headers["last-event-id"]);
     const afterRevision = revisionIn(member.clusterId, cursor);
-    hub.takePlace(exchange.response);
-    exchange.park();
+    const { namespace = caller.namespace, service: services = [], prefix: prefixes = [] } = query;
+    const filter = coveredBy(caller, { namespace, services, prefixes });
+    // Each `sync` event tells the client how old its data is.
+    const subscription = caller.subscribe({ staysWithoutLeader: true });
     // The client may come from a member that was further ahead. It must not get anything older than it has.
-    await member.read({
-      consistency: "local",
-      minRevision: afterRevision,
-      waitMs: hub.behindWaitMs,
-      maxStaleMs: null,
-    });
-    const { namespace, service: services = [], prefix: prefixes = [] } = query;
+    await caller.read({ minRevision: afterRevision, waitMs: core.limits.watch.behindWaitMs });
     return {
       kind: "stream",
       mediaType: mediaTypes[format],
       // Proxies must neither compress nor buffer events.
       headers: { "Cache-Control": "no-cache, no-transform", "X-Accel-Buffering": "no" },
-      open: (response) => hub.open(response, { namespace, services, prefixes }, format, afterRevision),
+      open: (response) => core.shared(WatchHub).open(subscription, response, filter, format, afterRevision),
     };
   },
 });

@@ -5,7 +5,7 @@ import type { Failure } from "../../state/failure.ts";
 import type { RegistrySuccess } from "../../registry/commands.ts";
 import { effective, type Instance, type Override, type ServiceSettings } from "../../registry/model.ts";
 import type { HistoryEvent, ServiceSummary } from "../../registry/view.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
 import { problemKinds } from "../../ports/problem.ts";
 
 type Json = Readonly<Record<string, unknown>>;
@@ -55,11 +55,11 @@ function overridden(
 }
 
 /** An instance in an answer of its own. It also has the times that are left, as this member sees them. */
-export function singleInstanceJson(member: RegistryMember, instance: Instance): Json {
+export function singleInstanceJson({ member, registry }: Caller, instance: Instance): Json {
   const shown = instanceJson(instance);
   const endsAt = instance.override?.endsAt ?? null;
-  const expiresAt = member.registry.deadline(instance);
-  const load = member.registry.load(instance);
+  const expiresAt = registry.deadline(instance);
+  const load = registry.load(instance);
   return {
     ...shown,
     ...(endsAt !== null && {
@@ -114,20 +114,19 @@ const renewalStretch = 1 / 2;
 
 /** What an answer to a write needs beside the result. */
 export interface RenderContext {
-  readonly member: RegistryMember;
-  /** In [0, 1). */
-  readonly random: () => number;
-  /** In [0, 1]: how far clients should slow down. */
-  readonly load: () => number;
+  readonly caller: Caller;
   readonly exchange: { readonly startedAtMs: number };
 }
 
 /** When to renew next, in milliseconds from now. */
 export function renewAfterMs(
   ttlMs: number,
-  { random, load }: Pick<RenderContext, "random" | "load">,
+  {
+    random,
+    overload,
+  }: Pick<Core, "random"> & { readonly overload: { readonly pressure: { readonly load: number } } },
 ): number {
-  const share = renewalShare * (1 + renewalStretch * load());
+  const share = renewalShare * (1 + renewalStretch * overload.pressure.load);
   return Math.floor(ttlMs * share * (1 - renewalJitter * random()));
 }
 
@@ -146,7 +145,7 @@ export function renewedJson(
   return {
     ttlMs,
     expiresInMs: leftAfterRenewalMs(ttlMs, context),
-    renewAfterMs: renewAfterMs(ttlMs, context),
+    renewAfterMs: renewAfterMs(ttlMs, context.caller.core),
     incarnation,
   };
 }
@@ -158,14 +157,14 @@ export interface RenderedResult {
 
 /** The answer to a request for one write. `/v1/batch` gives a list of these. */
 export function successJson(result: RegistrySuccess, context: RenderContext): RenderedResult {
-  const { member } = context;
+  const { caller } = context;
   switch (result.kind) {
     case "register": {
       const { instance, revision, created, changed } = result;
-      const body = { instance: singleInstanceJson(member, instance), revision, created, changed };
+      const body = { instance: singleInstanceJson(caller, instance), revision, created, changed };
       return {
         status: created ? 201 : 200,
-        body: { ...body, renewAfterMs: renewAfterMs(instance.declared.ttlMs, context) },
+        body: { ...body, renewAfterMs: renewAfterMs(instance.declared.ttlMs, context.caller.core) },
       };
     }
     case "renewOne":
@@ -173,7 +172,7 @@ export function successJson(result: RegistrySuccess, context: RenderContext): Re
     case "patch":
     case "setOverride": {
       const { instance, revision, changed } = result;
-      return { status: 200, body: { instance: singleInstanceJson(member, instance), revision, changed } };
+      return { status: 200, body: { instance: singleInstanceJson(caller, instance), revision, changed } };
     }
     case "deregister":
     case "removeService":

@@ -3,12 +3,29 @@
 import { compareText } from "../../lib/names.ts";
 import type { ServiceEvent } from "../../registry/commands.ts";
 import type { RegistryView } from "../../registry/view.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { serviceResource, type Resource } from "../../serving/rights.ts";
 
 /** The services named, and those with one of the prefixes. Without any: the whole namespace. */
 export interface WatchFilter {
   readonly namespace: string;
   readonly services: readonly string[];
   readonly prefixes: readonly string[];
+}
+
+/**
+ * The part of the filter that the token covers. Throws `forbidden` for a named service that it does not cover, and if
+ * nothing is left.
+ */
+export function coveredBy(caller: Caller, filter: WatchFilter): WatchFilter {
+  const { namespace, services } = filter;
+  const resource = (service: string): Resource => serviceResource({ namespace, service });
+  if (caller.rights.sees(resource(""))) return filter;
+  for (const service of services) caller.must("see", resource(service));
+  const asked = filter.prefixes.length === 0 && services.length === 0 ? [""] : filter.prefixes;
+  const prefixes = asked.flatMap((prefix) => caller.rights.prefixesWithin(resource(prefix)));
+  if (services.length === 0 && prefixes.length === 0) caller.must("see", resource(asked[0]!));
+  return { namespace, services, prefixes };
 }
 
 /** The same text for every way to write the same filter. */

@@ -1,60 +1,23 @@
 /**
- * Sends the changes of the registry to all watches, and wakes the requests that wait for a change. It
- * subscribes to the member once.
+ * Sends each change of the registry to the watches of our API.
  *
  * Streams with the same filter and format form an audience. A change is encoded once for each format. The
  * changes of one turn of the event loop are joined once for each audience, and the same bytes are written to
  * all of its streams.
  */
 
-import type { EventEmitter } from "node:events";
 import type { ServerResponse } from "node:http";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Writable } from "node:stream";
-import { RollcallError } from "../../lib/errors.ts";
 import { joinNames } from "../../lib/names.ts";
-import type { Metrics } from "../../observability/metrics.ts";
 import { isOfService, type RegistryEvent } from "../../machine/commands.ts";
 import type { ServiceEvent } from "../../registry/commands.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
-import { Places } from "../../serving/overload/places.ts";
 import { matches, isOpenEnded, serviceOf, watchFilterKey, type WatchFilter } from "./filter.ts";
 import { goawayFrame, RecentFrames, syncFrame, type EventFrames, type WatchFormat } from "./frames.ts";
 import { loadsFor } from "./loads.ts";
 import { PieceCache, Snapshot } from "./snapshot.ts";
-import { WatchStream, type Delivery, type StreamLimits, type StreamSource } from "./stream.ts";
-import { whenSent, type TrackedStream } from "../../serving/propagation.ts";
-
-export interface WatchLimits extends StreamLimits {
-  /** Open watches and waiting requests together. */
-  readonly streamsMax: number;
-  /**
-   * How often an open watch gets the present revision. A client gives up a member that misses two of these.
-   */
-  readonly syncEveryMs: number;
-  /** How long a watch waits if its client has seen a revision that this member has not reached. */
-  readonly behindWaitMs: number;
-  /** The clients of a stopping member reconnect within this time, at random moments. */
-  readonly reconnectWithinMs: number;
-  /** If more changes than this are missing at once, watches get a snapshot instead. */
-  readonly missedChangesMax: number;
-  /**
-   * The sum of the bytes that wait for clients that read nothing. Beyond it, the longest silent are
-   * disconnected.
-   */
-  readonly unreadBytesMax: number;
-}
-
-export const defaultWatchLimits: WatchLimits = {
-  streamsMax: 20_000,
-  bufferBytesMax: 1024 * 1024,
-  stalledMsMax: 120_000,
-  syncEveryMs: 2_000,
-  behindWaitMs: 5_000,
-  reconnectWithinMs: 1_000,
-  missedChangesMax: 10_000,
-  unreadBytesMax: 256 * 1024 * 1024,
-};
+import { WatchStream, type Delivery, type StreamSource } from "./stream.ts";
+import type { Caller, Core, Subscription } from "../../serving/contract.ts";
+import type { WatchLimits } from "../../serving/limits.ts";
 
 /** The streams that get the same bytes. */
 interface Audience {
@@ -72,19 +35,13 @@ interface Audience {
  */
 const streamsPerTurn = 500;
 
-/**
- * A service, with an empty name any service in the namespace, or everything that is not a service. "nothing": only the
- * end of this member.
- */
-export type Changing = { readonly namespace: string; readonly service: string } | "others" | "nothing";
-
 /** How many bytes of encoded snapshots are kept, for all filters together. */
 const snapshotBytesKept = 32 * 1024 * 1024;
 
 export class WatchHub {
-  readonly #member: RegistryMember;
+  readonly #core: Core;
+  readonly #own: Caller;
   readonly #limits: WatchLimits;
-  readonly #metrics: Metrics;
   readonly #audiences = new Map<string, Audience>();
   /**
    * The audiences that a change may concern: those that name its service, and those with a prefix or without
@@ -92,13 +49,8 @@ export class WatchHub {
    */
   readonly #byService = new Map<string, Set<Audience>>();
   readonly #byNamespace = new Map<string, Set<Audience>>();
-  /** Wakes the requests that wait for a change, by what they wait for. */
-  readonly #waiting = new Map<string, Set<() => void>>();
-  readonly #places: Places;
-  readonly #gatewayStreams = new Set<TrackedStream>();
   readonly #frames = new RecentFrames();
   readonly #snapshotPieces = new PieceCache(snapshotBytesKept);
-  readonly #unsubscribe: () => void;
   readonly #syncTimer: NodeJS.Timeout;
   /** The changes that were applied in this turn of the event loop. */
   readonly #collected: RegistryEvent[] = [];
@@ -108,53 +60,22 @@ export class WatchHub {
   #revision: number;
   #isStopped = false;
 
-  constructor(member: RegistryMember, limits: WatchLimits, metrics: Metrics) {
-    this.#member = member;
-    this.#limits = limits;
-    this.#places = new Places(limits.streamsMax);
-    this.#metrics = metrics;
-    this.#revision = member.registry.revision;
-    this.#unsubscribe = member.onEvents((events) => this.#collect(events));
-    member.setWatchProgress((revision, budgetMs, done) => whenSent(this, { revision, budgetMs }, done));
-    this.#syncTimer = setTimeout(() => void this.#sync(), limits.syncEveryMs);
-    this.#syncTimer.unref();
-  }
-
-  get revision(): number {
-    return this.#revision;
-  }
-
-  /** All streams that tell clients of changes. A drain waits for them. */
-  *streams(): Generator<TrackedStream> {
-    yield* this.#watches();
-    yield* this.#gatewayStreams;
+  constructor(core: Core) {
+    this.#core = core;
+    this.#own = core.own;
+    this.#limits = core.limits.watch;
+    this.#revision = core.own.registry.revision;
+    core.onEvents((events) => this.#collect(events));
+    core.addPublisher({ hasTold: (revision) => this.#revision >= revision });
+    this.#syncTimer = setTimeout(() => void this.#sync(), this.#limits.syncEveryMs).unref();
+    core.onStop(() => {
+      this.#isStopped = true;
+      clearTimeout(this.#syncTimer);
+    });
   }
 
   *#watches(): Generator<WatchStream> {
     for (const { streams } of this.#audiences.values()) yield* streams;
-  }
-
-  /** From now on a drain also waits for this stream of a gateway, until `output` closes. */
-  track(stream: TrackedStream, output: Writable): void {
-    this.#gatewayStreams.add(stream);
-    output.once("close", () => this.#gatewayStreams.delete(stream));
-  }
-
-  get behindWaitMs(): number {
-    return this.#limits.behindWaitMs;
-  }
-
-  /**
-   * Takes a place until `response` closes. Every watch and every waiting request needs one. Throws
-   * `overloaded` if there is none.
-   */
-  takePlace(response: Writable): void {
-    if (this.#isStopped) throw new RollcallError("unavailable", "This member is stopping. Ask another one.");
-    if (!this.#places.take(response))
-      throw new RollcallError(
-        "overloaded",
-        `This member already has ${this.#limits.streamsMax} open watches and waiting requests. Ask another one.`,
-      );
   }
 
   /**
@@ -162,60 +83,28 @@ export class WatchHub {
    * which the registry must have reached; with a snapshot if that is null or too long ago.
    */
   open(
+    subscription: Subscription,
     response: ServerResponse,
     filter: WatchFilter,
     format: WatchFormat,
     afterRevision: number | null,
   ): void {
+    if (subscription.isRevoked) return void response.end();
     const audience = this.#join(filter, format);
     const stream = new WatchStream(response, this.#limits, this.#sourceOf(audience));
     audience.streams.add(stream);
-    this.#metrics.watchOpened();
-    response.once("close", () => this.#leave(audience, stream));
+    this.#core.metrics.watchOpened();
     stream.start(afterRevision);
-    const { revision } = this.#member.registry;
-    if (afterRevision !== null) stream.sync(syncFrame(format, revision, this.#member.staleMs()), revision);
-    // The member may have stopped while this watch waited for a revision.
-    if (this.#isStopped) this.#end(stream, format, 1);
-  }
-
-  /**
-   * Resolves at the next change of one of these, after `timeoutMs`, when the member stops, or when `caller`, such as
-   * the response to a client, emits `close`.
-   */
-  nextChange(awaited: readonly Changing[], timeoutMs: number, caller: EventEmitter): Promise<void> {
-    return new Promise((resolve) => {
-      const places = awaited.map((one) => (typeof one === "string" ? one : serviceKey(one)));
-      const finish = (): void => {
-        for (const place of places) removeFrom(this.#waiting, place, finish);
-        clearTimeout(timer);
-        caller.off("close", finish);
-        resolve();
-      };
-      for (const place of places) addTo(this.#waiting, place, finish);
-      const timer = setTimeout(finish, timeoutMs);
-      caller.once("close", finish);
+    const { revision } = this.#own.registry;
+    if (afterRevision !== null)
+      stream.sync(syncFrame(format, revision, this.#own.member.staleMs()), revision);
+    subscription.waitInDrains(stream);
+    subscription.onEnd(({ cause }) => {
+      this.#leave(audience, stream);
+      if (cause === "closed") return;
+      const reconnectInMs = Math.floor(this.#core.random() * this.#limits.reconnectWithinMs);
+      stream.end((revision) => goawayFrame(format, revision, reconnectInMs), this.#revision);
     });
-  }
-
-  /** Ends all waiting, and all watches, whose clients are told when to reconnect. */
-  stop(random: () => number): void {
-    this.#isStopped = true;
-    this.#unsubscribe();
-    clearTimeout(this.#syncTimer);
-    this.#wakeAll();
-    for (const { streams, format } of this.#audiences.values()) {
-      for (const stream of streams) this.#end(stream, format, random());
-    }
-  }
-
-  get isStopped(): boolean {
-    return this.#isStopped;
-  }
-
-  #end(stream: WatchStream, format: WatchFormat, part: number): void {
-    const reconnectInMs = Math.floor(part * this.#limits.reconnectWithinMs);
-    stream.end((revision) => goawayFrame(format, revision, reconnectInMs), this.#revision);
   }
 
   /** The member is still applying entries. What they change is delivered together, right afterwards. */
@@ -225,7 +114,7 @@ export class WatchHub {
       setImmediate(() => {
         this.#delivered = this.#delivered.then(async () => {
           await this.#deliver(this.#collected.splice(0));
-          this.#metrics.changesDelivered(performance.now() - appliedAtMs);
+          this.#core.metrics.changesDelivered(performance.now() - appliedAtMs);
         });
       });
     }
@@ -235,11 +124,21 @@ export class WatchHub {
   async #deliver(events: readonly RegistryEvent[]): Promise<void> {
     if (this.#isStopped) return;
     // Nobody waits for a change. A watch that opens later begins with the registry as it is then.
-    if (this.#audiences.size === 0 && this.#waiting.size === 0) {
-      this.#revision = this.#member.registry.revision;
+    if (this.#audiences.size === 0) {
+      this.#revision = this.#own.registry.revision;
       return;
     }
-    const fresh = this.#contiguous(events);
+    try {
+      await this.#deliverFresh(this.#contiguous(events));
+    } catch (error) {
+      // Their clients connect again, and resume where they were.
+      this.#core.reportBug("changes could not be sent to watches", error);
+      for (const stream of this.#watches()) stream.disconnect();
+      this.#revision = this.#own.registry.revision;
+    }
+  }
+
+  async #deliverFresh(fresh: readonly RegistryEvent[] | null): Promise<void> {
     if (fresh === null) return this.#resetAll();
     const last = fresh.at(-1);
     if (last === undefined) return;
@@ -256,24 +155,6 @@ export class WatchHub {
       }
     }
     this.#revision = last.revision;
-    if (this.#waiting.size > 0) this.#wakeFor(fresh, changes);
-  }
-
-  #wakeFor(fresh: readonly RegistryEvent[], changes: readonly ServiceEvent[]): void {
-    const keys = changes.flatMap((event) => {
-      const { namespace, service } = serviceOf(event);
-      return [serviceKey({ namespace, service }), serviceKey({ namespace, service: "" })];
-    });
-    for (const key of new Set(keys)) this.#wake(key);
-    if (changes.length < fresh.length) this.#wake("others");
-  }
-
-  #wake(service: string): void {
-    for (const finish of this.#waiting.get(service) ?? []) finish();
-  }
-
-  #wakeAll(): void {
-    for (const service of this.#waiting.keys()) this.#wake(service);
   }
 
   /**
@@ -281,7 +162,7 @@ export class WatchHub {
    * one turn. Changes are missing from `events` after the member has installed a snapshot from the leader.
    */
   #contiguous(events: readonly RegistryEvent[]): readonly RegistryEvent[] | null {
-    const { registry } = this.#member;
+    const { registry } = this.#own;
     const missed = registry.revision - this.#revision;
     const fresh = events.filter(({ revision }) => revision > this.#revision);
     if (fresh.length === missed) return fresh;
@@ -289,9 +170,8 @@ export class WatchHub {
   }
 
   #resetAll(): void {
-    this.#revision = this.#member.registry.revision;
+    this.#revision = this.#own.registry.revision;
     for (const { streams } of this.#audiences.values()) for (const stream of streams) stream.reset();
-    this.#wakeAll();
   }
 
   #framesByAudience(events: readonly ServiceEvent[]): Map<Audience, EventFrames[]> {
@@ -319,13 +199,13 @@ export class WatchHub {
     this.#delivered = this.#delivered.then(() => this.#deliver([]));
     await this.#delivered;
     const nowMs = performance.now();
-    const staleMs = this.#member.staleMs();
+    const staleMs = this.#own.member.staleMs();
     // Changes may be delivered meanwhile. A stream that has them ignores this older revision.
     const revision = this.#revision;
     let written = 0;
     for (const audience of this.#audiences.values()) {
       audience.snapshot = null;
-      const loads = loadsFor(this.#member.registry, audience.filter);
+      const loads = loadsFor(this.#own.registry, audience.filter);
       const frame = syncFrame(audience.format, revision, staleMs, loads);
       for (const stream of audience.streams) {
         if (this.#isStopped) return;
@@ -354,14 +234,14 @@ export class WatchHub {
     const { filter, format } = audience;
     return {
       snapshot: () => this.#snapshotOf(audience),
-      eventsSince: (revision) => this.#member.registry.eventsSince(revision),
+      eventsSince: (revision) => this.#own.registry.eventsSince(revision),
       encode: (event) =>
         isOfService(event) && matches(filter, event) ? this.#frames.of(event).in(format) : null,
     };
   }
 
   #snapshotOf(audience: Audience): Snapshot {
-    const { registry } = this.#member;
+    const { registry } = this.#own;
     if (audience.snapshot?.revision !== registry.revision)
       audience.snapshot = new Snapshot(audience.format, registry, audience.filter, this.#snapshotPieces);
     return audience.snapshot;
@@ -379,7 +259,7 @@ export class WatchHub {
 
   #leave(audience: Audience, stream: WatchStream): void {
     if (!audience.streams.delete(stream)) return;
-    this.#metrics.watchClosed();
+    this.#core.metrics.watchClosed();
     if (audience.streams.size > 0) return;
     this.#audiences.delete(audience.key);
     for (const [index, name] of this.#indexesOf(audience.filter)) removeFrom(index, name, audience);
@@ -396,7 +276,7 @@ function delivery(frames: readonly EventFrames[], format: WatchFormat): Delivery
   return { frames, format, bytes: Buffer.from(frames.map((frame) => frame.in(format)).join("")) };
 }
 
-function serviceKey({ namespace, service }: Exclude<Changing, string>): string {
+function serviceKey({ namespace, service }: ReturnType<typeof serviceOf>): string {
   return joinNames(namespace, service);
 }
 

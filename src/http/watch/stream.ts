@@ -15,15 +15,11 @@
 import type { ServerResponse } from "node:http";
 import type { RegistryEvent } from "../../machine/commands.ts";
 import type { EventsSince } from "../../machine/view.ts";
+import type { WatchLimits } from "../../serving/limits.ts";
 import type { EventFrames, WatchFormat } from "./frames.ts";
 import type { Snapshot, SnapshotPiece } from "./snapshot.ts";
 
-export interface StreamLimits {
-  /** A stream with more unsent bytes than this is behind. */
-  readonly bufferBytesMax: number;
-  /** A client that reads nothing for this long is disconnected. */
-  readonly stalledMsMax: number;
-}
+type StreamLimits = Pick<WatchLimits, "bufferBytesMax" | "stalledMsMax">;
 
 /** What a stream sends, up to a revision. */
 interface Piece {

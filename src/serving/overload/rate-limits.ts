@@ -1,11 +1,8 @@
 /**
  * Rate limits for reads and writes, off by default. They apply to each token and to each address, on this member.
  * Requests of high priority, such as renewals and deregistrations, are neither counted nor refused.
- *
- * The headers are those of https://datatracker.ietf.org/doc/draft-ietf-httpapi-ratelimit-headers/ (version 10).
  */
 
-import type { IncomingMessage } from "node:http";
 import { RollcallError } from "../../lib/errors.ts";
 import type { Policy } from "../policy.ts";
 
@@ -23,10 +20,18 @@ const windowSeconds = 10;
 /** Clients that are counted one by one in a window. Further ones share one count, so that memory is bounded. */
 const clientsMax = 100_000;
 
-/** An exchange, or a call of another protocol. */
-interface CountedRequest {
-  readonly request: Pick<IncomingMessage, "socket">;
-  readonly response: { setHeader(name: string, value: string): unknown };
+/** How much of its limit a client has used, this request included. */
+export interface RateUsage {
+  readonly kind: keyof Rates;
+  readonly quota: number;
+  readonly windowSeconds: number;
+  readonly left: number;
+  readonly leftMs: number;
+}
+
+interface Client {
+  readonly address: string;
+  tellRate?(usage: RateUsage): void;
 }
 
 export class RateLimits {
@@ -41,11 +46,11 @@ export class RateLimits {
   }
 
   /**
-   * Counts a request, and adds the headers to its response. `token`: its name; null without one. Throws
+   * Counts a request. `token`: its name; null without one. Throws
    * `rate_limited` if its token or its address has no requests left.
    */
-  count({ request, response }: CountedRequest, { right, priority }: Policy, token: string | null): void {
-    const kind = right === "read" || right === "open" ? "reads" : "writes";
+  count(client: Client, { right, priority }: Policy, token: string | null): void {
+    const kind = right === "write" || right === "operate" || right === "check" ? "writes" : "reads";
     const quota = this.#rates[kind] * windowSeconds;
     if (quota === 0 || priority === "high") return;
     const nowMs = this.#nowMs();
@@ -53,12 +58,11 @@ export class RateLimits {
       this.#counts = new Map();
       this.#windowEndsMs = nowMs + windowSeconds * 1_000;
     }
-    const address = `address ${request.socket.remoteAddress ?? ""}`;
+    const address = `address ${client.address}`;
     const clients = token === null ? [address] : [address, `token ${token}`];
-    const left = quota - Math.max(...clients.map((client) => this.#add(`${kind} ${client}`)));
+    const left = quota - Math.max(...clients.map((one) => this.#add(`${kind} ${one}`)));
     const leftMs = this.#windowEndsMs - nowMs;
-    response.setHeader("RateLimit-Policy", `"${kind}";q=${quota};w=${windowSeconds}`);
-    response.setHeader("RateLimit", `"${kind}";r=${Math.max(0, left)};t=${Math.ceil(leftMs / 1_000)}`);
+    client.tellRate?.({ kind, quota, windowSeconds, left: Math.max(0, left), leftMs });
     if (left >= 0) return;
     throw new RollcallError(
       "rate_limited",

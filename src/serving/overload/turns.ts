@@ -3,13 +3,15 @@
  * messages of other members. So these stay fast, however many clients there are.
  */
 
-import type { Exchange } from "../../ports/exchange.ts";
+import type { Priority } from "../policy.ts";
 
 /** How many requests begin in one turn: a few milliseconds of work. */
 export const requestsPerTurn = 64;
 
-/** An exchange, or a call of another protocol. */
-interface Request extends Pick<Exchange, "priority" | "startedAtMs"> {
+interface Request {
+  readonly priority: Priority;
+  /** Monotonic clock. */
+  readonly startedAtMs: number;
   readonly response: { readonly closed: boolean };
 }
 

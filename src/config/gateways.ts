@@ -1,0 +1,136 @@
+/**
+ * The list of gateways. An entry yields the gateway's options, their help and their validation at start. Its code is
+ * `gateways/NAME/gateway.ts`, which a member loads by this name.
+ */
+
+import {
+  headerRegistryList,
+  label,
+  milliseconds,
+  nameList,
+  optionalAddress,
+  optionalName,
+  type Option,
+} from "./option-kinds.ts";
+
+interface GatewayEntry {
+  readonly name: string;
+  /** As its users write it. */
+  readonly title: string;
+  readonly options: Readonly<Record<string, Option<unknown>>>;
+  /** The option that turns it on. Absent: it is always served, at the port of the HTTP API. */
+  readonly switchedBy?: string;
+  /** If that option is an address: the port that its clients expect, and whether they can show a token. */
+  readonly port?: { readonly usual: number; readonly hasTokens: boolean };
+}
+
+/** A gateway with a port of its own, and the option `NAMEListen` for it. `more`: a sentence for the help. */
+function withPort<const Name extends string, Options extends GatewayEntry["options"]>(
+  entry: { readonly name: Name; readonly title: string; readonly options: Options },
+  {
+    usual,
+    hasTokens = true,
+    more = "",
+  }: { readonly usual: number; readonly hasTokens?: boolean; readonly more?: string },
+) {
+  const switchedBy = `${entry.name}Listen` as const;
+  const security = hasTokens
+    ? "With --tls-cert-file, clients must use TLS. Any other host than 127.0.0.1 also needs --auth-tokens-file."
+    : `${entry.title} has no tokens: everybody who reaches this address can look up every service.`;
+  const help = `The address for ${entry.title} clients, such as 127.0.0.1:${usual}. ${more}Off by default. ${security}`;
+  const listen = { [switchedBy]: optionalAddress(help) } as Record<
+    typeof switchedBy,
+    ReturnType<typeof optionalAddress>
+  >;
+  return { ...entry, options: { ...listen, ...entry.options }, switchedBy, port: { usual, hasTokens } };
+}
+
+export const gateways = [
+  withPort(
+    {
+      name: "consul",
+      title: "Consul",
+      options: {
+        consulDatacenter: label({
+          fallback: "dc1",
+          help: "The name of the datacenter, as Consul and DNS clients know the cluster.",
+        }),
+      },
+    },
+    { usual: 8500 },
+  ),
+  withPort({ name: "etcd", title: "etcd", options: {} }, { usual: 2379 }),
+  withPort({ name: "zookeeper", title: "ZooKeeper", options: {} }, { usual: 2181 }),
+  withPort(
+    { name: "nacos", title: "Nacos", options: {} },
+    { usual: 8848, more: "Their gRPC uses this port + 1000. " },
+  ),
+  withPort(
+    { name: "xds", title: "xDS", options: {} },
+    { usual: 7443, more: "These are gRPC programs and Envoy. " },
+  ),
+  withPort(
+    {
+      name: "dns",
+      title: "DNS",
+      options: {
+        dnsDomains: nameList({
+          fallback: ["consul", "rollcall"],
+          help: "The domains of the names in DNS, as in web.service.consul.",
+        }),
+      },
+    },
+    { usual: 8600, hasTokens: false, more: "It takes UDP and TCP. " },
+  ),
+  {
+    name: "mdns",
+    title: "mDNS",
+    switchedBy: "mdnsService",
+    options: {
+      mdnsService: optionalName(
+        "The service whose instances are announced on the local network by mDNS, for rpcx clients. Off by default. Everybody on that network can see the announcements.",
+      ),
+    },
+  },
+  {
+    name: "header",
+    title: "GeeRPC",
+    options: {
+      headerRegistries: headerRegistryList({
+        fallback: [
+          { path: "/_rpc_/registry", headers: "X-rpc" },
+          { path: "/_geerpc_/registry", headers: "X-Geerpc" },
+        ],
+        help: "Where programs find a registry in HTTP headers, as GeeRPC has it: the path, and the prefix of its headers. X-rpc stands for X-rpc-Server, which a provider sends with POST, and X-rpc-Servers, which has the list in the response to GET.",
+      }),
+      headerTtlMs: milliseconds({
+        fallback: 300_000,
+        min: 0,
+        max: 86_400_000,
+        help: "How long a provider stays listed after a heartbeat to one of --header-registries. 0 means forever.",
+      }),
+    },
+  },
+  { name: "eureka", title: "Eureka", options: {} },
+  { name: "discovery", title: "discovery", options: {} },
+  { name: "prometheus", title: "Prometheus", options: {} },
+  { name: "text", title: "text", options: {} },
+] as const;
+
+gateways satisfies readonly GatewayEntry[];
+
+type Entry = (typeof gateways)[number];
+
+export type GatewayName = Entry["name"];
+
+/** The gateways that listen at an address of their own. */
+export const gatewaysWithPort = gateways.filter((gateway) => "port" in gateway);
+
+/** Turns the union of all entries' options into one object. */
+type Together<Union> = (Union extends unknown ? (one: Union) => void : never) extends (all: infer All) => void
+  ? All
+  : never;
+
+export const gatewayOptions = Object.assign({}, ...gateways.map(({ options }) => options)) as Together<
+  Entry["options"]
+>;

@@ -1,0 +1,9 @@
+/** The gateway for etcd clients. */
+
+import type { Gateway } from "../gateway.ts";
+
+export const gateway: Gateway = {
+  start: async ({ listen, serveTcp }) => {
+    await serveTcp(listen, (await import("./server.ts")).etcdServer);
+  },
+};

@@ -1,0 +1,15 @@
+/** The gateway for rpcx clients that find providers by mDNS. */
+
+import type { Gateway } from "../gateway.ts";
+
+export const gateway: Gateway = {
+  start: async ({ core, config, serveOwn }) => {
+    const { multicast, MdnsAnnouncer } = await import("./announcer.ts");
+    await serveOwn(multicast, async () => {
+      const announcer = await MdnsAnnouncer.open(config.mdnsService!, core.logger);
+      // LEGACY
+      core.every("mDNS", 10, () => announcer.setMember(core.member as never));
+      return { port: multicast.port, close: () => announcer.close() };
+    });
+  },
+};

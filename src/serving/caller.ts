@@ -1,0 +1,224 @@
+/** The `Caller` of contract.ts: every read and write of a protocol passes its checks. */
+
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { AccessRight, AccessToken } from "../lib/access-token.ts";
+import { RollcallError } from "../lib/errors.ts";
+import type { Command, CommandResult } from "../machine/commands.ts";
+import type { MachineView } from "../machine/view.ts";
+import type { Arrival } from "./arrival.ts";
+import { needsOf, type Need } from "./command-rights.ts";
+import {
+  renewalError,
+  unknownStaleMs,
+  type ReadOptions,
+  type Renewed,
+  type ClusterOperations,
+  type MemberFacts,
+  type Renewal,
+  type RenewalResult,
+} from "./member.ts";
+import type { RecentPause } from "../runtime/recent-pause.ts";
+import type {
+  Caller,
+  Core,
+  NewInstance,
+  Subscription,
+  SubscriptionOptions,
+  SuccessOf,
+  Wait,
+  WaitEnd,
+  WriteLimits,
+} from "./contract.ts";
+import type { Policy } from "./policy.ts";
+import { clusterResource, resourceInWords, Rights, serviceResource, type Resource } from "./rights.ts";
+import type { RunningMember } from "./running-member.ts";
+import { scopedView } from "./scoped-view.ts";
+import { timeouts } from "./timeouts.ts";
+import type { Identity } from "./tokens.ts";
+import { waitFor } from "./wait.ts";
+
+/** What a caller shares with the core that admitted it. */
+export interface CallerHost {
+  readonly core: Core;
+  readonly pause: RecentPause;
+  /** Throws `unavailable` until the member runs. */
+  running(): RunningMember;
+  /** Records the refusal, and returns the error. */
+  refused(arrival: Arrival, token: AccessToken | null, error: RollcallError): RollcallError;
+}
+
+export class AdmittedCaller implements Caller {
+  readonly arrival: Arrival;
+  readonly identity: Identity;
+  readonly #host: CallerHost;
+  readonly #policy: Policy;
+  #scoped: MachineView | null = null;
+
+  constructor(host: CallerHost, arrival: Arrival, identity: Identity, policy: Policy) {
+    this.#host = host;
+    this.arrival = arrival;
+    this.identity = identity;
+    this.#policy = policy;
+  }
+
+  get core(): Core {
+    return this.#host.core;
+  }
+
+  get member(): MemberFacts {
+    return this.#host.running().member;
+  }
+
+  // ------------------------------------------------------------------ rights
+
+  get name(): string | null {
+    return this.identity.token?.name ?? null;
+  }
+
+  get rights(): Rights {
+    return this.identity.rights;
+  }
+
+  get namespace(): string {
+    return this.rights.namespace;
+  }
+
+  must(right: Need[0], resource: Resource): void {
+    const { rights } = this;
+    if (!(right === "see" ? rights.sees(resource) : rights.may(right, resource)))
+      this.#refuse(right, resource);
+  }
+
+  get unrestricted(): Caller {
+    return new AdmittedCaller(
+      this.#host,
+      this.arrival,
+      { ...this.identity, rights: Rights.all },
+      this.#policy,
+    );
+  }
+
+  operateCluster(): ClusterOperations {
+    this.must("operate", clusterResource);
+    return this.#host.running().member;
+  }
+
+  #refuse(right: Need[0], resource: Resource): never {
+    const verb = { see: "read", check: "declare checks of" }[right as string] ?? right;
+    const message = `The token "${this.name}" may not ${verb} ${resourceInWords(resource)}. It may ${this.rights.words}.`;
+    throw this.#host.refused(this.arrival, this.identity.token, new RollcallError("forbidden", message));
+  }
+
+  // ------------------------------------------------------------------ reads
+
+  get registry(): MachineView {
+    const { member } = this.#host.running();
+    if (!this.rights.isLimited) return member.registry;
+    this.#scoped ??= scopedView(member, this.rights, (resource) => this.#refuse("see", resource));
+    return this.#scoped;
+  }
+
+  read({
+    consistency = "local",
+    minRevision = null,
+    waitMs = timeouts.waitMsDefault,
+    maxStaleMs = null,
+  }: Partial<ReadOptions> = {}): Promise<void> {
+    return this.#host.running().member.read({ consistency, minRevision, waitMs, maxStaleMs });
+  }
+
+  readLater(options: Partial<ReadOptions>): Promise<void> {
+    const subscription = this.subscribe({ staysWithoutLeader: true });
+    return new Promise((resolve, reject) => {
+      subscription.onEnd((end) => end.cause === "revoked" && reject(end.error));
+      this.read(options).then(resolve, reject);
+    });
+  }
+
+  confirmAbsence(): void {
+    if (this.member.staleMs() < unknownStaleMs) return;
+    const message =
+      "This member has not heard from a leader since it started, so it cannot tell whether this exists. Ask another member.";
+    throw new RollcallError("unavailable", message, { outcome: "none" });
+  }
+
+  // ------------------------------------------------------------------ writes
+
+  async write<Kind extends Command["kind"]>(
+    command: Extract<Command, { readonly kind: Kind }>,
+    limits?: WriteLimits,
+  ): Promise<SuccessOf<Kind>> {
+    const result = await this.attempt(command, limits);
+    if (!result.ok) {
+      const { code, detail, revision } = result;
+      throw new RollcallError(code, detail, revision === null ? {} : { currentRevision: revision });
+    }
+    if (result.kind !== command.kind) throw new Error(`a ${command.kind} got the result of a ${result.kind}`);
+    return result as SuccessOf<Kind>;
+  }
+
+  async attempt(
+    command: Command,
+    { timeoutMs = timeouts.writeMsDefault, idempotencyKey = null }: WriteLimits = {},
+  ): Promise<CommandResult> {
+    if (this.rights !== Rights.all)
+      for (const [right, resource] of needsOf(command, this.#onServices)) this.must(right, resource);
+    if (this.#host.pause.isRecent) await this.#mustStillWait();
+    return this.#host.running().member.submit(command, { timeoutMs, idempotencyKey, by: this.name });
+  }
+
+  register(instance: NewInstance): Promise<SuccessOf<"register">> {
+    return this.write({ kind: "register", session: null, ifAbsent: false, ifRevision: null, ...instance });
+  }
+
+  async renew(renewal: Renewal, timeoutMs?: number): Promise<Renewed> {
+    const [result] = await this.renewAll([renewal], timeoutMs);
+    if (result === undefined) throw new Error("a renewal got no result");
+    if (!result.ok) throw renewalError(result);
+    return result;
+  }
+
+  async renewAll(
+    renewals: readonly Renewal[],
+    timeoutMs: number = timeouts.writeMsDefault,
+  ): Promise<RenewalResult[]> {
+    if (this.rights !== Rights.all)
+      for (const { key } of renewals) this.must(this.#onServices, serviceResource(key));
+    if (this.#host.pause.isRecent) await this.#mustStillWait();
+    return this.#host.running().member.renew(renewals, timeoutMs);
+  }
+
+  renewLease(id: string, timeoutMs: number = timeouts.writeMsDefault): Promise<RenewalResult> {
+    return this.#host.running().member.renewLease(id, timeoutMs);
+  }
+
+  awaitSubscribers(revision: number, budgetMs: number): Promise<readonly string[]> {
+    this.arrival.park?.();
+    return this.#host.running().member.awaitWatches(revision, budgetMs);
+  }
+
+  get #onServices(): AccessRight {
+    return this.#policy.right === "operate" ? "operate" : "write";
+  }
+
+  /**
+   * A client that gave up during a pause of this process may have written elsewhere meanwhile, and its old request must
+   * not undo that. Node reads the end of a connection one turn of the event loop after the request.
+   */
+  async #mustStillWait(): Promise<void> {
+    await nextTurn();
+    await nextTurn();
+    if (this.arrival.isGone?.() ?? this.arrival.output.destroyed)
+      throw new RollcallError("unavailable", "The client has disconnected.");
+  }
+
+  // ------------------------------------------------------------------ streams and waits
+
+  subscribe(options: SubscriptionOptions = {}): Subscription {
+    return this.#host.running().subscriptions.open(this, options);
+  }
+
+  waitFor(wait: Wait, isMet: () => boolean): Promise<WaitEnd> {
+    return waitFor(this, wait, isMet);
+  }
+}

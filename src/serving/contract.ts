@@ -1,0 +1,199 @@
+/** The contract between a protocol and its member. Protocols need no other part of the member. */
+
+import type { ReadinessCheck } from "../diagnosis/member.ts";
+import type { AccessRight } from "../lib/access-token.ts";
+import type { RollcallError } from "../lib/errors.ts";
+import type { Command, CommandResult, RegistryEvent } from "../machine/commands.ts";
+import type { MachineView } from "../machine/view.ts";
+import type { Logger } from "../observability/logger.ts";
+import type { Metrics } from "../observability/metrics.ts";
+import type { Register } from "../registry/commands.ts";
+import type { Arrival } from "./arrival.ts";
+import type { Changing } from "./changes.ts";
+import type { PresenceLimits, WatchLimits } from "./limits.ts";
+import type {
+  ClusterOperations,
+  MemberFacts,
+  ReadOptions,
+  Renewal,
+  RenewalResult,
+  Renewed,
+} from "./member.ts";
+import type { Overload } from "./overload/overload.ts";
+import type { Policy } from "./policy.ts";
+import type { Publisher, TrackedStream } from "./propagation.ts";
+import type { Resource, Rights } from "./rights.ts";
+import type { Identity } from "./tokens.ts";
+
+/** What all protocols of a member share. It exists before the member runs, because the ports open first. */
+export interface Core {
+  readonly memberId: string;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  /** In [0, 1). */
+  readonly random: () => number;
+  readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
+  readonly overload: Overload;
+  /** False if everybody may do everything. */
+  readonly hasTokens: boolean;
+  /** Null until the member has found or formed its cluster. */
+  readonly member: MemberFacts | null;
+  /** The member itself, without limits: for jobs, and for what many clients share. */
+  readonly own: Caller;
+  readonly isStopping: boolean;
+
+  /**
+   * Checks the token and the rate limits. At a member that has just started, it also waits until the member has caught
+   * up, for a few seconds at most. Throws a RollcallError.
+   */
+  admit(arrival: Arrival, policy: Policy): Promise<Caller>;
+  /** `admit` without the wait, for requests that say themselves how fresh they need the member, or need none. */
+  identify(arrival: Arrival, policy: Policy): Caller;
+  /** Whether to close a new connection at once, because its client was just sent to another member. */
+  turnsAway(address: string): boolean;
+  /** Throws `unavailable` until the member runs, with what it waits for. */
+  mustBeRunning(): void;
+
+  /** Calls `listener` after each turn in which one of these has changed. Returns how to stop. */
+  onChange(awaited: readonly Changing[], listener: () => void): () => void;
+  /** The listeners of `onChange` have been told every change up to this revision. */
+  readonly toldRevision: number;
+  /**
+   * Calls `listener` for each applied entry that changed something, until the member stops. It runs while the member
+   * applies entries, so it must be quick. After a snapshot from the leader, revisions are missing.
+   */
+  onEvents(listener: (events: readonly RegistryEvent[]) => void | Promise<void>): void;
+  /** From now on a drain waits for it, before it waits for the subscribers. */
+  addPublisher(publisher: Publisher): void;
+  /** The one object of this class for this member, such as an index of a gateway. It is made at its first use. */
+  shared<Part>(Part: new (core: Core) => Part): Part;
+
+  /**
+   * Runs a job while the member runs, with a pause of `everyMs` before each run. A run that the cluster refuses is
+   * simply tried again the next time.
+   */
+  every(name: string, everyMs: number, job: (own: Caller) => void | Promise<void>): void;
+  /** The same, only on the leader. Around an election two members may run it at once. */
+  whileLeader(name: string, everyMs: number, job: (own: Caller) => void | Promise<void>): void;
+  onStop(end: () => void): void;
+  reportBug(what: string, error: unknown): void;
+
+  /** What the member's operator should know. Empty until the member runs. */
+  checks(): readonly ReadinessCheck[];
+  /** Whether the member should get requests. */
+  readiness(): readonly ReadinessCheck[];
+}
+
+export type SuccessOf<Kind> = Extract<CommandResult, { readonly ok: true; readonly kind: Kind }>;
+
+export interface WriteLimits {
+  /** For the whole write, including the wait for a leader, milliseconds. */
+  readonly timeoutMs?: number;
+  readonly idempotencyKey?: string | null;
+}
+
+export type NewInstance = Omit<Register, "kind" | "session" | "ifAbsent" | "ifRevision"> & {
+  readonly session?: string;
+};
+
+/**
+ * One admitted request or connection. It is the only way from a protocol to the replicated state, so no protocol can
+ * skip a check. Whatever needs the member throws `unavailable` until the member runs.
+ */
+export interface Caller {
+  readonly core: Core;
+  readonly arrival: Arrival;
+  readonly member: MemberFacts;
+
+  readonly identity: Identity;
+  /** The name of the token; null without tokens. */
+  readonly name: string | null;
+  readonly rights: Rights;
+  /** The namespace of a request that names none. */
+  readonly namespace: string;
+  /** Throws `forbidden` unless the token has this right on the resource. `see`: any right. */
+  must(right: AccessRight | "see", resource: Resource): void;
+  /**
+   * The same client without the limits of its token, for a gateway's own records, such as the counter of a parent node.
+   * The gateway checks the right with `must` first.
+   */
+  readonly unrestricted: Caller;
+  /** Throws `forbidden` unless the token may operate the cluster. */
+  operateCluster(): ClusterOperations;
+
+  /** The applied state of this member, as far as the token covers it. */
+  readonly registry: MachineView;
+  /** Resolves when this member is fresh enough. Read `registry` in the same turn of the event loop. */
+  read(options?: Partial<ReadOptions>): Promise<void>;
+  /** `read` for a revision that this member has not reached. Meanwhile the request counts among the subscriptions. */
+  readLater(options: Partial<ReadOptions>): Promise<void>;
+  /**
+   * Call it before responding "does not exist" or with an empty list. Throws `unavailable` at a member that has not
+   * heard from a leader since its start: its disk may lack what the cluster has, and clients would drop their copies.
+   */
+  confirmAbsence(): void;
+
+  /** Resolves once the command is committed and applied here. Throws a RollcallError if it failed. */
+  write<Kind extends Command["kind"]>(
+    command: Extract<Command, { readonly kind: Kind }>,
+    limits?: WriteLimits,
+  ): Promise<SuccessOf<Kind>>;
+  /** Like `write`, but a command that was committed and failed resolves with its failure. */
+  attempt(command: Command, limits?: WriteLimits): Promise<CommandResult>;
+  /** Registers an instance, whatever was registered there before. */
+  register(instance: NewInstance): Promise<SuccessOf<"register">>;
+  /** Resolves once the lease of the instance is renewed. Throws a RollcallError if it failed. */
+  renew(renewal: Renewal, timeoutMs?: number): Promise<Renewed>;
+  /** Resolves with one result for each renewal, in the same order. */
+  renewAll(renewals: readonly Renewal[], timeoutMs?: number): Promise<RenewalResult[]>;
+  /** Renews a lease of keys. `not_found`: it has ended. */
+  renewLease(id: string, timeoutMs?: number): Promise<RenewalResult>;
+  /** Resolves with the members where some subscriber was not sent `revision` within `budgetMs`. */
+  awaitSubscribers(revision: number, budgetMs: number): Promise<readonly string[]>;
+
+  /**
+   * Call it for a stream or a connection that stays open. It lasts until the output of the arrival closes. Throws a
+   * RollcallError if the member has too many, or stops.
+   */
+  subscribe(options?: SubscriptionOptions): Subscription;
+  /** For a long poll. Resolves when `isMet`, or with why it ends earlier. Throws if the token is removed meanwhile. */
+  waitFor(wait: Wait, isMet: () => boolean): Promise<WaitEnd>;
+}
+
+export interface SubscriptionOptions {
+  /** Presence connections have a limit of their own, so that watches cannot keep them out. Default: `watch`. */
+  readonly kind?: "watch" | "presence";
+  /** For a protocol whose clients are told the age of their data, or have asked to stay without a leader. */
+  readonly staysWithoutLeader?: boolean;
+}
+
+/** `closed`: the response is complete, or the client has gone. Otherwise the protocol ends its stream with `error`. */
+export type SubscriptionEnd =
+  | { readonly cause: "closed" }
+  | { readonly cause: "revoked" | "cutOff" | "stopping"; readonly error: RollcallError };
+
+/** A watch, a long poll, or the connection of a client. */
+export interface Subscription {
+  readonly caller: Caller;
+  readonly isOver: boolean;
+  readonly isRevoked: boolean;
+  /** Calls `listener` once; at once if the subscription is over. */
+  onEnd(listener: (end: SubscriptionEnd) => void): void;
+  /** From now on a drain waits until this subscriber has been sent the change. */
+  waitInDrains(progress: TrackedStream): void;
+  /** For a protocol whose token comes in a later message. The subscription also ends with the token of this caller. */
+  bind(caller: Caller): void;
+}
+
+export interface Wait {
+  /** The condition is checked at each change of these. */
+  readonly awaited: readonly Changing[];
+  readonly waitMs: number;
+  /** The condition is checked this often too, for state that changes without an event. Milliseconds. */
+  readonly lookEveryMs?: number;
+  /** Ends the wait as `met`, for a condition that something else watches. */
+  readonly signal?: AbortSignal;
+}
+
+/** `sentAway`: the member stops or has lost the majority, so the client should ask another member next. */
+export type WaitEnd = "met" | "timeout" | "sentAway" | "clientGone";

@@ -1,0 +1,260 @@
+/** The `Core` of contract.ts, and the calls by which the member starts and stops it. */
+
+import { startChecks, type ReadinessCheck } from "../diagnosis/member.ts";
+import type { AccessToken } from "../lib/access-token.ts";
+import { RollcallError } from "../lib/errors.ts";
+import type { RegistryEvent } from "../machine/commands.ts";
+import type { Logger } from "../observability/logger.ts";
+import type { RegistryMember } from "../replica/registry-member.ts";
+import { RecentPause } from "../runtime/recent-pause.ts";
+import type { Arrival } from "./arrival.ts";
+import { AdmittedCaller, type CallerHost } from "./caller.ts";
+import type { Caller, Core } from "./contract.ts";
+import type { Changing } from "./changes.ts";
+import {
+  defaultPresenceLimits,
+  defaultWatchLimits,
+  type PresenceLimits,
+  type WatchLimits,
+} from "./limits.ts";
+import { unknownStaleMs, type MemberFacts } from "./member.ts";
+import { Overload, type OverloadOptions } from "./overload/overload.ts";
+import { policies, type Policy } from "./policy.ts";
+import type { Publisher } from "./propagation.ts";
+import { RunningMember } from "./running-member.ts";
+import { anonymous, Tokens, unlimited, type Identity } from "./tokens.ts";
+
+export interface CoreOptions extends OverloadOptions {
+  readonly logger: Logger;
+  /** Known before the member runs. */
+  readonly memberId: string;
+  /** Null or absent: everybody may do everything. */
+  readonly tokens?: readonly AccessToken[] | null;
+  readonly random?: () => number;
+  readonly watchLimits?: Partial<WatchLimits>;
+  readonly presenceLimits?: Partial<PresenceLimits>;
+  /** One for each certificate that expires soon. */
+  readonly certificateChecks?: () => readonly ReadinessCheck[];
+}
+
+/** For the writes that the member makes itself. */
+const ownArrival: Arrival = {
+  protocol: "member",
+  address: "",
+  output: { destroyed: false, once: () => {} },
+  credentials: () => ({ token: null, certificateName: null }),
+};
+
+export class MemberCore implements Core {
+  readonly memberId: string;
+  readonly logger: Logger;
+  readonly metrics: CoreOptions["metrics"];
+  readonly random: () => number;
+  readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
+  readonly overload: Overload;
+  readonly #tokens = new Tokens();
+  readonly #pause = new RecentPause();
+  readonly own: Caller;
+  readonly #host: CallerHost;
+  readonly #certificateChecks: () => readonly ReadinessCheck[];
+  readonly #publishers = new Set<Publisher>();
+  readonly #parts = new Map<unknown, unknown>();
+  /** Null once stopped. */
+  #atStop: (() => void)[] | null = [];
+  #running: RunningMember | null = null;
+  /** While no member runs: what it waits for, one line each. */
+  #waiting: readonly string[] = [];
+  #isStopping = false;
+
+  constructor(options: CoreOptions) {
+    this.memberId = options.memberId;
+    this.logger = options.logger;
+    this.metrics = options.metrics;
+    this.random = options.random ?? Math.random;
+    this.limits = {
+      watch: { ...defaultWatchLimits, ...options.watchLimits },
+      presence: { ...defaultPresenceLimits, ...options.presenceLimits },
+    };
+    this.overload = new Overload(options, () => this.#running?.member.writeWaitMs() ?? 0, this.random);
+    this.#tokens.set(options.tokens ?? null);
+    this.#certificateChecks = options.certificateChecks ?? (() => []);
+    this.#host = {
+      core: this,
+      pause: this.#pause,
+      running: () => this.#mustRun(),
+      refused: (...refusal) => this.#refused(...refusal),
+    };
+    this.own = new AdmittedCaller(this.#host, ownArrival, unlimited, policies.operateCluster);
+  }
+
+  // ------------------------------------------------------------------ requests
+
+  async admit(arrival: Arrival, policy: Policy): Promise<Caller> {
+    const caller = this.identify(arrival, policy);
+    if (policy.scope !== "nothing" && caller.member.staleMs() === unknownStaleMs) await caller.read();
+    return caller;
+  }
+
+  identify(arrival: Arrival, policy: Policy): Caller {
+    const identity = this.#tokens.isOpen ? unlimited : this.#identityOf(arrival, policy);
+    this.overload.rateLimits.count(arrival, policy, identity.token?.name ?? null);
+    return new AdmittedCaller(this.#host, arrival, identity, policy);
+  }
+
+  turnsAway(address: string): boolean {
+    return this.#running?.turnsAway(address) ?? false;
+  }
+
+  #identityOf(arrival: Arrival, { right, scope }: Policy): Identity {
+    if (right === "open") return anonymous;
+    let identity: Identity;
+    try {
+      identity = this.#tokens.identify(arrival.credentials(), arrival.address);
+    } catch (error) {
+      throw this.#refused(arrival, null, error as RollcallError);
+    }
+    const { token, rights } = identity;
+    const kind = kindOf(scope);
+    if (right === "any" || rights.has(right, kind)) return identity;
+    const message = `The token "${token?.name}" does not have the right to ${right}${kind === null ? "" : ` ${kind}`}. It may ${rights.words}.`;
+    throw this.#refused(arrival, token, new RollcallError("forbidden", message));
+  }
+
+  #refused({ protocol, address }: Arrival, token: AccessToken | null, error: RollcallError): RollcallError {
+    this.logger.debug({ protocol, address, token: token?.name, reason: error.message }, "request refused");
+    return error;
+  }
+
+  // ------------------------------------------------------------------ changes
+
+  onChange(awaited: readonly Changing[], listener: () => void): () => void {
+    return this.#mustRun().changes.listen(awaited, listener);
+  }
+
+  get toldRevision(): number {
+    return this.#mustRun().changes.revision;
+  }
+
+  onEvents(listener: (events: readonly RegistryEvent[]) => void | Promise<void>): void {
+    this.onStop(this.#mustRun().member.onEvents(listener));
+  }
+
+  addPublisher(publisher: Publisher): void {
+    this.#publishers.add(publisher);
+  }
+
+  shared<Part>(Part: new (core: Core) => Part): Part {
+    if (!this.#parts.has(Part)) this.#parts.set(Part, new Part(this));
+    return this.#parts.get(Part) as Part;
+  }
+
+  // ------------------------------------------------------------------ jobs
+
+  every(name: string, everyMs: number, job: (own: Caller) => void | Promise<void>): void {
+    const run = async (): Promise<void> => {
+      try {
+        if (this.#running !== null) await job(this.own);
+      } catch (error) {
+        if (!(error instanceof RollcallError)) this.reportBug(`the job "${name}" failed`, error);
+      }
+      if (!this.#isStopping) timer.refresh();
+    };
+    const timer = setTimeout(() => void run(), everyMs).unref();
+    this.onStop(() => clearTimeout(timer));
+  }
+
+  whileLeader(name: string, everyMs: number, job: (own: Caller) => void | Promise<void>): void {
+    this.every(name, everyMs, (own) => (own.member.leader() === own.member.id ? job(own) : undefined));
+  }
+
+  reportBug(what: string, error: unknown): void {
+    this.logger.error({ err: error }, `${what}: this is a bug in Rollcall`);
+  }
+
+  // ------------------------------------------------------------------ the life of the member
+
+  get member(): MemberFacts | null {
+    return this.#running?.member ?? null;
+  }
+
+  get hasTokens(): boolean {
+    return !this.#tokens.isOpen;
+  }
+
+  get isStopping(): boolean {
+    return this.#isStopping;
+  }
+
+  get presences(): number {
+    return this.#running?.subscriptions.presences ?? 0;
+  }
+
+  checks(): readonly ReadinessCheck[] {
+    return this.#running === null ? [] : [...this.#running.member.readiness(), ...this.#certificateChecks()];
+  }
+
+  readiness(): readonly ReadinessCheck[] {
+    if (this.#running === null) return startChecks(this.#waiting);
+    const detail = this.#isStopping ? "the server is stopping" : "";
+    return [...this.checks(), { name: "server", ok: !this.#isStopping, detail }];
+  }
+
+  /** What the member waits for before it can serve, one line each. */
+  setWaiting(lines: readonly string[]): void {
+    this.#waiting = lines;
+  }
+
+  /** From now on this member serves requests. */
+  setMember(member: RegistryMember): void {
+    this.#running?.stop();
+    this.#running = new RunningMember(this, member, this.#publishers, this.#tokens);
+  }
+
+  /** They are valid from the next request on. Whatever a removed or changed token has open ends now. */
+  setTokens(tokens: readonly AccessToken[] | null): void {
+    this.#tokens.set(tokens);
+    this.#running?.subscriptions.endRevoked();
+  }
+
+  /** The member is not ready from now on, but still serves everything. */
+  setStopping(): void {
+    this.#isStopping = true;
+  }
+
+  onStop(end: () => void): void {
+    if (this.#atStop === null) end();
+    else this.#atStop.push(end);
+  }
+
+  /** Ends subscriptions and jobs. Requests that are under way still finish. */
+  stop(): void {
+    this.#isStopping = true;
+    this.#running?.stop();
+    for (const end of this.#atStop ?? []) end();
+    this.#atStop = null;
+    this.overload.pressure.stop();
+    this.#pause.stop();
+  }
+
+  mustBeRunning(): void {
+    this.#mustRun();
+  }
+
+  /** LEGACY */
+  get legacy(): CallerHost {
+    return this.#host;
+  }
+
+  #mustRun(): RunningMember {
+    if (this.#running !== null) return this.#running;
+    const reason = this.#waiting.length === 0 ? "it is starting" : this.#waiting.join("; ");
+    throw new RollcallError("unavailable", `This member does not serve requests yet: ${reason}.`);
+  }
+}
+
+/** LEGACY: becomes `scope === "nothing" ? null : scope`. */
+function kindOf(scope: Policy["scope"]): "services" | "keys" | "configurations" | "cluster" | null {
+  if (scope === "nothing") return null;
+  if (scope === "everything") return "cluster";
+  return scope === "keys" || scope === "configurations" || scope === "cluster" ? scope : "services";
+}

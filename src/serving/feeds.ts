@@ -1,0 +1,153 @@
+/**
+ * Pushes the state of a service to its subscribers. The state is read and encoded once for all of them, and a slow
+ * subscriber gets the newest state instead of every step. A drain waits until the feeds have pushed.
+ */
+
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { joinNames } from "../lib/names.ts";
+import type { MachineView } from "../machine/view.ts";
+import type { Caller, Core } from "./contract.ts";
+import { serviceResource } from "./rights.ts";
+
+export interface Topic<Value> {
+  readonly namespace: string;
+  /** Empty for all services of the namespace that the token covers. */
+  readonly service: string;
+  /** Whatever else decides the value, such as a filter. Topics that agree in these three share one feed. */
+  readonly variant: string;
+  /** Changes within this time after a push are sent together, milliseconds. */
+  readonly gatherMs: number;
+  /** Returns `before` if subscribers would see no difference. */
+  read(registry: MachineView, before: Value | null): Value;
+  /** Called when the last subscriber has left. */
+  close?(): void;
+}
+
+export interface FeedSubscriber<Value> {
+  changed(value: Value): void;
+  /** A bug has ended the feed for this subscriber. Its client has to connect again. */
+  lost(): void;
+}
+
+/** Other work gets its turn after this many subscribers. */
+const subscribersPerTurn = 500;
+
+/** The feeds of one protocol. */
+export class Feeds<Value> {
+  readonly #byKey = new Map<string, Feed<Value>>();
+  /** The feeds that have not pushed their last change yet, and the revision before that change. */
+  readonly #behind = new Map<Feed<Value>, number>();
+
+  constructor(core: Core) {
+    core.addPublisher({
+      hasTold: (revision) => [...this.#behind.values()].every((told) => told >= revision),
+    });
+  }
+
+  /** Throws `forbidden` unless the token covers the service. The subscriber starts with the feed's `value`. */
+  subscribe(caller: Caller, topic: Topic<Value>, subscriber: FeedSubscriber<Value>): Feed<Value> {
+    const isOfAll = topic.service === "";
+    if (!isOfAll) caller.must("see", serviceResource(topic));
+    const key = joinNames(topic.namespace, topic.service, topic.variant, isOfAll ? caller.rights.scope : "");
+    const reader = isOfAll ? caller : caller.core.own;
+    const feed = this.#byKey.get(key) ?? new Feed(reader, topic, this.#behind, () => this.#byKey.delete(key));
+    this.#byKey.set(key, feed);
+    feed.add(subscriber);
+    return feed;
+  }
+}
+
+export class Feed<Value> {
+  readonly #reader: Caller;
+  readonly #topic: Topic<Value>;
+  readonly #behind: Map<Feed<Value>, number>;
+  readonly #subscribers = new Set<FeedSubscriber<Value>>();
+  readonly #close: () => void;
+  #value: Value;
+  /** What subscribers were last pushed. */
+  #pushed: Value;
+
+  #isUnread = false;
+  #isDue = false;
+  #isPushing = false;
+
+  constructor(reader: Caller, topic: Topic<Value>, behind: Map<Feed<Value>, number>, forget: () => void) {
+    this.#reader = reader;
+    this.#topic = topic;
+    this.#behind = behind;
+    this.#value = topic.read(reader.registry, null);
+    this.#pushed = this.#value;
+    const stopListening = reader.core.onChange([topic], () => this.refresh());
+    this.#close = () => {
+      stopListening();
+      forget();
+      behind.delete(this);
+      topic.close?.();
+    };
+  }
+
+  /** The newest state, which subscribers may not have been pushed yet. */
+  get value(): Value {
+    if (this.#isUnread) this.#value = this.#topic.read(this.#reader.registry, this.#value);
+    this.#isUnread = false;
+    return this.#value;
+  }
+
+  add(subscriber: FeedSubscriber<Value>): void {
+    this.#subscribers.add(subscriber);
+  }
+
+  unsubscribe(subscriber: FeedSubscriber<Value>): void {
+    if (this.#subscribers.delete(subscriber) && this.#subscribers.size === 0) this.#close();
+  }
+
+  /** Reads again, and pushes a difference. Call it when the value depends on more than the service. */
+  refresh(): void {
+    if (this.#subscribers.size === 0) return;
+    const told = this.#reader.core.toldRevision;
+    this.#isUnread = true;
+    this.#isDue = true;
+    if (!this.#behind.has(this)) this.#behind.set(this, told);
+    if (!this.#isPushing) void this.#pushWhileDue();
+  }
+
+  async #pushWhileDue(): Promise<void> {
+    this.#isPushing = true;
+    try {
+      while (this.#isDue && this.#subscribers.size > 0) {
+        this.#isDue = false;
+        const { revision } = this.#reader.registry;
+        await this.#push(this.value);
+        if (this.#isDue && this.#subscribers.size > 0) this.#behind.set(this, revision);
+        else this.#behind.delete(this);
+        await sleep(this.#topic.gatherMs, null, { ref: false });
+      }
+    } catch (error) {
+      this.#lose([...this.#subscribers], error);
+    }
+    this.#isPushing = false;
+  }
+
+  async #push(value: Value): Promise<void> {
+    if (value === this.#pushed) return;
+    this.#pushed = value;
+    let count = 0;
+    for (const subscriber of this.#subscribers) {
+      try {
+        subscriber.changed(this.#value);
+      } catch (error) {
+        this.#lose([subscriber], error);
+      }
+      count += 1;
+      if (count % subscribersPerTurn === 0) await nextTurn();
+    }
+  }
+
+  #lose(subscribers: readonly FeedSubscriber<Value>[], error: unknown): void {
+    this.#reader.core.reportBug("a service could not be pushed", error);
+    for (const subscriber of subscribers) {
+      this.unsubscribe(subscriber);
+      subscriber.lost();
+    }
+  }
+}

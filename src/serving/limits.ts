@@ -1,0 +1,54 @@
+/** The limits of streams and connections that stay open, in all protocols together. */
+
+export interface WatchLimits {
+  /** Open watches and long polls together. */
+  readonly streamsMax: number;
+  /** A stream with more unsent bytes than this is behind. */
+  readonly bufferBytesMax: number;
+  /** A client that reads nothing for this long is disconnected. */
+  readonly stalledMsMax: number;
+  /** How often an open watch gets the present revision. A client gives up a member that misses two of these. */
+  readonly syncEveryMs: number;
+  /** How long a watch waits if its client has seen a revision that this member has not reached. */
+  readonly behindWaitMs: number;
+  /** The clients of a stopping member reconnect within this time, at random moments. */
+  readonly reconnectWithinMs: number;
+  /** If more changes than this are missing at once, watches get a snapshot instead. */
+  readonly missedChangesMax: number;
+  /** The sum of the bytes that wait for clients that read nothing. Beyond it, the longest silent are disconnected. */
+  readonly unreadBytesMax: number;
+  /** After this long without a leader, connected clients are sent to other members. An election takes less. */
+  readonly withoutLeaderMsMax: number;
+  /** How long new connections from their addresses are refused then, so that the clients try their next member. */
+  readonly turnedAwayMs: number;
+}
+
+export const defaultWatchLimits: WatchLimits = {
+  streamsMax: 20_000,
+  bufferBytesMax: 1024 * 1024,
+  stalledMsMax: 120_000,
+  syncEveryMs: 2_000,
+  behindWaitMs: 5_000,
+  reconnectWithinMs: 1_000,
+  missedChangesMax: 10_000,
+  unreadBytesMax: 256 * 1024 * 1024,
+  withoutLeaderMsMax: 3_000,
+  turnedAwayMs: 2_000,
+};
+
+export interface PresenceLimits {
+  readonly sessionsMax: number;
+  /** A client that sends nothing for this long is gone. It should send a line at least every 10 s. */
+  readonly silenceMsMax: number;
+  /** How often silence and due renewals are checked, at least. */
+  readonly checkEveryMs: number;
+  /** How often a client that renews by itself gets a line, because many proxies close a connection after 60 silent s. */
+  readonly aliveEveryMs: number;
+}
+
+export const defaultPresenceLimits: PresenceLimits = {
+  sessionsMax: 10_000,
+  silenceMsMax: 15_000,
+  checkEveryMs: 1_000,
+  aliveEveryMs: 15_000,
+};

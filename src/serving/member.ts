@@ -1,0 +1,32 @@
+/** The parts of a running member that protocols may use. They import these types from here, and not from `replica/`. */
+
+import { RollcallError } from "../lib/errors.ts";
+import type { RegistryMember, RenewalResult } from "../replica/registry-member.ts";
+
+export {
+  unknownStaleMs,
+  type ClusterPicture,
+  type Consistency,
+  type ReadOptions,
+  type Renewal,
+  type RenewalResult,
+} from "../replica/registry-member.ts";
+
+export type Renewed = Extract<RenewalResult, { readonly ok: true }>;
+export type FailedRenewal = Extract<RenewalResult, { readonly ok: false }>;
+
+export function renewalError({ code, detail, outcome, retryAfterMs }: FailedRenewal): RollcallError {
+  return new RollcallError(code, detail, { outcome, ...(retryAfterMs === null ? {} : { retryAfterMs }) });
+}
+
+/** What every caller may know about the member and its cluster. */
+export type MemberFacts = Pick<
+  RegistryMember,
+  "id" | "clusterId" | "version" | "clientUrl" | "leader" | "term" | "staleMs" | "clusterNow" | "cluster"
+>;
+
+/** What needs the right to operate the cluster. */
+export type ClusterOperations = Pick<
+  RegistryMember,
+  "transferLeadership" | "changeMembership" | "compact" | "backup"
+>;

@@ -1,0 +1,61 @@
+/** The limits that requests of all protocols share. README.md says what each is for. */
+
+import { RollcallError } from "../../lib/errors.ts";
+import type { Metrics } from "../../observability/metrics.ts";
+import type { Output } from "../arrival.ts";
+import { priorities, type Priority } from "../policy.ts";
+import { Admission, defaultAdmissionLimits, type AdmissionLimits } from "./admission.ts";
+import { BodyMemory } from "./body-memory.ts";
+import { defaultPressureLimits, Pressure, type PressureLimits } from "./pressure.ts";
+import { noRates, RateLimits, type Rates } from "./rate-limits.ts";
+import { Turns } from "./turns.ts";
+
+export interface OverloadOptions {
+  readonly metrics: Metrics;
+  readonly admissionLimits?: AdmissionLimits;
+  readonly pressureLimits?: PressureLimits;
+  /** The request bodies that are held at a time, bytes. Requests of high priority have a separate, equal budget. */
+  readonly bodyBytesMax?: number;
+  /** For each token and each address. */
+  readonly rates?: Rates;
+}
+
+export const bodyBytesMaxDefault = 128 * 1024 * 1024;
+
+export class Overload {
+  readonly turns = new Turns();
+  readonly pressure: Pressure;
+  readonly admission: Admission;
+  readonly rateLimits: RateLimits;
+  readonly #bodyMemory: { readonly high: BodyMemory; readonly others: BodyMemory };
+
+  /** `writeWaitMs`: how long a registration waits at present before it is sent to the leader. */
+  constructor(options: OverloadOptions, writeWaitMs: () => number, random: () => number) {
+    const { metrics, bodyBytesMax = bodyBytesMaxDefault } = options;
+    const waitMs = (): number => Math.max(this.turns.waitMs, writeWaitMs());
+    this.pressure = new Pressure(options.pressureLimits ?? defaultPressureLimits, waitMs);
+    const limits = options.admissionLimits ?? defaultAdmissionLimits;
+    this.admission = new Admission(limits, this.pressure, (priority) => metrics.rejected(priority), random);
+    this.rateLimits = new RateLimits(options.rates ?? noRates);
+    this.#bodyMemory = { high: new BodyMemory(bodyBytesMax), others: new BodyMemory(bodyBytesMax) };
+    for (const priority of priorities) metrics.rejected(priority, 0);
+  }
+
+  /** Renewals and other requests of high priority have their own, so that they always fit. */
+  bodyMemory(priority: Priority): BodyMemory {
+    return this.#bodyMemory[priority === "high" ? "high" : "others"];
+  }
+
+  /**
+   * Takes a slot until `output` closes, and returns how to give it back earlier. Throws `overloaded` if the request is
+   * refused.
+   */
+  enter(priority: Priority, output: Output): () => void {
+    const leave = this.admission.enter(priority);
+    if (leave === null)
+      throw new RollcallError("overloaded", "This member is overloaded. Ask another member.");
+    if (output.destroyed) leave();
+    else output.once("close", leave);
+    return leave;
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * A connection as a sign of life. While it is open, this member renews the client's instances.
+ *
+ * When the client is gone or silent, or its token is removed, the instances leave at once. When the member stops or has
+ * lost the majority, they keep the rest of their lease, so that the client can continue at another member.
+ */
+
+import type { InstanceKey } from "../registry/model.ts";
+import type { RenewalResult } from "./member.ts";
+import type { Subscription } from "./contract.ts";
+
+export type PresentInstance = InstanceKey & { readonly incarnation: number };
+
+/** What a protocol does for its client. */
+export interface PresentClient {
+  /** A client that is silent for longer is gone. Infinity if it has nothing to send. Milliseconds. */
+  readonly silenceMsMax: number;
+  /** How often silence and due renewals are checked, at least. Milliseconds. */
+  readonly checkEveryMs: number;
+  /** The instances to renew. The caller that registered them had the right to. */
+  instances(): readonly PresentInstance[];
+  /** The registration has expired, or another client has replaced it. */
+  lost(instance: PresentInstance, code: "not_registered" | "superseded"): void;
+  /** Called at each check, for example to ask a client that has been silent. */
+  checked?(silentMs: number): void;
+  /** Called once, when the presence is over. `isGone`: the client is not expected at another member. */
+  disconnect(reason: string, isGone: boolean): void;
+  /** Takes away the instances of a client that is gone, with `core.own`. Resolves with their number, for the log. */
+  leave(): Promise<number>;
+}
+
+export class Presence {
+  readonly #subscription: Subscription;
+  readonly #client: PresentClient;
+  #heardAtMs = performance.now();
+  #renewedAtMs = performance.now();
+  /** The renewal that is under way. It never rejects. */
+  #renewing: Promise<void> | null = null;
+  #timer: NodeJS.Timeout | undefined;
+  #isOver = false;
+
+  constructor(subscription: Subscription, client: PresentClient) {
+    this.#subscription = subscription;
+    this.#client = client;
+    this.#checkLater();
+    subscription.onEnd((end) => {
+      if (end.cause === "closed") this.broke("the connection broke");
+      else this.#finish(end.error.message, end.cause === "revoked");
+    });
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  heard(): void {
+    this.#heardAtMs = performance.now();
+  }
+
+  /** The client is gone. */
+  broke(reason: string): void {
+    this.#finish(reason, true);
+  }
+
+  #finish(reason: string, isGone: boolean): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    clearTimeout(this.#timer);
+    this.#client.disconnect(reason, isGone);
+    if (isGone) void this.#leave(reason);
+  }
+
+  async #leave(reason: string): Promise<void> {
+    const { core, arrival } = this.#subscription.caller;
+    const fields = { protocol: arrival.protocol, reason };
+    // A renewal that came later in the log would bring the instances of a dead client back.
+    await this.#renewing;
+    try {
+      const instances = await this.#client.leave();
+      if (instances > 0) core.logger.info({ ...fields, instances }, "presence connection broke");
+    } catch (error) {
+      core.logger.warn(
+        { ...fields, error: (error as Error).message },
+        "presence connection broke, but the cluster could not be told: its instances expire after their TTL",
+      );
+    }
+  }
+
+  /** All connections check at the same moments, so that their renewals share entries of the log. */
+  #checkLater(): void {
+    const everyMs = Math.min(this.#client.checkEveryMs, Math.ceil(this.#renewEveryMs()));
+    const check = (): void => {
+      this.#check();
+      if (!this.#isOver) this.#checkLater();
+    };
+    this.#timer = setTimeout(check, everyMs - (Math.ceil(performance.now()) % everyMs));
+  }
+
+  #check(): void {
+    const nowMs = performance.now();
+    const heardAtMs = this.#heardAtMs;
+    if (nowMs - heardAtMs > this.#client.silenceMsMax) {
+      // After a pause of this process, its timers run before it reads what has arrived.
+      setImmediate(() => this.#heardAtMs === heardAtMs && this.broke("silence"));
+      return;
+    }
+    this.#client.checked?.(nowMs - heardAtMs);
+    const instances = this.#client.instances();
+    if (this.#renewing !== null || instances.length === 0) return;
+    // At the last check before the renewal is due.
+    const isDue = nowMs + this.#client.checkEveryMs - this.#renewedAtMs > this.#renewEveryMs();
+    if (isDue || !instances.every((one) => isRegistered(this.#subscription, one)))
+      this.#renewing = this.#renew(instances, nowMs).finally(() => (this.#renewing = null));
+  }
+
+  /** A third of the shortest TTL. */
+  #renewEveryMs(): number {
+    const { registry } = this.#subscription.caller.core.own;
+    const ttlOf = (key: InstanceKey): number => registry.instance(key)?.declared.ttlMs ?? Infinity;
+    return this.#client.instances().reduce((shortest, key) => Math.min(shortest, ttlOf(key)), Infinity) / 3;
+  }
+
+  async #renew(instances: readonly PresentInstance[], nowMs: number): Promise<void> {
+    const { core } = this.#subscription.caller;
+    const renewals = instances.map((key) => ({ key, incarnation: key.incarnation, status: null }));
+    const results = await core.own.renewAll(renewals).catch(() => []);
+    // Renewals that failed for another reason than a lost registration are tried again at the next check.
+    if (results.length > 0 && results.every((result) => result.ok || lostCode(result) !== null))
+      this.#renewedAtMs = nowMs;
+    for (const [i, result] of results.entries()) {
+      const code = lostCode(result);
+      if (code !== null && !this.#isOver) this.#client.lost(instances[i]!, code);
+    }
+  }
+}
+
+/** As far as this member knows. If not, a renewal finds out for certain. */
+export function isRegistered({ caller }: Subscription, instance: PresentInstance): boolean {
+  return caller.core.own.registry.instance(instance)?.incarnation === instance.incarnation;
+}
+
+function lostCode(result: RenewalResult): "not_registered" | "superseded" | null {
+  return !result.ok && (result.code === "not_registered" || result.code === "superseded")
+    ? result.code
+    : null;
+}

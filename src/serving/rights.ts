@@ -1,0 +1,98 @@
+/** What a token allows. The same rules hold in every protocol. */
+
+import {
+  accessRights,
+  grantsInWords,
+  grantsOf,
+  resourceKinds,
+  type AccessRight,
+  type Grant,
+  type ResourceKind,
+} from "../lib/access-token.ts";
+
+export interface Resource {
+  readonly kind: ResourceKind;
+  /** Null for keys and the cluster, and for all namespaces at once. */
+  readonly namespace: string | null;
+  /** Grants are prefixes, so a right on a name is also one on all names that begin with it. */
+  readonly name: string;
+}
+
+export function serviceResource(of: { readonly namespace: string; readonly service: string }): Resource {
+  return { kind: "services", namespace: of.namespace, name: of.service };
+}
+
+export const allServices: Resource = { kind: "services", namespace: null, name: "" };
+export const clusterResource: Resource = { kind: "cluster", namespace: null, name: "" };
+
+export class Rights {
+  static readonly all = new Rights(grantsOf({ rights: accessRights, namespace: null, servicePrefix: null }));
+  static readonly none = new Rights([]);
+
+  readonly grants: readonly Grant[];
+  /** The grants as text. Equal rights have equal words. */
+  readonly words: string;
+  /** Whether some resources are hidden from the token. */
+  readonly isLimited: boolean;
+  /** For requests that name no namespace: the only one in which the token may write, or else read, services. */
+  readonly namespace: string;
+
+  constructor(grants: readonly Grant[]) {
+    this.grants = grants.map((grant) =>
+      grant.on === "keys" ? { ...grant, prefix: withoutFirstSlash(grant.prefix) } : grant,
+    );
+    this.words = grantsInWords(grants);
+    this.isLimited = !resourceKinds.every((kind) => this.sees({ kind, namespace: null, name: "" }));
+    const onServices = grants.filter(({ on }) => on === "services");
+    const writing = onServices.filter(({ right }) => right === "write");
+    const [only, ...others] = new Set(
+      (writing.length > 0 ? writing : onServices).map((one) => one.namespace),
+    );
+    this.namespace = others.length === 0 ? (only ?? "default") : "default";
+  }
+
+  /** Equal for all tokens that see the same, for the keys of caches. */
+  get scope(): string {
+    return this.isLimited ? this.words : "";
+  }
+
+  /** Whether the token has the right on some resource of this kind; with null, of any kind. */
+  has(right: AccessRight, kind: ResourceKind | null): boolean {
+    return this.grants.some((grant) => grant.right === right && (kind === null || grant.on === kind));
+  }
+
+  may(right: AccessRight, resource: Resource): boolean {
+    return this.grants.some((grant) => grant.right === right && covers(grant, resource));
+  }
+
+  /** Whether any grant covers the resource. A write may have to look at what it changes. */
+  sees(resource: Resource): boolean {
+    return this.grants.some((grant) => covers(grant, resource));
+  }
+
+  /** The prefixes of all names that begin with the name of `resource`, and that the token sees. */
+  prefixesWithin(resource: Resource): readonly string[] {
+    if (this.sees(resource)) return [resource.name];
+    return this.grants
+      .filter((grant) => grant.prefix.startsWith(resource.name))
+      .filter((grant) => covers(grant, { ...resource, name: grant.prefix }))
+      .map(({ prefix }) => prefix);
+  }
+}
+
+function covers({ on, namespace, prefix }: Grant, resource: Resource): boolean {
+  if (on !== resource.kind || (namespace !== null && namespace !== resource.namespace)) return false;
+  return resource.name.startsWith(prefix);
+}
+
+/** ZooKeeper's paths begin with a slash, Consul's keys do not, and etcd has both. One grant covers all three. */
+export function withoutFirstSlash(key: string): string {
+  return key.startsWith("/") ? key.slice(1) : key;
+}
+
+/** Such as `the service "default/web"`. */
+export function resourceInWords({ kind, namespace, name }: Resource): string {
+  if (kind === "cluster") return "the cluster";
+  if (name === "") return namespace === null ? `all ${kind}` : `the ${kind} of namespace "${namespace}"`;
+  return `the ${kind.slice(0, -1)} ${JSON.stringify(namespace === null ? name : `${namespace}/${name}`)}`;
+}

@@ -1,0 +1,64 @@
+/** A running member, with its subscribers. It notices when it has lost the majority, and sends them elsewhere. */
+
+import type { RegistryMember } from "../replica/registry-member.ts";
+import { Changes } from "./changes.ts";
+import type { Core } from "./contract.ts";
+import { whenSent, type Publisher } from "./propagation.ts";
+import { Subscriptions } from "./subscriptions.ts";
+import type { Tokens } from "./tokens.ts";
+
+const checkEveryMs = 250;
+
+export class RunningMember {
+  readonly member: RegistryMember;
+  readonly subscriptions: Subscriptions;
+  readonly changes: Changes;
+  readonly #core: Core;
+  readonly #timer: NodeJS.Timeout;
+  readonly #stopEvents: () => void;
+  /** When clients are sent away next, unless a leader is known by then. */
+  #sendAwayAtMs: number;
+  #turnedAway = { addresses: new Set<string>() as ReadonlySet<string>, untilMs: 0 };
+
+  constructor(core: Core, member: RegistryMember, publishers: Set<Publisher>, tokens: Tokens) {
+    this.#core = core;
+    this.member = member;
+    this.subscriptions = new Subscriptions(core.limits, core.metrics, tokens);
+    this.changes = new Changes(member, (error) => core.reportBug("a change could not be told", error));
+    this.#stopEvents = member.onEvents((events) => this.changes.collect(events));
+    publishers.add({ hasTold: (revision) => this.changes.revision >= revision });
+    const open = { publishers, streams: () => this.subscriptions.tracked() };
+    member.setWatchProgress((revision, budgetMs, done) => whenSent(open, { revision, budgetMs }, done));
+    const { withoutLeaderMsMax } = core.limits.watch;
+    this.#sendAwayAtMs = performance.now() + withoutLeaderMsMax;
+    this.#timer = setInterval(() => this.#check(), Math.min(checkEveryMs, withoutLeaderMsMax)).unref();
+  }
+
+  turnsAway(address: string): boolean {
+    const { addresses, untilMs } = this.#turnedAway;
+    return addresses.has(address) && performance.now() < untilMs && this.member.leader() === null;
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+    this.#stopEvents();
+    this.subscriptions.stop();
+  }
+
+  /**
+   * This member cannot know whether the others have a majority. So it sends its clients away, and refuses them for a
+   * moment. Clients that find no better member come back, read what this one has, and are sent away again later.
+   */
+  #check(): void {
+    this.changes.tell();
+    const nowMs = performance.now();
+    const { withoutLeaderMsMax, turnedAwayMs } = this.#core.limits.watch;
+    if (this.member.leader() !== null) this.#sendAwayAtMs = nowMs + withoutLeaderMsMax;
+    if (nowMs < this.#sendAwayAtMs) return;
+    const addresses = this.subscriptions.sendAway();
+    this.#turnedAway = { addresses, untilMs: nowMs + turnedAwayMs };
+    this.#sendAwayAtMs = nowMs + turnedAwayMs + withoutLeaderMsMax;
+    if (addresses.size > 0)
+      this.#core.logger.warn({ addresses: addresses.size }, "no leader: sent clients to other members");
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * Everything that stays open: watches, long polls, and connections of clients. The member bounds and counts them, waits
+ * for them in a drain, and ends them when their token is removed, when it has lost the majority, and when it stops.
+ */
+
+import { RollcallError } from "../lib/errors.ts";
+import type { Metrics } from "../observability/metrics.ts";
+import type { Caller, Subscription, SubscriptionEnd, SubscriptionOptions } from "./contract.ts";
+import type { PresenceLimits, WatchLimits } from "./limits.ts";
+import type { TrackedStream } from "./propagation.ts";
+import type { Identity, Tokens } from "./tokens.ts";
+
+/** One connection may be used with this many tokens. */
+const identitiesMax = 16;
+
+class OpenSubscription implements Subscription {
+  readonly caller: Caller;
+  readonly options: SubscriptionOptions;
+  #identities: readonly Identity[];
+  #listeners: ((end: SubscriptionEnd) => void)[] = [];
+  #progress: TrackedStream | null = null;
+  #end: SubscriptionEnd | null = null;
+
+  constructor(caller: Caller, options: SubscriptionOptions) {
+    this.caller = caller;
+    this.options = options;
+    this.#identities = [caller.identity];
+  }
+
+  get isOver(): boolean {
+    return this.#end !== null;
+  }
+
+  get isRevoked(): boolean {
+    return this.#end?.cause === "revoked";
+  }
+
+  get progress(): TrackedStream | null {
+    return this.#progress;
+  }
+
+  onEnd(listener: (end: SubscriptionEnd) => void): void {
+    if (this.#end === null) this.#listeners.push(listener);
+    else listener(this.#end);
+  }
+
+  waitInDrains(progress: TrackedStream): void {
+    this.#progress = progress;
+  }
+
+  bind({ identity }: Caller): void {
+    const others = this.#identities.filter(({ token }) => token?.name !== identity.token?.name);
+    if (others.length >= identitiesMax)
+      throw new RollcallError("too_large", `One connection can use ${identitiesMax} tokens.`);
+    this.#identities = [...others, identity];
+  }
+
+  isValid(tokens: Tokens): boolean {
+    return this.#identities.every((identity) => tokens.isValid(identity));
+  }
+
+  end(end: SubscriptionEnd): void {
+    if (this.#end !== null) return;
+    this.#end = end;
+    for (const listener of this.#listeners.splice(0)) {
+      try {
+        listener(end);
+      } catch (error) {
+        this.caller.core.reportBug("a subscription could not be ended", error);
+      }
+    }
+  }
+}
+
+export class Subscriptions {
+  readonly #open = { watch: new Set<OpenSubscription>(), presence: new Set<OpenSubscription>() };
+  readonly #max: { readonly watch: number; readonly presence: number };
+  readonly #metrics: Metrics;
+  readonly #tokens: Tokens;
+  #isStopped = false;
+
+  constructor(
+    limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits },
+    metrics: Metrics,
+    tokens: Tokens,
+  ) {
+    this.#tokens = tokens;
+    this.#max = { watch: limits.watch.streamsMax, presence: limits.presence.sessionsMax };
+    this.#metrics = metrics;
+  }
+
+  get presences(): number {
+    return this.#open.presence.size;
+  }
+
+  open(caller: Caller, options: SubscriptionOptions): Subscription {
+    const { kind = "watch" } = options;
+    const { arrival } = caller;
+    const open = this.#open[kind];
+    if (this.#isStopped) throw stopping();
+    if (open.size >= this.#max[kind]) {
+      const what = kind === "watch" ? "open watches and waiting requests" : "presence connections";
+      throw new RollcallError(
+        "overloaded",
+        `This member already has ${open.size} ${what}. Ask another member.`,
+      );
+    }
+    const subscription = new OpenSubscription(caller, options);
+    // The token may have been removed while the request waited.
+    if (!subscription.isValid(this.#tokens)) throw revoked();
+    arrival.park?.();
+    const close = (): void => {
+      open.delete(subscription);
+      this.#metrics.subscriptionsChanged(arrival.protocol, -1);
+      subscription.end({ cause: "closed" });
+    };
+    open.add(subscription);
+    this.#metrics.subscriptionsChanged(arrival.protocol, 1);
+    // A closed output will not close again.
+    if (arrival.output.destroyed) close();
+    else arrival.output.once("close", close);
+    return subscription;
+  }
+
+  /** The subscribers that a drain waits for. */
+  *tracked(): Generator<TrackedStream & { readonly isOver: boolean }> {
+    for (const subscription of this.#all()) {
+      const { progress } = subscription;
+      if (progress === null) continue;
+      yield {
+        get isOver() {
+          return subscription.isOver;
+        },
+        mark: (revision) => progress.mark(revision),
+        hasFlushed: (mark) => progress.hasFlushed(mark),
+      };
+    }
+  }
+
+  /** Ends those whose token was removed, or has other rights now. */
+  endRevoked(): void {
+    const end = { cause: "revoked", error: revoked() } as const;
+    for (const subscription of this.#all()) if (!subscription.isValid(this.#tokens)) subscription.end(end);
+  }
+
+  /** Ends those that need a leader. Returns the addresses of their clients. */
+  sendAway(): ReadonlySet<string> {
+    const error = new RollcallError("no_leader", "This member knows no leader. Connect to another member.");
+    const leaving = this.#all().filter(
+      ({ options, isOver }) => options.staysWithoutLeader !== true && !isOver,
+    );
+    const addresses = new Set(leaving.map(({ caller }) => caller.arrival.address));
+    for (const subscription of leaving) subscription.end({ cause: "cutOff", error });
+    return addresses;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    const end = { cause: "stopping", error: stopping() } as const;
+    for (const subscription of this.#all()) subscription.end(end);
+  }
+
+  #all(): readonly OpenSubscription[] {
+    return [...this.#open.watch, ...this.#open.presence];
+  }
+}
+
+function revoked(): RollcallError {
+  return new RollcallError(
+    "unauthenticated",
+    "The token was removed or changed. Connect again with a valid token.",
+  );
+}
+
+function stopping(): RollcallError {
+  return new RollcallError("unavailable", "This member is stopping. Ask another member.");
+}
