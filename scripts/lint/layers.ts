@@ -72,7 +72,7 @@ export const layers: Readonly<Record<string, Layer>> = {
     outside: "node and packages",
   },
   health: {
-    imports: ["replica", "machine", "registry", "state", "runtime", "net", "lib"],
+    imports: ["serving", "replica", "machine", "registry", "state", "runtime", "net", "lib"],
     outside: "node and packages",
   },
   gateways: {

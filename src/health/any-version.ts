@@ -11,14 +11,9 @@ import type { Check, CheckStatus, DeclaredCheck } from "../registry/checks.ts";
 import type { Register } from "../registry/commands.ts";
 import { registryLimits } from "../registry/limits.ts";
 import type { Instance } from "../registry/model.ts";
-import type { RegistryMember, WriteOptions } from "../replica/registry-member.ts";
+import type { Caller } from "../serving/contract.ts";
 import { isInForce } from "../state/versions.ts";
 import { declaredResults, isUntyped, markOf, marks, readUntyped, writeUntyped } from "./untyped-checks.ts";
-
-interface Writer {
-  readonly member: RegistryMember;
-  readonly options: WriteOptions;
-}
 
 /** Instances never change, and every list needs this for each. */
 const translated = new WeakMap<Instance, readonly Check[]>();
@@ -63,18 +58,18 @@ function withLastResult(check: DeclaredCheck, untyped: Instance | null): Declare
  * and `precondition_failed` if an untyped instance has changed meanwhile: then read it, and try again.
  */
 export async function reportCheck(
-  writer: Writer,
+  caller: Caller,
   instance: Instance,
   check: string,
   status: CheckStatus,
   output: string,
 ): Promise<void> {
-  if (isUntyped(instance)) return reportUntyped(writer, instance, check, { status, output });
+  if (isUntyped(instance)) return reportUntyped(caller, instance, check, { status, output });
   const { namespace, service, id } = instance;
   const report = { namespace, service, id, incarnation: null, check, outcome: status };
   const reports = [{ ...report, output: shorten(registryLimits.checkOutputChars, output) }];
-  const result = await writer.member.submit({ kind: "reportChecks", reports, voters: [] }, writer.options);
-  if (result.ok && result.kind === "reportChecks" && result.accepted[0] === true) return;
+  const { accepted } = await caller.write({ kind: "reportChecks", reports, voters: [] });
+  if (accepted[0] === true) return;
   throw new RollcallError("not_registered", `${service}/${id} has no check ${JSON.stringify(check)}.`);
 }
 
@@ -82,7 +77,7 @@ export async function reportCheck(
 const untypedOutputChars = 500;
 
 async function reportUntyped(
-  { member, options }: Writer,
+  caller: Caller,
   instance: Instance,
   check: string,
   { status, output }: NonNullable<DeclaredCheck["initial"]>,
@@ -98,20 +93,13 @@ async function reportUntyped(
   const wanted = declaredResults(results, declared.status);
   if (wanted.status !== declared.status || wanted.stored !== (markOf(declared, marks.results) ?? null)) {
     const changes = { status: wanted.status, metadata: [[marks.results, wanted.stored]] } as const;
-    const result = await member.submit(
-      { kind: "patch", ...key, changes, incarnation: null, ifRevision },
-      options,
-    );
-    if (!result.ok) throw new RollcallError(result.code, result.detail);
+    await caller.write({ kind: "patch", ...key, changes, incarnation: null, ifRevision });
   }
   // An instance that only reports failures is removed in time, if it has such a time.
-  if (status !== "critical" || instance.health?.keepDownMs === registryLimits.ttlMsMax) {
-    const [renewed] = await member.renew([{ key, incarnation: null, status: null }], options.timeoutMs);
-    if (renewed?.ok === false)
-      throw new RollcallError(renewed.code, renewed.detail, { outcome: renewed.outcome });
-  }
+  if (status !== "critical" || instance.health?.keepDownMs === registryLimits.ttlMsMax)
+    await caller.renew({ key, incarnation: null, status: null });
   // This member may have known an older state, or the instance has got typed checks meanwhile.
-  const present = member.registry.instance(key);
+  const present = caller.registry.instance(key);
   if (present !== null && (present.declared.status !== wanted.status || !isUntyped(present)))
     throw new RollcallError("precondition_failed", "The instance was modified concurrently. Try again.");
 }

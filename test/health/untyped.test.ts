@@ -7,19 +7,19 @@ import { versionOf } from "../../src/machine/versions.ts";
 import type { CheckDefinition } from "../../src/registry/checks.ts";
 import type { Register } from "../../src/registry/commands.ts";
 import { statusOf, type Instance } from "../../src/registry/model.ts";
+import type { Caller } from "../../src/serving/contract.ts";
 import { versionBefore } from "../../src/state/versions.ts";
 import { checked, httpCheck, tcpCheck, ttlCheck } from "../support/checks.ts";
 import { aKey, register } from "../support/commands.ts";
 import { settle } from "../support/hand-clock.ts";
-import { LocalMember } from "../support/local-member.ts";
+import { localCore } from "../support/local-core.ts";
+import type { LocalMember } from "../support/local-member.ts";
 
-const options = { timeoutMs: 1_000, idempotencyKey: null, by: null };
-
-function earlierCluster(): LocalMember {
-  const member = new LocalMember();
+function earlierCluster(): { readonly member: LocalMember; readonly own: Caller } {
+  const { core, member } = localCore();
   member.commandVersion = versionBefore("typedChecks");
   member.commit({ kind: "expire" });
-  return member;
+  return { member, own: core.own };
 }
 
 function find(member: LocalMember, id = "a"): Instance {
@@ -67,7 +67,7 @@ function throughConsul(member: LocalMember, definitions: readonly CheckDefinitio
 }
 
 test("stored checks of Consul and Nacos are read as typed checks", () => {
-  const member = earlierCluster();
+  const { member } = earlierCluster();
   for (const command of [storedByConsul, storedByNacos]) member.commit(command);
   const times = { intervalMs: 2_000, timeoutMs: 1_000 };
   expect(checksOf(find(member)).map(({ definition }) => definition)).toEqual([
@@ -96,7 +96,7 @@ test("stored checks of Consul and Nacos are read as typed checks", () => {
 });
 
 test("metadata that only looks like stored checks is harmless", () => {
-  const member = earlierCluster();
+  const { member } = earlierCluster();
   member.commit(
     register("a", { metadata: [...consulMarks({ checks: [null] }), ["rollcall.consul.results", "["]] }),
   );
@@ -104,7 +104,7 @@ test("metadata that only looks like stored checks is harmless", () => {
 });
 
 test("before the upgrade is complete, probes are written in the earlier form, and lose nothing", () => {
-  const member = earlierCluster();
+  const { member } = earlierCluster();
   const definitions = [
     httpCheck({ host: "h", port: 81, failuresBeforeCritical: 3, headers: [["Host", "shop"]] }),
     tcpCheck({ host: "h", port: 82, intervalMs: 5_000, tls: { verify: true, serverName: "db" } }),
@@ -124,20 +124,20 @@ test("before the upgrade is complete, probes are written in the earlier form, an
 });
 
 test("before the upgrade is complete, a TTL check passes, keeps its result, and expires", async () => {
-  const member = earlierCluster();
+  const { member, own } = earlierCluster();
   member.commit(throughConsul(member, [ttlCheck("beat", 3_000)]));
-  await reportCheck({ member, options }, find(member), "beat", "warning", "slow");
+  await reportCheck(own, find(member), "beat", "warning", "slow");
   member.commit(throughConsul(member, [ttlCheck("beat", 3_000)]));
   expect(statusOf(find(member))).toBe("up");
   expect(checksOf(find(member))[0]?.result).toMatchObject({ status: "warning", output: "slow" });
   member.advance(3_001);
   expect(checksOf(find(member))[0]?.result).toMatchObject({ status: "critical", output: "TTL expired" });
-  await reportCheck({ member, options }, find(member), "beat", "passing", "");
+  await reportCheck(own, find(member), "beat", "passing", "");
   expect(statusOf(find(member))).toBe("up");
 });
 
 test("the leader keeps running stored probes: passes renew the lease, and failures let it end", async () => {
-  const member = earlierCluster();
+  const { member } = earlierCluster();
   member.commit(storedByConsul);
   let outcome: "passing" | "critical" = "passing";
   const runner = new UntypedRunner(member, { probe: async () => ({ outcome, output: "" }) }, 10);
