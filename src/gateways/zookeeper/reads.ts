@@ -125,19 +125,24 @@ function changeWatches(reader: Reader, operation: number, request: JuteReader, w
   const { watches, watcher } = reader;
   const [path, kind] = [request.text(), request.int()];
   if (operation === operations.addWatch) {
+    if (kind !== 0 && kind !== 1) throw new ZooKeeperError("badArguments");
     watch(reader, path, kind === 0 ? watched.both : watched.tree);
     // Clients read an error code here too.
     return void writer.int(0);
   }
-  const what = ofType.get(kind) ?? -1;
+  const what = ofType.get(kind);
+  if (what === undefined) throw new ZooKeeperError("badArguments");
   if ((watches.of(watcher, path) & what) === 0) throw new ZooKeeperError("noWatcher");
   if (operation === operations.removeWatches) watches.remove(watcher, path, what);
 }
 
-/** As `removeWatches` names them. Any other type means all. */
+/** ZooKeeper's `WatcherType`. */
 const ofType = new Map<number, number>([
   [1, watched.children],
   [2, watched.data],
+  [3, watched.children | watched.data | watched.both | watched.tree],
+  [4, watched.both],
+  [5, watched.tree],
 ]);
 
 /**

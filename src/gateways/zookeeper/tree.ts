@@ -50,11 +50,21 @@ export function ephemeralsOf({ keys }: Pick<LeaseState, "keys">): readonly strin
 }
 
 function bytes(path: string): string {
-  return Buffer.from(path).toString("latin1");
+  return isAscii(path) ? path : Buffer.from(path).toString("latin1");
+}
+
+/** Nearly all paths are, and they need no conversion. */
+function isAscii(text: string): boolean {
+  return !/[\u0080-\uffff]/.test(text);
+}
+
+function fromBytes(name: string): string {
+  return isAscii(name) ? name : Buffer.from(name, "latin1").toString();
 }
 
 export function nodeName(path: string): string {
-  const depth = path === "/" ? 0 : path.split("/").length - 1;
+  let depth = 0;
+  if (path !== "/") for (let at = path.indexOf("/"); at >= 0; at = path.indexOf("/", at + 1)) depth += 1;
   return `${root}${depth}${bytes(path)}`;
 }
 
@@ -82,7 +92,7 @@ export function removalOf(path: string): readonly DeleteRange[] {
 
 /** The path of the node with this key. */
 export function pathOf(name: string): string {
-  return Buffer.from(name.slice(name.indexOf("/", root.length)), "latin1").toString();
+  return fromBytes(name.slice(name.indexOf("/", root.length)));
 }
 
 export function childrenOf(path: string): KeyRange {
@@ -97,11 +107,9 @@ export function parentOf(path: string): string {
 
 /** Throws `badArguments` for an invalid path. */
 export function checkPath(path: string): string {
-  const names = path.slice(1).split("/");
+  // No name is empty, "." or "..".
   const isValid =
-    path.startsWith("/") &&
-    !path.includes("\0") &&
-    (path === "/" || names.every((name) => name !== "" && name !== "." && name !== ".."));
+    path.startsWith("/") && !path.includes("\0") && (path === "/" || !/\/\.{0,2}(\/|$)/.test(path));
   if (!isValid) throw new ZooKeeperError("badArguments");
   return path;
 }

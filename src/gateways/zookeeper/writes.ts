@@ -4,6 +4,7 @@ import type { Comparison, KeyFacts, Operation, OperationResult, Put } from "../.
 import type { MachineView } from "../../machine/view.ts";
 import { submit } from "../../serving/submit.ts";
 import { RollcallError } from "../../lib/errors.ts";
+import { linkSessionsPath } from "../../lib/link-marks.ts";
 import type { RegistryMember, WriteOptions } from "../../replica/registry-member.ts";
 import { describedInstance } from "../keys/described-instance.ts";
 import { stillDrained } from "../keys/drained-providers.ts";
@@ -97,8 +98,8 @@ export async function carryOut(
   writes: readonly Write[],
   { session, resumed }: Pick<Writer, "session" | "resumed">,
 ): Promise<readonly (readonly OperationResult[])[]> {
-  const steps = writes.flatMap((write, position) => write.steps.map((one) => ({ ...one, position })));
-  const success = steps.map(({ step }) => step);
+  const success: Operation[] = [];
+  for (const { steps } of writes) for (const { step } of steps) success.push(step);
   const done = await submit(call, {
     kind: "transaction",
     compare: [{ name: resumedName(session), target: "version", is: "=", value: resumed }],
@@ -110,10 +111,13 @@ export async function carryOut(
   // Like ZooKeeper, which ends the connection without an answer.
   if (!done.succeeded && done.failedCheck === null)
     throw new RollcallError("conflict", "The client has continued its session on another connection.");
-  if (done.failedCheck === null)
-    return writes.map((_, position) => done.results.filter((_result, i) => steps[i]?.position === position));
-  const { error, position } = steps[done.failedCheck]!;
-  throw new WriteFailed(error ?? "runtimeInconsistency", position);
+  let end = 0;
+  return writes.map(({ steps }, position) => {
+    const start = end;
+    end += steps.length;
+    if (done.failedCheck === null || done.failedCheck >= end) return done.results.slice(start, end);
+    throw new WriteFailed(steps[done.failedCheck - start]?.error ?? "runtimeInconsistency", position);
+  });
 }
 
 function check(comparison: Comparison, error: ZooKeeperErrorName): Step {
@@ -151,40 +155,30 @@ function readCreate(operation: number, request: JuteReader, by: Writer): Write {
   // The name may consist of the number alone.
   checkPath(isSequential ? `${path}0` : path);
   // Only here, so that nodes which have such a name already can be changed and deleted.
-  if (/\p{Cc}/u.test(path)) throw new ZooKeeperError("badArguments");
+  // U+FFFD stands for bytes that are not UTF-8.
+  if (/[\p{Cc}\ufffd]/u.test(path)) throw new ZooKeeperError("badArguments");
   if (path === "/") throw new ZooKeeperError("nodeExists");
   const parent = parentOf(path);
   checkPermission(by.registry, parent, permissions.create, by.identities);
   const accessList = resolved(wishedList, by.identities);
   const numberedBy = isSequential ? createdName(parent) : undefined;
   const lease = (kind & kinds.ephemeral) !== 0 ? by.session : "";
-  const steps: Step[] = [
-    ...mustExist(parent),
-    ...(isSequential
-      ? []
-      : [check({ name: nodeName(path), target: "version", is: "=", value: 0 }, "nodeExists")]),
+  const name = nodeName(path);
+  const value = data ?? noData;
+  // Only a node that ends with its session announces an instance.
+  const instance = lease === "" ? undefined : describedInstance(path.slice(1), value);
+  const steps: Step[] = [...mustExist(parent)];
+  if (!isSequential)
+    steps.push(...replaceCopy(path, by), check({ name, target: "version", is: "=", value: 0 }, "nodeExists"));
+  steps.push(
     check({ name: nodeName(parent), target: "lease", is: "=", value: "" }, "noChildrenForEphemerals"),
-    {
-      step: {
-        kind: "put",
-        name: nodeName(path),
-        numberedBy,
-        value: data ?? noData,
-        lease,
-        instance: describedInstance(path.slice(1), data ?? noData),
-      },
-    },
-    ...(isOpen(accessList)
-      ? []
-      : [{ step: { ...putAccessList(path, accessList), numberedBy, lease } } as const]),
-    ...(data === null
-      ? [{ step: { kind: "put", name: nullName(path), numberedBy, value: noData, lease } } as const]
-      : []),
-    { step: { kind: "put", name: createdName(parent), value: noData } },
-    ...(kind === kinds.container
-      ? [{ step: { kind: "put", name: containerName(path), value: noData } } as const]
-      : []),
-  ];
+  );
+  steps.push({ step: { kind: "put", name, numberedBy, value, lease, instance } });
+  if (!isOpen(accessList)) steps.push({ step: { ...putAccessList(path, accessList), numberedBy, lease } });
+  if (data === null) steps.push({ step: { kind: "put", name: nullName(path), numberedBy, value, lease } });
+  steps.push({ step: { kind: "put", name: createdName(parent), value: noData } });
+  if (kind === kinds.container)
+    steps.push({ step: { kind: "put", name: containerName(path), value: noData } });
   return {
     operation,
     steps,
@@ -194,6 +188,20 @@ function readCreate(operation: number, request: JuteReader, by: Writer): Write {
       if (operation !== operations.create) writeStat(writer, registry, node, data?.length ?? 0);
     },
   };
+}
+
+/**
+ * A link may hold a copy of the node that the provider has in its old ZooKeeper. When the provider moves here, its own
+ * node replaces the copy. After `NodeExists` it would rely on a node that the link is about to delete.
+ */
+function replaceCopy(path: string, { registry, session }: Writer): readonly Step[] {
+  const name = nodeName(path);
+  const lease = registry.key(name)?.lease ?? "";
+  if (lease === "" || lease === session) return [];
+  if (registry.keys(childrenOf(linkSessionsPath))?.keys.some((key) => key.lease === lease) !== true)
+    return [];
+  const compare = [{ name, target: "lease", is: "=", value: lease }] as const;
+  return [{ step: { kind: "branch", compare, success: removalOf(path), failure: [] } }];
 }
 
 function putAccessList(path: string, list: readonly Entry[]): Put {
