@@ -18,7 +18,6 @@ export function etcdServer(shared: SharedServer): ProtocolServer {
     pages,
     errorOf: toEtcdError,
     tokenOf,
-    needsLeader: ({ hasleader }) => hasleader === "true",
   });
   const { listener } = server;
   const timer = setInterval(() => {

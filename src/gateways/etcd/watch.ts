@@ -28,7 +28,7 @@ export async function watch(call: GrpcCall, stream: WatchStream): Promise<void> 
   const closed = new Promise<void>((resolve) => output.once("close", resolve));
   void closed.then(() => watches.close());
   output.on("drain", () => watches.resume());
-  call.hub.track(watches, output);
+  call.stayOpen().waitInDrains(watches);
   for await (const { create, cancel, progress } of requests) {
     if (create !== null) watches.create(create);
     if (cancel !== null) watches.cancel(cancel.watchId);

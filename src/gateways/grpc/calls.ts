@@ -1,82 +1,85 @@
-/**
- * The common part of calls in gRPC's frames and in JSON: checks of the token, and the end of calls that stay open.
- */
+/** What calls in gRPC's frames and in JSON have in common: admission, and the end of calls that stay open. */
 
 import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import type { SharedServer } from "../../ports/http-server.ts";
-import type { Policy } from "../../serving/policy.ts";
+import { runningMember } from "../../ports/server-state.ts";
+import type { Arrival } from "../../serving/arrival.ts";
+import type { Caller, Core, Subscription } from "../../serving/contract.ts";
+import type { Policy, Priority } from "../../serving/policy.ts";
 import { timeouts } from "../../serving/timeouts.ts";
-import { runningMember, type ServerState } from "../../ports/server-state.ts";
-import { RollcallError } from "../../lib/errors.ts";
-import type { Logger } from "../../observability/logger.ts";
 import { toGrpcError, type GrpcError } from "./errors.ts";
-import type { GrpcCall } from "./method.ts";
+import type { GrpcCall, Method } from "./method.ts";
 import type { GrpcProtocol } from "./protocol.ts";
 
-/** A call that has just arrived. */
-interface IncomingCall {
+/** A call that has just arrived, in either form. */
+export interface IncomingCall {
   readonly headers: IncomingHttpHeaders;
   readonly socket: Socket;
   readonly output: Writable;
-  /** For a header that tells the client about its limits. */
-  setHeader(name: string, value: string): void;
-  /** Gives back its place among the requests. */
-  leave(): void;
-  /** Ends the call before its answer. */
+  /** `token`: null for the one in `authorization`. */
+  arrival(token: string | null): Arrival;
+  /** Resolves when it is the call's turn. Throws `overloaded` if requests of this priority are refused. */
+  enter(priority: Priority): Promise<void> | undefined;
+  /** Ends the call before its response. */
   end(error: GrpcError): void;
+  /** Tells the client to connect again, which can lead it to another member. */
+  closeConnection(): void;
+  measureAs(route: string, status: number): void;
 }
 
 export class Calls {
-  readonly errorOf: (thrown: unknown) => GrpcError;
-  readonly #state: ServerState;
-  readonly #logger: Logger;
+  readonly core: Core;
+  readonly #shared: SharedServer;
   readonly #protocol: GrpcProtocol;
-  /** The calls that stay open, such as watches, and whether they need a leader. */
-  readonly #open = new Map<IncomingCall, boolean>();
 
-  constructor({ state, logger }: SharedServer, protocol: GrpcProtocol) {
-    this.#state = state;
-    this.#logger = logger;
+  constructor(shared: SharedServer, protocol: GrpcProtocol) {
+    this.core = shared.core;
+    this.#shared = shared;
     this.#protocol = protocol;
-    this.errorOf = protocol.errorOf ?? toGrpcError;
   }
 
-  /** Checks the token of a call, and counts it. Throws a RollcallError. */
-  admit(arrived: IncomingCall, policy: Policy): GrpcCall {
-    const { access, rateLimits } = this.#state;
-    const { headers, socket, output } = arrived;
-    const running = runningMember(this.#state);
-    const token = this.#protocol.tokenOf?.(headers);
-    const withToken = token === undefined ? headers : { ...headers, authorization: `Bearer ${token}` };
-    const grant = access.grant({ headers: withToken, socket }, policy);
-    rateLimits.count({ request: { socket }, response: arrived }, policy, grant.by);
-    if (policy.scope === "everything") grant.mustReachEverything();
+  errorOf(thrown: unknown, { headers }: Pick<IncomingCall, "headers">): GrpcError {
+    return this.#protocol.errorOf?.(thrown, headers) ?? toGrpcError(thrown);
+  }
+
+  /** Checks the token of a call, and counts it. Rejects with a RollcallError. */
+  async admit(incoming: IncomingCall, method: Method): Promise<GrpcCall> {
+    const { headers, socket, output } = incoming;
+    this.core.mustBeRunning();
+    const given = this.#protocol.tokenOf?.(headers) ?? null;
+    const caller = await this.core.admit(incoming.arrival(given), method.policy);
+    let subscription: Subscription | undefined;
     return {
-      ...running,
+      // LEGACY
+      ...runningMember(this.#shared.state),
+      access: this.#shared.state.access,
+      logger: this.core.logger,
+      options: { timeoutMs: timeouts.writeMsDefault, idempotencyKey: null, by: caller.name },
+
+      caller,
       headers,
       socket,
       output,
-      access,
-      logger: this.#logger,
-      options: { timeoutMs: timeouts.writeMsDefault, idempotencyKey: null, by: grant.by },
-      stayOpen: () => {
-        running.hub.takePlace(output);
-        arrived.leave();
-        this.#open.set(arrived, this.#protocol.needsLeader?.(headers) ?? false);
-        output.once("close", () => this.#open.delete(arrived));
+      bodyMs: this.#shared.bodyMs,
+      admit: async (policy: Policy, token) => {
+        if (policy.priority !== method.policy.priority) await incoming.enter(policy.priority);
+        return this.core.admit(incoming.arrival(token ?? given), policy);
       },
+      stayOpen: () => (subscription ??= this.#subscribe(incoming, caller, method)),
+      measureAs: (route, status) => incoming.measureAs(route, status),
     };
   }
 
-  endAll(): void {
-    const error = this.errorOf(new RollcallError("unavailable", "server stopped"));
-    for (const call of this.#open.keys()) call.end(error);
-  }
-
-  endWithoutLeader(): void {
-    const error = this.errorOf(new RollcallError("no_leader", "This member knows no leader."));
-    for (const [call, needsLeader] of this.#open) if (needsLeader) call.end(error);
+  #subscribe(incoming: IncomingCall, caller: Caller, method: Method): Subscription {
+    const subscription = caller.subscribe(method.kind === "stream" ? method.subscription : {});
+    subscription.onEnd((end) => {
+      if (end.cause === "closed") return;
+      // First, or the client would open its next call on the same connection.
+      if (end.cause === "cutOff") incoming.closeConnection();
+      incoming.end(this.errorOf(end.error, incoming));
+    });
+    return subscription;
   }
 }

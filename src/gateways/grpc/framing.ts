@@ -57,7 +57,12 @@ export class MessageReader<Value> implements AsyncIterableIterator<Value, void> 
       ),
     );
     stream.once("error", (error) => this.#finish(error));
-    stream.once("close", () => this.#finish(new Error("the stream closed before its end")));
+    const closed = (): void => {
+      // An Error takes long to make, and most streams have ended by now.
+      if (this.#ended === null) this.#finish(new Error("the stream closed before its end"));
+    };
+    if (stream.destroyed) closed();
+    else stream.once("close", closed);
   }
 
   [Symbol.asyncIterator](): this {
@@ -131,16 +136,11 @@ const lastReadMs = 30_000;
 /** The server's side of a call. */
 export class Responder {
   readonly stream: ServerHttp2Stream;
-  readonly #headers: Record<string, string> = { "content-type": "application/grpc" };
   #trailers: Record<string, string> = {};
 
   constructor(stream: ServerHttp2Stream) {
     this.stream = stream;
     stream.once("wantTrailers", () => stream.sendTrailers(this.#trailers));
-  }
-
-  setHeader(name: string, value: string): void {
-    this.#headers[name.toLowerCase()] = value;
   }
 
   /** Does nothing if the call has ended. */
@@ -174,6 +174,7 @@ export class Responder {
   }
 
   #respond(): void {
-    if (!this.stream.headersSent) this.stream.respond(this.#headers, { waitForTrailers: true });
+    if (!this.stream.headersSent)
+      this.stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
   }
 }

@@ -1,7 +1,6 @@
 /** One port for HTTP/2, which gRPC needs, and HTTP/1.1. */
 
 import type { Server } from "node:http";
-import type { Http2Server } from "node:http2";
 import type { Socket } from "node:net";
 import { Server as TlsServer, type TLSSocket } from "node:tls";
 
@@ -9,7 +8,7 @@ import { Server as TlsServer, type TLSSocket } from "node:tls";
 const preface = "PRI";
 
 /** Passes the connections with HTTP/2 on, and leaves the others to `listener`. */
-export function passHttp2(listener: Server, http2: Http2Server): void {
+export function passHttp2(listener: Server, serveHttp2: (socket: Socket) => void): void {
   const isSecure = listener instanceof TlsServer;
   const event = isSecure ? "secureConnection" : "connection";
   const serveHttp1 = listener.listeners(event) as ((socket: Socket) => void)[];
@@ -21,7 +20,7 @@ export function passHttp2(listener: Server, http2: Http2Server): void {
     // An HTTP/1.1 server still answers clients that have closed their side. With HTTP/2 such clients have gone, and
     // their calls must end.
     socket.allowHalfOpen = false;
-    http2.emit("connection", socket);
+    serveHttp2(socket);
   };
   listener.removeAllListeners(event);
   listener.on(event, (socket: Socket) => {

@@ -5,12 +5,12 @@
 
 import type { ServerResponse } from "node:http";
 import { json, type Answer } from "../../ports/answer.ts";
-import { checkCallerWaits, type Route } from "../../ports/endpoint.ts";
-import { ClientGone, type Exchange } from "../../ports/exchange.ts";
+import type { Route } from "../../ports/endpoint.ts";
+import { arrivalOf, ClientGone, type Exchange } from "../../ports/exchange.ts";
 import { parseJson } from "../../serving/input/json.ts";
 import { readText } from "../../ports/body.ts";
 import { arrivalLimits, type ServerState } from "../../ports/server-state.ts";
-import type { Calls } from "./calls.ts";
+import type { Calls, IncomingCall } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
 import { prefixBytes } from "./framing.ts";
 import type { GrpcCall, Method } from "./method.ts";
@@ -32,7 +32,7 @@ export function jsonRoute(calls: Calls, path: string, method: Method): Route {
       try {
         return await answer(calls, method, state, exchange);
       } catch (thrown) {
-        const error = calls.errorOf(thrown);
+        const error = calls.errorOf(thrown, exchange.request);
         if (thrown instanceof ClientGone || error.isBug) throw thrown;
         const { code, message } = error;
         // Newer releases of etcd have the text in `message` only.
@@ -44,26 +44,34 @@ export function jsonRoute(calls: Calls, path: string, method: Method): Route {
 
 async function answer(calls: Calls, method: Method, state: ServerState, exchange: Exchange): Promise<Answer> {
   const { request, response } = exchange;
-  let end = (_: GrpcError): void => void response.destroy();
-  const arrived = {
+  const ended = Promise.withResolvers<never>();
+  let end = (error: GrpcError): void => ended.reject(error);
+  const incoming: IncomingCall = {
     headers: request.headers,
     socket: request.socket,
     output: response,
-    setHeader: (name: string, value: string) => void response.setHeader(name, value),
-    leave: exchange.park,
-    end: (error: GrpcError) => end(error),
+    arrival: (token) => arrivalOf(exchange, token),
+    // The port has admitted the request.
+    enter: () => undefined,
+    end: (error) => end(error),
+    closeConnection: () => void response.once("finish", () => request.socket.destroySoon()),
+    measureAs: (route) => void (exchange.route = route),
   };
-  const call = calls.admit(arrived, method.policy);
-  const body = await readText(exchange, { bytesMax: bodyBytesMax, ...arrivalLimits(call, method.policy) });
+  const call = await calls.admit(incoming, method);
+  const body = await readText(exchange, { bytesMax: bodyBytesMax, ...arrivalLimits(state, method.policy) });
   const texts = method.kind === "unary" ? [body] : jsonValuesIn(body);
   const messages = texts.map((text) => decode(method.request, text));
-  await checkCallerWaits(state, exchange);
-  if (method.kind === "unary")
-    return json(200, method.response.toJson(await method.handle(call, messages[0])));
+  if (method.kind === "unary") {
+    const result = await Promise.race([method.handle(call, messages[0]), ended.promise]);
+    return json(200, method.response.toJson(result));
+  }
+  const stream = new JsonStream(response, method.response, messages);
+  // Nothing can be written before the headers.
+  const opened = Promise.withResolvers<void>();
+  end = (error) => void opened.promise.then(() => stream.end(error));
   call.stayOpen();
   const open = (): void => {
-    const stream = new JsonStream(response, method.response, messages);
-    end = (error) => stream.end(error);
+    opened.resolve();
     void serve(calls, method, call, stream);
   };
   return { kind: "stream", mediaType: "application/json", headers: {}, open };
@@ -105,7 +113,9 @@ async function serve(
     await method.handle(call, stream);
     stream.end(null);
   } catch (thrown) {
-    stream.end(calls.errorOf(thrown));
+    const error = calls.errorOf(thrown, call);
+    if (error.isBug) calls.core.reportBug("a streaming request failed", thrown);
+    stream.end(error);
   }
 }
 
@@ -132,6 +142,7 @@ class JsonStream {
   }
 
   end(error: GrpcError | null): void {
+    if (this.output.writableEnded) return;
     if (error !== null) {
       const { code, httpStatus, message } = error;
       // Older releases of etcd have the first two, and newer ones `code`.

@@ -3,29 +3,45 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
-import type { Access } from "../../serving/access.ts";
-import type { Policy } from "../../serving/policy.ts";
 import type { RunningMember } from "../../ports/server-state.ts";
+import type { Access } from "../../serving/access.ts";
+import type { Caller, Subscription, SubscriptionOptions } from "../../serving/contract.ts";
+import type { Policy } from "../../serving/policy.ts";
 import type { Logger } from "../../observability/logger.ts";
 import type { WriteOptions } from "../../replica/registry-member.ts";
 import type { GrpcError } from "./errors.ts";
 import type { Message, Sendable } from "./protobuf.ts";
 
-/** A call that has passed admission. */
-export interface GrpcCall extends RunningMember {
-  readonly headers: IncomingHttpHeaders;
-  readonly socket: Socket;
+/** @deprecated LEGACY: use `caller`. */
+export interface LegacyCall extends RunningMember {
   readonly access: Access;
   readonly logger: Logger;
-  /** For writes. */
   readonly options: WriteOptions;
-  /** Emits `close` when the client has its answer, or has gone. */
+}
+
+/** A call that has passed admission. */
+export interface GrpcCall extends LegacyCall {
+  /** Admitted under the policy of the method. */
+  readonly caller: Caller;
+  readonly headers: IncomingHttpHeaders;
+  /** The same object for all calls of a connection. */
+  readonly socket: Socket;
+  /** Emits `close` when the client has its response, or has gone. */
   readonly output: Writable;
+  /** How long a request may take to arrive, milliseconds. */
+  readonly bodyMs: number;
   /**
-   * To be called before a long wait. The call then counts among the watches, and no longer among the requests. Throws
-   * a RollcallError if there are too many.
+   * For a protocol whose token and type of request are in the message. Admits the call again, under this policy.
+   * Without `token`, that of the call's metadata is used. Rejects with a RollcallError.
    */
-  readonly stayOpen: () => void;
+  readonly admit: (policy: Policy, token?: string | null) => Promise<Caller>;
+  /**
+   * The subscription of this call, made at the first use. Streaming calls have one from their start, and a unary call
+   * needs one before a long wait. When it ends, so does the call. Throws a RollcallError if there are too many.
+   */
+  readonly stayOpen: () => Subscription;
+  /** For a protocol that has the type of a request, and its failure, in the message. `status`: as in HTTP. */
+  readonly measureAs: (route: string, status: number) => void;
 }
 
 /** A call that stays open, with messages in both directions. */
@@ -73,6 +89,7 @@ interface Unary<Request, Response> extends MethodBase<Request, Response> {
 
 interface Streaming<Request, Response> extends MethodBase<Request, Response> {
   readonly kind: "stream";
+  readonly subscription: SubscriptionOptions;
   handle(call: GrpcCall, stream: Stream<Request, Response>): Promise<void>;
 }
 
@@ -92,6 +109,7 @@ export function streaming<Request, Response>(
   request: Message<Request>,
   response: Message<Response>,
   handle: Streaming<Request, Response>["handle"],
+  subscription: SubscriptionOptions = {},
 ): Method {
-  return { kind: "stream", policy, request, response, handle } as Method;
+  return { kind: "stream", policy, request, response, handle, subscription } as Method;
 }

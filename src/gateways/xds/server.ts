@@ -29,6 +29,5 @@ export function xdsServer(shared: SharedServer): ProtocolServer {
   const stream = streaming(connect, remembered(discoveryRequest), discoveryResponse, (call, opened) =>
     discover({ answers, assignments, logger }, call, opened),
   );
-  // Without a leader this member learns of no changes, and clients should find another one.
-  return grpcServer(shared, { methods: new Map([[streamPath, stream]]), needsLeader: () => true });
+  return grpcServer(shared, { methods: new Map([[streamPath, stream]]) });
 }

@@ -73,7 +73,7 @@ export async function discover(shared: Shared, call: GrpcCall, stream: XdsStream
         zone: request.node?.locality?.zone ?? "",
         namespace: metadataOf(request.node, "namespace") ?? "default",
       });
-      call.hub.track(client, output);
+      call.stayOpen().waitInDrains(client);
     }
     await client.answer(request);
     await drained(stream);
