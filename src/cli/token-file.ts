@@ -13,7 +13,7 @@ import {
 } from "node:fs";
 import { decodeFile } from "../config/json-file.ts";
 import { readTokens } from "../config/read-tokens.ts";
-import type { AccessToken } from "../lib/access-token.ts";
+import { grantsJson, type AccessToken } from "../lib/access-token.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 
 /** A new token, and what the file keeps of it. */
@@ -89,12 +89,13 @@ function mustBePlain(file: string): void {
 }
 
 function asText(tokens: readonly AccessToken[]): string {
-  const list = tokens.map(({ name, sha256, rights, namespace, servicePrefix }) => ({
+  const list = tokens.map(({ name, sha256, rights, namespace, servicePrefix, grants }) => ({
     name,
     sha256: Buffer.from(sha256).toString("hex"),
-    rights,
+    ...(rights.length > 0 && { rights }),
     ...(namespace !== null && { namespace }),
     ...(servicePrefix !== null && { servicePrefix }),
+    ...(grants !== undefined && { grants: grantsJson(grants) }),
   }));
   return `${JSON.stringify({ tokens: list }, null, 2)}\n`;
 }

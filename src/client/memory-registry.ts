@@ -162,7 +162,7 @@ export class MemoryRegistry implements Transport {
 
   #renewals(body: Json): Outcome {
     const renewals = body["renewals"] as readonly Instance[];
-    const results = renewals.map(({ namespace, service, id, incarnation }) => {
+    const results = renewals.map(({ namespace = "default", service, id, incarnation }) => {
       const held = this.#instances.get(instancePath({ namespace, service, id }))?.instance;
       if (held === undefined || held.incarnation < incarnation) return { ok: false, code: "not_registered" };
       if (held.incarnation > incarnation) return { ok: false, code: "superseded" };
@@ -308,7 +308,10 @@ export class MemoryRegistry implements Transport {
 
   /** A real registry waits a few seconds for the client to come back. */
   #present(stream: PassThrough, body: Json, signal: AbortSignal | undefined): void {
-    const instances = body["instances"] as readonly Instance[];
+    const instances = (body["instances"] as readonly Instance[]).map((one) => ({
+      ...one,
+      namespace: one.namespace ?? "default",
+    }));
     const held = (of: Instance): boolean =>
       this.#instances.get(instancePath(of))?.instance.incarnation === of.incarnation;
     stream.write(`${JSON.stringify({ type: "attached", attached: instances.map(held) })}\n`);

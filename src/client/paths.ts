@@ -8,6 +8,11 @@ export interface InstanceName {
   readonly id: string;
 }
 
+/** `default` is left out, in paths too. Then a token that is limited to another namespace uses that one. */
+export function namedNamespace(namespace: string | undefined): string | undefined {
+  return namespace === "default" ? undefined : namespace;
+}
+
 export function servicesPath(namespace: string): string {
   return namespace === "default"
     ? "/v1/services"
@@ -71,5 +76,5 @@ export function discoverParameters(query: DiscoverQuery): Readonly<Record<string
 }
 
 export function watchPath({ signal: _signal, services, prefixes, ...others }: WatchQuery): string {
-  return `/v1/watch${queryString({ service: services, prefix: prefixes, ...others })}`;
+  return `/v1/watch${queryString({ service: services, prefix: prefixes, ...others, namespace: namedNamespace(others.namespace) })}`;
 }

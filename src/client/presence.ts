@@ -9,7 +9,7 @@
 import { fullJitter } from "./backoff.ts";
 import { sleep } from "./clock.ts";
 import type { ClusterClient } from "./cluster-client.ts";
-import type { InstanceName } from "./paths.ts";
+import { namedNamespace, type InstanceName } from "./paths.ts";
 import { linesOf } from "./watch.ts";
 
 /**
@@ -37,6 +37,7 @@ export async function holdPresence(
   signal: AbortSignal,
 ): Promise<void> {
   const lingerMs = Math.min(lingerMsMax, Math.floor(ttlMs / 2));
+  const named = { ...instance, namespace: namedNamespace(instance.namespace) };
   for (let failures = 0; !signal.aborted;) {
     const server = members.pick();
     let bounds = reconnectBounds;
@@ -46,7 +47,7 @@ export async function holdPresence(
         method: "POST",
         path: "/v1/presence",
         // The request is complete at once: proxies hold back a body that stays open.
-        body: `${JSON.stringify({ instances: [instance], lingerMs, renewedBy: "client" })}\n`,
+        body: `${JSON.stringify({ instances: [named], lingerMs, renewedBy: "client" })}\n`,
         headers: { "content-type": "application/x-ndjson" },
         // A proxy may hold back the headers of the answer too. The connection counts all the same.
         timeoutMs: 2 ** 31 - 1,

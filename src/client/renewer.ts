@@ -8,7 +8,7 @@ import { fullJitter } from "./backoff.ts";
 import type { Answer, Call } from "./cluster-client.ts";
 import type { Cancel, Clock } from "./clock.ts";
 import { RegistryError } from "./errors.ts";
-import type { InstanceName } from "./paths.ts";
+import { namedNamespace, type InstanceName } from "./paths.ts";
 import type { RenewalOutcome, RenewalsAnswer } from "./types.ts";
 
 /** A lease to be renewed. The renewer asks its owner for the current values, and reports the result to it. */
@@ -126,6 +126,7 @@ export class Renewer {
         body: {
           renewals: group.map(([lease]) => ({
             ...lease.name,
+            namespace: namedNamespace(lease.name.namespace),
             incarnation: lease.incarnation(),
             load: this.#tellsLoad ? lease.load?.() : undefined,
           })),

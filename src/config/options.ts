@@ -54,7 +54,7 @@ export const options = {
     "A file whose first line is a secret that all members share. Members prove to each other that they know it. Without it, anybody who can reach the peer port is trusted.",
   ),
   authTokensFile: optionalPath(
-    'A JSON file with the tokens that clients must send in `Authorization: Bearer TOKEN`: {"tokens": [{"name": "ci", "sha256": "...", "rights": ["read", "write", "operate", "check"], "namespace": "...", "servicePrefix": "..."}]}; the last two are optional and limit a token. The file has the SHA-256 of each token, never the token itself. Use the same file on every member. Without it, everybody who can reach --listen may do everything.',
+    'A JSON file with the tokens that clients must send, as `rollcall tokens add --file` writes it: {"tokens": [{"name": "shop", "sha256": "...", "grants": {"read": ["services"], "write": ["services:shop-"]}}]}. The file has the SHA-256 of each token, never the token itself. Use the same file on every member. Without it, anyone who can reach --listen may do everything.',
   ),
   allowedHosts: nameList({
     fallback: [],

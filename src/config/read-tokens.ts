@@ -3,15 +3,21 @@
  * learns no token.
  */
 
-import { accessRights, type AccessRight, type AccessToken } from "../lib/access-token.ts";
+import {
+  accessRights,
+  parseGrants,
+  selectorRule,
+  type AccessRight,
+  type AccessToken,
+} from "../lib/access-token.ts";
 import { parseJsonFile, type JsonFile } from "./json-file.ts";
 import { ConfigError } from "./start-error.ts";
 
-const fields = ["name", "sha256", "rights", "namespace", "servicePrefix"] as const;
+const fields = ["name", "sha256", "rights", "namespace", "servicePrefix", "grants"] as const;
 type TokenFields = Partial<Record<(typeof fields)[number], unknown>>;
 
 /**
- * `{"tokens": [{"name", "sha256", "rights", "namespace"?, "servicePrefix"?}]}`, with at least one token.
+ * `{"tokens": [{"name", "sha256", "rights"?, "namespace"?, "servicePrefix"?, "grants"?}]}`, with at least one token.
  * Throws a ConfigError with all problems. No message repeats a digest.
  */
 export function readTokens({
@@ -76,7 +82,21 @@ function token(given: TokenFields, which: string, problems: string[]): AccessTok
     typeof sha256 === "string" && /^[0-9a-f]{64}$/i.test(sha256),
     "sha256 must be 64 hexadecimal digits, as `printf %s TOKEN | sha256sum` prints them",
   );
-  check(areRights(rights), `rights must be a list with any of ${accessRights.join(", ")}`);
+  const grants = parseGrants(given.grants ?? {});
+  check(
+    grants !== null,
+    `grants must be lists by right, such as {"read": ["services"]}. Each item is ${selectorRule}`,
+  );
+  const hasOnlyGrants =
+    given.grants !== undefined && (rights === undefined || (Array.isArray(rights) && rights.length === 0));
+  check(
+    !hasOnlyGrants || (namespace === null && servicePrefix === null),
+    "namespace and servicePrefix limit only rights. Write the limits of grants in the grants",
+  );
+  check(
+    hasOnlyGrants ? grants?.length !== 0 : areRights(rights),
+    `rights must be a list with any of ${accessRights.join(", ")}`,
+  );
   check(namespace === null || isText(namespace), "namespace must be 1 to 128 characters");
   check(servicePrefix === null || isText(servicePrefix), "servicePrefix must be 1 to 128 characters");
   return {
@@ -85,6 +105,7 @@ function token(given: TokenFields, which: string, problems: string[]): AccessTok
     rights: areRights(rights) ? rights : [],
     namespace: isText(namespace) ? namespace : null,
     servicePrefix: isText(servicePrefix) ? servicePrefix : null,
+    ...(grants !== null && grants.length > 0 && { grants }),
   };
 }
 

@@ -1,5 +1,7 @@
 /** The rights of a bearer token. The token itself is never kept, only its digest. */
 
+import { isName } from "./names.ts";
+
 export const accessRights = ["read", "write", "operate", "check"] as const;
 
 /**
@@ -23,6 +25,10 @@ export const tokenRule =
 /** `cluster`: members, leadership, backups and tokens. */
 export const resourceKinds = ["services", "keys", "configurations", "cluster"] as const;
 export type ResourceKind = (typeof resourceKinds)[number];
+
+export function hasNamespaces(kind: ResourceKind): boolean {
+  return kind === "services" || kind === "configurations";
+}
 
 /** A right on the resources of one kind. Every grant also allows reading what it covers. */
 export interface Grant {
@@ -60,7 +66,17 @@ export function grantsOf(token: Omit<AccessToken, "name" | "sha256">): readonly 
     ...rights.flatMap((right) => kinds.map((on) => ({ right, on, namespace, prefix: servicePrefix ?? "" }))),
     ...grants.flatMap((grant) => [{ ...grant, right: "read" } as const, grant]),
   ];
-  return [...new Map(all.map((grant) => [`${grant.right} ${selectorOf(grant)}`, grant])).values()];
+  // Without those that a wider grant, or an equal one before them, includes.
+  return all.filter(
+    (grant, i) => !all.some((other, j) => includes(other, grant) && (j < i || !includes(grant, other))),
+  );
+}
+
+function includes(wide: Grant, narrow: Grant): boolean {
+  if (wide.right !== narrow.right || wide.on !== narrow.on) return false;
+  return (
+    (wide.namespace === null || wide.namespace === narrow.namespace) && narrow.prefix.startsWith(wide.prefix)
+  );
 }
 
 /** The resources of a grant as the command line takes them: `[NAMESPACE/]KIND[:PREFIX]`. */
@@ -68,11 +84,50 @@ export function selectorOf({ on, namespace, prefix }: Omit<Grant, "right">): str
   return `${namespace === null ? "" : `${namespace}/`}${on}${prefix === "" ? "" : `:${prefix}`}`;
 }
 
+export const selectorRule =
+  "services, keys, configurations or cluster. A prefix follows a colon, as in keys:shop/. Services and configurations may have a namespace before them, as in team-a/services";
+
+const selectorPattern = new RegExp(`^(?:([^/]+)/)??(${resourceKinds.join("|")})(?::(.{1,512}))?$`, "u");
+
+/** The inverse of `selectorOf`. Null if the text is not valid. */
+export function parseSelector(text: string): Omit<Grant, "right"> | null {
+  const [, namespace = null, kind, prefix = ""] = selectorPattern.exec(text) ?? [];
+  const on = resourceKinds.find((one) => one === kind);
+  if (on === undefined || (on === "cluster" && prefix !== "")) return null;
+  if (namespace !== null && !(hasNamespaces(on) && isName(namespace))) return null;
+  // A star at the end can only mean "and all that begin like this".
+  return { on, namespace, prefix: prefix.replace(/\*$/, "") };
+}
+
+/** Grants as the token file and the API have them: selectors by right, such as `{"write": ["keys:shop/"]}`. */
+export type GrantsJson = { readonly [Right in AccessRight]?: readonly string[] };
+
+export function grantsJson(grants: readonly Grant[]): GrantsJson {
+  const byRight = accessRights.map(
+    (right) => [right, grants.filter((one) => one.right === right).map(selectorOf)] as const,
+  );
+  return Object.fromEntries(byRight.filter(([, selectors]) => selectors.length > 0));
+}
+
+/** The inverse of `grantsJson`. Null if the value is not valid. */
+export function parseGrants(value: unknown): readonly Grant[] | null {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return null;
+  const grants: Grant[] = [];
+  for (const [name, selectors] of Object.entries(value)) {
+    const right = accessRights.find((one) => one === name);
+    if (right === undefined || !Array.isArray(selectors)) return null;
+    for (const text of selectors) {
+      const selected = typeof text === "string" ? parseSelector(text) : null;
+      if (selected === null) return null;
+      grants.push({ right, ...selected });
+    }
+  }
+  return grants;
+}
+
 /** Such as "read services; write services:a-, keys:a/". */
 export function grantsInWords(grants: readonly Grant[]): string {
-  return accessRights
-    .map((right) => [right, grants.filter((grant) => grant.right === right).map(selectorOf)] as const)
-    .filter(([, selectors]) => selectors.length > 0)
+  return Object.entries(grantsJson(grants))
     .map(([right, selectors]) => `${right} ${selectors.join(", ")}`)
     .join("; ");
 }

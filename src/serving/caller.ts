@@ -80,7 +80,7 @@ export class AdmittedCaller implements Caller {
   }
 
   get namespace(): string {
-    return this.rights.namespace;
+    return this.rights.onlyNamespace ?? "default";
   }
 
   must(right: Need[0], resource: Resource): void {

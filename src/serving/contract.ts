@@ -109,7 +109,7 @@ export interface Caller {
   /** The name of the token; null without tokens. */
   readonly name: string | null;
   readonly rights: Rights;
-  /** The namespace of a request that names none. */
+  /** For a request that names no namespace: the one that the token is limited to, or else `default`. */
   readonly namespace: string;
   /** Throws `forbidden` unless the token has this right on the resource. `see`: any right. */
   must(right: AccessRight | "see", resource: Resource): void;

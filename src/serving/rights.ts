@@ -4,6 +4,7 @@ import {
   accessRights,
   grantsInWords,
   grantsOf,
+  hasNamespaces,
   resourceKinds,
   type AccessRight,
   type Grant,
@@ -34,8 +35,8 @@ export class Rights {
   readonly words: string;
   /** Whether some resources are hidden from the token. */
   readonly isLimited: boolean;
-  /** For requests that name no namespace: the only one in which the token may write, or else read, services. */
-  readonly namespace: string;
+  /** The namespace that the token is limited to; null if it covers several, or none. */
+  readonly onlyNamespace: string | null;
 
   constructor(grants: readonly Grant[]) {
     this.grants = grants.map((grant) =>
@@ -43,12 +44,9 @@ export class Rights {
     );
     this.words = grantsInWords(grants);
     this.isLimited = !resourceKinds.every((kind) => this.sees({ kind, namespace: null, name: "" }));
-    const onServices = grants.filter(({ on }) => on === "services");
-    const writing = onServices.filter(({ right }) => right === "write");
-    const [only, ...others] = new Set(
-      (writing.length > 0 ? writing : onServices).map((one) => one.namespace),
-    );
-    this.namespace = others.length === 0 ? (only ?? "default") : "default";
+    const named = grants.filter(({ on }) => hasNamespaces(on));
+    const [only, ...others] = new Set(named.map(({ namespace }) => namespace));
+    this.onlyNamespace = others.length === 0 ? (only ?? null) : null;
   }
 
   /** Equal for all tokens that see the same, for the keys of caches. */

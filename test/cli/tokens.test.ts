@@ -54,6 +54,41 @@ test("the list shows what each may do, and no digest", async () => {
   expect((await rollcall("tokens", "list", "-o", "json", ...at)).printed).not.toContain("sha256");
 });
 
+test("--namespace limits a token, and the command says what the token may do", async () => {
+  const file = join(newFolder(), "tokens.json");
+  const { noted } = await rollcall(
+    "tokens",
+    "add",
+    "a",
+    "--rights",
+    "read,write",
+    "--namespace",
+    "team-a",
+    "--file",
+    file,
+  );
+  expect(noted).toContain("It may read team-a/services; write team-a/services.");
+  expect(readTokensFile(file)).toMatchObject([{ namespace: "team-a" }]);
+});
+
+test("one command gives a token the right to read all services, and to write its own and its keys", async () => {
+  const file = join(newFolder(), "tokens.json");
+  const grants = ["--read", "services", "--write", "services:shop-", "keys:shop/*"];
+  const { noted } = await rollcall("tokens", "add", "shop", ...grants, "--file", file);
+  expect(noted).toContain("It may read services, keys:shop/; write services:shop-, keys:shop/.");
+  expect(JSON.parse(readFileSync(file, "utf8")).tokens[0].grants).toEqual({
+    read: ["services"],
+    write: ["services:shop-", "keys:shop/"],
+  });
+  for (const wrong of [
+    [],
+    ["--read", "team-a/keys"],
+    ["--write", "service"],
+    ["--read", "keys", "--service-prefix", "a"],
+  ])
+    expect((await rollcall("tokens", "add", "b", ...wrong, "--file", file)).status, String(wrong)).toBe(2);
+});
+
 test("the file keeps its mode and its links, and what is wrong leaves it as it was", async () => {
   const folder = newFolder();
   const [file, link] = [join(folder, "tokens.json"), join(folder, "link.json")];

@@ -63,7 +63,7 @@ test("a registration is renewed under its incarnation, again and again", async (
   await registry.register({ service: "echo", id: "e1", port: 80 });
   await expect.poll(() => fake.requests("POST", "/v1/renewals").length).toBeGreaterThanOrEqual(3);
   expect(fake.requests("POST", "/v1/renewals")[0]?.body).toEqual({
-    renewals: [{ namespace: "default", service: "echo", id: "e1", incarnation: 1 }],
+    renewals: [{ service: "echo", id: "e1", incarnation: 1 }],
   });
   expect(fake.requests("PUT")).toHaveLength(1);
 });
@@ -326,7 +326,7 @@ test("a process that dies is off the list when its connection ends, long before 
   await registry.register({ service: "echo", id: "e1", port: 80, ttlMs: 600_000 });
   await expect.poll(() => fake.requests("POST", "/v1/presence").length).toBe(1);
   expect(fake.requests("POST", "/v1/presence")[0]?.body).toMatchObject({
-    instances: [{ namespace: "default", service: "echo", id: "e1", incarnation: 1 }],
+    instances: [{ service: "echo", id: "e1", incarnation: 1 }],
     renewedBy: "client",
   });
 });

@@ -85,7 +85,7 @@ test("without configured tokens every request is allowed; with them only health 
 test("an endpoint checks the right of the token before anything else", async () => {
   const { as } = await serveWithTokens();
   for (const { method, path, right } of calls()) {
-    if (right === "open") continue;
+    if (right === "open" || right === "any") continue;
     for (const other of accessRights.filter((one) => one !== right)) {
       const { status, json } = await as(`only-${other}`, method, `${path}?nonsense=1`);
       expect([status, json.code, `${method} ${path}`]).toEqual([403, "forbidden", `${method} ${path}`]);

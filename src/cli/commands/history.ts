@@ -2,7 +2,7 @@ import { timeInWords } from "../../lib/in-words.ts";
 import { rollcall } from "../../lib/own-command.ts";
 import { writeInstance, writeName } from "../../lib/written-names.ts";
 import { InvalidArgumentError, type Command } from "commander";
-import { queryString, servicePath } from "../../client/paths.ts";
+import { namedNamespace, queryString, servicePath } from "../../client/paths.ts";
 import type { Api } from "../api.ts";
 import { collect, duration, wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
@@ -44,7 +44,7 @@ export function define(command: Command): void {
         const history =
           service === undefined
             ? await withinToken(api, ({ servicePrefix: prefix }) =>
-                read(api, "/v1/history", { namespace, prefix }, options),
+                read(api, "/v1/history", { namespace: namedNamespace(namespace), prefix }, options),
               )
             : await read(api, `${servicePath(namespace, service)}/history`, { id }, options);
         if (history.events.length === 0 && service !== undefined)

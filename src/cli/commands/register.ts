@@ -1,6 +1,6 @@
 import { timeInWords } from "../../lib/in-words.ts";
 import { Option, type Command } from "commander";
-import { instancePath } from "../../client/paths.ts";
+import { instancePath, namedNamespace } from "../../client/paths.ts";
 import { readFileSync } from "node:fs";
 import { decodeFile, parseJsonFile } from "../../config/json-file.ts";
 import { permanentMark } from "../../lib/permanent.ts";
@@ -99,7 +99,7 @@ async function registerFile(context: Context, file: string): Promise<void> {
   for (let from = 0; from < instances.length; from += batchMax) {
     const operations = instances
       .slice(from, from + batchMax)
-      .map((instance) => ({ namespace: context.namespace, ...instance, op: "register" }));
+      .map((instance) => ({ namespace: namedNamespace(context.namespace), ...instance, op: "register" }));
     const answer = await context.api.write<{ results: readonly Result[] }>("POST", "/v1/batch", {
       operations,
     });

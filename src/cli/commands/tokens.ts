@@ -1,9 +1,10 @@
-import { InvalidArgumentError, Option, type Command } from "commander";
-import { accessRights, type AccessRight, type AccessToken } from "../../lib/access-token.ts";
+import { Option, type Command } from "commander";
+import { grantsInWords, grantsJson, grantsOf, type AccessToken } from "../../lib/access-token.ts";
 import { nearestName } from "../../lib/nearest-name.ts";
 import { rollcall } from "../../lib/own-command.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import { addGrantOptions, allowedBy } from "../grant-options.ts";
 import { note } from "../output.ts";
 import { changeTokens, newToken, tokensIn } from "../token-file.ts";
 
@@ -11,23 +12,15 @@ interface FileOption {
   readonly file: string;
 }
 
-interface Added extends FileOption {
-  readonly rights: readonly AccessRight[];
-  readonly onlyNamespace?: string;
-  readonly servicePrefix?: string;
-}
-
 export function define(tokens: Command): void {
   tokens.helpCommand(false).addHelpText("after", help);
   const subcommand = (name: string, summary: string): Command =>
     tokens.command(name).description(summary).addOption(fileOption());
 
-  const add = subcommand("add", "makes a token, and prints it once")
+  const add = addGrantOptions(subcommand("add", "makes a token, and prints it once"))
     .argument("<name>", "who uses it; shown in the history")
-    .requiredOption("--rights <list>", `some of ${accessRights.join(",")}`, rightsIn)
-    .option("--only-namespace <name>", "limits it to this namespace")
-    .option("--service-prefix <text>", "limits it to services whose names begin with this")
-    .action((name: string, { file, rights, onlyNamespace, servicePrefix }: Added) => {
+    .action((name: string, { file }: FileOption) => {
+      const allowed = allowedBy(add);
       const { token, sha256 } = newToken();
       const isFirst = tokensIn(file) === null;
       changeTokens(file, (before) => {
@@ -36,11 +29,11 @@ export function define(tokens: Command): void {
             exitCodes.conflict,
             `There is a token ${name} already. To replace it: ${rollcall} tokens rotate ${name} --file ${file}`,
           );
-        const limits = { namespace: onlyNamespace ?? null, servicePrefix: servicePrefix ?? null };
-        return [...before, { name, sha256, rights, ...limits }];
+        return [...before, { name, sha256, ...allowed }];
       });
       contextOf(add).printDone(token, { name, token });
       note(`This is the token of ${name}. It is shown only now. ${afterwards(file)}`);
+      note(`It may ${grantsInWords(grantsOf(allowed))}.`);
       if (isFirst) note(`Members ask for tokens when they start with --auth-tokens-file ${file}.`);
     });
 
@@ -102,11 +95,17 @@ The old one works too, under the name ${old}. When all programs have the new one
           title: "SERVICES",
           of: ({ servicePrefix }) => (servicePrefix === null ? null : `${servicePrefix}*`),
         },
+        ...(rows.some(({ grants }) => grants !== undefined) ? [grantsColumn] : []),
       ],
-      json: rows.map(({ sha256: _sha256, ...shown }) => shown),
+      json: rows.map(({ sha256: _sha256, grants, ...shown }) => ({
+        ...shown,
+        ...(grants && { grants: grantsJson(grants) }),
+      })),
     });
   });
 }
+
+const grantsColumn = { title: "GRANTS", of: ({ grants = [] }: AccessToken) => grantsInWords(grants) || null };
 
 const fileOption = (): Option =>
   new Option("--file <file>", "the file that members read as --auth-tokens-file")
@@ -126,15 +125,7 @@ function tokenNamed(tokens: readonly AccessToken[], name: string): AccessToken {
   throw new CommandFailure(exitCodes.notFound, `There is no token ${name}. ${hint}`);
 }
 
-function rightsIn(text: string): readonly AccessRight[] {
-  const given = text.split(",").map((one) => one.trim());
-  const rights = accessRights.filter((right) => given.includes(right));
-  if (rights.length === given.length) return rights;
-  throw new InvalidArgumentError(
-    `It must be a list such as read,write; there are ${accessRights.join(", ")}.`,
-  );
-}
-
 const help = `
+  ${rollcall} tokens add shop --read services --write services:shop- keys:shop/ --file /etc/rollcall/tokens.json
   ${rollcall} tokens add deploy --rights read,operate --file /etc/rollcall/tokens.json
   ${rollcall} tokens rotate deploy --file /etc/rollcall/tokens.json`;

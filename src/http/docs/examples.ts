@@ -3,6 +3,8 @@
  * endpoint.
  */
 
+import { grantsJson } from "../../lib/access-token.ts";
+import { Rights } from "../../serving/rights.ts";
 import { problemKinds } from "../../ports/problem.ts";
 
 export interface Example {
@@ -178,6 +180,7 @@ export const examples: Readonly<Record<string, Example>> = {
       rights: ["read", "write", "operate", "check"],
       namespace: null,
       servicePrefix: null,
+      grants: grantsJson(Rights.all.grants),
     },
   },
   getUsage: {

@@ -1,6 +1,6 @@
 /** For people who look at this member: who they are to it, and what it did lately. */
 
-import { accessRights } from "../../lib/access-token.ts";
+import { accessRights, grantsJson } from "../../lib/access-token.ts";
 import { json } from "../../ports/answer.ts";
 import { read, server, type Endpoint } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
@@ -9,20 +9,17 @@ import * as answers from "../schema/answer-schemas.ts";
 export const whoAmI: Endpoint = read({
   id: "whoAmI",
   kind: "diagnostic",
-  policy: policies.inspectMember,
+  policy: policies.logIn,
   path: "/v1/whoami",
   summary: "What the token of this request may do. Without configured tokens everybody may do everything.",
   answers: [{ status: 200, description: "The rights.", schema: answers.caller }],
-  handle: ({
-    caller: {
-      identity: { token },
-    },
-  }) =>
+  handle: ({ caller: { name, identity, rights } }) =>
     json(200, {
-      name: token?.name ?? null,
-      rights: token?.rights ?? accessRights,
-      namespace: token?.namespace ?? null,
-      servicePrefix: token?.servicePrefix ?? null,
+      name,
+      rights: accessRights.filter((right) => rights.has(right, null)),
+      namespace: rights.onlyNamespace,
+      servicePrefix: identity.token?.servicePrefix ?? null,
+      grants: grantsJson(rights.grants),
     }),
 });
 

@@ -230,6 +230,9 @@ export const caller = z
       .string()
       .nullable()
       .describe("The prefix of the services that the token covers; null for all."),
+    grants: z
+      .partialRecord(z.enum(accessRights), z.array(z.string()))
+      .describe("For each right, the resources that it covers: `[NAMESPACE/]KIND[:PREFIX]`."),
   })
   .meta({ id: "Caller" });
 
