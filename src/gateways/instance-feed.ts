@@ -5,6 +5,7 @@
 
 import type { MachineView } from "../machine/view.ts";
 import type { Instance, InstanceKey } from "../registry/model.ts";
+import type { Core } from "../serving/contract.ts";
 import { instancesIn } from "./services.ts";
 
 export interface InstanceIndex {
@@ -14,14 +15,18 @@ export interface InstanceIndex {
 }
 
 export class InstanceFeed<Index extends InstanceIndex> {
+  readonly #core: Core;
   readonly #newIndex: () => Index;
   readonly #indexes = new Map<string, { readonly index: Index; revision: number }>();
 
-  constructor(newIndex: () => Index) {
+  constructor(core: Core, newIndex: () => Index) {
+    this.#core = core;
     this.#newIndex = newIndex;
   }
 
-  indexOf(registry: MachineView, namespace: string): Index {
+  /** The index has all instances, whatever the token of a request covers. */
+  indexOf(namespace: string): Index {
+    const { registry } = this.#core.own;
     const known = this.#indexes.get(namespace);
     const events = known === undefined ? null : registry.eventsSince(known.revision);
     if (known === undefined || events === null) return this.#build(registry, namespace);

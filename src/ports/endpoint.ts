@@ -296,7 +296,7 @@ function checkerOf<
     const { query, sharedQuery } = asked;
     // LEGACY
     const grant = grantOf(caller);
-    if (grant.isLimited && exchange.protocol !== "native")
+    if (grant.isLimited && exchange.protocol !== "native" && exchange.protocol !== "prometheus")
       checkScope(grant, policy.scope, { namespace: place.namespace, ...params, ...query });
     return [{ caller, grant, namespace: place.namespace, params, query }, sharedQuery];
   };

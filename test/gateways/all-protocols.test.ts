@@ -9,28 +9,18 @@ import { etcdServer } from "../../src/gateways/etcd/server.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { nacosServer } from "../../src/gateways/nacos/server.ts";
 import { xdsServer } from "../../src/gateways/xds/server.ts";
-import { silentLogger } from "../../src/observability/logger.ts";
 import { serve } from "../http/harness.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 import { NacosClient } from "../support/nacos-client.ts";
-import { seededRandom } from "../support/random.ts";
 import { XdsClient } from "../support/xds-client.ts";
 
 const listen = { host: "127.0.0.1", port: 0 };
 
 test("an instance that registered through any protocol is found through all others", async () => {
-  const { url, server, member, register } = await serve({ gateways: await gatewayRoutes(defaultConfig()) });
+  const { url, server, core, register } = await serve({ gateways: await gatewayRoutes(defaultConfig()) });
   const consul = `http://127.0.0.1:${await server.open(listen, consulRoutes("dc1"))}`;
   const etcd = new EtcdClient(`http://127.0.0.1:${await server.openProtocol(listen, etcdServer)}`);
-  const random = seededRandom(1);
-  const dns = await DnsServer.open({
-    listen,
-    domains: ["consul"],
-    datacenter: "dc1",
-    random,
-    logger: silentLogger,
-  });
-  dns.setMember(member);
+  const dns = await DnsServer.open({ core, listen, domains: ["consul"], datacenter: "dc1" });
   onTestFinished(() => dns.close());
   const resolver = new Resolver();
   resolver.setServers([`127.0.0.1:${dns.port}`]);

@@ -8,9 +8,9 @@ import { decode, encode, streamEncode, type Answer, type DecodedPacket, type Pac
 import { expect, onTestFinished, test } from "vitest";
 import { defaultConfig } from "../../src/config/options.ts";
 import { DnsServer } from "../../src/gateways/dns/server.ts";
-import { silentLogger } from "../../src/observability/logger.ts";
 import { register } from "../support/commands.ts";
-import { LocalMember } from "../support/local-member.ts";
+import { localCore } from "../support/local-core.ts";
+import type { LocalMember } from "../support/local-member.ts";
 import { seededRandom } from "../support/random.ts";
 
 interface Served {
@@ -22,16 +22,14 @@ interface Served {
 }
 
 async function serveDns(): Promise<Served> {
+  const { core, member } = localCore({ random: seededRandom(1) });
   const server = await DnsServer.open({
+    core,
     listen: { host: "127.0.0.1", port: 0 },
     domains: defaultConfig().dnsDomains,
     datacenter: "dc1",
-    random: seededRandom(1),
-    logger: silentLogger,
   });
   onTestFinished(() => server.close());
-  const member = new LocalMember();
-  server.setMember(member);
   const resolver = new Resolver();
   resolver.setServers([`127.0.0.1:${server.port}`]);
   return {

@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { defaultConfig } from "../../src/config/options.ts";
-import { areChangesMissing } from "../../src/gateways/eureka/recent-changes.ts";
+import { ChangeWindow } from "../../src/gateways/eureka/recent-changes.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { linkMarks } from "../../src/lib/link-marks.ts";
 import { serve, type Served } from "../http/harness.ts";
@@ -175,11 +175,12 @@ test("a client can ask for changes only, and knows from the hash code whether it
 test("after a restore clients read everything, but not for longer than three minutes, even if nothing changes", () => {
   const { registry } = new LocalMember();
   registry.leapAhead();
-  const startMs = performance.now();
+  const window = new ChangeWindow();
+  const startMs = Math.round(performance.now());
   const now = vi.spyOn(performance, "now");
   const isMissingAfter = (ms: number): boolean => {
     now.mockReturnValue(startMs + ms);
-    return areChangesMissing(registry);
+    return window.isIncomplete(registry);
   };
   expect([0, 179_000, 180_000].map(isMissingAfter)).toEqual([true, true, false]);
 });

@@ -2,12 +2,12 @@
 
 import { decode, encode, type Answer } from "dns-packet";
 import { expect, test } from "vitest";
-import { responsesTo } from "../../src/gateways/mdns/announcer.ts";
+import { respond } from "../../src/gateways/mdns/announcer.ts";
 import { register } from "../support/commands.ts";
-import { LocalMember } from "../support/local-member.ts";
+import { localCore } from "../support/local-core.ts";
 
 test("a query for rpcx's servers is answered with the instances of one service, unless the client knows them", () => {
-  const member = new LocalMember();
+  const { core, member } = localCore();
   member.commit(register("10.0.0.5:1", { host: "10.0.0.5", port: 1, metadata: [["group", "a b"]] }, "Arith"));
   member.commit(register("named", { host: "example.com" }, "Arith"));
   member.commit(
@@ -16,7 +16,7 @@ test("a query for rpcx's servers is answered with the instances of one service, 
   member.commit(register("other"));
   const ask = (name: string, answers: Answer[] = []): readonly (readonly Answer[])[] => {
     const query = encode({ type: "query", questions: [{ type: "PTR", name }], answers });
-    return responsesTo(query, member.registry, "Arith").map((response) => decode(response).answers ?? []);
+    return respond(core, query, "Arith").map((response) => decode(response).answers ?? []);
   };
   const textOf = (answers: readonly Answer[]): unknown => {
     const [text] = answers.flatMap((answer) => (answer.type === "TXT" ? [answer.data].flat() : []));
@@ -35,5 +35,5 @@ test("a query for rpcx's servers is answered with the instances of one service, 
     ),
   ).toEqual([]);
   expect(ask("_http._tcp.local")).toEqual([]);
-  expect(responsesTo(Buffer.from("garbage"), member.registry, "Arith")).toEqual([]);
+  expect(respond(core, Buffer.from("garbage"), "Arith")).toEqual([]);
 });

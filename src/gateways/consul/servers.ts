@@ -1,6 +1,7 @@
 /** The members of the cluster, as Consul describes its servers. */
 
-import type { RegistryMember } from "../../replica/registry-member.ts";
+import { hostOfUrl } from "../../lib/host-and-port.ts";
+import type { MemberFacts } from "../../serving/member.ts";
 
 /** Clients look at it to find out what they may use. This API is that of this release, without the service mesh. */
 export const version = "1.20.0";
@@ -15,11 +16,11 @@ interface Server {
   readonly isVoter: boolean;
 }
 
-export async function serversOf(member: RegistryMember): Promise<Server[]> {
+export async function serversOf(member: MemberFacts): Promise<Server[]> {
   const { members, raft } = await member.cluster();
   return members.map(({ id, peerUrl, clientUrl }) => ({
     id,
-    node: new URL(clientUrl === "" ? peerUrl : clientUrl).hostname.replaceAll(/[[\]]/g, ""),
+    node: hostOfUrl(clientUrl === "" ? peerUrl : clientUrl),
     address: new URL(peerUrl).host,
     isLeader: id === member.leader(),
     isVoter: raft.membership.voters.includes(id),

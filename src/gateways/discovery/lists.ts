@@ -1,14 +1,12 @@
 /** What consumers read: the servers of the registry, and the instances of services. */
 
-import { holdUntil } from "../../ports/hold-until.ts";
-import type { MachineView } from "../../machine/view.ts";
+import { RollcallError } from "../../lib/errors.ts";
+import type { Core } from "../../serving/contract.ts";
 import type { GatewayCall } from "../call.ts";
 import { InstanceFeed } from "../instance-feed.ts";
 import { instanceJson } from "./instances.ts";
 import type { Reply } from "./reply.ts";
 import { Zones } from "./zones.ts";
-
-const namespace = "default";
 
 /** kratos finds the servers of the registry as a service, and waits until it has one. */
 const ownService = "infra.discovery";
@@ -24,6 +22,7 @@ export function nodes(call: GatewayCall): Reply {
 export function fetchs(call: GatewayCall): Reply {
   const lists = servicesIn(call).map((service) => {
     const instances = instancesOf(call, service);
+    if (instances.length === 0) call.caller.confirmAbsence();
     const latest_timestamp = timestampOf(call, service);
     return [service, { instances, zone_instances: byZone(instances), latest_timestamp }] as const;
   });
@@ -32,7 +31,7 @@ export function fetchs(call: GatewayCall): Reply {
 
 /** Waits until one of the services is newer than the client knows it. */
 export async function polls(call: GatewayCall): Promise<Reply> {
-  const { query } = call;
+  const { query, caller } = call;
   const services = servicesIn(call);
   const timestamps = query.getAll("latest_timestamp");
   const known = new Map(query.getAll("appid").map((service, i) => [service, knownTimestamp(timestamps[i])]));
@@ -42,13 +41,16 @@ export async function polls(call: GatewayCall): Promise<Reply> {
       .filter((service) => timestampOf(call, service) > (known.get(service) ?? 0))
       .map((service) => [service, instancesOf(call, service)] as const)
       .filter(([, instances]) => instances.length > 0);
-  let found = changed();
-  if (found.length === 0) {
-    const awaited = services.map((service) => ({ namespace, service }));
-    await holdUntil(call, { awaited, waitMs: pollMs }, () => {
-      found = changed();
-      return found.length > 0;
-    });
+  const awaited = services.map((service) => ({ namespace: caller.namespace, service }));
+  let found: ReturnType<typeof changed> = [];
+  const end = await caller.waitFor({ awaited, waitMs: pollMs }, () => {
+    found = changed();
+    return found.length > 0;
+  });
+  if (end === "sentAway") {
+    // Behind a load balancer, only a new connection can reach another member.
+    call.exchange.response.setHeader("Connection", "close");
+    throw new RollcallError("unavailable", "This member is stopping or has no leader. Ask another member.");
   }
   if (found.length === 0) return { code: -304 };
   const lists = found.map(([service, instances]) => {
@@ -59,17 +61,15 @@ export async function polls(call: GatewayCall): Promise<Reply> {
   return { code: 0, data: Object.fromEntries(lists) };
 }
 
-/** Throws `forbidden` if the token does not cover all of them. */
-function servicesIn({ query, grant }: GatewayCall): string[] {
-  const services = [...new Set(query.getAll("appid"))];
-  grant.mustReach(services.filter((one) => one !== ownService).map((service) => ({ namespace, service })));
-  return services;
+function servicesIn({ query }: GatewayCall): string[] {
+  return [...new Set(query.getAll("appid"))];
 }
 
 /** Clients take 0 for an error. */
 function timestampOf(call: GatewayCall, service: string): number {
   if (service === ownService) return 1;
-  return 1 + Math.max(call.member.registry.service(namespace, service).revision, zonesOf(call).revision);
+  const { registry, namespace } = call.caller;
+  return 1 + Math.max(registry.service(namespace, service).revision, zonesOf(call).revision);
 }
 
 /** A client that comes from the original server knows a time in nanoseconds. It starts over. */
@@ -77,12 +77,14 @@ function knownTimestamp(text: string | undefined): number {
   return Number.isSafeInteger(Number(text)) ? Number(text) : 0;
 }
 
-const feeds = new WeakMap<MachineView, InstanceFeed<Zones>>();
+class ZonesFeed extends InstanceFeed<Zones> {
+  constructor(core: Core) {
+    super(core, () => new Zones());
+  }
+}
 
-function zonesOf({ member: { registry } }: GatewayCall): Zones {
-  const feed = feeds.get(registry) ?? new InstanceFeed(() => new Zones());
-  feeds.set(registry, feed);
-  return feed.indexOf(registry, namespace);
+function zonesOf({ caller }: GatewayCall): Zones {
+  return caller.core.shared(ZonesFeed).indexOf(caller.namespace);
 }
 
 interface Listed {
@@ -92,11 +94,11 @@ interface Listed {
 
 function instancesOf(call: GatewayCall, service: string): Listed[] {
   if (service === ownService) return [{ zone: "", addrs: [`http://${ownAddress(call)}`] }];
-  const { member, query } = call;
+  const { caller, query } = call;
   const [env, zone] = [query.get("env") ?? "", query.get("zone") ?? ""];
   const status = query.get("status") ?? "1";
-  return member.registry
-    .instances(namespace, service)
+  return caller.registry
+    .instances(caller.namespace, service)
     .map((instance) => instanceJson(instance))
     .filter((one) => env === "" || one.env === "" || one.env === env)
     .filter((one) => zone === "" || one.zone === "" || one.zone === zone)

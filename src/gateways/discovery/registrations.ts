@@ -5,7 +5,6 @@ import { bodyLimits, readText } from "../../ports/body.ts";
 import type { InstanceKey } from "../../registry/model.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { serviceName } from "../../serving/input/schema-parts.ts";
-import { registerInstance, renew, submit } from "../../serving/submit.ts";
 import type { GatewayCall } from "../call.ts";
 import { declarationIn, idOf } from "./instances.ts";
 import type { Reply } from "./reply.ts";
@@ -16,28 +15,26 @@ const names = z.object({ appid: serviceName, hostname: serviceName, env: z.strin
 
 export async function register(call: GatewayCall): Promise<Reply> {
   const fields = await readFields(call);
-  await registerInstance(call, { ...keyOf(call, fields), declared: declarationIn(fields) });
+  await call.caller.register({ ...keyOf(call, fields), declared: declarationIn(fields) });
   return done;
 }
 
 /** Fails for an instance that is gone, so that the provider registers again. */
 export async function renewLease(call: GatewayCall): Promise<Reply> {
   const key = keyOf(call, await readFields(call));
-  await renew(call, { key, incarnation: null, status: null });
+  await call.caller.renew({ key, incarnation: null, status: null });
   return done;
 }
 
 export async function cancel(call: GatewayCall): Promise<Reply> {
   const key = keyOf(call, await readFields(call));
-  await submit(call, { kind: "deregister", ...key, incarnation: null });
+  await call.caller.write({ kind: "deregister", ...key, incarnation: null });
   return done;
 }
 
-function keyOf({ grant }: GatewayCall, fields: URLSearchParams): InstanceKey {
+function keyOf({ caller }: GatewayCall, fields: URLSearchParams): InstanceKey {
   const { appid: service, hostname, env } = parseWith(names, Object.fromEntries(fields));
-  const key = { namespace: "default", service, id: idOf(hostname, env) };
-  grant.mustReach([key]);
-  return key;
+  return { namespace: caller.namespace, service, id: idOf(hostname, env) };
 }
 
 /** kratos sends the fields in the query, and brpc as a form. */

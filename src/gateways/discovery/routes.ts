@@ -8,7 +8,7 @@ import type { Method, Route } from "../../ports/endpoint.ts";
 import { policies, type Policy } from "../../serving/policy.ts";
 import { problemKinds } from "../../ports/problem.ts";
 import type { RollcallError } from "../../lib/errors.ts";
-import { answerOr, awaitLevel, gatewayRoute, openCall, type GatewayCall } from "../call.ts";
+import { answerOr, gatewayRoute, openCall, type GatewayCall } from "../call.ts";
 import type { Reply } from "./reply.ts";
 
 type Handler = (call: GatewayCall) => Promise<Reply> | Reply;
@@ -17,24 +17,20 @@ type Handler = (call: GatewayCall) => Promise<Reply> | Reply;
 const lists = () => import("./lists.ts");
 const registrations = () => import("./registrations.ts");
 
-/** The functions in `lists.ts` check which services a token covers. */
-const readServices = { ...policies.readService, scope: "services in body" } as const;
-
 export const discoveryRoutes: readonly Route[] = [
   route("GET", "nodes", policies.inspectMember, async () => (await lists()).nodes),
-  route("GET", "fetchs", readServices, async () => (await lists()).fetchs),
-  route("GET", "polls", readServices, async () => (await lists()).polls),
-  route("POST", "register", policies.writeInstances, async () => (await registrations()).register),
-  route("POST", "renew", policies.keepInstances, async () => (await registrations()).renewLease),
-  route("POST", "cancel", policies.keepInstances, async () => (await registrations()).cancel),
+  route("GET", "fetchs", policies.readService, async () => (await lists()).fetchs),
+  route("GET", "polls", policies.readService, async () => (await lists()).polls),
+  route("POST", "register", policies.writeInstance, async () => (await registrations()).register),
+  route("POST", "renew", policies.keepInstance, async () => (await registrations()).renewLease),
+  route("POST", "cancel", policies.keepInstance, async () => (await registrations()).cancel),
 ];
 
 /** Clients look for a failure in the body, and some take every answer without a `code` for a success. */
 function route(method: Method, name: string, policy: Policy, load: () => Promise<Handler>): Route {
   return gatewayRoute(method, `/discovery/${name}`, policy, (server, exchange, names) =>
     answerOr(refusal, async () => {
-      const call = await openCall(server, exchange, { policy, names, touched: {} });
-      if (exchange.isRead) await awaitLevel(call, "local");
+      const call = await openCall(server, exchange, { policy, names });
       const handle = await load();
       return json(200, await handle(call));
     }),

@@ -12,22 +12,29 @@ import {
   type Question,
 } from "dns-packet";
 import { RollcallError } from "../../lib/errors.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
+import type { Core } from "../../serving/contract.ts";
 import { domainOf } from "./names.ts";
 import { recordsFor, startOfAuthority, type Records } from "./records.ts";
 
 export interface DnsOptions {
+  readonly core: Core;
   /** Names outside of these are refused. In lower case. */
   readonly domains: readonly string[];
   /** May stand before the domain: `web.service.dc1.consul`. */
   readonly datacenter: string;
-  /** In [0, 1). */
-  readonly random: () => number;
 }
 
 /** RFC 1035, 4.1.1. */
 const codes = { done: 0, malformed: 1, failed: 2, unknownName: 3, notImplemented: 4, refused: 5 } as const;
 
+/** For the metrics. Other codes count as 400. */
+const httpStatuses: Readonly<Record<number, number>> = {
+  [codes.done]: 200,
+  [codes.failed]: 503,
+  [codes.unknownName]: 404,
+};
+
+const codeBits = 0x000f;
 const headerBytes = 12;
 /** The bits of the operation in the flags of the header. */
 const operationBits = 0x7800;
@@ -61,15 +68,40 @@ const staleMsMax = 3_600_000;
 /** A member that has just started catches up first. Clients ask another server after a few seconds. */
 const waitMs = 2_000;
 
-/** Null: no response, because the message is not a query. `member`: null until it runs. */
+/** Null: no response, because the message is not a query. */
 export async function respond(
   message: Buffer,
   transport: "udp" | "tcp",
-  member: RegistryMember | null,
-  { domains, datacenter, random }: DnsOptions,
+  options: DnsOptions,
 ): Promise<Buffer | null> {
   // A response to a response could go back and forth forever.
   if (message.length < headerBytes || message.readUInt16BE(2) >= 0x8000) return null;
+  const { overload, metrics } = options.core;
+  const startedAtMs = performance.now();
+  const leave = overload.admission.enter("read");
+  let status = 500;
+  try {
+    const response = await responseFor(message, transport, options, leave !== null);
+    status = httpStatuses[response.readUInt16BE(2) & codeBits] ?? 400;
+    return response;
+  } finally {
+    leave?.();
+    metrics.httpRequest({
+      protocol: "dns",
+      route: transport,
+      method: "QUERY",
+      status,
+      ms: performance.now() - startedAtMs,
+    });
+  }
+}
+
+async function responseFor(
+  message: Buffer,
+  transport: "udp" | "tcp",
+  { core, domains, datacenter }: DnsOptions,
+  isAdmitted: boolean,
+): Promise<Buffer> {
   const query = decoded(message);
   const [question, ...others] = query?.questions ?? [];
   if (query === null || question === undefined || others.length > 0 || !isPlain(question.name))
@@ -79,7 +111,7 @@ export async function respond(
   if (operationOf(message) !== 0) return refuse(codes.notImplemented);
   const domain = domainOf(question.name, domains);
   if (domain === null || question.class !== "IN") return refuse(codes.refused);
-  if (member === null || !(await mayRead(member))) return refuse(codes.failed);
+  if (!isAdmitted || !(await mayRead(core))) return refuse(codes.failed);
 
   const edns = query.additionals?.find((record) => record.type === "OPT");
   // HAProxy never retries over TCP, and removes every server that a response lacks. So the whole offered size is used.
@@ -89,9 +121,9 @@ export async function respond(
     question,
     domain,
     datacenter,
-    member,
+    // DNS has no tokens.
+    caller: core.own,
     instancesMax: Math.min(instancesMax, Math.ceil(bytesMax / recordBytesMin)),
-    random,
   });
   const head = encode({
     ...responseTo(message, records.isKnown ? codes.done : codes.unknownName, question),
@@ -100,9 +132,9 @@ export async function respond(
   return withRecords(head, records, edns === undefined ? [] : [encodeRecord(ownEdns)], bytesMax);
 }
 
-async function mayRead(member: RegistryMember): Promise<boolean> {
+async function mayRead(core: Core): Promise<boolean> {
   try {
-    await member.read({ consistency: "local", minRevision: null, waitMs, maxStaleMs: staleMsMax });
+    await core.own.read({ waitMs, maxStaleMs: staleMsMax });
     return true;
   } catch (error) {
     if (error instanceof RollcallError) return false;

@@ -2,15 +2,17 @@
 
 import type { Answer, Question, SoaAnswer } from "dns-packet";
 import { isIP, isIPv4 } from "node:net";
+import type { Caller } from "../../serving/contract.ts";
+import type { MemberFacts } from "../../serving/member.ts";
 import { ordered } from "../../serving/ordering.ts";
 import { canonicalIp } from "../../net/ip-address.ts";
 import { effective, type Declaration, type Instance } from "../../registry/model.ts";
 import type { RegistryView } from "../../registry/view.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
-import { isNodeUp, registeredNodes } from "../consul/health.ts";
+import { isNodeUp } from "../consul/health.ts";
 import { portOf, serversOf } from "../consul/servers.ts";
 import { instancesNamed } from "../services.ts";
 import { labelOfIp, meaningOf, type Meaning } from "./names.ts";
+import { hostOfRegisteredNode } from "./nodes.ts";
 
 /**
  * How long resolvers may keep an answer, seconds, even a negative one. Short, because nothing tells them that an
@@ -30,15 +32,18 @@ interface RecordQuery {
   readonly question: Question;
   readonly domain: string;
   readonly datacenter: string;
-  readonly member: RegistryMember;
+  readonly caller: Caller;
   /** In one answer. A larger service has others in each, so that every question costs the same. */
   readonly instancesMax: number;
-  /** In [0, 1). */
-  readonly random: () => number;
 }
 
 export async function recordsFor(query: RecordQuery): Promise<Records> {
-  const { question, domain, datacenter, member, instancesMax, random } = query;
+  const { question, domain, datacenter, caller, instancesMax } = query;
+  const {
+    registry,
+    member,
+    core: { random },
+  } = caller;
   const { name, type } = question;
   const meaning = meaningOf(name, domain, datacenter);
   switch (meaning.kind) {
@@ -52,13 +57,13 @@ export async function recordsFor(query: RecordQuery): Promise<Records> {
     case "address":
       return known(addressRecords(name, meaning.ip).filter((record) => record.type === type));
     case "node": {
-      const host = hostOfNode(member.registry, meaning.name);
+      const host = hostOfNode(caller, meaning.name);
       if (host === null) return unknownName;
       const isAddress = type === "A" || type === "AAAA";
       return known(isAddress ? hostRecords(name, type, [{ host, port: 0, weight: 1 }]) : []);
     }
     case "service": {
-      const found = findInstances(member.registry, meaning);
+      const found = findInstances(registry, meaning);
       if (found.length === 0 && !isOfServers(meaning)) return unknownName;
       const some = part(found, instancesMax, random);
       const order = { order: "weighted", random, nearZone: "", turn: () => 0 } as const;
@@ -94,7 +99,7 @@ function known(answers: readonly Answer[]): Records {
 type Target = Pick<Declaration, "host" | "port" | "weight">;
 
 /** Consul lists its servers as a service. Here these are the members. */
-async function consulServers(member: RegistryMember): Promise<readonly Target[]> {
+async function consulServers(member: MemberFacts): Promise<readonly Target[]> {
   return (await serversOf(member)).map((server) => ({ host: server.node, port: portOf(server), weight: 1 }));
 }
 
@@ -104,9 +109,8 @@ function isOfServers({ namespace, candidates }: Extract<Meaning, { kind: "servic
 }
 
 /** Machines are named after their address, except for those that somebody else has registered. */
-function hostOfNode(registry: RegistryView, name: string): string | null {
-  const known = registeredNodes(registry).find(({ id }) => id.toLowerCase() === name.toLowerCase());
-  const host = known?.declared.host ?? canonicalIp(name);
+function hostOfNode({ core }: Caller, name: string): string | null {
+  const host = hostOfRegisteredNode(core, name) ?? canonicalIp(name);
   return host !== null && fitsInDns(host) ? host : null;
 }
 

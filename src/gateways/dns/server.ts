@@ -4,14 +4,11 @@ import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv6, type AddressInfo, type Server, type Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
-import type { Logger } from "../../observability/logger.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
 import { Connections } from "../../net/connections.ts";
 import { respond, type DnsOptions } from "./messages.ts";
 
 interface DnsServerOptions extends DnsOptions {
   readonly listen: { readonly host: string; readonly port: number };
-  readonly logger: Logger;
 }
 
 /** For a further TCP connection, the oldest one is closed. */
@@ -27,7 +24,6 @@ export class DnsServer {
   readonly #tcp: Server;
   readonly #options: DnsServerOptions;
   readonly #connections = new Set<Socket>();
-  #member: RegistryMember | null = null;
 
   /** Resolves when it listens. Rejects if the port is taken. */
   static async open(options: DnsServerOptions): Promise<DnsServer> {
@@ -56,7 +52,7 @@ export class DnsServer {
       // It fails if the port has closed meanwhile.
       this.#answerDatagram(message, client).catch(() => {});
     });
-    udp.on("error", (err) => options.logger.warn({ err }, "DNS over UDP failed"));
+    udp.on("error", (err) => options.core.logger.warn({ err }, "DNS over UDP failed"));
     const connections = new Connections(connectionsMax, () => {});
     tcp.on("connection", (socket) => {
       connections.opened(socket);
@@ -66,11 +62,6 @@ export class DnsServer {
       // A connection that breaks concerns only its client.
       pipeline(socket, (chunks: AsyncIterable<Buffer>) => this.#answerStream(chunks), socket).catch(() => {});
     });
-  }
-
-  /** Until then, clients are told to ask another server. */
-  setMember(member: RegistryMember): void {
-    this.#member = member;
   }
 
   async close(): Promise<void> {
@@ -113,9 +104,9 @@ export class DnsServer {
 
   async #respond(message: Buffer, transport: "udp" | "tcp"): Promise<Buffer | null> {
     try {
-      return await respond(message, transport, this.#member, this.#options);
+      return await respond(message, transport, this.#options);
     } catch (err) {
-      this.#options.logger.error({ err }, "DNS query failed: this is a bug in Rollcall");
+      this.#options.core.reportBug("DNS query failed", err);
       return null;
     }
   }

@@ -5,10 +5,7 @@ import type { PathNames } from "../../ports/endpoint.ts";
 import type { Exchange } from "../../ports/exchange.ts";
 import type { Policy } from "../../serving/policy.ts";
 import type { ServerState } from "../../ports/server-state.ts";
-import { awaitLevel, openCall, type GatewayCall } from "../call.ts";
-
-/** Eureka knows no namespaces. */
-export const namespace = "default";
+import { openCall, type GatewayCall } from "../call.ts";
 
 export type Handler = (call: GatewayCall) => Promise<Answer> | Answer;
 
@@ -17,16 +14,11 @@ export async function answerCall(
   exchange: Exchange,
   { names, policy, handle }: { readonly names: PathNames; readonly policy: Policy; readonly handle: Handler },
 ): Promise<Answer> {
-  const touched = { namespace, service: serviceOf(names) };
-  const call = await openCall(server, exchange, { policy, names, touched });
-  if (exchange.isRead) await awaitLevel(call, "local");
+  const call = await openCall(server, exchange, { policy, names });
   return handle(call);
 }
 
-/**
- * Eureka writes names of applications in capital letters, and other protocols those of services in small ones.
- * Undefined: the path names none.
- */
-export function serviceOf({ app }: PathNames): string | undefined {
-  return app?.toLowerCase();
+/** The service of the application in the path. Eureka writes names in upper case, and other protocols in lower case. */
+export function serviceOf({ app = "" }: PathNames): string {
+  return app.toLowerCase();
 }

@@ -1,76 +1,83 @@
 /** Answers the reads of Eureka's clients: all applications, recent changes, one application, or one instance. */
 
 import { preferred } from "../../ports/accept.ts";
+import { encodedOnce } from "../../ports/answer-cache.ts";
 import type { Answer, AnswerHeaders } from "../../ports/answer.ts";
 import { RollcallError } from "../../lib/errors.ts";
-import type { MachineView } from "../../machine/view.ts";
 import type { Instance } from "../../registry/model.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
+import { serviceResource } from "../../serving/rights.ts";
 import type { GatewayCall } from "../call.ts";
 import { InstanceFeed } from "../instance-feed.ts";
 import { instancesIn, instancesNamed } from "../services.ts";
 import { Applications, hashcodeOf, type Lookup } from "./applications.ts";
-import { namespace } from "./call.ts";
+import { serviceOf } from "./call.ts";
 import { applicationsJson, instanceJson } from "./instances.ts";
-import { areChangesMissing, recentChanges } from "./recent-changes.ts";
+import { ChangeWindow, recentChanges } from "./recent-changes.ts";
 import { writeXml } from "./xml.ts";
 
-const feeds = new WeakMap<MachineView, InstanceFeed<Applications>>();
-
-function applicationsOf({ member: { registry } }: GatewayCall): Applications {
-  const feed = feeds.get(registry) ?? new InstanceFeed(() => new Applications());
-  feeds.set(registry, feed);
-  return feed.indexOf(registry, namespace);
+class ApplicationsFeed extends InstanceFeed<Applications> {
+  constructor(core: Core) {
+    super(core, () => new Applications());
+  }
 }
 
 export function allApplications(call: GatewayCall): Answer {
-  return answerEncodedOnce(call, "all", () => listOf(call, instancesIn(call.member.registry, namespace)));
+  const { caller } = call;
+  return answerEncodedOnce(call, "all", () => listOf(caller, instancesIn(caller.registry, caller.namespace)));
 }
 
 /** Only what has changed, but the hash code of everything. */
 export function changedApplications(call: GatewayCall): Answer {
-  const { registry } = call.member;
-  const isMissingSome = areChangesMissing(registry);
+  const { caller } = call;
+  const { registry, namespace } = caller;
+  const isMissingSome = caller.core.shared(ChangeWindow).isIncomplete(registry);
   return answerEncodedOnce(call, `changes ${isMissingSome}`, () => ({
     versions__delta: String(registry.revision),
     // No client has this hash code, so all of them fetch everything.
-    apps__hashcode: isMissingSome ? "MISSING_1_" : applicationsOf(call).hashcode,
-    application: applicationsJson(recentChanges(registry)),
+    apps__hashcode: isMissingSome ? "MISSING_1_" : hashcodeFor(caller),
+    application: applicationsJson(recentChanges(registry, namespace)),
   }));
+}
+
+function hashcodeFor({ core, registry, namespace, rights }: Caller): string {
+  if (!rights.sees(serviceResource({ namespace, service: "" })))
+    return hashcodeOf(instancesIn(registry, namespace));
+  return core.shared(ApplicationsFeed).indexOf(namespace).hashcode;
 }
 
 /** Every client asks every 30 s, so a response is encoded once for each revision. */
 function answerEncodedOnce(call: GatewayCall, what: string, list: () => object): Answer {
-  const { answers, exchange, member } = call;
+  const { namespace, registry } = call.caller;
   const isJson = wantsJson(call);
-  const key = `eureka ${what} ${isJson}`;
-  const { body, headers } = answers.answer(exchange.request, key, member.registry.revision, () =>
-    encoded(isJson, "applications", list()),
+  const { body, headers } = encodedOnce(
+    call,
+    `eureka ${namespace} ${what} ${isJson}`,
+    registry.revision,
+    () => encoded(isJson, "applications", list()),
   );
   return answerWith(isJson, body, headers);
 }
 
 export function oneApplication(call: GatewayCall): Answer {
-  const [application] = applicationsJson(ofApplication(call).map((instance) => instanceJson(instance)));
-  return answer(call, "application", application ?? notFound());
+  const { registry, namespace } = call.caller;
+  const instances = instancesNamed(registry, namespace, serviceOf(call.names));
+  const [application] = applicationsJson(instances.map((instance) => instanceJson(instance)));
+  return answer(call, "application", application ?? notFound(call));
 }
 
 export function oneInstance(call: GatewayCall): Answer {
-  const {
-    names,
-    member: { registry },
-    grant,
-  } = call;
-  const { app = "", id = "" } = names;
-  const found = registry
-    .spellings(namespace, app)
+  const { registry, namespace } = call.caller;
+  const { id = "" } = call.names;
+  const [instance] = registry
+    .spellings(namespace, serviceOf(call.names))
     .flatMap((service) => registry.instance({ namespace, service, id }) ?? []);
-  grant.mustReach(found);
-  return answer(call, "instance", instanceJson(found[0] ?? notFound()));
+  return answer(call, "instance", instanceJson(instance ?? notFound(call)));
 }
 
 export function instanceById(call: GatewayCall): Answer {
-  const [instance] = applicationsOf(call).find("id", call.names["id"] ?? "");
-  return answer(call, "instance", instanceJson(instance ?? notFound()));
+  const [instance] = find(call.caller, "id", call.names["id"]);
+  return answer(call, "instance", instanceJson(instance ?? notFound(call)));
 }
 
 export function byVip(call: GatewayCall): Answer {
@@ -83,28 +90,25 @@ export function bySecureVip(call: GatewayCall): Answer {
 
 /** An address without instances has an empty list. After a 404, Java's client would keep its old list. */
 function withAddress(call: GatewayCall, lookup: Lookup): Answer {
-  return answer(
-    call,
-    "applications",
-    listOf(call, applicationsOf(call).find(lookup, call.names["vip"] ?? "")),
-  );
+  return answer(call, "applications", listOf(call.caller, find(call.caller, lookup, call.names["vip"])));
 }
 
-function listOf({ member }: GatewayCall, instances: readonly Instance[]): object {
+function find({ core, namespace, rights }: Caller, lookup: Lookup, value = ""): readonly Instance[] {
+  const found = core.shared(ApplicationsFeed).indexOf(namespace).find(lookup, value);
+  return found.filter((instance) => rights.sees(serviceResource(instance)));
+}
+
+function listOf(caller: Caller, instances: readonly Instance[]): object {
+  if (instances.length === 0) caller.confirmAbsence();
   return {
-    versions__delta: String(member.registry.revision),
+    versions__delta: String(caller.registry.revision),
     apps__hashcode: hashcodeOf(instances),
     application: applicationsJson(instances.map((instance) => instanceJson(instance))),
   };
 }
 
-function ofApplication({ names, member, grant }: GatewayCall): Instance[] {
-  const found = instancesNamed(member.registry, namespace, names["app"] ?? "");
-  grant.mustReach(found);
-  return found;
-}
-
-function notFound(): never {
+function notFound({ caller }: GatewayCall): never {
+  caller.confirmAbsence();
   throw new RollcallError("not_registered", "There is no such application or instance.");
 }
 

@@ -6,9 +6,8 @@ import type { Answer } from "../../ports/answer.ts";
 import { bodyLimits, readText } from "../../ports/body.ts";
 import type { Instance, InstanceKey, InstanceStatus } from "../../registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
-import { registerInstance, renew, submit } from "../../serving/submit.ts";
 import { overrideStatusOf, type GatewayCall } from "../call.ts";
-import { namespace, serviceOf } from "./call.ts";
+import { serviceOf } from "./call.ts";
 import { fieldsOf, prefixes } from "./fields.ts";
 import { readInstance, splitMetadata } from "./registration-body.ts";
 import { statusFrom, statusNames } from "./statuses.ts";
@@ -23,14 +22,14 @@ const registered: Answer = { ...done, status: 204 };
 
 export async function register(call: GatewayCall): Promise<Answer> {
   const content = await readText(call.exchange, { bytesMax: bodyLimits.bytesMax, ...call.arrival });
-  const service = serviceOf(call.names) ?? "";
+  const service = serviceOf(call.names);
   const { id, declared, overriddenStatus, lastDirtyTimestamp } = readInstance(content, service);
-  const key = { namespace, service, id };
-  const present = call.member.registry.instance(key);
+  const key = { namespace: call.caller.namespace, service, id };
+  const present = call.caller.registry.instance(key);
   // A delayed registration must not undo a newer one.
   const isOutdated = present !== null && dirtyMsAfter(present, lastDirtyTimestamp) < 0;
   const latest = isOutdated ? present.declared : declared;
-  const { instance, created } = await registerInstance(call, { ...key, declared: latest });
+  const { instance, created } = await call.caller.register({ ...key, declared: latest });
   const overridden = instance.override?.status ?? null;
   // In Eureka an override ends with its instance, and never keeps an instance up that says it is not.
   const isOver =
@@ -45,9 +44,9 @@ export async function register(call: GatewayCall): Promise<Answer> {
 /** A heartbeat never changes the status. After a 404, the client registers again. */
 export async function beat(call: GatewayCall): Promise<Answer> {
   const key = keyOf(call);
-  const present = call.member.registry.instance(key);
+  const present = call.caller.registry.instance(key);
   if (present !== null && isCopy(present.declared.metadata)) throw mustRegister("only a link's copy");
-  await renew(call, { key, incarnation: null, status: null });
+  await call.caller.renew({ key, incarnation: null, status: null });
   if (present !== null && dirtyMsAfter(present, call.query.get("lastDirtyTimestamp")) > 0)
     throw mustRegister("an older registration");
   return done;
@@ -71,7 +70,7 @@ function dirtyMsAfter(instance: Instance, lastDirtyTimestamp: string | null | un
 }
 
 export async function deregister(call: GatewayCall): Promise<Answer> {
-  await submit(call, { kind: "deregister", ...keyOf(call), incarnation: null });
+  await call.caller.write({ kind: "deregister", ...keyOf(call), incarnation: null });
   return done;
 }
 
@@ -85,7 +84,7 @@ export async function setMetadata(call: GatewayCall): Promise<Answer> {
     ...Object.fromEntries(names.map((name) => [name, lifted[name] ?? null])),
     metadata: [...metadata, ...names.filter((name) => name in lifted).map((name) => [name, null] as const)],
   };
-  await submit(call, { kind: "patch", ...keyOf(call), changes, incarnation: null, ifRevision: null });
+  await call.caller.write({ kind: "patch", ...keyOf(call), changes, incarnation: null, ifRevision: null });
   return done;
 }
 
@@ -98,14 +97,14 @@ export async function overrideStatus(call: GatewayCall): Promise<Answer> {
 export async function removeStatusOverride(call: GatewayCall): Promise<Answer> {
   const key = keyOf(call);
   const status = call.query.has("value") ? statusIn(call) : null;
-  const present = call.member.registry.instance(key);
+  const present = call.caller.registry.instance(key);
   if (
     status !== null &&
     typeof present?.override?.status === "string" &&
     status !== present.declared.status
   ) {
     const changes = { status, metadata: [[`${prefixes.field}isStatusUnknown`, null] as const] };
-    await submit(call, { kind: "patch", ...key, changes, incarnation: null, ifRevision: null });
+    await call.caller.write({ kind: "patch", ...key, changes, incarnation: null, ifRevision: null });
   }
   await overrideStatusOf(call, key, null, overrideReason);
   return done;
@@ -121,13 +120,9 @@ function statusIn({ query }: GatewayCall): InstanceStatus | null {
 }
 
 /** The instance in the path. If it registered through another protocol, its service may have capital letters. */
-function keyOf({ names, member: { registry }, grant }: GatewayCall): InstanceKey {
-  const usual = { namespace, service: serviceOf(names) ?? "", id: names["id"] ?? "" };
-  const keys = [
-    usual,
-    ...registry.spellings(namespace, usual.service).map((service) => ({ ...usual, service })),
-  ];
-  const key = keys.find((one) => registry.instance(one) !== null) ?? usual;
-  grant.mustReach([key]);
-  return key;
+function keyOf({ names, caller: { registry, namespace } }: GatewayCall): InstanceKey {
+  const usual = { namespace, service: serviceOf(names), id: names["id"] ?? "" };
+  const keys = registry.spellings(namespace, usual.service).map((service) => ({ ...usual, service }));
+  const found = keys.filter((key) => registry.instance(key) !== null);
+  return found.find(({ service }) => service === usual.service) ?? found[0] ?? usual;
 }

@@ -12,9 +12,6 @@ import type { Handler } from "./call.ts";
 const queries = () => import("./queries.ts");
 const registrations = () => import("./registrations.ts");
 
-/** An application can stand for several services, so `queries.ts` checks which ones a token covers. */
-const readApplication = { ...policies.readService, scope: "services in body" } as const;
-
 /** Newer servers have the first path, and older ones the second. */
 export const eurekaRoutes: readonly Route[] = ["/eureka", "/eureka/v2"].flatMap((root) => [
   // Some clients end it with a slash.
@@ -27,8 +24,8 @@ export const eurekaRoutes: readonly Route[] = ["/eureka", "/eureka/v2"].flatMap(
     policies.listServices,
     async () => (await queries()).changedApplications,
   ),
-  route("GET", `${root}/apps/{app}`, readApplication, async () => (await queries()).oneApplication),
-  route("GET", `${root}/apps/{app}/{id}`, readApplication, async () => (await queries()).oneInstance),
+  route("GET", `${root}/apps/{app}`, policies.readService, async () => (await queries()).oneApplication),
+  route("GET", `${root}/apps/{app}/{id}`, policies.readService, async () => (await queries()).oneInstance),
   route("GET", `${root}/instances/{id}`, policies.listServices, async () => (await queries()).instanceById),
   route("GET", `${root}/vips/{vip}`, policies.listServices, async () => (await queries()).byVip),
   route("GET", `${root}/svips/{vip}`, policies.listServices, async () => (await queries()).bySecureVip),

@@ -20,7 +20,7 @@ export interface HeaderOptions {
 
 /** The service of a path that names none. */
 const params = { service: serviceName.default("rpc") };
-const query = { namespace: name.default("default") };
+const query = { namespace: name.optional() };
 
 export function headerEndpoints({ headerRegistries, headerTtlMs }: HeaderOptions): Endpoint[] {
   return headerRegistries.flatMap(({ path, headers }) =>
@@ -40,9 +40,10 @@ function list(path: string, header: string): Endpoint {
     params,
     query,
     answers: [{ status: 200, description: "The header has the list.", schema: null }],
-    handle: async ({ member, params: { service }, query: { namespace } }) => {
+    handle: async ({ caller, params: { service }, query: { namespace = caller.namespace } }) => {
       const { addressesOf } = await import("./addresses.ts");
-      const addresses = addressesOf(member.registry, namespace, service);
+      const addresses = addressesOf(caller.registry, namespace, service);
+      if (addresses.length === 0) caller.confirmAbsence();
       return { kind: "whole", status: 200, headers: { [header]: addresses.join(",") }, content: null };
     },
   });
@@ -70,7 +71,11 @@ function heartbeat(path: string, header: string, ttlMs: number): Endpoint {
         return text(500, `Send the address in the header ${header}, such as tcp@10.0.0.7:9999.\n`);
       const { keepRegistered } = await import("./heartbeat.ts");
       const { service } = call.params;
-      await keepRegistered(call, { namespace: call.query.namespace, service }, { header, address, ttlMs });
+      await keepRegistered(
+        call,
+        { namespace: call.query.namespace ?? call.caller.namespace, service },
+        { header, address, ttlMs },
+      );
       return { kind: "whole", status: 200, headers: {}, content: null };
     },
   });

@@ -1,9 +1,8 @@
 /** A heartbeat renews the lease of an instance, and registers it when there is none. */
 
-import type { WriteOptions, RegistryMember } from "../../replica/registry-member.ts";
+import type { Caller, WriteLimits } from "../../serving/contract.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
-import { registerInstance, renew } from "../../serving/submit.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { permanentMark } from "../../lib/permanent.ts";
 import { registryLimits } from "../../registry/limits.ts";
@@ -19,7 +18,7 @@ interface Heartbeat {
 }
 
 export async function keepRegistered(
-  call: { readonly member: RegistryMember; readonly options: WriteOptions },
+  { caller, options }: { readonly caller: Caller; readonly options: WriteLimits },
   service: Omit<InstanceKey, "id">,
   { header, address, ttlMs }: Heartbeat,
 ): Promise<void> {
@@ -32,10 +31,13 @@ export async function keepRegistered(
   const key = { ...service, id: idOf(address) };
   try {
     // A renewal keeps what operators have changed, such as the status `draining`.
-    await renew(call, { key, incarnation: null, status: null });
+    await caller.renew({ key, incarnation: null, status: null }, options.timeoutMs);
   } catch (error) {
     if (!(error instanceof RollcallError && error.code === "not_registered")) throw error;
-    await registerInstance(call, { ...key, declared });
+    await caller.write(
+      { kind: "register", ...key, declared, session: null, ifAbsent: false, ifRevision: null },
+      options,
+    );
   }
 }
 

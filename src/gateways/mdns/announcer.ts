@@ -10,10 +10,9 @@ import { isIP, isIPv4 } from "node:net";
 import { AUTHORITATIVE_ANSWER, decode, encode, type Answer, type DecodedPacket } from "dns-packet";
 import { hostAndPort } from "../../lib/host-and-port.ts";
 import { canonicalIp } from "../../net/ip-address.ts";
-import type { Logger } from "../../observability/logger.ts";
 import { effective, type Instance } from "../../registry/model.ts";
 import type { RegistryView } from "../../registry/view.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
+import type { Core } from "../../serving/contract.ts";
 import { givenMetadata } from "../given-metadata.ts";
 import { labelOfIp } from "../dns/names.ts";
 
@@ -32,31 +31,24 @@ const textBytesMax = 255;
 
 export class MdnsAnnouncer {
   readonly #socket: Socket;
-  #member: RegistryMember | null = null;
 
   /** Resolves when it listens for queries about `service`. Rejects if the port is taken. */
-  static async open(service: string, logger: Logger): Promise<MdnsAnnouncer> {
+  static async open(core: Core, service: string): Promise<MdnsAnnouncer> {
     // Other programs on this machine use the port too.
     const socket = createSocket({ type: "udp4", reuseAddr: true });
     socket.bind(multicast.port);
     await once(socket, "listening");
     socket.addMembership(multicast.host);
-    socket.on("error", (err) => logger.warn({ err }, "mDNS failed"));
-    return new MdnsAnnouncer(socket, service);
-  }
-
-  private constructor(socket: Socket, service: string) {
-    this.#socket = socket;
+    socket.on("error", (err) => core.logger.warn({ err }, "mDNS failed"));
     socket.on("message", (message) => {
-      if (this.#member === null) return;
-      for (const response of responsesTo(message, this.#member.registry, service))
+      for (const response of respond(core, message, service))
         socket.send(response, multicast.port, multicast.host, () => {});
     });
+    return new MdnsAnnouncer(socket);
   }
 
-  /** Until then, nothing is announced. */
-  setMember(member: RegistryMember): void {
-    this.#member = member;
+  private constructor(socket: Socket) {
+    this.#socket = socket;
   }
 
   close(): Promise<void> {
@@ -64,21 +56,40 @@ export class MdnsAnnouncer {
   }
 }
 
-/** One datagram for each instance, because clients need all its records together. */
-export function responsesTo(message: Buffer, registry: RegistryView, service: string): readonly Buffer[] {
+/** One datagram for each instance, because clients need all its records together. Never throws. */
+export function respond(core: Core, message: Buffer, service: string): readonly Buffer[] {
   const query = decoded(message);
   const isAsked = query?.questions?.some(({ name, type }) => name.toLowerCase() === kind && type === "PTR");
-  if (query?.type !== "query" || isAsked !== true) return [];
+  if (query?.type !== "query" || isAsked !== true || core.member === null) return [];
+  const startedAtMs = performance.now();
+  let status = 200;
+  try {
+    return responsesTo(query, core.own.registry, service);
+  } catch (error) {
+    status = 500;
+    core.reportBug("mDNS query failed", error);
+    return [];
+  } finally {
+    core.metrics.httpRequest({
+      protocol: "mdns",
+      route: "udp",
+      method: "QUERY",
+      status,
+      ms: performance.now() - startedAtMs,
+    });
+  }
+}
+
+function responsesTo(query: DecodedPacket, registry: RegistryView, service: string): readonly Buffer[] {
   // The client lists what it knows already (RFC 6762, 7.1).
   const known = new Set(query.answers?.map((answer) => (answer.type === "PTR" ? answer.data : "")));
   return registry
     .instances("default", service, { statuses: ["up"] })
     .filter((instance) => isIP(instance.declared.host) !== 0 && !known.has(nameOf(instance)))
     .slice(0, instancesMax)
-    .map((instance) => {
-      const answers = recordsOf(instance);
-      return encode({ type: "response", flags: AUTHORITATIVE_ANSWER, answers });
-    });
+    .map((instance) =>
+      encode({ type: "response", flags: AUTHORITATIVE_ANSWER, answers: recordsOf(instance) }),
+    );
 }
 
 function decoded(message: Buffer): DecodedPacket | null {

@@ -6,9 +6,7 @@ export const gateway: Gateway = {
   start: async ({ core, config, serveOwn }) => {
     const { multicast, MdnsAnnouncer } = await import("./announcer.ts");
     await serveOwn(multicast, async () => {
-      const announcer = await MdnsAnnouncer.open(config.mdnsService!, core.logger);
-      // LEGACY
-      core.every("mDNS", 10, () => announcer.setMember(core.member as never));
+      const announcer = await MdnsAnnouncer.open(core, config.mdnsService!);
       return { port: multicast.port, close: () => announcer.close() };
     });
   },

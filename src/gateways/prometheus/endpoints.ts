@@ -1,13 +1,14 @@
 /** Instances as targets for Prometheus' `http_sd_configs`. */
 
-import { json } from "../../ports/answer.ts";
+import { json, type Answer } from "../../ports/answer.ts";
 import { read, type Endpoint } from "../../ports/endpoint.ts";
+import type { Caller } from "../../serving/contract.ts";
 import { policies } from "../../serving/policy.ts";
-import { filterParameters, toFilter } from "../../ports/parameters.ts";
+import { filterParameters, toFilter, type Parameters } from "../../ports/parameters.ts";
 import { name, serviceName } from "../../serving/input/schema-parts.ts";
 
 const { limit: _, ...filters } = filterParameters;
-const query = { ...filters, namespace: name.default("default") };
+const query = { ...filters, namespace: name.optional() };
 const answers = [{ status: 200, description: "One group for each instance.", schema: null }];
 
 export const prometheusEndpoints: readonly Endpoint[] = [
@@ -18,13 +19,12 @@ export const prometheusEndpoints: readonly Endpoint[] = [
     summary: "The instances of all services, as targets for Prometheus.",
     query,
     answers,
-    handle: async ({ member: { registry }, query }) => {
-      const { targetsOf } = await import("./targets.ts");
-      const services = registry.services(query.namespace);
-      const filter = toFilter({ status: ["any"], ...query });
-      return json(
-        200,
-        services.flatMap(({ name }) => targetsOf(registry.instances(query.namespace, name, filter))),
+    handle: ({ caller, query }) => {
+      const services = caller.registry.services(query.namespace ?? caller.namespace);
+      return listTargets(
+        caller,
+        query,
+        services.map(({ name }) => name),
       );
     },
   }),
@@ -36,10 +36,20 @@ export const prometheusEndpoints: readonly Endpoint[] = [
     params: { service: serviceName },
     query,
     answers,
-    handle: async ({ member: { registry }, params: { service }, query }) => {
-      const { targetsOf } = await import("./targets.ts");
-      const filter = toFilter({ status: ["any"], ...query });
-      return json(200, targetsOf(registry.instances(query.namespace, service, filter)));
-    },
+    handle: ({ caller, params: { service }, query }) => listTargets(caller, query, [service]),
   }),
 ];
+
+async function listTargets(
+  caller: Caller,
+  asked: Parameters<typeof query>,
+  services: readonly string[],
+): Promise<Answer> {
+  const { targetsOf } = await import("./targets.ts");
+  const filter = toFilter({ status: ["any"], ...asked });
+  const instances = services.flatMap((service) =>
+    caller.registry.instances(asked.namespace ?? caller.namespace, service, filter),
+  );
+  if (instances.length === 0) caller.confirmAbsence();
+  return json(200, targetsOf(instances));
+}

@@ -15,15 +15,20 @@ export const textEndpoints: readonly Endpoint[] = [
     params: { service: serviceName },
     query: {
       ...filterParameters,
-      namespace: name.default("default"),
+      namespace: name.optional(),
       column: oneOf(["tags", "weight"])
         .optional()
         .describe("A second column after the address, separated by a space."),
     },
     answers: [{ status: 200, description: "The lines.", schema: null, mediaTypes: ["text/plain"] }],
-    handle: async ({ member, params: { service }, query }) => {
+    handle: async ({ caller, params: { service }, query }) => {
       const { linesOf } = await import("./lines.ts");
-      const instances = member.registry.instances(query.namespace, service, toFilter(query));
+      const instances = caller.registry.instances(
+        query.namespace ?? caller.namespace,
+        service,
+        toFilter(query),
+      );
+      if (instances.length === 0) caller.confirmAbsence();
       return text(200, linesOf(instances.slice(0, query.limit), query.column ?? null));
     },
   }),

@@ -49,8 +49,9 @@ export async function protocols(options: Readonly<Record<string, string | undefi
       pool.close();
       await putKeys(ports, sizes[i - 1] ?? 0, size);
       const costs: Costs = new Map();
-      // The cheapest round counts: the others may warm up the code, build an index, or meet a snapshot.
-      for (let round = 0; round < rounds; round += 1)
+      // The cheapest round counts: the others may build an index, or meet a snapshot. Cold code would hide any growth,
+      // so the first size has more rounds.
+      for (let round = 0; round < rounds + (i === 0 ? 2 : 0); round += 1)
         for (const name of names)
           for (const [row, ms] of await measure(pid, ports, name, `${name}-${i}-${round}`))
             costs.set(row, Math.min(ms, costs.get(row) ?? ms));
