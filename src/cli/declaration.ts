@@ -2,8 +2,9 @@
 
 import type { Command } from "commander";
 import { collect, collectPair, duration, wholeNumber } from "./arguments.ts";
+import { addCheckOptions, checksOf, type CheckOptions } from "./check-options.ts";
 
-export interface DeclarationOptions {
+export interface DeclarationOptions extends CheckOptions {
   readonly host?: string;
   readonly port?: number;
   readonly scheme?: string;
@@ -16,7 +17,7 @@ export interface DeclarationOptions {
 }
 
 export function addDeclarationOptions(command: Command): Command {
-  return command
+  command
     .option("--host <host>", "the host at which callers reach the instance")
     .option("--port <port>", "the port at which callers reach the instance", wholeNumber)
     .option("--scheme <scheme>", "the instance's protocol, such as https")
@@ -30,6 +31,7 @@ export function addDeclarationOptions(command: Command): Command {
       "the lease TTL: how long the instance stays listed without a heartbeat (default: 30s)",
       duration,
     );
+  return addCheckOptions(command, "a health check that the members run; may be repeated");
 }
 
 /** Only the options that were given. */
@@ -45,5 +47,6 @@ export function declarationOf<Options extends DeclarationOptions>(options: Optio
     ...(tag !== undefined && { tags: tag }),
     ...(meta !== undefined && { metadata: meta }),
     ...(ttl !== undefined && { ttlMs: ttl }),
+    ...(options.check !== undefined && { checks: checksOf(options) }),
   };
 }

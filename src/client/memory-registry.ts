@@ -129,7 +129,8 @@ export class MemoryRegistry implements Transport {
       if (held !== undefined && headers["if-none-match"] === "*") {
         return problem(412, "precondition_failed", `${id} is registered already`);
       }
-      const { session, ...declaration } = given;
+      // Nothing runs checks here.
+      const { session, checks: _, ...declaration } = given;
       const { instance, created, changed } = this.#put(namespace, service, id, declaration, session);
       const { renewAfterMs } = this;
       const answer = { instance, revision: instance.revision, created, changed, renewAfterMs };

@@ -10,7 +10,7 @@ import type { Addresses } from "./memory-registry.ts";
 import type { HealthCheck } from "./registration.ts";
 import type { ServiceOptions } from "./service.ts";
 import type { TlsOptions, Token } from "./transport.ts";
-import type { DeclarationChange } from "./types.ts";
+import type { CheckDeclaration, DeclarationChange } from "./types.ts";
 
 export interface RegistryOptions {
   /**
@@ -61,6 +61,8 @@ export interface Declaration extends DeclarationChange {
   readonly server?: ListeningServer | undefined;
   /** Asked before the registration and every 5 s. It sets the status. */
   readonly health?: HealthCheck | undefined;
+  /** The members run them, and the instance is `up` only while none fails. Needs the right `check`. */
+  readonly checks?: readonly CheckDeclaration[] | undefined;
   /** The share of its capacity that the instance uses, 0 to 1. Asked at each renewal. */
   readonly load?: (() => number) | undefined;
 }
@@ -94,6 +96,7 @@ const optionsOf: { readonly [Call in keyof OptionsOf]: Readonly<Record<keyof Opt
     id: true,
     server: true,
     health: true,
+    checks: true,
     load: true,
     host: true,
     port: true,

@@ -25,7 +25,14 @@ import { instancePath, queryString, type InstanceName } from "./paths.ts";
 import { holdPresence } from "./presence.ts";
 import type { Renewable, Renewer } from "./renewer.ts";
 import { soon } from "./timers.ts";
-import type { CallOptions, DeclarationChange, Instance, InstanceStatus, RegisterAnswer } from "./types.ts";
+import type {
+  CallOptions,
+  CheckDeclaration,
+  DeclarationChange,
+  Instance,
+  InstanceStatus,
+  RegisterAnswer,
+} from "./types.ts";
 
 export type RegistrationState = "registering" | "registered" | "lost" | "superseded" | "closed";
 
@@ -58,6 +65,7 @@ export interface RegistrationParts {
   readonly hasPresence: boolean;
   readonly server: ListeningServer | undefined;
   readonly health: HealthCheck | undefined;
+  readonly checks: readonly CheckDeclaration[] | undefined;
   readonly load: (() => number) | undefined;
   /** Looks up the machine's address. Undefined where the application named one. */
   readonly ownHost: (() => Promise<string>) | undefined;
@@ -185,12 +193,18 @@ export class Registration extends EventEmitter<RegistrationEvents> {
    * committed. Before the first registration it resolves at once, and the registration includes the change.
    */
   async update(change: DeclarationChange, options: CallOptions = {}): Promise<void> {
+    await this.#update(change, options, false);
+  }
+
+  /** `isAutomatic`: the program did not ask for it, so it must not end an operator's drain. */
+  async #update(change: DeclarationChange, options: CallOptions, isAutomatic: boolean): Promise<void> {
     this.#stop.signal.throwIfAborted();
     const known = withoutUndefined(change);
     // The next registration includes the change too.
     const metadata = { ...this.#declaration.metadata, ...change.metadata };
     this.#declaration = { ...this.#declaration, ...known, ...(change.metadata && { metadata }) };
-    if (this.#state === "registered" || this.#state === "lost") await this.#change(known, options);
+    if (this.#state === "registered" || this.#state === "lost")
+      await this.#change(known, options, isAutomatic);
   }
 
   /**
@@ -229,7 +243,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     const answer = await this.#parts.cluster.call<RegisterAnswer>({
       method: "PUT",
       path: instancePath(this.#name),
-      body: { ...declared, session: this.#parts.session },
+      body: { ...declared, checks: this.#parts.checks, session: this.#parts.session },
       headers: ifFree ? { "if-none-match": "*" } : {},
       // A new key each time: the session already makes this safe to repeat, and an old key would repeat an
       // answer about a lease that may have ended since.
@@ -245,17 +259,18 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     if (this.#stop.signal.aborted) return;
     this.#parts.renewer.add(this.#renewable, answer.firstSentAt, renewAfterMs);
     // It was changed while the registration was on its way.
-    if (this.#declaration !== declared) await this.#change(this.#declaration, {});
+    if (this.#declaration !== declared) await this.#change(this.#declaration, {}, true);
     this.#showPresence();
     this.#listed();
   }
 
-  async #change(change: DeclarationChange, options: CallOptions): Promise<void> {
+  async #change(change: DeclarationChange, options: CallOptions, isAutomatic: boolean): Promise<void> {
     let answer: Answer<{ instance: Instance; revision: number }>;
     try {
       answer = await this.#parts.cluster.call({
         method: "PATCH",
         path: instancePath(this.#name),
+        query: queryString({ incarnation: isAutomatic ? this.incarnation : undefined }),
         body: change,
         idempotencyKey: randomUUID(),
         ...options,
@@ -359,7 +374,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
         const hasChanged =
           (status ?? this.#declaration.status) !== this.#declaration.status ||
           (host ?? this.#declaration.host) !== this.#declaration.host;
-        if (hasChanged) await this.update({ status, host });
+        if (hasChanged) await this.#update({ status, host }, {}, true);
       } catch {
         // The registry does not answer. The next registration or the next check sends the change.
       }

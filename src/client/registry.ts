@@ -36,6 +36,7 @@ import type {
 import { watch } from "./watch.ts";
 
 export { RegistryError } from "./errors.ts";
+export type { CheckState } from "../lib/check-state.ts";
 export type { RegistryErrorCode } from "./errors.ts";
 export type { Clock } from "./clock.ts";
 export type { Answer, Call } from "./cluster-client.ts";
@@ -52,6 +53,7 @@ export type { TlsOptions, Token } from "./transport.ts";
 export type {
   AnswerSource,
   CallOptions,
+  CheckDeclaration,
   DeclarationChange,
   DiscoverQuery,
   Discovery,
@@ -157,7 +159,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
   async register(declaration: Declaration, options: CallOptions = {}): Promise<Registration> {
     this.#mustBeOpen();
     checkOptions("register", declaration);
-    const { service, namespace = "default", id, server, health, load, ...given } = declaration;
+    const { service, namespace = "default", id, server, health, checks, load, ...given } = declaration;
     mustBeName(service);
     const address = server === undefined ? undefined : await addressOf(server, this.#clock);
     const { host: namedHost = address?.host, port = address?.port ?? 0, scheme = address?.scheme } = given;
@@ -171,6 +173,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
         hasPresence: this.#registrations.size < presencesMax,
         server,
         health,
+        checks,
         load,
         ownHost: namedHost === undefined ? () => this.#ownHost() : undefined,
         shutdownMs: this.#options.shutdownMs ?? 25_000,

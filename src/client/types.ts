@@ -2,6 +2,7 @@
  * The shapes that travel between a service and the registry, with the names that they have in the HTTP API.
  */
 
+import type { CheckState } from "../lib/check-state.ts";
 import type { TrafficSplitJson } from "../lib/traffic-split.ts";
 
 export type InstanceStatus = "up" | "starting" | "draining" | "down";
@@ -30,6 +31,38 @@ export interface Instance {
   readonly registeredAt: string;
   /** Still listed, but its lease has run out or its connection has broken. */
   readonly suspect?: boolean;
+  /** Why the status is not the declared one: a drain, a health check, or its node. */
+  readonly statusReason?: string;
+  /** False if it has no lease. */
+  readonly heartbeats?: boolean;
+  readonly checks?: readonly CheckState[];
+}
+
+/** A health check that the members run against the instance's own host. Durations in milliseconds. */
+export interface CheckDeclaration {
+  readonly kind: "http" | "tcp" | "grpc";
+  /** Default: the kind. */
+  readonly id?: string | undefined;
+  /** Default: the port of the instance. */
+  readonly port?: number | undefined;
+  /** For `http`. Default `/`. */
+  readonly path?: string | undefined;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** For `grpc`. Default: the server as a whole. */
+  readonly grpcService?: string | undefined;
+  readonly tls?: boolean | undefined;
+  readonly serverName?: string | undefined;
+  readonly skipVerify?: boolean | undefined;
+  /** Default 10,000. */
+  readonly intervalMs?: number | undefined;
+  /** Default 2,000. */
+  readonly timeoutMs?: number | undefined;
+  /** Consecutive results before the status changes. Default 1. */
+  readonly successesBeforePassing?: number | undefined;
+  readonly failuresBeforeWarning?: number | undefined;
+  readonly failuresBeforeCritical?: number | undefined;
+  /** The instance is removed when the check has been critical for so long. Default: never. */
+  readonly deregisterAfterMs?: number | undefined;
 }
 
 /** The fields that can be changed on a registered instance. Absent fields stay as they are. */

@@ -41,12 +41,14 @@ export interface Action {
  * while unknown.
  */
 export function actionsFor(instance: Instance, leftMs: number | null): readonly Action[] {
-  const { status, override } = instance;
+  const { status, statusReason, override } = instance;
   // An override decides, so draining would change nothing.
   if (override?.status !== undefined)
     return [endOverride(instance), changeWeight(instance), deregister(instance, leftMs)];
   return [
-    status === "up" || status === "starting" ? drain(instance) : undrain(instance),
+    status === "draining" || (status === "down" && statusReason === undefined)
+      ? undrain(instance)
+      : drain(instance),
     takeOut(instance),
     changeWeight(instance),
     ...(override === undefined ? [] : [endOverride(instance)]),

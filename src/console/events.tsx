@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { timeInWords } from "../lib/in-words.ts";
 import type { HistoryEvent } from "./history-parts.ts";
-import { Mark } from "./marks.tsx";
+import { Mark, type Sign } from "./marks.tsx";
 
 /** `children`: the name of what it happened to. */
 export function EventRow(props: {
@@ -12,19 +12,26 @@ export function EventRow(props: {
   readonly children: ComponentChildren;
 }) {
   const { event, time, children } = props;
-  const { at, type, id, reason, by } = event;
+  const { at, id, reason, by } = event;
   return (
     <li>
       <time dateTime={at} title={new Date(at).toLocaleString()}>
         {time}
       </time>
-      <Mark sign={signs[type] ?? "starting"} />
+      <Mark sign={signOf(event)} />
       <span>
         <strong>{children}</strong> {id === undefined ? "changed" : wordOf(event).toLowerCase()}
         <span class="quiet">{[reason, by && `by ${by}`].filter(Boolean).map((why) => `, ${why}`)}</span>
       </span>
     </li>
   );
+}
+
+/** The reason of a check's event begins with the change of status, if there is one. */
+function signOf({ type, reason = "" }: HistoryEvent): Sign {
+  if (type !== "check") return signs[type] ?? "starting";
+  const [, status] = /^\w+ -> (\w+):/.exec(reason) ?? [];
+  return status === "down" ? "gone" : status === "up" ? "up" : "starting";
 }
 
 const signs: Readonly<Record<string, "up" | "gone" | "suspect" | "paused" | "empty">> = {
@@ -48,6 +55,7 @@ const words: Readonly<Record<string, string>> = {
   recovered: "Renews again",
   override: "Was overridden by an operator",
   settings: "Got other settings",
+  check: "Was checked",
 };
 
 export function wordOf({ type }: HistoryEvent): string {

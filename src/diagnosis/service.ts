@@ -1,5 +1,7 @@
 /** What is wrong with a service, and what is unusual about its instances. */
 
+import type { CheckState } from "../lib/check-state.ts";
+import { remarksOnChecks } from "./checks.ts";
 import { rollcall } from "../lib/own-command.ts";
 import { timeInWords } from "../lib/in-words.ts";
 import { permanentMark } from "../lib/permanent.ts";
@@ -43,6 +45,9 @@ export interface Instance {
   readonly revision: number;
   readonly registeredAt: string;
   readonly suspect?: boolean;
+  readonly statusReason?: string;
+  readonly heartbeats?: boolean;
+  readonly checks?: readonly CheckState[];
   /** The operator's override, and the values that it replaces. */
   readonly override?: Layer & { readonly reason: string; readonly endsInMs?: number };
   readonly declared?: Layer;
@@ -107,7 +112,7 @@ export function problemsOfService(service: Service, nowMs: number): readonly Ver
       verdict("service_protected", {
         ...place,
         problem: `${title} is under mass-expiry protection: ${suspect} of its ${total} instances stopped renewing at once and are still listed.`,
-        advice: `Do they still run? Then check their network path to the members, and the member addresses that they use. If they are dead, they are removed after the hold time (${rollcall} settings ${written}${flag}); to remove one now: ${rollcall} deregister ${written}/ID${flag}`,
+        advice: `Do they still run? Then check their network path to the members, and the member addresses that they use. For silent health checks, check the path from the members to them. If they are dead, they are removed after the hold time (${rollcall} settings ${written}${flag}); to remove one now: ${rollcall} deregister ${written}/ID${flag}`,
       }),
     );
   }
@@ -136,7 +141,13 @@ export function problemsOfInstance(service: Service, instance: Instance): readon
 export function registersAgain(instance: Instance): string | null {
   const { ttlMs, expiresInMs = 0, suspect } = instance;
   const sinceRenewalMs = ttlMs - expiresInMs;
-  if (suspect === true || isPermanent(instance) || sinceRenewalMs > ttlMs / 2) return null;
+  if (
+    suspect === true ||
+    instance.heartbeats === false ||
+    isPermanent(instance) ||
+    sinceRenewalMs > ttlMs / 2
+  )
+    return null;
   return `Its lease was renewed ${timeInWords(sinceRenewalMs)} ago. If its process still runs, it registers again within ${timeInWords(ttlMs / 3)}.`;
 }
 
@@ -147,11 +158,19 @@ export function isPermanent({ metadata }: Pick<Instance, "metadata">): boolean {
 }
 
 /** Anything unusual about an instance, in a few words; empty for nothing. */
-export function remarkOn({ suspect, override, declared }: Instance): string {
-  const remarks: string[] = [];
-  if (suspect === true) remarks.push("its lease expired or its connection broke; kept for now");
+export function remarkOn(instance: Instance): string {
+  const { suspect, override, declared, statusReason, checks = [] } = instance;
+  const remarks = remarksOnChecks(checks, Date.now());
+  if (statusReason !== undefined && !isCausedByChecks(instance)) remarks.unshift(statusReason);
+  if (suspect === true && !checks.some(({ held }) => held))
+    remarks.push("its lease expired or its connection broke; kept for now");
   if (override !== undefined) remarks.push(overrideInWords(override, declared));
   return remarks.join("; ");
+}
+
+/** Whether `statusReason` names the instance's own checks, and not a drain or its node. */
+export function isCausedByChecks({ statusReason = "" }: Instance): boolean {
+  return /^\w+ check "/.test(statusReason);
 }
 
 function overrideInWords(override: NonNullable<Instance["override"]>, declared: Layer = {}): string {

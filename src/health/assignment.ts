@@ -30,7 +30,7 @@ export function probersOf(hash: number, voters: readonly string[], { silentFor }
 
 const slowestIntervalMs = 60_000;
 
-/** A check that has failed for 30 intervals slows down, so that long-dead instances cost little. */
+/** The interval of a failing check grows to a thirtieth of its time in failure, so that long-dead instances cost little. */
 export function intervalOf(check: Check & { readonly definition: ProbeCheck }, clusterTime: number): number {
   const { intervalMs } = check.definition;
   const failedMs = isFailing(check) ? clusterTime - check.result.since : 0;

@@ -29,13 +29,16 @@ export function needsOf(command: Command, onServices: AccessRight): readonly Nee
           ]
         : [[onServices, service]];
     }
+    case "setSettings": {
+      const rights = command.changes.check ? [onServices, "check" as const] : [onServices];
+      return rights.map((right) => [right, serviceResource(command)]);
+    }
     case "reportChecks":
       return command.reports.map((key) => [onServices, serviceResource(key)]);
     case "renewOne":
     case "patch":
     case "deregister":
     case "setOverride":
-    case "setSettings":
     case "removeService":
       return [[onServices, serviceResource(command)]];
     case "presence":

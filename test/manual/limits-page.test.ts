@@ -32,6 +32,13 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Lease TTL": `${time(registry.ttlMsMin)} to ${time(registry.ttlMsMax)}; default ${time(registry.ttlMsDefault)}`,
     "Versions in a traffic split": count(registry.splitVersions),
   },
+  "Health checks": {
+    "Checks of an instance": `${count(registry.checksPerInstance)}, with ${chars(registry.checkTextChars)} together`,
+    "Check id": chars(registry.checkIdChars),
+    Interval: `${time(registry.checkIntervalMsMin)} to ${time(registry.checkIntervalMsMax)}`,
+    Timeout: time(registry.checkTimeoutMsMax),
+    "Output of a check": `${chars(registry.checkOutputChars)}; the rest is cut`,
+  },
   Keys: {
     "All keys and configurations together": size(keys.keyspaceBytes),
     Key: size(keys.keyNameBytes),
@@ -55,6 +62,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "History of a service": `${count(registry.historyPerService)} events`,
     "Services without instances": `${time(registry.emptyServiceKeptMs)}, for the latest ${count(registry.emptyServicesKept)} services`,
     "Overrides of instances that are gone": count(registry.overridesParked),
+    "Drain of an instance that has expired": time(registry.drainKeptMs),
     "Results for an `Idempotency-Key`": `${time(registry.idempotencyMs)}, for the latest ${count(registry.idempotencyKeys)} keys or ${size(registry.idempotencyBytes)}`,
   },
 };

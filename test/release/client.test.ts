@@ -90,7 +90,7 @@ const change: Required<DeclarationChange> = {
   ttlMs: 60_000,
 };
 const health: HealthCheck = async (_signal: AbortSignal) => true;
-const declaration: Required<Declaration> = {
+const declaration: Required<Omit<Declaration, "checks">> = {
   ...change,
   service: "web",
   namespace: "default",

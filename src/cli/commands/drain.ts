@@ -44,7 +44,9 @@ export function define(command: Command): void {
         return changeSelected(context, [first, second], options, {
           done: "drained",
           takesOut: true,
-          concerns: ({ status }) => status === "up" || status === "starting",
+          // One that is down by its checks may come back at any time.
+          concerns: ({ status, statusReason }) =>
+            status === "up" || status === "starting" || (status === "down" && statusReason !== undefined),
           make: (target) => drain(context, target, options),
           missing: (answers) => lateMembers(context, answers, options),
         });
@@ -106,6 +108,6 @@ function refusesConnections({ views, cluster }: Survey, id: string): boolean {
 
 const help = `
 When the command returns, no subscriber sends new calls to the instance, so you can stop its process.
-undrain puts the instance back into service.
+The drain outlasts reconnects. It ends with undrain, or when the process deregisters.
   ${rollcall} drain web/a1 --reason "deploy 7"
   ${rollcall} drain --host 10.0.0.7`;

@@ -1,5 +1,6 @@
 import { timeInWords } from "../../lib/in-words.ts";
-import { remarkOn, type Instance } from "../../diagnosis/service.ts";
+import { isCausedByChecks, remarkOn, type Instance } from "../../diagnosis/service.ts";
+import { remarksOnChecks } from "../../diagnosis/checks.ts";
 import { percentInWords, sharesOf, type VersionShare } from "../../diagnosis/split.ts";
 import type { Command } from "commander";
 import { queryString, servicePath } from "../../client/paths.ts";
@@ -60,9 +61,12 @@ export function define(command: Command): void {
         ]);
         const shares = list.trafficSplit === undefined ? [] : sharesOf(list.trafficSplit, list.instances);
         const remarks = new Map(list.instances.map((instance) => [instance.id, remarksOn(instance, shares)]));
+        const listed = new Map(list.instances.map((instance) => [instance.id, instance]));
         const rows: readonly Row[] = [
           ...explanation.instances.map((row) =>
-            row.returned ? { ...row, reasons: remarks.get(row.id) ?? [] } : row,
+            row.returned
+              ? { ...row, reasons: remarks.get(row.id) ?? [] }
+              : withChecks(row, listed.get(row.id)),
           ),
           ...gone(history.events, new Set(explanation.instances.map((row) => row.id))),
         ];
@@ -76,6 +80,14 @@ export function define(command: Command): void {
         return { rows: wanted, columns, json: { instances: wanted } };
       });
     });
+}
+
+/** The remarks on checks also tell since when, so they replace the reason for a status that checks have caused. */
+function withChecks(row: Row, instance: Instance | undefined): Row {
+  const remarks = remarksOnChecks(instance?.checks ?? [], Date.now());
+  if (instance === undefined || remarks.length === 0) return row;
+  const cause = isCausedByChecks(instance) ? ` (${instance.statusReason})` : "";
+  return { ...row, reasons: [...row.reasons.map((reason) => reason.replace(cause, "")), ...remarks] };
 }
 
 /** `shares`: those of the traffic split; empty if there is none. */

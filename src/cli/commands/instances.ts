@@ -76,7 +76,12 @@ const columns: readonly Column<Instance>[] = [
   },
   {
     title: "TTL",
-    of: (instance) => (isPermanent(instance) ? "permanent" : timeInWords(instance.ttlMs)),
+    of: (instance) =>
+      instance.heartbeats === false
+        ? "none"
+        : isPermanent(instance)
+          ? "permanent"
+          : timeInWords(instance.ttlMs),
     isWide: true,
   },
   {

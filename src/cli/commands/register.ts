@@ -52,6 +52,7 @@ Examples:
   ${rollcall} register web a1 --host 10.0.0.7 --port 8080 --ttl 10m
   ${rollcall} register web --host 10.0.0.7 --port 8080 --keep
   ${rollcall} register orders-db main --host 10.0.0.9 --port 5432 --permanent
+  ${rollcall} register orders-db main --host 10.0.0.9 --port 5432 --check tcp
   ${rollcall} register --file instances.json
     with [{"service": "web", "id": "a1", "host": "10.0.0.7", "port": 8080, "ttlMs": 600000}]`;
 
@@ -65,15 +66,15 @@ async function register(context: Context, service: string, id: string, options: 
   const path = instancePath({ namespace: context.namespace, service, id });
   const isPermanent = options.permanent === true;
   const declaration = declarationOf(options);
-  const answer = await context.api.write<Registered>(
-    "PUT",
-    path,
-    isPermanent ? permanently(declaration) : declaration,
-  );
+  // Nothing would renew its lease.
+  const livesByChecks = options.check !== undefined && options.ttl === undefined;
+  const leased = isPermanent ? permanently(declaration) : declaration;
+  const body = livesByChecks ? { ...declaration, heartbeats: false } : leased;
+  const answer = await context.api.write<Registered>("PUT", path, body);
   const what = answer.created ? "registered" : "was already registered, and is updated";
   const written = writeInstance({ service, id });
   context.printDone(`${written} ${what} (revision ${answer.revision}).`, answer, [written]);
-  if (options.ttl !== undefined || isPermanent) return;
+  if (options.ttl !== undefined || isPermanent || livesByChecks) return;
   note(
     `Nothing renews its lease, so it expires in ${timeInWords(answer.instance.ttlMs)}. --ttl makes it last longer, --keep renews it, and ${rollcall} run renews it while a program runs.`,
   );

@@ -1,12 +1,15 @@
 import { servicePath } from "../../client/paths.ts";
 import { timeInWords } from "../../lib/in-words.ts";
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { readName } from "../../lib/written-names.ts";
 import { duration, wholeNumber } from "../arguments.ts";
+import { addCheckOptions, checksOf, writeCheck, type CheckOptions } from "../check-options.ts";
+import type { CheckDeclaration } from "../../client/types.ts";
 import { contextOf } from "../context.ts";
 import { mustKnowService } from "../registry.ts";
 
-interface Options {
+interface Options extends CheckOptions {
+  readonly clearCheck?: true;
   readonly minInstances?: number;
   readonly maxExpired?: number;
   readonly window?: number;
@@ -19,6 +22,7 @@ interface Settings {
   readonly protectionMaxExpiredPercent: number;
   readonly protectionWindowMs: number;
   readonly protectionHoldMs: number;
+  readonly check?: CheckDeclaration & { readonly intervalMs: number; readonly timeoutMs: number };
 }
 
 export function define(command: Command): void {
@@ -32,10 +36,14 @@ export function define(command: Command): void {
     )
     .option("--window <time>", "the length of the window", duration)
     .option("--hold <time>", "how long an instance is kept after its lease has run out", duration)
-    .option("--create", "also for a service that does not exist yet")
+    .option("--create", "also for a service that does not exist yet");
+  addCheckOptions(command, "a health check for every instance of the service")
+    .addOption(new Option("--clear-check", "removes that check").conflicts("check"))
     .addHelpText("after", help)
     .action(async (service: string, options: Options) => {
       const context = contextOf(command);
+      const [check, second] = checksOf(options);
+      if (second !== undefined) command.error("error: a service has only one check");
       if (options.create === undefined) {
         const advice = "To set something before its first instance registers, add --create.";
         await mustKnowService(context.api, context.namespace, service, advice);
@@ -46,6 +54,7 @@ export function define(command: Command): void {
         protectionMaxExpiredPercent: options.maxExpired,
         protectionWindowMs: options.window,
         protectionHoldMs: options.hold,
+        check: options.clearCheck === true ? null : check,
       };
       const isChange = Object.values(changes).some((value) => value !== undefined);
       const answer = isChange
@@ -58,6 +67,7 @@ export function define(command: Command): void {
           ["--max-expired", `${settings.protectionMaxExpiredPercent}%`],
           ["--window", timeInWords(settings.protectionWindowMs)],
           ["--hold", timeInWords(settings.protectionHoldMs)],
+          ...checkRows(settings),
         ],
         columns: [
           { title: "SETTING", of: ([name]) => name },
@@ -66,6 +76,17 @@ export function define(command: Command): void {
         json: answer,
       });
     });
+}
+
+function checkRows({ check }: Settings): (readonly [string, string])[] {
+  if (check === undefined) return [];
+  return [
+    ["--check", writeCheck(check)],
+    ["--check-interval", timeInWords(check.intervalMs)],
+    ["--check-timeout", timeInWords(check.timeoutMs)],
+    ["--check-failures", String(check.failuresBeforeCritical)],
+    ["--check-successes", String(check.successesBeforePassing)],
+  ];
 }
 
 const help = `

@@ -3,6 +3,7 @@ import { writeInstance } from "../../lib/written-names.ts";
 import type { Command } from "commander";
 import { instancePath, type InstanceName } from "../../client/paths.ts";
 import { contextOf, type Context } from "../context.ts";
+import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
 import { overrideWins } from "../registry.ts";
 import { addSelectionOptions, changeSelected, selects, type SelectionOptions } from "../selection.ts";
@@ -26,13 +27,22 @@ export function define(command: Command): void {
       const name = { namespace: context.namespace, ...namedInstance(command, first, second) };
       const answer = await undrain(context, name);
       const written = writeInstance(name);
-      context.printDone(`${written} is up (revision ${answer.revision}).`, answer, [written]);
+      const { status, statusReason } = answer.instance;
+      const state = status === "up" ? "up" : `no longer drained, but ${status}: ${statusReason}`;
+      context.printDone(`${written} is ${state} (revision ${answer.revision}).`, answer, [written]);
     },
   );
 }
 
 async function undrain({ api }: Context, name: InstanceName): Promise<Answer> {
   const answer = await api.write<Answer>("PATCH", instancePath(name), { status: "up" });
-  if (answer.instance.status !== "up") throw overrideWins(name.service, answer.instance);
+  const { status, override } = answer.instance;
+  if (status !== "up" && override?.status !== undefined) throw overrideWins(name.service, answer.instance);
+  // Its node is in maintenance.
+  if (status === "draining")
+    throw new CommandFailure(
+      exitCodes.conflict,
+      `${writeInstance(name)} stays draining: ${answer.instance.statusReason}.`,
+    );
   return answer;
 }

@@ -5,6 +5,7 @@ import { instancePath, servicePath } from "../../client/paths.ts";
 import { actionsFor } from "../actions.ts";
 import { ActionDialog } from "../action-dialog.tsx";
 import type { App } from "../app.ts";
+import { Checks, checksInShort } from "../checks.tsx";
 import { counted, timeInWords } from "../../lib/in-words.ts";
 import { remarkOn } from "../../diagnosis/service.ts";
 import { ageOf, EventRow, wordOf } from "../events.tsx";
@@ -139,12 +140,18 @@ function Facts({ instance: listed }: { readonly instance: Instance }) {
   // Only an answer of its own has the time until an override ends.
   const single = useAnswer<{ instance: Instance }>(instancePath(listed), listed.revision);
   const instance = single?.instance ?? listed;
-  const { host, port, tags, metadata, registeredAt, ttlMs } = instance;
+  const { host, port, tags, metadata, registeredAt, ttlMs, heartbeats, checks = [] } = instance;
   const { sign, word } = stateOfInstance(instance);
-  const remark = remarkOn(instance);
+  // The checks have lines of their own.
+  const remark = remarkOn({
+    ...instance,
+    checks: [],
+    suspect: instance.suspect === true && !checks.some(({ held }) => held),
+  });
+  const lease = heartbeats === false ? "without a lease" : `lease of ${timeInWords(ttlMs)}`;
   const facts = {
     Address: `${host}:${port}`,
-    Registered: `${timeInWords(Math.max(0, Date.now() - Date.parse(registeredAt)))} ago, lease of ${timeInWords(ttlMs)}`,
+    Registered: `${timeInWords(Math.max(0, Date.now() - Date.parse(registeredAt)))} ago, ${lease}`,
     ...(tags.length > 0 && { Tags: tags.join(", ") }),
     ...metadata,
   };
@@ -153,6 +160,7 @@ function Facts({ instance: listed }: { readonly instance: Instance }) {
       <p class="state">
         <Mark sign={sign} /> {remark === "" ? word : `${word}: ${remark}`}
       </p>
+      <Checks checks={checks} />
       <dl class="facts">
         {Object.entries(facts).map(([name, value]) => (
           <div key={name}>
@@ -172,7 +180,7 @@ function Row(props: {
   readonly onOpen: () => void;
 }) {
   const { instance, leftMs, reasons, onOpen } = props;
-  const { id, host, port, weight, version, zone, tags, metadata, ttlMs } = instance;
+  const { id, host, port, weight, version, zone, tags, metadata, ttlMs, heartbeats, checks = [] } = instance;
   const { sign, word } = stateOfInstance(instance);
   const remark = remarkOn(instance);
   const why = remark === "" ? `: ${reasons.join("; ")}` : "";
@@ -187,7 +195,15 @@ function Row(props: {
         {id} <span class="quiet">{word === "up" ? "" : word}</span>
         <small title={notes.join("; ")}>{[`${host}:${port}`, ...notes].join(" · ")}</small>
       </span>
-      <Lease leftMs={leftMs} ttlMs={ttlMs} isOver={instance.suspect === true} />
+      {heartbeats === false ? (
+        <span class="lease">{checksInShort(checks)}</span>
+      ) : (
+        <Lease
+          leftMs={leftMs}
+          ttlMs={ttlMs}
+          isOver={instance.suspect === true && !checks.some(({ held }) => held)}
+        />
+      )}
       <span class="weight">{weight}</span>
       <span>{version}</span>
       <span>{zone}</span>

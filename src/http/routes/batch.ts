@@ -9,6 +9,9 @@ import { body, bodyLimits } from "../../ports/body.ts";
 import { failureJson, successJson } from "../schema/render.ts";
 import { batch, inNamespace, toChanges, type BatchOperation } from "../schema/request-schemas.ts";
 import { toDeclaration } from "../../serving/input/registration.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { toMonitoring } from "../schema/checks.ts";
+import { completePatch } from "./patches.ts";
 
 export const applyBatch: Endpoint = write({
   id: "applyBatch",
@@ -23,14 +26,17 @@ export const applyBatch: Endpoint = write({
   ],
   errors: ["storage_full"],
   handle: async (call) => {
-    const operations = call.body.operations.map((one) => toCommand(inNamespace(call, one)));
+    const operations = call.body.operations.map((one) => toCommand(call.caller, inNamespace(call, one)));
     const { results, revision } = await call.write({ kind: "batch", operations });
     const rendered = results.map((result) => (result.ok ? successJson(result, call) : failureJson(result)));
     return json(200, { results: rendered.map(({ status, body }) => ({ status, ...body })), revision });
   },
 });
 
-function toCommand(operation: BatchOperation & { readonly namespace: string }): Batch["operations"][number] {
+function toCommand(
+  caller: Caller,
+  operation: BatchOperation & { readonly namespace: string },
+): Batch["operations"][number] {
   const { namespace, service, id } = operation;
   const key = { namespace, service, id };
   switch (operation.op) {
@@ -42,15 +48,16 @@ function toCommand(operation: BatchOperation & { readonly namespace: string }): 
         session: operation.session ?? null,
         ifAbsent: operation.ifAbsent,
         ifRevision: operation.ifRevision ?? null,
+        ...toMonitoring(operation),
       };
     case "patch":
-      return {
+      return completePatch(caller, {
         kind: "patch",
         ...key,
         changes: toChanges(operation),
         incarnation: operation.incarnation ?? null,
         ifRevision: operation.ifRevision ?? null,
-      };
+      });
     case "deregister":
       return { kind: "deregister", ...key, incarnation: operation.incarnation ?? null };
     case "renew":

@@ -10,8 +10,10 @@ import { integerParameter } from "../../ports/parameters.ts";
 import { ifAbsentHeader, ifMatchHeader, preconditions, revisionTag } from "../../ports/preconditions.ts";
 import { singleInstanceJson } from "../schema/render.ts";
 import { serviceName } from "../../serving/input/schema-parts.ts";
-import { drainRequest, instancePatch, toChanges } from "../schema/request-schemas.ts";
-import { registration, toDeclaration } from "../../serving/input/registration.ts";
+import { drainRequest, instancePatch, instanceRegistration, toChanges } from "../schema/request-schemas.ts";
+import { toDeclaration } from "../../serving/input/registration.ts";
+import { toMonitoring } from "../schema/checks.ts";
+import { completePatch, drainPatch } from "./patches.ts";
 import { answerWith } from "./write-result.ts";
 
 const path = "/v1/services/{service}/instances/{id}";
@@ -29,7 +31,7 @@ export const register: Endpoint = write({
     "Register or replace an instance. The same body from the same `session` only renews the lease, and `changed` is false.",
   params,
   headers: [ifMatchHeader, ifAbsentHeader],
-  body: body(registration),
+  body: body(instanceRegistration),
   answers: [
     { status: 201, description: "The instance is new.", schema: answers.registered, isTagged: true },
     {
@@ -47,6 +49,7 @@ export const register: Endpoint = write({
       declared: toDeclaration(call.body),
       session: call.body.session ?? null,
       ...preconditions(call.exchange.request),
+      ...toMonitoring(call.body),
     });
     return answerWith(call, registered);
   },
@@ -73,13 +76,15 @@ export const patch: Endpoint = write({
   errors: ["not_registered", "superseded", "precondition_failed", "storage_full"],
   handle: async (call) => {
     const { ifRevision } = preconditions(call.exchange.request, { takesIfNoneMatch: false });
-    const patched = await call.write({
-      kind: "patch",
-      ...keyOf(call),
-      changes: toChanges(call.body),
-      incarnation: call.query.incarnation ?? null,
-      ifRevision,
-    });
+    const patched = await call.write(
+      completePatch(call.caller, {
+        kind: "patch",
+        ...keyOf(call),
+        changes: toChanges(call.body),
+        incarnation: call.query.incarnation ?? null,
+        ifRevision,
+      }),
+    );
     return answerWith(call, patched);
   },
 });
@@ -130,7 +135,7 @@ export const drain: Endpoint = write({
   method: "POST",
   path: `${path}/drain`,
   summary:
-    "Set the status to `draining`, and wait until every open watch on every member has been sent the change.",
+    "Set the status to `draining`, and wait until every open watch on every member has been sent the change. Without `incarnation` the drain outlasts reconnects and repeated registrations: it ends when a patch sets another status, when the instance deregisters, or when another `session` registers the id.",
   params,
   query: { incarnation },
   body: optionalBody(drainRequest),
@@ -138,14 +143,15 @@ export const drain: Endpoint = write({
   errors: ["not_registered", "superseded", "storage_full"],
   handle: async (call) => {
     const { reason, waitMs } = call.body;
-    const { revision } = await call.write({
-      kind: "patch",
-      ...keyOf(call),
-      changes: { status: "draining" },
-      incarnation: call.query.incarnation ?? null,
-      ifRevision: null,
-      ...(reason === undefined ? {} : { reason }),
-    });
+    const { revision } = await call.write(
+      drainPatch(call.caller, {
+        kind: "patch",
+        ...keyOf(call),
+        incarnation: call.query.incarnation ?? null,
+        ifRevision: null,
+        ...(reason === undefined ? {} : { reason }),
+      }),
+    );
     const waitingFor = await call.caller.awaitSubscribers(revision, waitMs);
     if (waitingFor.length === 0) return json(200, { revision, propagated: true });
     return json(200, { revision, propagated: false, waitingFor });

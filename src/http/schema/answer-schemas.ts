@@ -8,6 +8,7 @@ import { accessRights } from "../../lib/access-token.ts";
 import { errorCodes } from "../../lib/errors.ts";
 import { instanceStatuses } from "../../registry/model.ts";
 import { load } from "../../serving/input/schema-parts.ts";
+import { checkState, shownServiceCheck } from "./checks.ts";
 
 const revision = z
   .int()
@@ -38,7 +39,13 @@ export const instance = z
     tags: z.array(z.string()),
     metadata: z.record(z.string(), z.string()),
     status: statusName,
+    statusReason: z
+      .string()
+      .optional()
+      .describe("Why the status is not the declared one: a drain, a health check, or the instance's node."),
     ttlMs: ms,
+    heartbeats: z.literal(false).optional().describe("The instance has no lease, so `ttlMs` has no meaning."),
+    checks: z.array(checkState).optional(),
     incarnation: z
       .int()
       .describe(
@@ -50,7 +57,7 @@ export const instance = z
       .literal(true)
       .optional()
       .describe(
-        "The instance's lease expired and mass-expiry protection keeps it, or its presence connection broke.",
+        "The instance's lease expired or a check is silent, and mass-expiry protection keeps it; or its presence connection broke.",
       ),
     override: z
       .strictObject({ ...overridable, reason: z.string(), endsInMs: ms.optional() })
@@ -291,6 +298,7 @@ export const serviceSettings = z
       protectionWindowMs: ms,
       protectionHoldMs: ms.describe("How long protection keeps an instance whose lease has expired."),
       trafficSplit,
+      check: shownServiceCheck.optional(),
     }),
     revision,
   })

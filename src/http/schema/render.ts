@@ -4,9 +4,11 @@ import type { TrafficSplit } from "../../lib/traffic-split.ts";
 import type { Failure } from "../../state/failure.ts";
 import type { RegistrySuccess } from "../../registry/commands.ts";
 import { effective, type Instance, type Override, type ServiceSettings } from "../../registry/model.ts";
+import { isSuspect, statusCause } from "../../registry/status.ts";
 import type { HistoryEvent, ServiceSummary } from "../../registry/view.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { problemKinds } from "../../ports/problem.ts";
+import { checkJson, serviceCheckJson } from "./checks.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -15,8 +17,9 @@ type Json = Readonly<Record<string, unknown>>;
  * all clients.
  */
 export function instanceJson(instance: Instance): Json {
-  const { declared, override } = instance;
+  const { declared, override, checks } = instance;
   const shown = effective(instance);
+  const statusReason = (override?.status ?? null) === null ? statusCause(instance) : null;
   return {
     namespace: instance.namespace,
     service: instance.service,
@@ -30,11 +33,14 @@ export function instanceJson(instance: Instance): Json {
     tags: shown.tags,
     metadata: Object.fromEntries(shown.metadata),
     status: shown.status,
+    ...(statusReason !== null && { statusReason }),
     ttlMs: shown.ttlMs,
+    ...(!instance.hasLease && { heartbeats: false }),
+    ...(checks.length > 0 && { checks: checks.map((check) => checkJson(check, declared)) }),
     incarnation: instance.incarnation,
     revision: instance.revision,
     registeredAt: rfc3339(instance.registeredAt),
-    ...(instance.suspect && { suspect: true }),
+    ...(isSuspect(instance) && { suspect: true }),
     ...(override !== null && {
       override: { ...overridden(override, override), reason: override.reason },
       declared: overridden(override, declared),
@@ -71,8 +77,12 @@ export function singleInstanceJson({ member, registry }: Caller, instance: Insta
 }
 
 export function settingsJson(settings: ServiceSettings): Json {
-  const { check: _, ...rest } = settings;
-  return { ...rest, trafficSplit: Object.fromEntries(settings.trafficSplit) };
+  const { check, ...rest } = settings;
+  return {
+    ...rest,
+    trafficSplit: Object.fromEntries(settings.trafficSplit),
+    ...(check !== null && { check: serviceCheckJson(check) }),
+  };
 }
 
 /** As a field of a service that has one. */

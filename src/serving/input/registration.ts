@@ -67,9 +67,7 @@ export const changes = {
   ttlMs: ttlMs.nullable().optional(),
 };
 
-export const registration = strict({ ...declaration, session: session.optional() }).meta({
-  id: "Registration",
-});
+export const registration = strict({ ...declaration, session: session.optional() });
 
 export type Registration = z.output<typeof registration>;
 

@@ -1,0 +1,10 @@
+import { expect, test } from "vitest";
+import { runPage } from "../support/manual-page.ts";
+
+test("every command of the page on health checks works", async () => {
+  const page = await runPage("health-checks.md");
+  await expect
+    .poll(() => page.run("rollcall explain api/a2"))
+    .toMatch(/status is down, wanted up; check tcp: failing for .*, seen by n\d: connection refused/);
+  await page.run("rollcall wait orders-db");
+});
