@@ -49,7 +49,8 @@ export class LocalMember implements RegistryMember {
   /** Members that do not answer questions about their watches. */
   unreachable: string[] = [];
   #watchProgress: WatchProgress = (_revision, _budgetMs, end) => end(true);
-  #appliedIndex = 0;
+  /** Everything that was applied. */
+  readonly #log: { readonly payload: Uint8Array; readonly clusterTime: number }[] = [];
   #clusterTime = 1_000;
   readonly #listeners = new Set<Listener>();
 
@@ -111,6 +112,14 @@ export class LocalMember implements RegistryMember {
   replaceRegistry(registry: Machine): void {
     this.registry = registry;
     this.#clusterTime = Math.max(this.#clusterTime, registry.clusterTime);
+  }
+
+  /** Applies the entries of the leader that this member lacks. */
+  catchUp(leader: LocalMember): void {
+    for (const { payload, clusterTime } of leader.#log.slice(this.#log.length)) {
+      this.#clusterTime = clusterTime;
+      this.#applyEntry(payload);
+    }
   }
 
   release(): void {
@@ -175,7 +184,7 @@ export class LocalMember implements RegistryMember {
       { id: "n3", incarnation: "i3", peerUrl: "http://127.0.0.1:7503", clientUrl: "http://127.0.0.1:7403" },
       { id: "n4", incarnation: "i4", peerUrl: "http://127.0.0.1:7504", clientUrl: "http://127.0.0.1:7404" },
     ];
-    const index = this.#appliedIndex;
+    const index = this.#log.length;
     return {
       clusterId: this.clusterId,
       member: this.id,
@@ -237,7 +246,7 @@ export class LocalMember implements RegistryMember {
   }
 
   async compact(): Promise<number> {
-    return this.#appliedIndex;
+    return this.#log.length;
   }
 
   async backup(): Promise<AsyncIterable<Uint8Array>> {
@@ -290,8 +299,12 @@ export class LocalMember implements RegistryMember {
     };
     // Encoded and decoded, as between members.
     const payload = encodeCommands({ version: this.commandVersion, envelopes: [envelope] });
+    return this.#applyEntry(payload);
+  }
+
+  #applyEntry(payload: Uint8Array): CommandResult {
     const { results, events } = this.registry.apply(decodeCommands(payload), this.#clusterTime);
-    this.#appliedIndex += 1;
+    this.#log.push({ payload, clusterTime: this.#clusterTime });
     if (events.length > 0 && !this.isSilent) for (const listener of this.#listeners) listener(events);
     const [result] = results;
     if (result === undefined) throw new Error("a command got no result");

@@ -1,0 +1,80 @@
+/**
+ * A driver speaks one protocol as its real clients do. `drivers/NAME.ts` exports `drivers`: one for each transport of
+ * the gateway with this name.
+ */
+
+/** Where a client connects, and with which token. */
+export interface Endpoint {
+  /** Of the HTTP API, where gateways without a port of their own are too. */
+  readonly url: string;
+  /** The gateway's own ports on 127.0.0.1, in the order in which it opens them. */
+  readonly ports: readonly number[];
+  readonly token: string;
+}
+
+/** The host of all instances. They differ by their ports. */
+export const host = "10.0.0.1";
+
+export interface Provider {
+  /** Drops its connection or its session without deregistering, and registers the same address again. */
+  reconnect(): Promise<void>;
+  /**
+   * For a client that lives by its connection. Resolves when the member has ended it in such a way that a real client
+   * tries its next member.
+   */
+  readonly ended?: Promise<unknown>;
+}
+
+export interface Subscriber {
+  /** How many notifications have arrived, counted before any further request. */
+  notices(): number;
+  /** The ports of the instances that it would call now. */
+  ports(): readonly number[];
+  /** Resolves when the member has ended the subscription, or refused the next long poll. */
+  readonly ended: Promise<unknown>;
+}
+
+/** What the protocol cannot do, and why. The matrix shows the reason. */
+export interface Lacking {
+  readonly lacks: string;
+}
+
+export type Guarantee =
+  | "writesInLog"
+  | "storesInLog"
+  | "sendsSubscribersAway"
+  | "sendsProvidersAway"
+  | "readsWithoutMajority"
+  | "startingMember"
+  | "endsSubscribers"
+  | "endsProviders"
+  | "namespaces"
+  | "tokenNamespace"
+  | "drainWaits"
+  | "drainSurvives"
+  | "requestMetrics"
+  | "subscriptionMetrics"
+  | "teams";
+
+/** Every function rejects if the member refuses. Whatever it opens, it closes in `onTestFinished`. */
+export interface Driver {
+  /** Such as "Nacos gRPC". */
+  readonly title: string;
+  /** Resolves with the ports of the instances that a consumer would call; empty if the service does not exist. */
+  readonly list: ((at: Endpoint, service: string) => Promise<readonly number[]>) | Lacking;
+  /** Resolves when the member has acknowledged the registration of `host` with this port. */
+  readonly provide: ((at: Endpoint, service: string, port: number) => Promise<Provider>) | Lacking;
+  /** Resolves when the subscriber has its first list, and waits for changes. */
+  readonly subscribe: ((at: Endpoint, service: string) => Promise<Subscriber>) | Lacking;
+  /** Keys or configurations. `name` is one part of a path; `get` resolves with null if it does not exist. */
+  readonly store:
+    | {
+        put(at: Endpoint, name: string, value: string): Promise<void>;
+        get(at: Endpoint, name: string): Promise<string | null>;
+      }
+    | Lacking;
+  /** If `provide` writes keys: their prefixes, for services whose names begin with `servicePrefix`. */
+  keysOf?(servicePrefix: string): readonly string[];
+  /** The guarantees that do not hold for this protocol, each with its reason. */
+  readonly exceptions: { readonly [Name in Guarantee]?: string };
+}

@@ -1,0 +1,153 @@
+/** Two members in this process, each with its ports. The follower can lag, start, or be cut off. */
+
+import { createHash } from "node:crypto";
+import { expect, onTestFinished } from "vitest";
+import { gateways, type GatewayName } from "../../src/config/gateways.ts";
+import { defaultConfig, type Config } from "../../src/config/options.ts";
+import { accessRights, parseGrants, type AccessToken, type GrantsJson } from "../../src/lib/access-token.ts";
+import { RollcallError } from "../../src/lib/errors.ts";
+import type { Command, CommandResult } from "../../src/machine/commands.ts";
+import { gatewayRoutes, startGateways } from "../../src/member/gateways.ts";
+import { silentLogger } from "../../src/observability/logger.ts";
+import {
+  unknownStaleMs,
+  type ReadOptions,
+  type Renewal,
+  type RenewalResult,
+  type WriteOptions,
+} from "../../src/replica/registry-member.ts";
+import type { MemberCore } from "../../src/serving/core.ts";
+import { serveNothing } from "../http/harness.ts";
+import { freePortRun } from "../support/free-ports.ts";
+import { LocalMember } from "../support/local-member.ts";
+import type { Endpoint } from "./driver.ts";
+
+export type Protocol = GatewayName | "native";
+
+/** Its name is also its secret. Without grants it may do everything. */
+export function aToken(name: string, grants?: GrantsJson): AccessToken {
+  const sha256 = createHash("sha256").update(name).digest();
+  const token = { name, sha256, namespace: null, servicePrefix: null };
+  return grants === undefined
+    ? { ...token, rights: accessRights }
+    : { ...token, rights: [], grants: parseGrants(grants)! };
+}
+
+export const admin = aToken("admin");
+
+/** As in Raft, it has applied a write before it responds, and has everything before a linearizable read. */
+class Follower extends LocalMember {
+  /** It learns of changes only when a request makes it catch up. */
+  isLagging = false;
+  readonly #leader: LocalMember;
+
+  constructor(leader: LocalMember) {
+    super("n2");
+    this.#leader = leader;
+    this.leaderId = leader.id;
+    leader.onEvents(() => {
+      if (!this.isLagging) this.catchUp(leader);
+    });
+  }
+
+  cutOff(): void {
+    this.isLagging = true;
+    this.leaderId = null;
+  }
+
+  /** Call it before anything is written. Its disk has nothing, and it has not heard from a leader. */
+  starts(): void {
+    this.cutOff();
+    this.stale = unknownStaleMs;
+  }
+
+  override submit(command: Command, options: WriteOptions): Promise<CommandResult> {
+    return this.#forward(() => this.#leader.submit(command, options));
+  }
+
+  override renew(renewals: readonly Renewal[], timeoutMs: number): Promise<RenewalResult[]> {
+    return this.#forward(() => this.#leader.renew(renewals, timeoutMs));
+  }
+
+  override renewLease(id: string): Promise<RenewalResult> {
+    return this.#forward(() => this.#leader.renewLease(id));
+  }
+
+  override read(options: ReadOptions): Promise<void> {
+    const needsLeader =
+      options.consistency === "linearizable" || (options.minRevision ?? 0) > this.registry.revision;
+    if (needsLeader && this.leaderId !== null) this.catchUp(this.#leader);
+    return super.read(options);
+  }
+
+  async #forward<Result>(write: () => Promise<Result>): Promise<Result> {
+    if (this.leaderId === null) throw new RollcallError("no_leader", "This member knows no leader.");
+    const result = await write();
+    this.catchUp(this.#leader);
+    return result;
+  }
+}
+
+export interface Side<Member extends LocalMember> {
+  readonly member: Member;
+  readonly core: MemberCore;
+  /** By default with the token `admin`. */
+  at(protocol: Protocol, token?: string): Endpoint;
+  /** A request to the HTTP API with the token `admin`. */
+  ask(method: string, path: string, body?: object): Promise<Response>;
+}
+
+export interface World {
+  readonly leader: Side<LocalMember>;
+  readonly follower: Side<Follower>;
+}
+
+/** `protocols`: those whose ports are opened. `tokens`: beside `admin`. The test fails if a member logs an error. */
+export async function aWorld(
+  protocols: readonly Protocol[],
+  tokens: readonly AccessToken[] = [],
+): Promise<World> {
+  const bugs: string[] = [];
+  onTestFinished(() => expect(bugs, "errors in the log").toEqual([]));
+  const logger = {
+    ...silentLogger,
+    error: (fields: object, message?: string) =>
+      void bugs.push(`${message}: ${(fields as { err?: Error }).err?.stack}`),
+  };
+  const serve = async <Member extends LocalMember>(member: Member): Promise<Side<Member>> => {
+    const config = await configFor(protocols);
+    const { core, server, url } = await serveNothing({
+      logger,
+      memberId: member.id,
+      tokens: [admin, ...tokens],
+      gateways: await gatewayRoutes(config),
+      watchLimits: { withoutLeaderMsMax: 200, turnedAwayMs: 200 },
+    });
+    const ports = await startGateways(config, core, server);
+    core.setMember(member);
+    const headers = { Authorization: `Bearer ${admin.name}` };
+    return {
+      member,
+      core,
+      at: (protocol, token = admin.name) => ({
+        url,
+        token,
+        ports: protocol === "native" ? [] : (ports.get(protocol) ?? []),
+      }),
+      ask: (method, path, body) =>
+        fetch(url + path, { method, headers, body: body === undefined ? null : JSON.stringify(body) }),
+    };
+  };
+  const leader = new LocalMember("n1");
+  return { leader: await serve(leader), follower: await serve(new Follower(leader)) };
+}
+
+async function configFor(protocols: readonly Protocol[]): Promise<Config> {
+  let config = defaultConfig();
+  for (const gateway of gateways) {
+    if (!("port" in gateway) || !protocols.includes(gateway.name)) continue;
+    // Nacos also takes its port + 1000.
+    config = { ...config, [gateway.switchedBy]: { host: "127.0.0.1", port: await freePortRun([0, 1_000]) } };
+  }
+  return config;
+}
