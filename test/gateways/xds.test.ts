@@ -282,16 +282,16 @@ test("no response goes out before the host names in it have been looked up", asy
   expect(JSON.stringify((await client.next()).resources)).toContain('"127.0.0.1","port_value":2');
 });
 
-test("a lookup that hangs delays responses for two seconds only", async () => {
+test("a lookup that hangs delays responses for two seconds only", () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const names = new HostNames(() => new Promise(() => {}));
-  names.watch("a.hangs.example", () => {});
-  const waited = names.firstLookup("a.hangs.example");
-  expect(waited).not.toBeNull();
+  const changed = vi.fn<() => void>();
+  names.watch("a.hangs.example", changed);
+  expect(names.isPending("a.hangs.example")).toBe(true);
   vi.advanceTimersByTime(2_000);
-  await waited;
-  expect(names.firstLookup("a.hangs.example")).toBeNull();
+  expect(names.isPending("a.hangs.example")).toBe(false);
+  expect(changed).toHaveBeenCalledOnce();
 });
 
 test("an Envoy with thousands of services gets them in several answers", async () => {

@@ -1,51 +1,38 @@
-/** The services that an Envoy follows without naming them: a cluster for each one in its namespace. */
+/** The services that an Envoy subscribes to without naming them: all in its namespace that its token covers. */
 
-import { setTimeout as sleep } from "node:timers/promises";
-import type { Writable } from "node:stream";
 import type { RegistryEvent } from "../../machine/commands.ts";
 import type { MachineView } from "../../machine/view.ts";
-import type { RunningMember } from "../../ports/server-state.ts";
-import { drained } from "../grpc/method.ts";
+import type { Topic } from "../../serving/feeds.ts";
 
-/** Changes within this time are sent together. New services are rarer than new instances. */
-const gatherMs = 500;
+export type ServiceNames = ReadonlySet<string>;
 
-/** The list is also checked this often without a change. */
-const waitMs = 600_000;
-
-/** Calls `changed` with all names, now and whenever a service is new or forgotten, until `output` closes. */
-export async function followServices(
-  { member, hub }: Pick<RunningMember, "member" | "hub">,
-  namespace: string,
-  output: Writable,
-  changed: (services: ReadonlySet<string>) => Promise<void>,
-): Promise<void> {
-  const { registry } = member;
-  let told: ReadonlySet<string> | null = null;
-  let checkedAt = 0;
-  while (!output.destroyed && !hub.isStopped) {
-    const change = hub.nextChange([{ namespace, service: "" }], waitMs, output);
-    await drained({ output });
-    const isCurrent: boolean = told !== null && isStillComplete(registry, namespace, told, checkedAt);
-    checkedAt = registry.revision;
-    if (!isCurrent) {
+export function servicesTopic(namespace: string): Topic<ServiceNames> {
+  let checked = { revision: 0, count: 0 };
+  return {
+    namespace,
+    service: "",
+    variant: "",
+    // New services are rarer than new instances, and each response lists all services.
+    gatherMs: 500,
+    read: (registry, before) => {
+      const last = checked;
+      checked = { revision: registry.revision, count: registry.serviceCount(namespace) };
+      // Most changes add no service, which the events show without a scan.
+      if (
+        before !== null &&
+        last.count === checked.count &&
+        !mayHaveGrown(registry, namespace, before, last.revision)
+      )
+        return before;
       // Also services without instances: Envoy would answer calls to an unknown cluster with 404.
-      told = new Set(registry.services(namespace).map(({ name }) => name));
-      await changed(told);
-    }
-    await Promise.all([change, sleep(gatherMs, null, { ref: false })]);
-  }
+      const names = new Set(registry.services(namespace).map(({ name }) => name));
+      return before?.size === names.size && names.isSubsetOf(before) ? before : names;
+    },
+  };
 }
 
-/** Looks only at the events since a revision, because most changes add no service. */
-function isStillComplete(
-  registry: MachineView,
-  namespace: string,
-  services: ReadonlySet<string>,
-  since: number,
-): boolean {
-  if (registry.serviceCount(namespace) !== services.size) return false;
+function mayHaveGrown(registry: MachineView, namespace: string, known: ServiceNames, since: number): boolean {
   const isNew = (event: RegistryEvent): boolean =>
-    event.type === "put" && event.instance.namespace === namespace && !services.has(event.instance.service);
-  return registry.eventsSince(since)?.some(isNew) === false;
+    event.type === "put" && event.instance.namespace === namespace && !known.has(event.instance.service);
+  return registry.eventsSince(since)?.some(isNew) ?? true;
 }

@@ -10,7 +10,7 @@ const refreshMs = 30_000;
 const retryMs = 3_000;
 
 /** How long responses wait for the first lookup of a name. */
-const firstLookupMs = 2_000;
+export const firstLookupMs = 2_000;
 
 /** How often new names are looked for. */
 const lookEveryMs = 100;
@@ -19,9 +19,9 @@ interface HostName {
   /** Null until it is found. */
   address: string | null;
   dueAtMs: number;
-  /** Resolves when the first lookup ends, or has taken too long. Null from then on. */
-  firstLookup: PromiseWithResolvers<void> | null;
-  /** Are called when it has another address, and must not throw. */
+  /** Until the first lookup ends, or has taken too long. */
+  isPending: boolean;
+  /** Are called when it has another address or is no longer pending. They must not throw. */
   readonly watchers: Set<() => void>;
 }
 
@@ -45,9 +45,9 @@ export class HostNames {
     return this.#domains.get(domainOf(host))?.get(host)?.address ?? null;
   }
 
-  /** Resolves when a watched name has been looked up once, or that has taken too long. Null if it is so already. */
-  firstLookup(host: string): Promise<void> | null {
-    return this.#domains.get(domainOf(host))?.get(host)?.firstLookup?.promise ?? null;
+  /** Whether the first lookup of a watched name is under way, and worth waiting for. */
+  isPending(host: string): boolean {
+    return this.#domains.get(domainOf(host))?.get(host)?.isPending ?? false;
   }
 
   watch(host: string, changed: () => void): void {
@@ -85,25 +85,19 @@ export class HostNames {
     const isChanged = addresses.length > 0 && !addresses.includes(name.address ?? "");
     if (isChanged) name.address = addresses[0]!;
     name.dueAtMs = performance.now() + (name.address === null ? retryMs : refreshMs);
-    if (isChanged) for (const changed of name.watchers) changed();
-    endFirstLookup(name);
+    if (isChanged || name.isPending) settle(name);
   }
 }
 
 function newHostName(): HostName {
-  const name: HostName = {
-    address: null,
-    dueAtMs: 0,
-    firstLookup: Promise.withResolvers(),
-    watchers: new Set(),
-  };
-  setTimeout(() => endFirstLookup(name), firstLookupMs).unref();
+  const name: HostName = { address: null, dueAtMs: 0, isPending: true, watchers: new Set() };
+  setTimeout(() => name.isPending && settle(name), firstLookupMs).unref();
   return name;
 }
 
-function endFirstLookup(name: HostName): void {
-  name.firstLookup?.resolve();
-  name.firstLookup = null;
+function settle(name: HostName): void {
+  name.isPending = false;
+  for (const changed of name.watchers) changed();
 }
 
 /** `example.com` for `a1.example.com`. Names without a dot are together in one domain. */

@@ -1,15 +1,15 @@
 /** The port for clients of xDS. */
 
 import type { ProtocolServer, SharedServer } from "../../ports/http-server.ts";
+import { Feeds } from "../../serving/feeds.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { memoize } from "../../lib/memoize.ts";
 import { streaming } from "../grpc/method.ts";
 import type { Message } from "../grpc/protobuf.ts";
 import { grpcServer } from "../grpc/server.ts";
-import { Answers } from "./answers.ts";
 import { Assignments } from "./assignments.ts";
 import { discoveryRequest, discoveryResponse } from "./messages.ts";
-import { discover } from "./stream.ts";
+import { discover, type XdsFeeds } from "./stream.ts";
 
 export const streamPath = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources";
 
@@ -23,11 +23,10 @@ function remembered<Value>(type: Message<Value>): Message<Value> {
 }
 
 export function xdsServer(shared: SharedServer): ProtocolServer {
-  const { logger } = shared;
-  const answers = new Answers();
-  const assignments = new Assignments(answers, logger);
+  const { core } = shared;
+  const feeds: XdsFeeds = { assignments: new Assignments(core), services: new Feeds(core) };
   const stream = streaming(connect, remembered(discoveryRequest), discoveryResponse, (call, opened) =>
-    discover({ answers, assignments, logger }, call, opened),
+    discover(feeds, call, opened),
   );
   return grpcServer(shared, { methods: new Map([[streamPath, stream]]) });
 }

@@ -1,21 +1,21 @@
 /**
- * A client's stream. It asks for resources of four types by their names, and gets an answer for each new set of names,
- * and the endpoints again whenever they change.
+ * A client's stream. It subscribes to resources of four types by their names. It gets a response for each new set of
+ * names, and the endpoints again whenever they change.
  * https://www.envoyproxy.io/docs/envoy/latest/api-docs/xds_protocol
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Grant } from "../../serving/access.ts";
-import type { Policy } from "../../serving/policy.ts";
-import { revisionIn } from "../../ports/parameters.ts";
-import type { TrackedStream } from "../../serving/propagation.ts";
 import { RollcallError } from "../../lib/errors.ts";
-import type { Logger } from "../../observability/logger.ts";
+import { revisionIn } from "../../ports/parameters.ts";
+import type { Caller } from "../../serving/contract.ts";
+import type { Feed, Feeds, FeedSubscriber } from "../../serving/feeds.ts";
+import { policies } from "../../serving/policy.ts";
+import type { TrackedStream } from "../../serving/propagation.ts";
 import { GrpcError } from "../grpc/errors.ts";
 import { drained, isBlocked, type GrpcCall, type Stream } from "../grpc/method.ts";
-import type { Answer, Answers } from "./answers.ts";
-import { encodeAssignment, type Assignment, type Assignments, type Follower } from "./assignments.ts";
-import { followServices } from "./clusters.ts";
+import { Answers, type Answer } from "./answers.ts";
+import { encodeAssignment, type Assignment, type Assignments } from "./assignments.ts";
+import { servicesTopic, type ServiceNames } from "./clusters.ts";
 import { any, type ClientNode, type DiscoveryRequest, type DiscoveryResponse } from "./messages.ts";
 import { wantedBy } from "./names.ts";
 import { envoyCluster, fixedResource, typeUrls, type ResourceType } from "./resources.ts";
@@ -28,56 +28,61 @@ const typeOf = new Map<string, ResourceType>(
 
 const wildcard = "*";
 
-const followPolicy: Policy = { right: "read", scope: "services in body", priority: "read" };
-
 /** Other work gets its turn after this many. Each takes about 40 µs. */
 const servicesPerTurn = 500;
 
 /**
- * The most names in one request. Envoy asks for the endpoints of all services, and gets them in several answers. The
- * rest goes out in one answer, and only gRPC asks for it by name, for the services that a program calls.
+ * The most names in one request. Envoy asks for the endpoints of all services, and gets them in several responses. The
+ * rest goes out in one response, and only gRPC asks for it by name, for the services that a program calls.
  */
 const namesMax = { listener: 5_000, route: 5_000, cluster: 5_000, endpoints: 50_000 } as const;
 
 /** The most characters of a client's text in the log. */
 const loggedCharsMax = 500;
 
-/** What all streams of a member have in common. */
-interface Shared {
-  readonly answers: Answers;
+/** What all streams of a member subscribe to. */
+export interface XdsFeeds {
   readonly assignments: Assignments;
-  readonly logger: Logger;
+  readonly services: Feeds<ServiceNames>;
 }
 
-export async function discover(shared: Shared, call: GrpcCall, stream: XdsStream): Promise<void> {
+export async function discover(feeds: XdsFeeds, call: GrpcCall, stream: XdsStream): Promise<void> {
   const { output, requests } = stream;
   // The first request has the token, so nothing is answered before.
   const silent = setTimeout(
     () => stream.end(new GrpcError("unavailable", "the first request did not arrive in time")),
     call.bodyMs,
   );
+  output.once("close", () => clearTimeout(silent));
+  const subscription = call.stayOpen();
   let client: Client | null = null;
-  output.once("close", () => {
-    clearTimeout(silent);
-    client?.leave();
-  });
-  output.on("drain", () => client?.resume());
   for await (const request of requests) {
     clearTimeout(silent);
-    if (client === null) {
-      const grant = grantOf(call, request.node);
-      await mustBeAsNew(call, request.versionInfo);
-      if (output.destroyed) return;
-      client = new Client(shared, call, stream, {
-        grant,
-        zone: request.node?.locality?.zone ?? "",
-        namespace: metadataOf(request.node, "namespace") ?? "default",
-      });
-      call.stayOpen().waitInDrains(client);
-    }
+    client ??= await admit(feeds, call, stream, request);
+    if (subscription.isOver) return;
     await client.answer(request);
     await drained(stream);
   }
+}
+
+async function admit(
+  feeds: XdsFeeds,
+  call: GrpcCall,
+  stream: XdsStream,
+  { node, versionInfo }: DiscoveryRequest,
+): Promise<Client> {
+  // gRPC cannot send a token in a header.
+  const caller = await call.admit(policies.readService, metadataOf(node, "token"));
+  const subscription = call.stayOpen();
+  subscription.bind(caller);
+  // The client may come from a member that was further ahead. It must not get anything older than it has.
+  const minRevision = revisionIn(caller.member.clusterId, versionInfo);
+  await caller.read({ minRevision, waitMs: caller.core.limits.watch.behindWaitMs });
+  const client = new Client(feeds, caller, stream, node);
+  subscription.waitInDrains(client);
+  subscription.onEnd(() => client.leave());
+  stream.output.on("drain", () => client.resume());
+  return client;
 }
 
 /** `rollcall bootstrap` writes it into the file that the client reads. */
@@ -85,60 +90,41 @@ function metadataOf(node: ClientNode | null, name: string): string | undefined {
   return node?.metadata?.fields.find(({ key }) => key === name)?.value?.text;
 }
 
-/** Throws a RollcallError. gRPC cannot send a token in a header, so it is in the metadata of the node. */
-function grantOf({ access, headers, socket }: GrpcCall, node: ClientNode | null): Grant {
-  const token = metadataOf(node, "token");
-  const withToken = token === undefined ? headers : { ...headers, authorization: `Bearer ${token}` };
-  return access.grant({ headers: withToken, socket }, followPolicy);
-}
-
-/** The client may come from a member that was further ahead. It must not get anything older than it has. */
-async function mustBeAsNew({ member, hub }: GrpcCall, version: string): Promise<void> {
-  const minRevision = revisionIn(member.clusterId, version);
-  await member.read({ consistency: "local", minRevision, waitMs: hub.behindWaitMs, maxStaleMs: null });
-}
-
 /** What a client has asked for, of one type. */
 interface Asked {
   names: ReadonlySet<string>;
   hasNamed: boolean;
-  /** The nonce of the last answer; empty if there was none. */
+  /** The nonce of the last response; empty if there was none. */
   nonce: string;
 }
 
-/** How a client describes itself in its first request. */
-interface Identity {
-  readonly grant: Grant;
-  /** Where it runs. Empty for unknown. */
-  readonly zone: string;
-  /** Default namespace for unqualified names. */
-  readonly namespace: string;
-}
-
-class Client implements Follower, TrackedStream {
-  readonly #shared: Shared;
-  readonly #call: GrpcCall;
+class Client implements FeedSubscriber<Assignment>, TrackedStream {
+  readonly #feeds: XdsFeeds;
+  readonly #caller: Caller;
   readonly #stream: XdsStream;
-  readonly #grant: Grant;
+  /** Where the client runs. Empty for unknown. */
   readonly #zone: string;
+  /** Default namespace for unqualified names. */
   readonly #namespace: string;
   readonly #asked = new Map<ResourceType, Asked>();
-  readonly #followed = new Map<string, Assignment>();
-  /** Have changed while the client read too slowly. */
-  readonly #missed = new Set<Assignment>();
-  /** The services of its namespace, once it has asked for all clusters. */
-  #services: ReadonlySet<string> | null = null;
-  /** How many answers with endpoints it has been sent, and how many of them it has taken or refused. */
+  readonly #followed = new Map<string, Feed<Assignment>>();
+  /** The names whose newest endpoints were not sent: the client reads too slowly, or host names are being looked up. */
+  readonly #unsent = new Set<string>();
+  /** Once the client has asked for all clusters. */
+  #services: Feed<ServiceNames> | null = null;
+  readonly #servicesSubscriber = { changed: () => void this.#pushClusters(), lost: () => this.lost() };
+  /** How many responses with endpoints it has been sent, and how many of them it has accepted or rejected. */
   #sent = 0;
   #settled = 0;
+  #hasLeft = false;
+  #clusterPush: "idle" | "running" | "outdated" = "idle";
 
-  constructor(shared: Shared, call: GrpcCall, stream: XdsStream, { grant, zone, namespace }: Identity) {
-    this.#shared = shared;
-    this.#call = call;
+  constructor(feeds: XdsFeeds, caller: Caller, stream: XdsStream, node: ClientNode | null) {
+    this.#feeds = feeds;
+    this.#caller = caller;
     this.#stream = stream;
-    this.#grant = grant;
-    this.#zone = zone;
-    this.#namespace = namespace;
+    this.#zone = node?.locality?.zone ?? "";
+    this.#namespace = metadataOf(node, "namespace") ?? caller.namespace;
   }
 
   async answer({ typeUrl, resourceNames, responseNonce, errorDetail }: DiscoveryRequest): Promise<void> {
@@ -149,10 +135,10 @@ class Client implements Follower, TrackedStream {
       throw new GrpcError("resourceExhausted", `a request for type ${type} can have ${namesMax[type]} names`);
     const asked = this.#asked.get(type) ?? { names: new Set(), hasNamed: false, nonce: "" };
     this.#asked.set(type, asked);
-    // The client has not seen the last answer yet. When it has, it repeats all names.
+    // The client has not seen the last response yet. When it has, it repeats all names.
     if (responseNonce !== asked.nonce && asked.nonce !== "") return;
     if (type === "endpoints") this.#settled = this.#sent;
-    if (errorDetail !== null) this.#logRefusal(type, errorDetail.message);
+    if (errorDetail !== null) this.#warn({ type }, errorDetail.message, "xDS client rejected a response");
     // Listeners and clusters have a wildcard: `*`, or no name in any request so far.
     asked.hasNamed ||= resourceNames.length > 0;
     const hasWildcard = type === "listener" || type === "cluster";
@@ -164,7 +150,7 @@ class Client implements Follower, TrackedStream {
     asked.names = names;
     if (type === "endpoints") return this.#answerEndpoints(names, added);
     if (added.length === 0) return;
-    if (type === "cluster" && names.has(wildcard)) return this.#followAll();
+    if (type === "cluster" && names.has(wildcard)) return this.#followServices();
     // A response without a listener or a cluster that the client has would delete it. Listeners are for gRPC, which
     // names them, so their wildcard matches none.
     const wanted = type === "route" ? added : [...names].filter((name) => name !== wildcard);
@@ -174,132 +160,142 @@ class Client implements Follower, TrackedStream {
     );
   }
 
-  changed(assignment: Assignment): void {
-    if (isBlocked(this.#stream)) this.#missed.add(assignment);
-    else this.#sendAnswer("endpoints", assignment.answerFor(this.#zone));
+  changed({ name }: Assignment): void {
+    if (isBlocked(this.#stream)) this.#unsent.add(name);
+    else this.#sendEndpoints([name]);
   }
 
   lost(): void {
-    this.#stream.end(new GrpcError("unavailable", "this member cannot go on; connect again"));
+    this.#stream.end(new GrpcError("unavailable", "this member cannot continue the stream; connect again"));
   }
 
   /** The client has read everything. */
   resume(): void {
-    const missed = [...this.#missed].filter((one) => this.#followed.get(one.name) === one);
-    this.#missed.clear();
-    if (missed.length > 0) this.#sendEndpoints(missed.map(({ name }) => name));
+    this.#sendEndpoints([...this.#unsent]);
   }
 
   mark(): number | null {
-    const isUntold = [...this.#shared.assignments.untold].some((one) => this.#followed.get(one.name) === one);
-    return isUntold || this.#missed.size > 0 ? null : this.#sent;
+    return this.#unsent.size > 0 ? null : this.#sent;
   }
 
   hasFlushed(mark: number): boolean {
-    return this.#settled >= mark || this.#stream.output.destroyed;
+    return this.#settled >= mark;
   }
 
   leave(): void {
+    this.#hasLeft = true;
     this.#unfollow(() => true);
+    this.#services?.unsubscribe(this.#servicesSubscriber);
   }
 
-  /** Envoy asks for all clusters. */
-  async #followAll(): Promise<void> {
-    if (this.#services !== null) return this.#sendAllClusters();
-    const changed = (services: ReadonlySet<string>): Promise<void> => {
-      this.#services = services;
-      return this.#sendAllClusters();
-    };
-    this.#services = new Set();
-    followServices(this.#call, this.#namespace, this.#stream.output, changed).catch((err: unknown) => {
-      this.#shared.logger.error({ err }, "the services could not be followed: this is a bug in Rollcall");
+  /** Envoy asks for all clusters, and deletes those that a response lacks. */
+  #followServices(): Promise<void> {
+    this.#caller.confirmAbsence();
+    this.#services ??= this.#feeds.services.subscribe(
+      this.#caller,
+      servicesTopic(this.#namespace),
+      this.#servicesSubscriber,
+    );
+    return this.#pushClusters();
+  }
+
+  /** One response at a time, so that a slow client gets only the newest list. Never rejects. */
+  async #pushClusters(): Promise<void> {
+    const wasIdle = this.#clusterPush === "idle";
+    this.#clusterPush = "outdated";
+    if (!wasIdle) return;
+    try {
+      while (this.#clusterPush === "outdated" && !this.#hasLeft) {
+        await drained(this.#stream);
+        this.#clusterPush = "running";
+        await this.#sendAllClusters();
+      }
+    } catch (error) {
+      this.#caller.core.reportBug("the clusters could not be sent", error);
       this.lost();
-    });
+    }
+    this.#clusterPush = "idle";
   }
 
   async #sendAllClusters(): Promise<void> {
-    const [services, { names }] = [this.#services!, this.#asked.get("cluster")!];
+    const { names } = this.#asked.get("cluster")!;
     if (!names.has(wildcard)) return;
     const clusters: Uint8Array[] = [];
-    let count = 0;
-    for (const name of new Set([...services, ...names])) {
-      count += 1;
-      if (count % servicesPerTurn === 0) await nextTurn();
-      const isListed = name !== wildcard && (names.has(name) || this.#refusal(name) === null);
-      if (isListed) clusters.push(any.encode(envoyCluster(name)));
+    for (const name of this.#services!.value.union(names)) {
+      if (name !== wildcard) clusters.push(any.encode(envoyCluster(name)));
+      if (clusters.length % servicesPerTurn === servicesPerTurn - 1) await nextTurn();
     }
-    // Otherwise a newer list is on its way.
-    if (services === this.#services) this.#send("cluster", clusters);
+    this.#send("cluster", clusters);
   }
 
-  /** In several answers if there are many, so that other work gets its turn. */
+  /** In several responses if there are many, so that other work gets its turn. */
   async #answerEndpoints(names: ReadonlySet<string>, added: readonly string[]): Promise<void> {
     this.#unfollow((name) => !names.has(name));
     for (let start = 0; start < added.length; start += servicesPerTurn) {
       if (start > 0) await nextTurn();
       await drained(this.#stream);
-      if (this.#stream.output.destroyed) return;
+      if (this.#hasLeft) return;
       const part = added.slice(start, start + servicesPerTurn);
       for (const name of part) this.#follow(name);
-      await Promise.all(part.flatMap((name) => this.#followed.get(name)?.lookedUp() ?? []));
       this.#sendEndpoints(part);
     }
   }
 
   #unfollow(isOver: (name: string) => boolean): void {
-    for (const [name, assignment] of this.#followed) {
+    for (const [name, feed] of this.#followed) {
       if (!isOver(name)) continue;
-      assignment.unfollow(this);
+      feed.unsubscribe(this);
       this.#followed.delete(name);
+      this.#unsent.delete(name);
     }
   }
 
   #follow(name: string): void {
-    const reason = this.#refusal(name);
-    if (reason !== null) {
-      // It must not end the stream, which all channels of the program share.
-      const fields = { name: name.slice(0, loggedCharsMax), reason: reason.slice(0, loggedCharsMax) };
-      this.#shared.logger.warn(fields, "xDS client may not read a service");
-      return;
-    }
-    const assignment = this.#shared.assignments.of(this.#call, name, this.#namespace);
-    assignment.follow(this);
-    this.#followed.set(name, assignment);
-  }
-
-  /** Why the token does not cover a service. Null if it does. */
-  #refusal(name: string): string | null {
     try {
-      this.#grant.mustReach([wantedBy(name, this.#namespace)]);
-      return null;
+      const feed = this.#feeds.assignments.subscribe(
+        this.#caller,
+        name,
+        wantedBy(name, this.#namespace),
+        this,
+      );
+      this.#followed.set(name, feed);
+      if (feed.value.isEmpty) this.#caller.confirmAbsence();
     } catch (error) {
-      if (error instanceof RollcallError) return error.message;
-      throw error;
+      if (!(error instanceof RollcallError && error.code === "forbidden")) throw error;
+      // It must not end the stream, which all channels of the program share.
+      this.#warn({ name: name.slice(0, loggedCharsMax) }, error.message, "xDS client may not read a service");
     }
   }
 
+  /** A name that the token does not cover has no endpoints. */
   #sendEndpoints(names: readonly string[]): void {
-    const [first] = names.map((name) => this.#followed.get(name));
-    if (first !== undefined && names.length === 1)
-      return this.#sendAnswer("endpoints", first.answerFor(this.#zone));
-    const resources = names.map(
-      (name) => this.#followed.get(name)?.resourceFor(this.#zone) ?? encodeAssignment(name, []),
+    const assignmentOf = (name: string): Assignment | undefined => this.#followed.get(name)?.value;
+    for (const name of names) {
+      if (assignmentOf(name)?.isHeld === true) this.#unsent.add(name);
+      else this.#unsent.delete(name);
+    }
+    const ready = names.filter((name) => !this.#unsent.has(name));
+    if (ready.length === 0) return;
+    const only = ready.length === 1 ? assignmentOf(ready[0]!) : undefined;
+    if (only !== undefined) return this.#sendAnswer("endpoints", only.answerFor(this.#zone));
+    this.#send(
+      "endpoints",
+      ready.map((name) => assignmentOf(name)?.resourceFor(this.#zone) ?? encodeAssignment(name, [])),
     );
-    this.#send("endpoints", resources);
   }
 
   #send(type: ResourceType, resources: readonly Uint8Array[]): void {
-    this.#sendAnswer(type, this.#shared.answers.encode(this.#call, type, resources));
+    this.#sendAnswer(type, this.#caller.core.shared(Answers).encode(type, resources));
   }
 
   #sendAnswer(type: ResourceType, { nonce, frame }: Answer): void {
+    if (this.#hasLeft) return;
     this.#asked.get(type)!.nonce = nonce;
     if (type === "endpoints") this.#sent += 1;
     this.#stream.sendFrame(frame);
   }
 
-  #logRefusal(type: ResourceType, message: string): void {
-    const reason = message.slice(0, loggedCharsMax);
-    this.#shared.logger.warn({ type, reason }, "xDS client rejected an answer");
+  #warn(fields: object, reason: string, message: string): void {
+    this.#caller.core.logger.warn({ ...fields, reason: reason.slice(0, loggedCharsMax) }, message);
   }
 }
