@@ -77,6 +77,14 @@ async function untilRead(): Promise<void> {
   for (let turn = 0; turn < 10; turn += 1) await nextTurn();
 }
 
+/** Each protocol has its own words for a refusal. */
+function outcomeOf(request: Promise<unknown>): Promise<"accepted" | "refused"> {
+  return request.then(
+    () => "accepted",
+    () => "refused",
+  );
+}
+
 const requests = "rollcall_http_request_duration_seconds";
 
 function teamGrants(driver: Driver, prefix: string): GrantsJson {
@@ -97,7 +105,7 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       await provide(follower.at(protocol), "web", 1);
       expect(portsOf(leader.member)).toEqual([1]);
       follower.member.cutOff();
-      await expect(provide(follower.at(protocol), "web", 1)).rejects.toThrow();
+      expect(await outcomeOf(provide(follower.at(protocol), "web", 1))).toBe("refused");
     },
   },
 
@@ -112,9 +120,9 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       await store.put(follower.at(protocol), "k", "old");
       expect(await store.get(leader.at(protocol), "k")).toBe("old");
       follower.member.cutOff();
-      await expect(store.put(follower.at(protocol), "k", "old")).rejects.toThrow();
+      expect(await outcomeOf(store.put(follower.at(protocol), "k", "old"))).toBe("refused");
       follower.member.starts();
-      await expect(store.put(follower.at(protocol), "k", "old")).rejects.toThrow();
+      expect(await outcomeOf(store.put(follower.at(protocol), "k", "old"))).toBe("refused");
     },
   },
 
@@ -139,7 +147,7 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       const provider = await provide(follower.at(protocol), "web", 1);
       follower.member.cutOff();
       // A client without a connection moves when its next request is refused.
-      if (provider.ended === undefined) await expect(provider.reconnect()).rejects.toThrow();
+      if (provider.ended === undefined) expect(await outcomeOf(provider.reconnect())).toBe("refused");
       else await provider.ended;
       follower.member.leaderId = leader.member.id;
       await untilRead();
@@ -170,10 +178,10 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       follower.member.starts();
       commit(leader.member, 1);
       expect(await driver.list(leader.at(protocol), "web")).toEqual([1]);
-      await expect(driver.list(follower.at(protocol), "web")).rejects.toThrow();
+      expect(await outcomeOf(driver.list(follower.at(protocol), "web"))).toBe("refused");
       if (!can(driver, "store")) return;
       await driver.store.put(leader.at(protocol), "k", "v");
-      await expect(driver.store.get(follower.at(protocol), "k")).rejects.toThrow();
+      expect(await outcomeOf(driver.store.get(follower.at(protocol), "k"))).toBe("refused");
     },
   },
 
@@ -207,7 +215,7 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       leader.core.setTokens([admin]);
       await provider.ended;
       expect(performance.now() - removedAtMs).toBeLessThan(2_000);
-      await expect(provider.reconnect()).rejects.toThrow();
+      expect(await outcomeOf(provider.reconnect())).toBe("refused");
     },
   },
 
@@ -288,7 +296,7 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       await list(leader.at(protocol), "web");
       await expect.poll(() => metric(leader, `${requests}_count`, protocol, /status="2/)).toBeGreaterThan(0);
       expect(await metric(leader, `${requests}_count`, protocol, /status="5/)).toBe(0);
-      await expect(list(follower.at(protocol), "web")).rejects.toThrow();
+      expect(await outcomeOf(list(follower.at(protocol), "web"))).toBe("refused");
       await expect
         .poll(() => metric(follower, `${requests}_count`, protocol, /status="[45]/))
         .toBeGreaterThan(0);
@@ -329,7 +337,7 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       if (can(driver, "provide")) {
         await driver.provide(a, "a-web", 1);
         await driver.provide(b, "b-web", 2);
-        await expect(driver.provide(a, "b-web", 3)).rejects.toThrow();
+        expect(await outcomeOf(driver.provide(a, "b-web", 3))).toBe("refused");
       } else {
         commit(leader.member, 1, { service: "a-web" });
         commit(leader.member, 2, { service: "b-web" });
@@ -340,8 +348,8 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       if (!can(driver, "store")) return;
       await driver.store.put(a, "a-key", "of a");
       await driver.store.put(b, "b-key", "of b");
-      await expect(driver.store.get(a, "b-key")).rejects.toThrow();
-      await expect(driver.store.put(a, "b-key", "of a")).rejects.toThrow();
+      expect(await outcomeOf(driver.store.get(a, "b-key"))).toBe("refused");
+      expect(await outcomeOf(driver.store.put(a, "b-key", "of a"))).toBe("refused");
       expect([await driver.store.get(a, "a-key"), await driver.store.get(b, "b-key")]).toEqual([
         "of a",
         "of b",

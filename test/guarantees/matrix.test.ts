@@ -1,6 +1,6 @@
 /** Every protocol against every guarantee. One protocol: `npm run unit -- guarantees/matrix -t "Nacos gRPC"`. */
 
-import { describe, test } from "vitest";
+import { expect, test } from "vitest";
 import { allDrivers } from "./all-drivers.ts";
 import type { Driver, Guarantee } from "./driver.ts";
 import { lackOf, rows, type Row } from "./guarantees.ts";
@@ -13,11 +13,13 @@ function reasonAgainst(driver: Driver, guarantee: Guarantee): string | null {
   return driver.exceptions[guarantee] ?? lacks.find((reason) => reason !== null) ?? null;
 }
 
-for (const { protocol, driver } of allDrivers) {
-  describe(driver.title, () => {
-    for (const guarantee of guarantees.filter((one) => reasonAgainst(driver, one) === null))
-      test(rows[guarantee].sentence, () =>
-        rows[guarantee].check(driver as Parameters<Row["check"]>[0], protocol),
-      );
-  });
-}
+const cells = allDrivers.flatMap(({ protocol, driver }) =>
+  guarantees
+    .filter((guarantee) => reasonAgainst(driver, guarantee) === null)
+    .map((guarantee) => [driver.title, rows[guarantee].sentence, { protocol, driver, guarantee }] as const),
+);
+
+test.each(cells)("%s: %s", async (_title, _sentence, { protocol, driver, guarantee }) => {
+  expect.hasAssertions();
+  await rows[guarantee].check(driver as Parameters<Row["check"]>[0], protocol);
+});
