@@ -3,6 +3,7 @@
  * `owner=payments` for metadata.
  */
 
+import { shownMetadata } from "../lib/shown-metadata.ts";
 import type { Departure, Instance, Service } from "./registry.ts";
 
 export interface Query {
@@ -84,7 +85,7 @@ function textOf(instance: Instance): string {
   const known = texts.get(instance);
   if (known !== undefined) return known;
   const { id, host, port, version, zone, tags, metadata } = instance;
-  const pairs = Object.entries(metadata).map(([key, value]) => `${key}=${value}`);
+  const pairs = shownMetadata(metadata).map(([key, value]) => `${key}=${value}`);
   const text = [id, `${host}:${port}`, version, zone, ...tags, ...pairs].join("\n").toLowerCase();
   texts.set(instance, text);
   return text;

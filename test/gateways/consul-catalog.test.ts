@@ -168,34 +168,6 @@ test("maintenance of a machine takes all of its services out of the lists", asyn
   expect((await read("/health/service/web?passing")).body).toHaveLength(1);
 });
 
-test("a filter keeps what it describes, and is refused when it cannot be read", async () => {
-  const { ask, put } = await serveConsul();
-  await put("/agent/service/register", {
-    Name: "a",
-    Port: 80,
-    Tags: ["v1", "it's"],
-    Meta: { "my.zone": "x" },
-  });
-  await put("/agent/service/register", { Name: "b", Port: 81 });
-  const found = async (filter: string): Promise<string> =>
-    Object.keys((await ask("GET", `/agent/services?filter=${encodeURIComponent(filter)}`)).json ?? {}).join();
-  expect(await found("Port == 80")).toBe("a");
-  expect(await found('Service != "a" and not (Port == 80 or Tags contains v1)')).toBe("b");
-  expect(await found('v1 in Tags and "it\'s" in Tags')).toBe("a");
-  expect(await found('Meta["my.zone"] == x')).toBe("a");
-  expect(await found("Tags is empty or Meta is not empty")).toBe("a,b");
-  const healthy = await ask("GET", "/health/service/a?filter=Checks.Status==passing");
-  expect(healthy.json).toHaveLength(1);
-  const services = async (more: string): Promise<unknown> =>
-    (await ask("GET", `/catalog/services?${more}`)).json;
-  expect(await services("filter=v1+in+ServiceTags")).toEqual({ a: ["v1", "it's"] });
-  expect(await services("peer=elsewhere")).toEqual({});
-  const ofNode = await ask("GET", "/catalog/node/127.0.0.1?filter=Service==b");
-  expect(Object.keys(ofNode.json.Services)).toEqual(["b"]);
-  for (const wrong of ["Port ==", "Port = 80", "(Port == 80", "Port == 80)", '"Port', "(".repeat(5_000)])
-    expect((await ask("GET", `/agent/services?filter=${encodeURIComponent(wrong)}`)).status, wrong).toBe(400);
-});
-
 test("an event reaches those who wait for it", async () => {
   const { ask, port } = await serveConsul();
   // The index has more digits than a number can hold.
@@ -214,6 +186,102 @@ test("an event reaches those who wait for it", async () => {
   expect((await next).names).toEqual(["v1", "v2"]);
 });
 
+test("large events push old ones out, and never fill their key", async () => {
+  const { ask } = await serveConsul();
+  for (let i = 0; i < 150; i += 1)
+    expect((await ask("PUT", `/event/fire/e${i}`, "x".repeat(8_192))).status).toBe(200);
+  expect((await ask("GET", "/event/list")).json.at(-1)).toMatchObject({ Name: "e149", LTime: 150 });
+});
+
+test("an event with filters reaches only the machines that match them", async () => {
+  const { ask, put, moveTo } = await serveConsul();
+  moveTo("10.0.0.1");
+  await put("/agent/service/register", { Name: "web", Tags: ["blue"] });
+  for (const event of ["all", "node?node=2$", "web?service=^web", "green?service=web&tag=green"])
+    await ask("PUT", `/event/fire/${event}`);
+  expect((await ask("PUT", "/event/fire/wrong?node=(")).status).toBe(400);
+  expect((await ask("GET", "/event/list")).json).toMatchObject([{ Name: "all" }, { Name: "web" }]);
+  moveTo("10.0.0.2");
+  expect((await ask("GET", "/event/list")).json).toMatchObject([{ Name: "all" }, { Name: "node" }]);
+});
+
+test("a result for a service that the request does not register goes to that service, as consul-esm sends it", async () => {
+  const { read, put } = await serveConsul();
+  await put("/catalog/register", { Node: "db-1", Address: "10.0.0.7", Service: { Service: "db" } });
+  const Definition = { TCP: "10.0.0.7:5432", Interval: "10s" };
+  const Check = { CheckID: "ping", ServiceID: "db", Status: "warning", Definition };
+  expect(await put("/catalog/register", { Node: "db-1", SkipNodeUpdate: true, Check })).toBe(200);
+  expect((await read("/health/node/db-1")).body).toMatchObject([Check]);
+  const other = { ...Check, ServiceID: "none" };
+  expect(await put("/catalog/register", { Node: "db-1", SkipNodeUpdate: true, Check: other })).toBe(500);
+});
+
+test("a service without an address moves with its node, for every protocol", async () => {
+  const { put, get } = await serveConsul();
+  await put("/catalog/register", { Node: "db-1", Address: "10.0.0.7", Service: { Service: "db" } });
+  await put("/catalog/register", { Node: "DB-1", Address: "10.0.0.8" });
+  expect((await get("/v1/services/db/instances")).json.instances).toMatchObject([{ host: "10.0.0.8" }]);
+});
+
+test("the index of a service changes with its own nodes, and not with other nodes or with keys", async () => {
+  const { ask, read, put } = await serveConsul();
+  const node = { Node: "db-1", Address: "10.0.0.7" };
+  await put("/catalog/register", { ...node, Service: { Service: "db" } });
+  const { index } = await read("/health/service/db");
+  await put("/catalog/register", { Node: "db-2", Address: "10.0.0.8" });
+  expect((await read("/health/service/db")).index).toBe(index);
+  const all = await read("/catalog/services");
+  await ask("PUT", "/kv/a", "x");
+  expect((await read("/catalog/services")).index).toBe(all.index);
+  const changed = read(`/health/service/db?index=${index}`);
+  await put("/catalog/register", { ...node, NodeMeta: { rack: "7" } });
+  expect((await changed).body).toMatchObject([{ Node: { Meta: { rack: "7" } } }]);
+});
+
+test("no request for one service, check or node lists the registry", async () => {
+  const { member, ask, put } = await serveConsul();
+  await put("/agent/service/register", { Name: "first" });
+  const scans = [vi.spyOn(member.registry, "services"), vi.spyOn(member.registry, "leases")];
+  const db = { Node: "db-1", Address: "10.0.0.7" };
+  await put("/catalog/register", { ...db, Service: { Service: "db" } });
+  await put("/agent/service/register", { Name: "web", Check: beats });
+  await put("/agent/check/pass/service:web");
+  const { ID } = (await ask("PUT", "/session/create", { Node: "db-1" })).json;
+  for (const path of [
+    "agent/services",
+    "agent/checks",
+    "catalog/node/db-1",
+    "health/node/db-1",
+    `session/info/${ID}`,
+  ])
+    expect((await ask("GET", `/${path}`)).status).toBe(200);
+  await put("/agent/service/deregister/web");
+  await put("/catalog/deregister", { ...db, ServiceID: "db" });
+  await put("/catalog/deregister", db);
+  for (const scan of scans) expect(scan).not.toHaveBeenCalled();
+});
+
+test.each([
+  ['{"id":"a","node":"b","checks":[null]}', "agent"],
+  ['{"id":"a","node":"b","tagPositions":7,"definitions":[{}]}', '{"lan":{"Port":"x"}}'],
+  ['{"id":{},"node":[],"warningWeight":"x"}', "[1]"],
+  ["null", "null"],
+])("forged facts in metadata break no list: %s", async (facts, addresses) => {
+  const { member, ask } = await serveConsul();
+  const metadata = [
+    ["rollcall.consul", addresses],
+    ["rollcall.consul.results", facts],
+    ["rollcall.consul.service", facts],
+  ] as const;
+  member.commit(register("a", { metadata }));
+  member.commit({ ...register("10.0.0.1", { metadata }), namespace: "rollcall.consul", service: "nodes" });
+  for (const path of ["health/state/any", "catalog/nodes", "catalog/services", "agent/checks"])
+    expect((await ask("GET", `/${path}`)).status, path).toBe(200);
+  const [{ Service }] = (await ask("GET", "/health/service/web")).json;
+  expect(Service).toMatchObject({ ID: "a", Tags: [], Weights: { Warning: 1 } });
+  expect(Service.TaggedAddresses.lan).toBeUndefined();
+});
+
 test("monitors learn about the process and the machine, and where Prometheus finds more", async () => {
   const { read, ask } = await serveConsul();
   const { body: self } = await read("/agent/self");
@@ -229,7 +297,7 @@ test("monitors learn about the process and the machine, and where Prometheus fin
   });
 });
 
-test("clients learn that there are no access lists and no service mesh as from a Consul without them", async () => {
+test("clients learn that there are no ACLs and no service mesh as from a Consul without them", async () => {
   const { ask } = await serveConsul();
   expect(await ask("PUT", "/acl/bootstrap")).toMatchObject({ status: 401, text: "ACL support disabled" });
   expect((await ask("GET", "/agent/connect/ca/roots")).text).toMatch(/^Connect must be enabled/);

@@ -1,7 +1,8 @@
 /** Consul's key-value store, sessions and transactions, with the requests that rpcx and the Go client send. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { entriesOf } from "../../src/gateways/consul/keys/entry.ts";
+import { endFailedSessions } from "../../src/gateways/consul/keys/session-data.ts";
 import { aKey } from "../support/commands.ts";
 import { serveConsul, type Consul } from "./serve-consul.ts";
 
@@ -205,7 +206,7 @@ test("an answer that would be too large is refused", () => {
   const key = { name: "consul/a", createRevision: 1, modRevision: 1, version: 1, lease: "", value };
   const keys = Array.from({ length: 33 }, () => ({ ...key, createdAt: 0, modifiedAt: 0 }));
   expect(entriesOf(keys.slice(1))).toHaveLength(32);
-  expect(() => entriesOf(keys)).toThrow("Ask for fewer");
+  expect(() => entriesOf(keys)).toThrow("Ask for a longer prefix");
 });
 
 test("what is not valid is refused with the reason", async () => {
@@ -217,4 +218,50 @@ test("what is not valid is refused with the reason", async () => {
   expect(await ask("PUT", "/txn", [{ KV: { Verb: "explode", Key: "a" } }])).toMatchObject({ status: 400 });
   expect(await ask("PUT", "/txn", "nonsense")).toMatchObject({ status: 400 });
   expect(await ask("PUT", "/session/create", { TTL: "soon" })).toMatchObject({ status: 400 });
+});
+
+test("parameters that contradict each other are refused, and nothing is changed", async () => {
+  const { ask } = await serveConsul();
+  await ask("PUT", "/kv/a", "x");
+  expect((await ask("PUT", `/kv/a?cas=0&acquire=${await createSession(ask)}`, "y")).status).toBe(400);
+  expect((await ask("DELETE", "/kv/a?recurse&cas=77")).status).toBe(400);
+  expect((await ask("GET", "/kv/a?raw")).text).toBe("x");
+});
+
+test("a write that seems to change nothing asks the leader before it is acknowledged", async () => {
+  const { ask, member } = await serveConsul();
+  const read = vi.spyOn(member, "read");
+  await ask("PUT", "/kv/a", "x");
+  expect(read).not.toHaveBeenCalled();
+  await ask("PUT", "/kv/a", "x");
+  await ask("PUT", "/kv/a?cas=0", "y");
+  await ask("DELETE", "/kv/b");
+  expect(read).toHaveBeenCalledTimes(3);
+});
+
+test("a client with the index of its old cluster gets the present index, long before its wait ends", async () => {
+  const { ask, put } = await serveConsul();
+  await ask("PUT", "/kv/a/1", "x");
+  await put("/agent/service/register", { Name: "web" });
+  const paths = ["/kv/a/?recurse&", "/kv/a/1?", "/kv/none?", "/health/service/web?", "/catalog/services?"];
+  const replies = await Promise.all(paths.map((path) => ask("GET", `${path}index=${2n ** 63n}&wait=10m`)));
+  expect(replies.map(({ index }) => index)).toEqual([3, 2, 3, 3, 3]);
+});
+
+test("a session ends when one of its checks fails, and cannot be created with a failing check", async () => {
+  const { ask, put, core } = await serveConsul();
+  endFailedSessions(core);
+  await put("/agent/service/register", { Name: "db", Check: { TTL: "1h" } });
+  const session = { LockDelay: "1ms", ServiceChecks: [{ ID: "service:db" }] };
+  expect((await ask("PUT", "/session/create", session)).text).toBe("Check 'service:db' is in critical state");
+  expect((await ask("PUT", "/session/create", { NodeChecks: ["no"] })).text).toBe(
+    "Missing check 'no' registration",
+  );
+  await put("/agent/check/pass/service:db");
+  const [id, other] = [await createSession(ask, session), await createSession(ask)];
+  await ask("PUT", `/kv/leader?acquire=${id}`);
+  const released = ask("GET", `/kv/leader?index=${(await ask("GET", "/kv/leader")).index}`);
+  await put("/agent/check/fail/service:db");
+  expect((await released).json[0].Session).toBeUndefined();
+  expect((await ask("GET", "/session/list")).json).toMatchObject([{ ID: other }]);
 });

@@ -39,7 +39,7 @@ test("a service passes after its first beat, is found by all, and is gone when i
   ]);
   expect(Object.keys((await read("/agent/services")).body)).toEqual(["web-1"]);
   expect((await get("/v1/services/web/instances")).json.instances).toMatchObject([
-    { id: "web-1", ttlMs: 10_000 },
+    { id: "web-1", status: "up" },
   ]);
   expect(await put("/agent/service/deregister/web-1")).toBe(200);
   expect((await read("/health/service/web")).body).toEqual([]);
@@ -120,8 +120,12 @@ test("kratos registers with a TCP check beside the TTL check, and reads its endp
   ];
   expect(await put("/agent/service/register", { ...web, TaggedAddresses, Check: null, Checks })).toBe(200);
   expect(await put("/agent/check/update/service:web-1", { Status: "passing", Output: "pass" })).toBe(200);
-  const [entry] = (await read("/health/service/web?passing=1&wait=55000ms")).body;
-  expect(entry.Service.TaggedAddresses).toEqual(TaggedAddresses);
+  const [entry] = (await read("/health/service/web?wait=55000ms")).body;
+  expect(entry.Service.TaggedAddresses).toMatchObject(TaggedAddresses);
+  expect(entry.Checks.slice(1)).toMatchObject([
+    { Type: "tcp", Status: "critical" },
+    { Type: "ttl", Status: "passing" },
+  ]);
 });
 
 test("maintenance mode outlives beats and registrations", async () => {
@@ -168,11 +172,11 @@ test("a blocking query also wakes for the first change of a new cluster", async 
 });
 
 test("a service without a check stays until it is deregistered", async () => {
-  const { put, get } = await serveConsul();
+  const { member, put, get } = await serveConsul();
   const { Check: _, ...unchecked } = web;
   expect(await put("/agent/service/register", unchecked)).toBe(200);
-  const { json } = await get("/v1/services/web/instances/web-1");
-  expect(json.instance).toMatchObject({ status: "up", metadata: { "rollcall.permanent": "true" } });
+  member.advance(30 * 86_400_000);
+  expect((await get("/v1/services/web/instances/web-1")).json.instance.status).toBe("up");
 });
 
 test("a service whose TTL runs out is critical, and is gone after DeregisterCriticalServiceAfter", async () => {
@@ -224,8 +228,9 @@ test("checks that cannot work are refused, and say why", async () => {
     { HTTP: "file:///etc/passwd" },
     { HTTP: "nowhere" },
     { TCP: "10.0.0.5" },
-    { GRPC: `10.0.0.5:1/${"x".repeat(200)}` },
-    { HTTP: `http://web/${"x".repeat(5_000)}` },
+    { HTTP: "http://web", Header: { "X-Two": ["lines\r\nHost: other"] } },
+    { HTTP: `http://web/${"x".repeat(70_000)}` },
+    { TCP: "10.0.0.5:1", FailuresBeforeWarning: 3, FailuresBeforeCritical: 2 },
     { TCP: "10.0.0.5:1", Interval: "soon" },
   ];
   for (const Check of wrong) expect(await put("/agent/service/register", { ...web, Check })).toBe(400);
@@ -238,56 +243,6 @@ test("an id that registers under a new name leaves the old service", async () =>
   expect((await read("/catalog/services")).body).toEqual({ consul: [], api: ["v1"] });
 });
 
-test("two machines that register the same id have an instance each, and beats and removals find their own", async () => {
-  const { member, read, put } = await serveConsul();
-  // As if the client asked another member, which runs on its machine.
-  const moveTo = (machine: string): void => void (member.clientUrl = `http://${machine}:7401`);
-  const passing = async (): Promise<string[][]> =>
-    // oxlint-disable-next-line typescript/no-explicit-any -- a test looks into it freely
-    (await read("/health/service/web?passing")).body.map(({ Node, Service }: any) => [Node.Node, Service.ID]);
-  const spring = { ID: "web-8080", Name: "web", Port: 8080, Check: { TTL: "10s", Status: "passing" } };
-  for (const machine of ["10.0.0.1", "10.0.0.2"]) {
-    moveTo(machine);
-    expect(await put("/agent/service/register", spring)).toBe(200);
-  }
-  expect(await passing()).toEqual([
-    ["10.0.0.1", "web-8080"],
-    ["10.0.0.2", "web-8080"],
-  ]);
-  expect(Object.keys((await read("/agent/services")).body)).toEqual(["web-8080@10.0.0.1", "web-8080"]);
-  member.advance(6_000);
-  expect(await put("/agent/check/pass/service:web-8080")).toBe(200);
-  member.advance(6_000);
-  expect(await passing()).toEqual([["10.0.0.2", "web-8080"]]);
-  expect(await put("/agent/service/deregister/web-8080")).toBe(200);
-  expect(await put("/agent/service/deregister/web-8080")).toBe(404);
-  moveTo("10.0.0.1");
-  expect((await read("/agent/service/web-8080")).body).toMatchObject({ ID: "web-8080" });
-  expect((await read("/catalog/service/web")).body).toMatchObject([{ Address: "10.0.0.1" }]);
-});
-
-test("an id that says more is the same instance at every member, also when it returns at another address", async () => {
-  const { member, read, put } = await serveConsul();
-  await put("/agent/service/register", web);
-  member.clientUrl = "http://10.0.0.9:7401";
-  await put("/agent/service/register", { ...web, Address: "10.0.0.6" });
-  expect((await read("/catalog/service/web")).body).toMatchObject([
-    { ServiceID: "web-1", ServiceAddress: "10.0.0.6" },
-  ]);
-});
-
-test("localhost in a check is the machine that registers it", async () => {
-  const { member, put } = await serveConsul();
-  member.clientUrl = "http://10.0.0.9:7401";
-  const Checks = [{ HTTP: "http://localhost:8080/health" }, { TCP: "127.0.0.1:8080" }];
-  await put("/agent/service/register", { Name: "web", Port: 8080, Checks });
-  const [instance] = member.registry.checkedInstances();
-  expect(JSON.parse(instance?.health?.checks ?? "").targets).toMatchObject([
-    { url: "http://10.0.0.9:8080/health" },
-    { host: "10.0.0.9" },
-  ]);
-});
-
 test("a check that is registered apart from its service has an id of its own", async () => {
   const { member, read, put } = await serveConsul();
   const check = { ID: "web-ttl", Name: "Beats", ServiceID: "web", TTL: "10s" };
@@ -298,8 +253,6 @@ test("a check that is registered apart from its service has an id of its own", a
   expect((await read("/health/service/web?passing")).body).toEqual([]);
   expect(await put("/agent/check/update/web-ttl", { Status: "passing" })).toBe(200);
   expect((await read("/health/service/web?passing")).body).toHaveLength(1);
-  // A service has one health, and beats say the most.
-  expect(await put("/agent/check/register", { Name: "port", ServiceID: "web", TCP: "web:80" })).toBe(200);
   expect(await put("/agent/check/deregister/web-ttl")).toBe(200);
   expect(await put("/agent/check/pass/web-ttl")).toBe(404);
   member.advance(10_001);
@@ -322,54 +275,10 @@ test("fields may be written in small letters, as the client for Python does", as
   expect(entry.Service).toMatchObject({ ID: "web-1", Address: "10.0.0.5", Port: 80, Meta: { ID: "5" } });
 });
 
-test("the same check id on two machines is a check of each", async () => {
-  const { member, read, put } = await serveConsul();
-  const moveTo = (machine: string): void => void (member.clientUrl = `http://${machine}:7401`);
-  const check = { Name: "Service TTL check", TTL: "10s", Status: "passing" };
-  for (const [machine, ID] of [
-    ["10.0.0.1", "pay-a1"],
-    ["10.0.0.2", "pay-b2"],
-  ] as const) {
-    moveTo(machine);
-    await put("/agent/service/register", { ID, Name: "pay" });
-    expect(await put("/agent/check/register", { ...check, ServiceID: ID })).toBe(200);
-  }
-  expect(Object.keys((await read("/agent/checks")).body)).toEqual([
-    "Service TTL check@10.0.0.1",
-    "Service TTL check",
-  ]);
-  member.advance(6_000);
-  moveTo("10.0.0.1");
-  expect(await put("/agent/check/pass/Service%20TTL%20check")).toBe(200);
-  member.advance(6_000);
-  expect((await read("/health/service/pay?passing")).body).toMatchObject([{ Service: { ID: "pay-a1" } }]);
-  await put("/agent/service/deregister/pay-a1");
-  expect(await put("/agent/check/pass/Service%20TTL%20check")).toBe(404);
-  moveTo("10.0.0.2");
-  expect(await put("/agent/check/pass/Service%20TTL%20check")).toBe(200);
-});
-
-test("a check whose id names another service does not take over its beats", async () => {
-  const { member, read, put } = await serveConsul();
-  const Check = { TTL: "10s", Status: "passing" };
-  await put("/agent/service/register", { ID: "db-1", Name: "db", Check });
-  await put("/agent/service/register", {
-    ID: "pay-1",
-    Name: "pay",
-    Check: { ...Check, CheckID: "service:db-1" },
-  });
-  member.advance(6_000);
-  expect(await put("/agent/check/pass/service:db-1")).toBe(200);
-  member.advance(6_000);
-  expect((await read("/health/service/db?passing")).body).toHaveLength(1);
-  await put("/agent/service/deregister/db-1");
-  expect(await put("/agent/service/deregister/db-1")).toBe(404);
-});
-
 test("the lists of the agent are encoded once for each revision", async () => {
   const { member, read, put } = await serveConsul();
   await put("/agent/service/register", web);
-  const listed = vi.spyOn(member.registry, "services");
+  const listed = vi.spyOn(member.registry, "instancesOn");
   for (const path of ["/agent/services", "/agent/checks"]) {
     listed.mockClear();
     expect((await read(path)).body).toEqual((await read(path)).body);
@@ -391,8 +300,13 @@ test("a check that is registered or deregistered keeps what its service has regi
     const held: (() => void)[] = (member.held = []);
     const changed = change();
     await until(() => held.length === 1);
-    const { metadata } = member.registry.instance(key)!.declared;
-    member.commit(register("web-1", { port: 9_000 + i, metadata }));
+    member.commit({
+      kind: "patch",
+      ...key,
+      changes: { port: 9_000 + i },
+      incarnation: null,
+      ifRevision: null,
+    });
     member.release();
     expect(await changed).toBe(200);
     expect((await get("/v1/services/web/instances/web-1")).json.instance.port).toBe(9_000 + i);

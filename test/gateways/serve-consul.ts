@@ -12,7 +12,14 @@ export interface Reply {
 }
 
 export interface Consul extends Omit<Served, "ask"> {
-  readonly ask: (method: string, path: string, body?: string | object) => Promise<Reply>;
+  readonly ask: (
+    method: string,
+    path: string,
+    body?: string | object,
+    headers?: Record<string, string>,
+  ) => Promise<Reply>;
+  /** From now on the requests come from this machine, as if the client asked a member that runs there. */
+  readonly moveTo: (machine: string) => void;
   // oxlint-disable-next-line typescript/no-explicit-any -- a test looks into it freely
   readonly read: (path: string) => Promise<{ readonly body: any; readonly index: number }>;
   /** Gives the status. */
@@ -40,7 +47,8 @@ export async function serveConsul(options: ServeOptions = {}): Promise<Consul> {
   return {
     ...served,
     port,
-    ask: (method, path, body) => send(method, path, body),
+    ask: send,
+    moveTo: (machine) => void (served.member.clientUrl = `http://${machine}:7401`),
     read: async (path) => {
       const { json, index } = await send("GET", path);
       return { body: json, index };

@@ -1,3 +1,4 @@
+import { shownMetadata } from "../../lib/shown-metadata.ts";
 import { timeInWords } from "../../lib/in-words.ts";
 import { isPermanent, remarkOn, type Instance } from "../../diagnosis/service.ts";
 import type { Command } from "commander";
@@ -69,7 +70,7 @@ const columns: readonly Column<Instance>[] = [
   {
     title: "METADATA",
     of: ({ metadata }) =>
-      Object.entries(metadata)
+      shownMetadata(metadata)
         .map((pair) => pair.join("="))
         .join(","),
     isWide: true,

@@ -1,6 +1,7 @@
 /** One service: its instances, why some of them are not found, and what has happened to it. */
 
 import { useMemo, useState } from "preact/hooks";
+import { shownMetadata } from "../../lib/shown-metadata.ts";
 import { instancePath, servicePath } from "../../client/paths.ts";
 import { actionsFor } from "../actions.ts";
 import { ActionDialog } from "../action-dialog.tsx";
@@ -153,7 +154,7 @@ function Facts({ instance: listed }: { readonly instance: Instance }) {
     Address: `${host}:${port}`,
     Registered: `${timeInWords(Math.max(0, Date.now() - Date.parse(registeredAt)))} ago, ${lease}`,
     ...(tags.length > 0 && { Tags: tags.join(", ") }),
-    ...metadata,
+    ...Object.fromEntries(shownMetadata(metadata)),
   };
   return (
     <>
@@ -186,7 +187,7 @@ function Row(props: {
   const why = remark === "" ? `: ${reasons.join("; ")}` : "";
   const notFound = reasons.length === 0 ? "" : `clients do not find it${why}`;
   const noCalls = reasons.length === 0 && weight === 0 ? "gets no calls: its weight is 0" : "";
-  const pairs = Object.entries(metadata).map(([key, value]) => `${key}=${value}`);
+  const pairs = shownMetadata(metadata).map(([key, value]) => `${key}=${value}`);
   const notes = [notFound, noCalls, remark, ...tags, ...pairs].filter((note) => note !== "");
   return (
     <button class="instance" onClick={onOpen} aria-haspopup="dialog">

@@ -1,288 +1,181 @@
-/** Registers and removes services for Consul's clients, and takes services and nodes into maintenance mode. */
+/** The writes of Consul's agent API: the services and checks of the caller's machine, and maintenance mode. */
 
 import { z } from "zod";
+import { checksOf, reportCheck } from "../../health/any-version.ts";
+import { shorten } from "../../lib/characters.ts";
+import { RollcallError } from "../../lib/errors.ts";
 import { text, type Answer } from "../../ports/answer.ts";
 import { body } from "../../ports/body.ts";
-import { parseWith } from "../../serving/input/json.ts";
-import { invalidArgument } from "../../serving/input/invalid.ts";
-import { registration, toDeclaration } from "../../serving/input/registration.ts";
-import { submit } from "../../serving/submit.ts";
-import { RollcallError } from "../../lib/errors.ts";
-import { permanentMark } from "../../lib/permanent.ts";
+import { checkStatuses, isProbe, type CheckStatus } from "../../registry/checks.ts";
 import { registryLimits } from "../../registry/limits.ts";
-import type { Declaration, Instance, InstanceKey } from "../../registry/model.ts";
-import { overrideStatusOf } from "../call.ts";
-import { find, serviceOf } from "./agent-index.ts";
-import { hasFlag, type ConsulCall } from "./call.ts";
-import { statusOf } from "./health.ts";
-import { check, checksIn, rulesIn, rulesOf, upkeepOf, type Rule } from "./checks/definitions.ts";
-import { mayRunChecks } from "./checks/runner.ts";
-import { fields, flagField, pairsField, textField, textsField } from "./fields.ts";
-import { asDeclared, keptOf, marks, namespace, nodesPlace, resultsOf, type ConsulFacts } from "./kept.ts";
-import { machineOf } from "./machine.ts";
+import { isNode, type Instance } from "../../registry/model.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 import { isInForce } from "../../state/versions.ts";
+import { overrideStatusOf } from "../call.ts";
+import { hasFlag, inNamespace, type ConsulCall } from "./call.ts";
+import { checkFields, checkOf, serviceChecks } from "./check-definitions.ts";
+import { anyNode } from "./directory.ts";
+import { fields, textField } from "./fields.ts";
+import { goFlag } from "./go-values.ts";
+import { findOn, mustFindAtAgent, nodeRecord } from "./lookup.ts";
+import { changeChecks, keyOf, putNode, putService, whileChanged } from "./registration.ts";
+import { describeService, hostOfNode, serviceFields, type Described } from "./service-definitions.ts";
 
-/** Go's client writes the content of `TaggedAddresses` in capital letters, and others do not. */
-const taggedAddress = z.union([
-  z.string(),
-  fields({
-    Address: textField,
-    Port: z
-      .number()
-      .nullish()
-      .transform((given) => given ?? 0),
-  }),
-]);
-
-/** The fields of a service that agents and the catalog accept. */
-export const serviceFields = {
-  ID: textField,
-  Tags: textsField,
-  Address: textField,
-  Port: z.number().nullish(),
-  Meta: pairsField,
-  TaggedAddresses: z.record(z.string(), taggedAddress).nullish(),
-  Weights: fields({ Passing: z.number().nullish(), Warning: z.number().nullish() }).nullish(),
-  EnableTagOverride: flagField,
-  Locality: fields({ Region: textField, Zone: textField }).nullish(),
-  SocketPath: textField,
-};
-export type ServiceFields = z.output<z.ZodObject<typeof serviceFields>>;
-
+const anyType = { mediaTypes: [] };
 const serviceBody = body(
-  fields({ ...serviceFields, Name: z.string(), Check: check.nullish(), Checks: z.array(check).nullish() }),
-  { mediaTypes: [] },
+  fields({
+    ...serviceFields,
+    Name: textField,
+    Check: checkFields.nullish(),
+    Checks: z.array(checkFields.nullable()).nullish(),
+  }),
+  anyType,
 );
-type ServiceRequest = Awaited<ReturnType<typeof serviceBody.read>>;
+const checkBody = body(checkFields, anyType);
+const updateBody = body(
+  fields({
+    Status: z.enum(checkStatuses, { error: "must be passing, warning or critical" }),
+    Output: textField,
+  }),
+  anyType,
+);
 
-export const done = text(200, "");
+const done = text(200, "");
 
-export async function register(call: ConsulCall): Promise<Answer> {
-  const given = await serviceBody.read(call.exchange, call.arrival);
-  call.grant.mustReach([{ namespace, service: given.Name }]);
-  return whileChanged(() => registerService(call, given));
-}
-
-async function registerService(call: ConsulCall, given: ServiceRequest): Promise<void> {
-  const { Name } = given;
-  const id = given.ID || Name;
-  const machine = machineOf(call);
-  const present = await find(call, "service", id);
-  if (present !== null) call.grant.mustReach([present]);
-  const owner = { prefix: `service:${id}`, name: `Service '${Name}' check`, machine };
-  const declared = declarationOf(given, given.Address || machine);
-  const replaced = present !== null && isSameService(present, declared, machine) ? present : null;
-  const isPlain =
-    replaced === null ? present === null && !isAmbiguous(id, Name, declared.port) : replaced.id === id;
-  const key = { namespace, service: Name, id: isPlain ? id : `${id}@${machine}` };
-  await submitRegistration(call, {
-    key,
-    declared,
-    kept: kept(given, id, machine),
-    rules: rulesOf(checksIn(given), owner),
-    present: replaced,
-    keepsOthers: !hasFlag(call, "replace-existing-checks"),
-    ifRevision: replaced?.service === Name && replaced.id === key.id ? replaced.revision : null,
+export async function register(request: ConsulCall): Promise<Answer> {
+  const given = await serviceBody.read(request.exchange, request.arrival);
+  const { Name: name } = given;
+  if (name === "") throw new RollcallError("invalid_argument", "Missing service name");
+  const call = inNamespace(request, given.Namespace);
+  const { machine } = call;
+  const id = given.ID || name;
+  const described = describeService(given, { id, node: machine }, hostOfNode(machine));
+  const checks = serviceChecks([given.Check, ...(given.Checks ?? [])], { id, name }, machine);
+  const isReplacing = hasFlag(call, "replace-existing-checks");
+  await whileChanged(() => {
+    const present = findOn(call, "service", machine, id) ?? sameFromElsewhere(call, name, described);
+    return putService(call, name, described, present, { checks, isRemoved: () => isReplacing });
   });
-  // An id belongs to one service only, so a new name replaces the old one.
-  if (replaced !== null && replaced.service !== Name)
-    await submit(call, { kind: "deregister", ...keyOf(replaced), incarnation: replaced.incarnation });
+  return done;
 }
 
-const attemptsMax = 5;
-
-/** Starts again with `precondition_failed`: the service was not what this member knew. */
-export async function whileChanged(
-  attempt: () => Promise<void>,
-  attemptsLeft = attemptsMax,
-): Promise<Answer> {
-  try {
-    await attempt();
-    return done;
-  } catch (error) {
-    const hasChanged = error instanceof RollcallError && error.code === "precondition_failed";
-    if (!hasChanged || attemptsLeft === 1) throw error;
-    return whileChanged(attempt, attemptsLeft - 1);
-  }
-}
-
-/** An id made only of the name and the port, like Spring's, is the same on all machines. */
-function isAmbiguous(id: string, name: string, port: number): boolean {
-  return [name, `${name}-${port}`, `${name}:${port}`].includes(id);
-}
-
-/**
- * Whether the instance is the one that registers again. Ids are unique on their machine only, so one that works at
- * another address is another service with the same id.
- */
-function isSameService(present: Instance, { host, port }: Declaration, machine: string): boolean {
-  const { node, checks } = keptOf(present);
-  const isAtSameAddress = present.declared.host === host && present.declared.port === port;
-  return node === machine || isAtSameAddress || checks.length === 0 || statusOf(present) === "critical";
-}
-
-export function declarationOf(given: ServiceFields, host: string): Declaration {
-  if (["0.0.0.0", "::", "[::]"].includes(given.Address))
-    throw new RollcallError(
-      "invalid_argument",
-      `Invalid service address: no client can reach ${given.Address}`,
-    );
-  return toDeclaration(
-    parseWith(registration, {
-      host,
-      port: given.Port ?? 0,
-      tags: given.Tags,
-      weight: given.Weights?.Passing ?? 1,
-      ...(given.Locality?.Zone && { zone: given.Locality.Zone }),
-      metadata: { ...given.Meta, [marks.consul]: JSON.stringify(given.TaggedAddresses ?? {}) },
-    }),
-  );
-}
-
-export function kept(given: ServiceFields, id: string, node: string): Omit<ConsulFacts, "checks"> {
-  const { Address, EnableTagOverride: tagOverride, Weights, Locality, SocketPath: socketPath } = given;
-  const warningWeight = Weights?.Warning ?? 1;
-  return {
-    id,
-    node,
-    ...(Address === "" && { isAtNode: true }),
-    ...(tagOverride && { tagOverride }),
-    ...(warningWeight !== 1 && { warningWeight }),
-    ...(Locality?.Region && { region: Locality.Region }),
-    ...(socketPath !== "" && { socketPath }),
-  };
-}
-
-export interface Registration {
-  readonly key: InstanceKey;
-  readonly declared: Declaration;
-  readonly kept: Omit<ConsulFacts, "checks">;
-  /** Without rules, the instance stays until it is deregistered. */
-  readonly rules: readonly Rule[];
-  readonly present: Instance | null;
-  /** Whether checks that it has already stay, unless `rules` has one with the same id. */
-  readonly keepsOthers: boolean;
-  /** Refuse (precondition_failed) unless the instance has this revision. */
-  readonly ifRevision: number | null;
-}
-
-/** The checks decide the lease and the status of the declared instance. */
-export async function submitRegistration(call: ConsulCall, given: Registration): Promise<void> {
-  const { key, declared, present, ifRevision } = given;
-  const others = present !== null && given.keepsOthers ? rulesIn(present) : [];
-  const rules = [...others.filter(({ id }) => !given.rules.some((rule) => rule.id === id)), ...given.rules];
-  const upkeep = upkeepOf(rules);
-  if (given.rules.some(({ target }) => target !== null) && (upkeep?.health.checks ?? "") !== "")
-    mayRunChecks(call, present);
-  // A repeated registration keeps the last results.
-  const last = present === null ? null : resultsOf(present);
-  const results = new Map(
-    rules.map(({ id, status, result }) => [id, result ?? last?.get(id) ?? { status, output: "" }] as const),
-  );
-  // If the program sends heartbeats, the cluster runs no other checks.
-  if ((upkeep?.health.checks ?? "") === "")
-    for (const { id, target } of rules)
-      if (target !== null) results.set(id, { status: "passing", output: "" });
-  const before = present?.declared.status ?? "starting";
-  const { status, stored } = asDeclared(results, before === "up" ? "starting" : before);
-  const checks = rules.map(({ id, name, notes, type, ttlMs, removeAfterMs }) => ({
-    id,
-    name,
-    notes,
-    type,
-    ttlMs,
-    removeAfterMs,
-  }));
-  const metadata = new Map(declared.metadata);
-  for (const mark of [permanentMark[0], marks.check, marks.results]) metadata.delete(mark);
-  metadata.set(marks.service, JSON.stringify({ ...given.kept, checks } satisfies ConsulFacts));
-  if (stored !== null) metadata.set(marks.results, stored);
-  if (upkeep === null) metadata.set(...permanentMark);
-  const [first] = rules;
-  // While a cluster is being upgraded, members of earlier releases look for the check here.
-  if (!isInForce("consulCheckList", call.member.registry) && first !== undefined)
-    metadata.set(marks.check, `${first.id}@${given.kept.node}`);
-  const ttlMs = upkeep?.ttlMs ?? registryLimits.ttlMsMax;
-  await submit(call, {
-    kind: "register",
-    ...key,
-    declared: { ...declared, metadata: [...metadata], status, ttlMs },
-    session: null,
-    ifAbsent: false,
-    ifRevision,
-    ...(upkeep !== null && !isTooNew(call, upkeep.health.checks) && { health: upkeep.health }),
-  });
+/** The same service at the same address, whose client has come through another load balancer before. */
+function sameFromElsewhere(call: ConsulCall, name: string, { declared, facts }: Described): Instance | null {
+  const found = findOn(call, "service", anyNode, facts.id);
+  const { host, port } = found?.declared ?? {};
+  return found?.service === name && host === declared.host && port === declared.port ? found : null;
 }
 
 export async function deregister(call: ConsulCall): Promise<Answer> {
-  const instance = await serviceOf(call);
-  await submit(call, { kind: "deregister", ...keyOf(instance), incarnation: null });
+  await whileChanged(async () => {
+    const { instance } = await mustFindAtAgent(call, "service", call.names["id"] ?? "");
+    await call.caller.write({ kind: "deregister", ...keyOf(instance), incarnation: instance.incarnation });
+  });
   return done;
 }
 
-/** Maintenance mode is an operator's override, so it outlives heartbeats and registrations. */
+/** Without a service, it is a check of the machine that registers it. */
+export async function registerCheck(request: ConsulCall): Promise<Answer> {
+  const given = await checkBody.read(request.exchange, request.arrival);
+  const { Name: name, ServiceID } = given;
+  if (name === "") throw new RollcallError("invalid_argument", "Missing check name");
+  const call = inNamespace(request, given.Namespace);
+  const names = { id: given.ID || given.CheckID || name, name };
+  // Consul never removes a node because of a check.
+  const meant = ServiceID === "" ? { ...given, DeregisterCriticalServiceAfter: "" } : given;
+  const changes = { checks: [checkOf(meant, names, call.machine)] };
+  await whileChanged(async () => {
+    if (ServiceID === "") return putNode(call, call.machine, changes);
+    return changeChecks(call, (await mustFindAtAgent(call, "service", ServiceID)).instance, changes);
+  });
+  return done;
+}
+
+/** The service of the check stays. */
+export async function deregisterCheck(call: ConsulCall): Promise<Answer> {
+  await whileChanged(async () => {
+    const { instance, id } = await mustFindAtAgent(call, "check", call.names["check"] ?? "");
+    await changeChecks(call, instance, { checks: [], isRemoved: (check) => check === id });
+  });
+  return done;
+}
+
+export function pass(call: ConsulCall): Promise<Answer> {
+  return report(call, "passing", call.query.get("note") ?? "");
+}
+
+export function warn(call: ConsulCall): Promise<Answer> {
+  return report(call, "warning", call.query.get("note") ?? "");
+}
+
+export function fail(call: ConsulCall): Promise<Answer> {
+  return report(call, "critical", call.query.get("note") ?? "");
+}
+
+export async function updateCheck(call: ConsulCall): Promise<Answer> {
+  const { Status, Output } = await updateBody.read(call.exchange, call.arrival);
+  return report(call, Status, Output);
+}
+
+async function report(call: ConsulCall, status: CheckStatus, output: string): Promise<Answer> {
+  await whileChanged(async () => {
+    const { instance, id } = await mustFindAtAgent(call, "check", call.names["check"] ?? "");
+    if (checksOf(instance).some(({ definition }) => definition.id === id && isProbe(definition)))
+      throw new RollcallError("unavailable", `CheckID ${preview(id)} does not have associated TTL`);
+    await reportCheck(call.caller, instance, id, status, output);
+  });
+  return done;
+}
+
 export async function setMaintenance(call: ConsulCall): Promise<Answer> {
-  const isEnabled = flagIn(call, "enable");
-  return setMaintenanceOf(call, await serviceOf(call), isEnabled);
-}
-
-/** The node is the machine that asks. */
-export async function setNodeMaintenance(call: ConsulCall): Promise<Answer> {
-  const isEnabled = flagIn(call, "enable");
-  const node = machineOf(call);
-  const key = { ...nodesPlace, id: node };
-  if (call.member.registry.instance(key) === null) await registerNode(call, node, []);
-  return setMaintenanceOf(call, call.member.registry.instance(key)!, isEnabled);
-}
-
-/** Registers a service or a node again with other checks. */
-export function registerAgain(
-  call: ConsulCall,
-  present: Instance,
-  checks: Pick<Registration, "rules" | "keepsOthers">,
-): Promise<void> {
-  const { declared, revision: ifRevision } = present;
-  const unchanged = { key: keyOf(present), declared, kept: keptOf(present), present, ifRevision };
-  return submitRegistration(call, { ...unchanged, ...checks });
-}
-
-/** Adds checks to the machine, which gets an entry of its own for them. */
-export async function registerNode(call: ConsulCall, node: string, rules: readonly Rule[]): Promise<void> {
-  const key = { ...nodesPlace, id: node };
-  const present = call.member.registry.instance(key);
-  if (present !== null) return registerAgain(call, present, { rules, keepsOthers: true });
-  const declared = declarationOf(noService, node);
-  const rest = { kept: { id: node, node }, present: null, keepsOthers: false, ifRevision: null };
-  await submitRegistration(call, { key, declared, rules, ...rest });
-}
-
-/** For nodes, which have some of these fields. */
-export const noService: ServiceFields = parseWith(fields(serviceFields), {});
-
-async function setMaintenanceOf(call: ConsulCall, instance: Instance, isEnabled: boolean): Promise<Answer> {
-  const what = instance.namespace === namespace ? "service" : "node";
-  const noReason = `Maintenance mode is enabled for this ${what}, but no reason was provided. This is a default message.`;
-  const reason = call.query.get("reason") || noReason;
-  await overrideStatusOf(call, keyOf(instance), isEnabled ? "draining" : null, reason);
+  const isEnabled = enableIn(call);
+  await whileChanged(async () => {
+    const { instance } = await mustFindAtAgent(call, "service", call.names["id"] ?? "");
+    await maintain(call.caller, instance, isEnabled, call.query.get("reason"));
+  });
   return done;
 }
 
-/** Accepts the texts of Go's `ParseBool`, in any case. */
-function flagIn({ query }: ConsulCall, name: string): boolean {
-  const given = query.get(name) ?? "";
-  if (/^(?:1|t|true)$/i.test(given)) return true;
-  if (/^(?:0|f|false)$/i.test(given)) return false;
-  throw invalidArgument([{ pointer: name, detail: "must be true or false" }]);
+/** The node is the caller's machine. The route needs the right to operate the cluster, which covers all nodes. */
+export async function setNodeMaintenance(request: ConsulCall): Promise<Answer> {
+  const isEnabled = enableIn(request);
+  const call = { ...request, caller: request.caller.unrestricted };
+  await call.caller.read({ consistency: "linearizable" });
+  await whileChanged(async () => {
+    const node =
+      nodeRecord(call, call.machine) ??
+      (isEnabled ? await putNode(call, call.machine, { checks: [] }) : null);
+    if (node !== null) await maintain(call.caller, node, isEnabled, call.query.get("reason"));
+  });
+  return done;
 }
 
 /**
- * While a cluster is being upgraded, some members do not know health rules. A service with a TTL can do without:
- * it is gone at once when its lease ends.
+ * Maintenance mode is a drain: it outlasts heartbeats and registrations, and ends with a deregistration. Before the
+ * rule `lastingDrains` it is an operator's override.
  */
-function isTooNew({ member }: ConsulCall, checks: string): boolean {
-  return !isInForce("healthRules", member.registry) && checks === "";
+async function maintain(
+  caller: Caller,
+  instance: Instance,
+  isEnabled: boolean,
+  given: string | null,
+): Promise<void> {
+  const key = keyOf(instance);
+  const noReason = `Maintenance mode is enabled for this ${isNode(key) ? "node" : "service"}, but no reason was provided. This is a default message.`;
+  const reason = shorten(registryLimits.reasonChars, given || noReason);
+  const hasDrains = isInForce("lastingDrains", caller.registry);
+  if (hasDrains) {
+    const drain = { changes: { drained: isEnabled }, ...(isEnabled && { reason }) };
+    await caller.write({ kind: "patch", ...key, ...drain, incarnation: null, ifRevision: null });
+  }
+  const isOverridden = caller.registry.instance(key)?.override?.status === "draining";
+  if (!hasDrains || (isOverridden && !isEnabled))
+    await overrideStatusOf({ caller }, key, isEnabled ? "draining" : null, reason);
 }
 
-export function keyOf({ namespace: of, service, id }: InstanceKey): InstanceKey {
-  return { namespace: of, service, id };
+function enableIn({ query }: ConsulCall): boolean {
+  const isEnabled = goFlag(query.get("enable") ?? "");
+  if (isEnabled === null) throw invalidArgument([{ pointer: "enable", detail: "must be true or false" }]);
+  return isEnabled;
 }

@@ -1,30 +1,34 @@
 /**
- * Consul's conventions: where the token is, how a read waits for a change, and what errors look like.
- * https://developer.hashicorp.com/consul/api-docs
+ * Consul's conventions for every request: where the token is, which namespace is meant, how fresh a read is, and what
+ * errors look like. https://developer.hashicorp.com/consul/api-docs
  */
 
-import { setTimeout } from "node:timers/promises";
-import { json, text, type Answer, type AnswerHeaders } from "../../ports/answer.ts";
+import { RollcallError } from "../../lib/errors.ts";
+import { isName, nameRule } from "../../lib/names.ts";
+import { text, type Answer } from "../../ports/answer.ts";
 import type { PathNames } from "../../ports/endpoint.ts";
 import type { Exchange } from "../../ports/exchange.ts";
-import type { Policy } from "../../serving/policy.ts";
-import { invalidArgument } from "../../serving/input/invalid.ts";
-import { timeouts } from "../../serving/timeouts.ts";
 import { problemKinds } from "../../ports/problem.ts";
 import type { ServerState } from "../../ports/server-state.ts";
-import { holdUntil } from "../../ports/hold-until.ts";
-import type { Changing } from "../../ports/legacy.ts";
-import { RollcallError } from "../../lib/errors.ts";
-import { answerOr, awaitLevel, openCall, queryOf, useToken, type GatewayCall } from "../call.ts";
-import { durationMs } from "./duration.ts";
-import { filterFor, type Filter } from "./filter.ts";
-import { namespace, nodesPlace } from "./kept.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import type { Policy } from "../../serving/policy.ts";
+import { answerOr, openCall, queryOf, type GatewayCall } from "../call.ts";
+import { Directory } from "./directory.ts";
+import { filterFor, type Filter } from "./filter/filter.ts";
+import type { Shape } from "./filter/selectors.ts";
+import { durationMs, goFlag } from "./go-values.ts";
+import { machineOf } from "./machine.ts";
 
 export interface ConsulCall extends GatewayCall {
   /** The name of the data center, which is an option. */
   readonly datacenter: string;
-  /** From the parameter `filter`. */
-  readonly isKept: Filter;
+  /** Of services. Keys, sessions and events have none. */
+  readonly namespace: string;
+  /** The node of the caller. */
+  readonly machine: string;
+  readonly directory: Directory;
+  /** `leader` is Consul's default: the leader confirms that nothing newer is committed. */
+  readonly consistency: "leader" | "consistent" | "stale";
 }
 
 export type Handler = (call: ConsulCall) => Promise<Answer> | Answer;
@@ -42,22 +46,42 @@ export async function answerCall(
   { names, policy, datacenter, handle }: ConsulEndpoint,
 ): Promise<Answer> {
   return answerOr(refusal, async () => {
-    const query = queryOf(exchange);
-    useToken(exchange, String(exchange.request.headers["x-consul-token"] ?? query.get("token") ?? ""));
-    const call = await openCall(server, exchange, { policy, names, touched: { namespace, ...names } });
-    checkPlace(query, datacenter);
-    if (exchange.isRead) await awaitLevel(call, isLocal(call) ? "local" : "linearizable");
-    // The cluster has no peers, so they have nothing.
-    const isKept = query.get("peer") ? () => false : filterFor(query.get("filter") ?? "");
-    return handle({ ...call, datacenter, isKept });
+    const { headers, url = "" } = exchange.request;
+    const token = String(headers["x-consul-token"] ?? queryOf(exchange).get("token") ?? "");
+    const opened = await openCall(server, exchange, { policy, names, token });
+    const { caller, query } = opened;
+    checkDatacenter(datacenter, query.get("dc") ?? "");
+    if (!["", "default"].includes(query.get("partition") ?? String(headers["x-consul-partition"] ?? "")))
+      throw invalidArgument([{ pointer: "partition", detail: "must be default" }]);
+    const namespace = query.get("ns") ?? String(headers["x-consul-namespace"] ?? "");
+    if (
+      /^\/v1\/(?:kv|txn|session|event)\b/.test(url) &&
+      !["", "default", caller.namespace].includes(namespace)
+    )
+      throw invalidArgument([
+        { pointer: "ns", detail: "is not supported here: only services have namespaces" },
+      ]);
+    const call = inNamespace(
+      {
+        ...opened,
+        datacenter,
+        namespace: caller.namespace,
+        machine: machineOf(caller),
+        directory: caller.core.shared(Directory),
+        consistency: consistencyOf(opened),
+      },
+      namespace,
+    );
+    if (exchange.isRead && !isLocal(call)) await caller.read({ consistency: "linearizable" });
+    return handle(call);
   });
 }
 
-function checkPlace(query: URLSearchParams, datacenter: string): void {
-  checkDatacenter(datacenter, query.get("dc") ?? "");
-  for (const [name, only] of Object.entries({ ns: namespace, partition: "default" }))
-    if (![null, "", only].includes(query.get(name)))
-      throw invalidArgument([{ pointer: name, detail: `must be ${only}` }]);
+/** The call in the namespace that its query or its body names, if one does. */
+export function inNamespace(call: ConsulCall, namespace: string): ConsulCall {
+  if (namespace === "") return call;
+  if (!isName(namespace)) throw invalidArgument([{ pointer: "ns", detail: `must be a name: ${nameRule}` }]);
+  return { ...call, namespace };
 }
 
 /** Throws unless a request means this data center. */
@@ -65,21 +89,22 @@ export function checkDatacenter(datacenter: string, given: string): void {
   if (!["", datacenter].includes(given)) throw new RollcallError("unavailable", "No path to datacenter");
 }
 
-/**
- * Consul's agents answer without a leader, too. Here the whole cluster is one agent, so it asks the leader if there
- * is one.
- */
-function isLocal(call: GatewayCall): boolean {
-  const isOfAgent = /^\/v1\/(?:agent|status|event)\//.test(call.exchange.request.url ?? "");
-  return levelOf(call) === "stale" || (isOfAgent && call.member.leader() === null);
+/** Consul's agents respond without a leader too. Here a member asks the leader for them if there is one. */
+function isLocal({ exchange, consistency, caller }: ConsulCall): boolean {
+  if (consistency === "stale") return true;
+  return (
+    caller.member.leader() === null && /^\/v1\/(?:agent|status|event)\//.test(exchange.request.url ?? "")
+  );
 }
 
-/** `leader` is Consul's default: the leader confirms that nothing newer is committed. */
-function levelOf(call: Pick<GatewayCall, "query">): "leader" | "consistent" | "stale" {
-  const isStale = hasFlag(call, "stale");
-  if (!hasFlag(call, "consistent")) return isStale ? "stale" : "leader";
-  if (isStale) throw invalidArgument([{ pointer: "stale", detail: "cannot be used with consistent" }]);
-  return "consistent";
+function consistencyOf(call: GatewayCall): ConsulCall["consistency"] {
+  const staleMsMax = durationMs(call.query.get("max_stale") ?? "", "max_stale") ?? 0;
+  const isStale = staleMsMax > 0 || hasFlag(call, "stale");
+  if (hasFlag(call, "consistent")) {
+    if (isStale) throw invalidArgument([{ pointer: "stale", detail: "cannot be used with consistent" }]);
+    return "consistent";
+  }
+  return isStale && (staleMsMax === 0 || call.caller.member.staleMs() <= staleMsMax) ? "stale" : "leader";
 }
 
 /** Errors are plain text. Clients try again only after a 500. */
@@ -89,139 +114,14 @@ function refusal({ code, message }: RollcallError): Answer {
   return text(status === 401 ? 403 : Math.min(status, 500), message);
 }
 
-/** Whether a flag is set: `?passing`, `?passing=1` and `?passing=true`. */
+/** Whether a flag is set: `?stale`, `?stale=1` and `?stale=true`. */
 export function hasFlag({ query }: Pick<GatewayCall, "query">, name: string): boolean {
-  return query.has(name) && !["false", "0"].includes(query.get(name) ?? "");
+  const given = query.get(name);
+  return given !== null && goFlag(given) !== false;
 }
 
-const waitDefaultMs = 300_000;
-
-/**
- * Changes of all services come often. A client that waits for any of them gets all changes within this time together.
- */
-const gatherMs = 250;
-
-/** Answers with the items of a list, or the values of an object, that the client wants. See `answerWhole`. */
-export function answerList(
-  call: ConsulCall,
-  service: string,
-  list: () => object,
-  machine = "",
-): Promise<Answer> {
-  return answerWhole(call, service, () => filtered(list(), call.isKept), machine);
-}
-
-function filtered(list: object, isKept: Filter): object {
-  if (Array.isArray(list)) return list.filter(isKept);
-  return Object.fromEntries(Object.entries(list).filter(([, item]) => isKept(item)));
-}
-
-/**
- * Answers with something that is encoded once for each revision. An empty `service` stands for all. Give
- * `machine` if it differs between machines.
- *
- * With `index` it is a blocking query: the answer comes when the service has changed since then, or after
- * `wait`. The index stands for the revision of the service, so other services do not wake it.
- */
-export async function answerWhole(
-  call: ConsulCall,
-  service: string,
-  make: () => object | null,
-  machine = "",
-): Promise<Answer> {
-  const { exchange, query, member } = call;
-  const isNewer = (seen: number): boolean => revisionOf(call, service) > seen;
-  const spellings = member.registry.spellings(namespace, service);
-  const awaited = [...new Set([service, ...spellings])].map((name) => ({ namespace, service: name }));
-  const hasWaited = await waitForChange(call, [...awaited, nodesPlace], isNewer);
-  if (hasWaited && service === "") await setTimeout(gatherMs);
-
-  const revision = revisionOf(call, service);
-  const [path] = exchange.request.url?.split("?") ?? [];
-  const parameters = ["tag", "node-meta", "filter", "peer"].map((name) => query.getAll(name));
-  const key = JSON.stringify(["consul", path, hasFlag(call, "passing"), parameters, machine]);
-  const { body, headers: encoding } = call.answers.answer(exchange.request, key, revision, () =>
-    JSON.stringify(make()),
-  );
-  const headers = { ...encoding, ...queryHeaders(call, revision) };
-  return { kind: "whole", status: 200, headers, content: { mediaType: "application/json", body } };
-}
-
-/** The same for answers that are quick to make, or that change without a revision. */
-export function answerNow(call: ConsulCall, value: object): Answer {
-  return json(200, filtered(value, call.isKept), queryHeaders(call, call.member.registry.revision));
-}
-
-/** The headers of a read. The client then waits for changes after this revision. */
-export function queryHeaders(call: Pick<GatewayCall, "member" | "query">, revision: number): AnswerHeaders {
-  const { member } = call;
-  const level = levelOf(call);
-  return {
-    "X-Consul-Index": String(toIndex(revision)),
-    "X-Consul-KnownLeader": String(member.leader() !== null),
-    // Go's client reads it as a duration, which must not overflow.
-    "X-Consul-LastContact": String(
-      level === "stale" ? Math.min(Math.round(member.staleMs()), 86_400_000) : 0,
-    ),
-    "X-Consul-Effective-Consistency": level,
-  };
-}
-
-/** The newest revision of a service, whatever the case of its name, and of its nodes. */
-function revisionOf({ member: { registry } }: GatewayCall, service: string): number {
-  if (service === "") return registry.revision;
-  const names = registry.spellings(namespace, service);
-  const nodes = registry.service(nodesPlace.namespace, nodesPlace.service);
-  const revisions = (names.length > 0 ? names : [service]).map(
-    (name) => registry.service(namespace, name).revision,
-  );
-  return Math.max(...revisions, nodes.revision);
-}
-
-/** Clients take the index 0 for an error, so an index is one more than the revision. */
-export function toIndex(revision: number): number {
-  return revision + 1;
-}
-
-/** The index 0 means no revision, and so does the revision 0. */
-export function fromIndex(index: number): number {
-  return Math.max(0, index - 1);
-}
-
-/** The revision that the client has seen; null if it does not want to wait. */
-export function seenRevision({ query }: Pick<GatewayCall, "query">): number | null {
-  const index = Number(query.get("index") ?? 0);
-  if (!Number.isSafeInteger(index) || index < 0)
-    throw invalidArgument([{ pointer: "index", detail: "must be a whole number" }]);
-  return index === 0 ? null : fromIndex(index);
-}
-
-/**
- * Waits until `isNewer` holds for the revision that the client has seen, or for as long as it wants. Looks again
- * at each change of these. Resolves with whether it had to wait.
- */
-async function waitForChange(
-  call: GatewayCall,
-  awaited: readonly Changing[],
-  isNewer: (seen: number) => boolean,
-): Promise<boolean> {
-  const seen = seenRevision(call);
-  if (seen === null || isNewer(seen)) return false;
-  await waitUntil(call, awaited, () => isNewer(seen));
-  return true;
-}
-
-/** How long the client wants to wait, from the parameter `wait`. */
-export function waitMsOf({ query }: Pick<GatewayCall, "query">): number {
-  return Math.min(durationMs(query.get("wait") ?? "", "wait") ?? waitDefaultMs, timeouts.waitMsMax);
-}
-
-/** Waits for up to the time in `wait`. `lookEveryMs`: for state that can change without an event. */
-export async function waitUntil(
-  call: GatewayCall,
-  awaited: readonly Changing[],
-  isMet: () => boolean,
-  lookEveryMs = Infinity,
-): Promise<void> {
-  await holdUntil(call, { awaited, waitMs: waitMsOf(call), lookEveryMs }, isMet);
+/** Which items the parameter `filter` keeps of a list of this shape. The cluster has no peers, so they have nothing. */
+export function filterOf({ query }: ConsulCall, shape: Shape): Filter {
+  const filter = filterFor(query.get("filter") ?? "", shape);
+  return query.get("peer") ? () => false : filter;
 }

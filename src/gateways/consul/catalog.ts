@@ -1,110 +1,127 @@
-/** Answers the reads of Consul's clients: services, nodes and checks. */
+/** The reads of Consul's catalog and health APIs: services, nodes and checks of the whole cluster. */
 
-import { text, json, type Answer } from "../../ports/answer.ts";
-import type { Instance } from "../../registry/model.ts";
+import { compareText } from "../../lib/names.ts";
+import { json, type Answer } from "../../ports/answer.ts";
+import { checkStatuses } from "../../registry/checks.ts";
+import { nodesPlace, type Instance } from "../../registry/model.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import { serviceResource } from "../../serving/rights.ts";
 import { instancesIn, instancesNamed, servicesIn } from "../services.ts";
-import { find, serviceOf } from "./agent-index.ts";
-import { answerList, answerNow, answerWhole, hasFlag, waitUntil, type ConsulCall } from "./call.ts";
-import { healthOf, registeredNodes } from "./health.ts";
-import {
-  catalogJson,
-  checkIdOnMachine,
-  checksJson,
-  idOnMachine,
-  nodeChecksJson,
-  nodeJson,
-  serviceJson,
-  type CheckJson,
-} from "./instances.ts";
-import { isOfAgent, keptOf, namespace, type CheckStatus } from "./kept.ts";
-import { machineOf } from "./machine.ts";
+import { answerForAll, answerForService, answerNow } from "./blocking.ts";
+import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
+import { factsOf } from "./facts.ts";
+import { shapes } from "./filter/selectors.ts";
+import { goFlag } from "./go-values.ts";
+import { catalogJson, checksJson, nodeChecksJson, nodeJson, serviceJson, tagsOf } from "./instances.ts";
+import { nodeNamed, servicesOn } from "./lookup.ts";
+import { isSameName } from "./machine.ts";
 import { consulService } from "./members.ts";
 
-export function healthService(call: ConsulCall): Promise<Answer> {
-  if (isOfServers(call)) return consulService(call, true);
-  const { registry } = call.member;
-  return answerList(call, serviceIn(call), () =>
-    instancesFor(call).map((instance) => ({
-      Node: nodeJson(call, keptOf(instance).node),
-      Service: serviceJson(instance),
-      Checks: [...nodeChecksJson(registry, keptOf(instance).node), ...checksJson(instance)],
-    })),
+export async function healthService(call: ConsulCall): Promise<Answer> {
+  if (goFlag(call.query.get("passing") || "true") === null)
+    throw invalidArgument([{ pointer: "passing", detail: "must be true or false" }]);
+  const isKept = filterOf(call, shapes.health);
+  if (isOfServers(call)) return answerNow(call, (await consulService(call)).filter(isKept));
+  const isPassingOnly = hasFlag(call, "passing");
+  return answerForService(call, serviceIn(call), () =>
+    instancesFor(call)
+      .map((instance) => {
+        const { node } = factsOf(instance);
+        const Checks = [...nodeChecksJson(call, node), ...checksJson(instance)];
+        return { Node: nodeJson(call, node), Service: serviceJson(instance), Checks };
+      })
+      .filter(({ Checks }) => !isPassingOnly || Checks.every(({ Status }) => Status === "passing"))
+      .filter(isKept),
   );
 }
 
-export function catalogService(call: ConsulCall): Promise<Answer> {
-  if (isOfServers(call)) return consulService(call, false);
-  return answerList(call, serviceIn(call), () =>
-    instancesFor(call).map((instance) => onNodeJson(call, instance)),
+export async function catalogService(call: ConsulCall): Promise<Answer> {
+  const isKept = filterOf(call, shapes.catalogService);
+  if (isOfServers(call)) {
+    const servers = (await consulService(call)).map(({ Node, Service }) => catalogJson(Node, Service));
+    return answerNow(call, servers.filter(isKept));
+  }
+  return answerForService(call, serviceIn(call), () =>
+    instancesFor(call)
+      .map((instance) => onNodeJson(call, instance))
+      .filter(isKept),
   );
 }
 
 /** Unless somebody has registered a service with this name. */
 function isOfServers(call: ConsulCall): boolean {
+  const { registry } = call.caller.core.own;
   return (
-    isSameName(serviceIn(call), "consul") &&
-    instancesNamed(call.member.registry, namespace, "consul").length === 0
+    isSameName(serviceIn(call), "consul") && instancesNamed(registry, call.namespace, "consul").length === 0
   );
 }
 
 function onNodeJson(call: ConsulCall, instance: Instance) {
-  return catalogJson(nodeJson(call, keptOf(instance).node), serviceJson(instance));
+  return catalogJson(nodeJson(call, factsOf(instance).node), serviceJson(instance));
 }
 
 export function healthChecks(call: ConsulCall): Promise<Answer> {
-  return answerList(call, serviceIn(call), () => instancesFor(call).flatMap(checksJson));
+  const isKept = filterOf(call, shapes.check);
+  return answerForService(call, serviceIn(call), () => instancesFor(call).flatMap(checksJson).filter(isKept));
 }
 
 export function healthState(call: ConsulCall): Promise<Answer> {
-  const { state } = call.names;
-  const { registry } = call.member;
+  const { state = "" } = call.names;
+  if (!["any", "unknown", ...checkStatuses].includes(state))
+    throw invalidArgument([{ pointer: "state", detail: "must be any, passing, warning or critical" }]);
+  const isKept = filterOf(call, shapes.check);
   const isMeant = isMeantNode(call);
-  return answerList(call, "", () =>
-    [
-      ...nodeNames(call).flatMap((node) => nodeChecksJson(registry, node)),
-      ...instancesIn(registry, namespace).flatMap(checksJson),
-    ].filter(({ Status, Node }) => (state === "any" || Status === state) && isMeant(Node)),
+  const list = (): object => {
+    const checks = [
+      ...nodeNames(call).flatMap((node) => nodeChecksJson(call, node)),
+      ...instancesIn(call.caller.registry, call.namespace).flatMap(checksJson),
+    ].filter((check) => (state === "any" || check.Status === state) && isMeant(check.Node) && isKept(check));
+    return nearFirst(call, checks, ({ Node }) => Node);
+  };
+  // Only the list of passing checks has the caller's machine.
+  return answerForAll(
+    call,
+    list,
+    ["any", "passing"].includes(state) || call.query.has("near") ? call.machine : "",
   );
 }
 
 export function healthNode(call: ConsulCall): Promise<Answer> {
-  return answerList(call, "", () => {
-    const node = nodeNamed(call, call.names["node"] ?? "");
-    if (node === undefined) return [];
-    const checks = instancesOn(call, node).flatMap(checksJson);
-    return [...nodeChecksJson(call.member.registry, node), ...checks];
-  });
+  const isKept = filterOf(call, shapes.check);
+  return answerForNode(call, [], (node) =>
+    [...nodeChecksJson(call, node), ...servicesOn(call, node).flatMap(checksJson)].filter(isKept),
+  );
 }
 
 /** The names of all services, with the tags that any of their instances has. */
 export function services(call: ConsulCall): Promise<Answer> {
-  const { registry } = call.member;
-  const { query } = call;
+  const { query, caller, namespace } = call;
   const isMeant = isMeantNode(call);
+  const passes = filterOf(call, shapes.catalogService);
   // Most clients want all, and describing thousands of instances takes a while.
   const hasFilter = query.has("filter") || query.has("peer");
   const isKept = (instance: Instance): boolean =>
-    isMeant(keptOf(instance).node) && (!hasFilter || call.isKept(onNodeJson(call, instance)));
-  const hasServers = !query.has("node-meta") && call.isKept({ ServiceName: "consul", ServiceTags: [] });
-  return answerWhole(call, "", () =>
+    (!query.has("node-meta") || isMeant(factsOf(instance).node)) &&
+    (!hasFilter || passes(onNodeJson(call, instance)));
+  const hasServers = !query.has("node-meta") && passes({ ServiceID: "consul", ServiceName: "consul" });
+  return answerForAll(call, () =>
     Object.fromEntries([
       ...(hasServers ? [["consul", []]] : []),
-      ...servicesIn(registry, namespace).flatMap(({ name }) => {
-        const instances = registry.instances(namespace, name).filter(isKept);
-        const tags = instances.flatMap((instance) => serviceJson(instance).Tags);
-        return instances.length === 0 ? [] : [[name, [...new Set(tags)]]];
+      ...servicesIn(caller.registry, namespace).flatMap(({ name }) => {
+        const instances = caller.registry.instances(namespace, name).filter(isKept);
+        return instances.length === 0 ? [] : [[name, [...new Set(instances.flatMap(tagsOf))]]];
       }),
     ]),
   );
 }
 
 export function nodes(call: ConsulCall): Promise<Answer> {
-  const isMeant = isMeantNode(call);
+  const isKept = filterOf(call, shapes.node);
   const list = (): object =>
-    nodeNames(call)
-      .filter(isMeant)
-      .map((name) => nodeJson(call, name));
-  return answerList(call, "", list, machineOf(call));
+    nearFirst(call, nodeNames(call).filter(isMeantNode(call)), (name) => name)
+      .map((name) => nodeJson(call, name))
+      .filter(isKept);
+  return answerForAll(call, list, call.machine);
 }
 
 /** A node with its services by id. `null` if there is none. */
@@ -117,149 +134,79 @@ export function nodeServices(call: ConsulCall): Promise<Answer> {
   return withServices(call, (services) => services);
 }
 
-type ServiceJson = ReturnType<typeof serviceJson>;
-
 function withServices(
   call: ConsulCall,
-  shape: (services: readonly ServiceJson[]) => object,
+  shape: (services: readonly ReturnType<typeof serviceJson>[]) => object,
 ): Promise<Answer> {
-  return answerWhole(call, "", () => {
-    const node = nodeNamed(call, call.names["node"] ?? "");
-    if (node === undefined) return null;
-    const services = instancesOn(call, node).map(serviceJson).filter(call.isKept);
-    return { Node: nodeJson(call, node), Services: shape(services) };
-  });
-}
-
-/** The client's machine, machines that have registered something, and machines that were registered. */
-function nodeNames(call: ConsulCall): string[] {
-  const { registry } = call.member;
-  const names = instancesIn(registry, namespace).map((instance) => keptOf(instance).node);
-  return [...new Set([machineOf(call), ...registeredNodes(registry).map(({ id }) => id), ...names])];
-}
-
-/** The node that a client means, in its registered spelling. */
-export function nodeNamed(call: ConsulCall, given: string): string | undefined {
-  return nodeNames(call).find((name) => isSameName(name, given));
-}
-
-export function instancesOn({ member }: ConsulCall, node: string): Instance[] {
-  return instancesIn(member.registry, namespace).filter((instance) => keptOf(instance).node === node);
-}
-
-export function isSameName(left: string, right: string): boolean {
-  return left.toLowerCase() === right.toLowerCase();
-}
-
-export function agentServices(call: ConsulCall): Promise<Answer> {
-  const machine = machineOf(call);
-  const list = (): object =>
-    Object.fromEntries(
-      ofAgents(call).map((instance) => {
-        const ID = idOnMachine(instance, machine);
-        return [ID, { ...ofAgentJson(call, instance), ID }];
-      }),
-    );
-  return answerList(call, "", list, machine);
-}
-
-export function agentChecks(call: ConsulCall): Promise<Answer> {
-  const machine = machineOf(call);
-  const { registry } = call.member;
-  const list = (): object => {
-    const checks = ofAgents(call).flatMap((instance) =>
-      checksJson(instance).map((check): CheckJson => {
-        const CheckID = checkIdOnMachine(instance, check.CheckID, machine);
-        return { ...check, CheckID, ServiceID: idOnMachine(instance, machine) };
-      }),
-    );
-    const ofNode = nodeChecksJson(registry, machine).filter(({ CheckID }) => CheckID !== "serfHealth");
-    return Object.fromEntries([...ofNode, ...checks].map((check) => [check.CheckID, check]));
-  };
-  return answerList(call, "", list, machine);
-}
-
-/** A client that sends the hash of the present state waits until the state changes. */
-export async function agentService(call: ConsulCall): Promise<Answer> {
-  const { registry } = call.member;
-  const first = await serviceOf(call);
-  const hash = (): string => (registry.instance(first)?.revision ?? 0).toString(16).padStart(16, "0");
-  const seen = call.query.get("hash") ?? "";
-  if (seen !== "") await waitUntil(call, [first], () => hash() !== seen);
-  const service = ofAgentJson(call, await serviceOf(call));
-  return json(200, { ...service, ContentHash: hash() }, { "X-Consul-ContentHash": hash() });
-}
-
-/** An agent knows no revisions, and leaves out addresses that there are not. */
-function ofAgentJson({ datacenter }: ConsulCall, instance: Instance) {
-  const { CreateIndex: _, ModifyIndex: __, TaggedAddresses, ...service } = serviceJson(instance);
-  const isTagged = Object.keys(TaggedAddresses).length > 0;
-  return { ...service, ...(isTagged && { TaggedAddresses }), Datacenter: datacenter };
-}
-
-/** Consul has an agent on every machine. Here all of them are one, but a client finds its own ids. */
-function ofAgents(call: ConsulCall): readonly Instance[] {
-  return instancesIn(call.member.registry, namespace).filter(isOfAgent);
-}
-
-const httpStatuses = { passing: 200, warning: 429, critical: 503 } as const satisfies Record<
-  CheckStatus,
-  number
->;
-
-/** For load balancers: the health of one service is the status of the answer. */
-export async function agentHealthById(call: ConsulCall): Promise<Answer> {
-  const instance = await find(call, "service", call.names["id"] ?? "");
-  if (instance !== null) call.grant.mustReach([instance]);
-  return healthAnswer(call, instance === null ? [] : [instance], ([one]) => one ?? null);
-}
-
-export function agentHealthByName(call: ConsulCall): Answer {
-  return healthAnswer(call, instancesNamed(call.member.registry, namespace, serviceIn(call)), (all) => all);
-}
-
-function healthAnswer(
-  call: ConsulCall,
-  instances: readonly Instance[],
-  shape: (health: readonly object[]) => unknown,
-): Answer {
-  const { registry } = call.member;
-  const statuses = instances.map((instance) => healthOf(registry, instance));
-  const worst = (["critical", "warning", "passing"] as const).find((status) => statuses.includes(status));
-  const status = worst === undefined ? 404 : httpStatuses[worst];
-  if (call.query.get("format") === "text") return text(status, worst ?? "service not found");
-  const health = instances.map((instance, i) => ({
-    AggregatedStatus: statuses[i],
-    Service: serviceJson(instance),
-    Checks: checksJson(instance),
+  const isKept = filterOf(call, shapes.service);
+  return answerForNode(call, null, (node) => ({
+    Node: nodeJson(call, node),
+    Services: shape(servicesOn(call, node).map(serviceJson).filter(isKept)),
   }));
-  return json(status, shape(health));
+}
+
+function answerForNode(
+  call: ConsulCall,
+  unknown: object | null,
+  make: (node: string) => object,
+): Promise<Answer> {
+  const { node: given = "" } = call.names;
+  const describe = (): object | null => {
+    const node = nodeNamed(call, given);
+    return node === null ? unknown : make(node);
+  };
+  // A machine without services is a node only for its own clients.
+  return answerForAll(call, describe, isSameName(given, call.machine) ? call.machine : "");
+}
+
+/** The caller's machine, the nodes of the services that it may read, and the registered nodes if it may read those. */
+function nodeNames({ caller, namespace, machine }: ConsulCall): string[] {
+  const { registry, rights } = caller;
+  const registered = rights.sees(serviceResource(nodesPlace))
+    ? registry.instances(nodesPlace.namespace, nodesPlace.service)
+    : [];
+  const names = instancesIn(registry, namespace).map((instance) => factsOf(instance).node);
+  return [...new Set([machine, ...registered.map(({ id }) => id), ...names])].sort(compareText);
 }
 
 export function datacenters({ datacenter }: ConsulCall): Answer {
   return json(200, [datacenter]);
 }
 
-/** For calls that the catalog of a cluster without a service mesh answers with nothing. */
-export function nothing(call: ConsulCall): Answer {
-  return answerNow(call, []);
+/** For lists that are empty in a cluster without a service mesh. */
+export function nothing(call: ConsulCall): Promise<Answer> {
+  return answerForAll(call, () => []);
 }
 
 function serviceIn({ names }: ConsulCall): string {
-  return names["service"] ?? "";
+  const { service = "" } = names;
+  if (service === "") throw invalidArgument([{ pointer: "service", detail: "is missing from the path" }]);
+  return service;
 }
 
 /** The instances of the service that the path names, with all tags and the node metadata of the query. */
 function instancesFor(call: ConsulCall): readonly Instance[] {
-  const { query } = call;
-  const { registry } = call.member;
-  const tags = query.getAll("tag").map((tag) => tag.toLowerCase());
+  const tags = call.query.getAll("tag").map((tag) => tag.toLowerCase());
   const isMeant = isMeantNode(call);
-  return instancesNamed(registry, namespace, serviceIn(call)).filter((instance) => {
-    const own = serviceJson(instance).Tags.map((tag) => tag.toLowerCase());
-    if (!tags.every((tag) => own.includes(tag)) || !isMeant(keptOf(instance).node)) return false;
-    return !hasFlag(call, "passing") || healthOf(registry, instance) === "passing";
-  });
+  const instances = instancesNamed(call.caller.registry, call.namespace, serviceIn(call)).filter(
+    (instance) =>
+      tags.every((tag) => tagsOf(instance).some((own) => own.toLowerCase() === tag)) &&
+      isMeant(factsOf(instance).node),
+  );
+  return nearFirst(call, instances, (instance) => factsOf(instance).node);
+}
+
+/** Nobody measures distances, so only the node that `near` names is nearer than the others. */
+function nearFirst<Item>(
+  call: ConsulCall,
+  items: readonly Item[],
+  nodeOf: (item: Item) => string,
+): readonly Item[] {
+  const given = call.query.get("near");
+  if (!given) return items;
+  const near = given === "_agent" || given === "_ip" ? call.machine : given;
+  const distance = (item: Item): number => Number(!isSameName(nodeOf(item), near));
+  return items.toSorted((left, right) => distance(left) - distance(right));
 }
 
 /** Whether a node has all pairs of `node-meta`, such as `rack:7`. */

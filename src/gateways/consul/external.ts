@@ -3,154 +3,211 @@
  * https://developer.hashicorp.com/consul/api-docs/catalog. They stay until they are deregistered.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
+import { shorten } from "../../lib/characters.ts";
+import { RollcallError } from "../../lib/errors.ts";
 import { json, type Answer } from "../../ports/answer.ts";
 import { body } from "../../ports/body.ts";
-import { invalidArgument } from "../../serving/input/invalid.ts";
-import { submit } from "../../serving/submit.ts";
-import type { Instance } from "../../registry/model.ts";
+import { registryLimits } from "../../registry/limits.ts";
+import { nodesPlace, type Instance } from "../../registry/model.ts";
+import { invalidArgument, preview } from "../../serving/input/invalid.ts";
+import { serviceResource } from "../../serving/rights.ts";
+import { givenMetadata } from "../given-metadata.ts";
+import { checkDatacenter, inNamespace, type ConsulCall } from "./call.ts";
+import { statusField } from "./check-definitions.ts";
+import { factsOf, nodeAddressesOf } from "./facts.ts";
+import { fields, flagField, isZero, pairsField, partitionField, textField, unsupported } from "./fields.ts";
+import { allOn, findOn, nodeRecord } from "./lookup.ts";
+import { isSameName } from "./machine.ts";
 import {
-  declarationOf,
-  kept,
+  changeChecks,
   keyOf,
-  noService,
-  registerAgain,
-  registerNode,
-  serviceFields,
-  submitRegistration,
+  putNode,
+  putService,
+  removeAll,
   whileChanged,
-} from "./agent.ts";
-import { checkDatacenter, type ConsulCall } from "./call.ts";
-import { registeredNode } from "./health.ts";
-import { instancesOn, nodeNamed } from "./catalog.ts";
-import { checksIn, rulesIn, type Rule } from "./checks/definitions.ts";
-import { fields, flagField, pairsField, textField } from "./fields.ts";
-import { checkStatuses, keptOf, namespace, nodesPlace } from "./kept.ts";
+  type CheckChanges,
+} from "./registration.ts";
+import {
+  describeNode,
+  describeService,
+  hostOfNode,
+  localityField,
+  serviceFields,
+  type Described,
+} from "./service-definitions.ts";
 
 const check = fields({
+  Node: textField,
   CheckID: textField,
   Name: textField,
   Notes: textField,
-  Status: z.enum(["", ...checkStatuses]).nullish(),
+  Status: statusField,
   ServiceID: textField,
   Output: textField,
+  Type: textField,
+  Definition: z.record(z.string(), z.unknown()).nullish(),
 });
 type Check = z.output<typeof check>;
 
+const place = { Node: textField, Datacenter: textField, Namespace: textField, Partition: partitionField };
+
 const registrationBody = body(
   fields({
-    Node: textField,
+    ...place,
+    ID: textField,
     Address: textField,
-    Datacenter: textField,
-    TaggedAddresses: z.record(z.string(), z.string()).nullish(),
+    TaggedAddresses: pairsField,
     NodeMeta: pairsField,
+    Locality: localityField,
     SkipNodeUpdate: flagField,
+    PeerName: unsupported("there are no peers"),
     Service: fields({ ...serviceFields, Service: textField }).nullish(),
     Check: check.nullish(),
     Checks: z.array(check).nullish(),
   }),
   { mediaTypes: [] },
 );
-type RegistrationRequest = Awaited<ReturnType<typeof registrationBody.read>>;
+type Registration = Awaited<ReturnType<typeof registrationBody.read>>;
 
-export async function registerInCatalog(call: ConsulCall): Promise<Answer> {
-  const given = await registrationBody.read(call.exchange, call.arrival);
-  checkDatacenter(call.datacenter, given.Datacenter);
+export async function registerInCatalog(request: ConsulCall): Promise<Answer> {
+  const given = await registrationBody.read(request.exchange, request.arrival);
+  checkDatacenter(request.datacenter, given.Datacenter);
   if (given.Node === "" || (given.Address === "" && !given.SkipNodeUpdate))
     throw invalidArgument([{ pointer: "", detail: "must have Node and Address" }]);
   if (given.Service?.Service === "")
     throw invalidArgument([{ pointer: "/Service/Service", detail: "is missing" }]);
-  await whileChanged(() => registerNodeAndService(call, given));
+  const checks = [...(given.Checks ?? []), ...(given.Check ? [given.Check] : [])];
+  if (checks.some(({ Node }) => Node !== "" && !isSameName(Node, given.Node)))
+    throw invalidArgument([{ pointer: "/Check/Node", detail: "does not match Node" }]);
+  const call = inNamespace(request, given.Service?.Namespace || given.Namespace);
+  const byService = Map.groupBy(checks, ({ ServiceID }) => ServiceID);
+  await whileChanged(() => registerAll(call, given, byService));
   return json(200, true);
 }
 
-async function registerNodeAndService(call: ConsulCall, given: RegistrationRequest): Promise<void> {
-  const { Service, Address, SkipNodeUpdate } = given;
-  const Node = nodeNamed(call, given.Node) ?? given.Node;
-  const node = registeredNode(call.member.registry, Node);
-  const rulesFor = (isMeant: (check: Check) => boolean): Rule[] =>
-    checksIn(given).filter(isMeant).map(ruleOf);
+/** `checks`: by the id of their service, and those of the node under the empty id. */
+async function registerAll(
+  call: ConsulCall,
+  given: Registration,
+  checks: ReadonlyMap<string, readonly Check[]>,
+): Promise<void> {
+  const { Service } = given;
+  const id = Service ? Service.ID || Service.Service : "";
+  const otherIds = [...checks.keys()].filter((other) => other !== "" && other !== id);
+  // Without a service to write, nothing else would show that this member's state is old.
+  if (!Service || otherIds.length > 0) await call.caller.read({ consistency: "linearizable" });
+  const known = call.directory.spelling(given.Node);
+  const name = known ?? given.Node;
+  const others = otherIds.map((other) => findOn(call, "service", name, other) ?? missingService(other));
 
-  const ofNode = rulesFor(({ ServiceID }) => ServiceID === "" || !Service);
-  if (!SkipNodeUpdate) {
-    const facts = { ...noService, Meta: given.NodeMeta, TaggedAddresses: given.TaggedAddresses };
-    await put(call, {
-      key: { ...nodesPlace, id: Node },
-      declared: declarationOf(facts, Address),
-      kept: { id: Node, node: Node, isExternal: true },
-      rules: ofNode,
-      present: node,
+  const isSkipped = given.SkipNodeUpdate && (known !== null || given.Address === "");
+  const node = isSkipped ? undefined : describeNode(name, { ...given, Meta: given.NodeMeta });
+  const before = nodeRecord(call, name);
+  const nodeHost = (node ?? before)?.declared.host ?? hostOfNode(name);
+  const service = Service && describeService(Service, { id, node: name, isExternal: true }, nodeHost);
+  const isNodeWritten = checks.has("") || (node !== undefined && !isSameNode(before, given, node));
+
+  if (isNodeWritten) call.caller.must("write", serviceResource(nodesPlace));
+  if (Service)
+    call.caller.must("write", serviceResource({ namespace: call.namespace, service: Service.Service }));
+  // Both go into one entry of the log.
+  await Promise.all([
+    isNodeWritten && putNode(call, name, changesOf(checks.get("")), node),
+    service &&
+      putService(
+        call,
+        Service.Service,
+        service,
+        findOn(call, "service", name, id),
+        changesOf(checks.get(id)),
+      ),
+  ]);
+  if (!isNodeWritten && node !== undefined && !isSameNode(nodeRecord(call, name), given, node))
+    await putNode(call, name, { checks: [] }, node);
+  for (const other of others) await changeChecks(call, other, changesOf(checks.get(factsOf(other).id)));
+  if (before?.declared.host !== nodeHost && known !== null) await moveServices(call, name, nodeHost);
+}
+
+function missingService(id: string): never {
+  throw new RollcallError(
+    "unavailable",
+    `Missing service registration: the node has no service ${preview(id)}`,
+  );
+}
+
+/** As in Consul, a registration that leaves its node as it is needs no right on nodes. */
+function isSameNode(present: Instance | null, given: Registration, { declared, facts }: Described): boolean {
+  if (present === null) return false;
+  const { definitions: _, ...stored } = factsOf(present);
+  const { host, zone } = present.declared;
+  return isDeepStrictEqual(
+    [stored, host, zone, Object.fromEntries(givenMetadata(present.declared)), nodeAddressesOf(present)],
+    [facts, declared.host, declared.zone, given.NodeMeta, given.TaggedAddresses],
+  );
+}
+
+/** The services without an address of their own follow their node, which the token was allowed to change. */
+async function moveServices(call: ConsulCall, node: string, host: string): Promise<void> {
+  const { unrestricted } = call.caller;
+  for (const service of allOn(call, node)) {
+    if (!factsOf(service).isAtNode || service.declared.host === host) continue;
+    const { incarnation } = service;
+    await unrestricted.attempt({
+      kind: "patch",
+      ...keyOf(service),
+      changes: { host },
+      incarnation,
+      ifRevision: null,
     });
-  } else if (ofNode.length > 0) {
-    call.grant.mustReach([nodesPlace]);
-    await registerNode(call, Node, ofNode);
   }
-  if (!Service) return;
-  const id = Service.ID || Service.Service;
-  const present = serviceOn(call, Node, id);
-  await put(call, {
-    key: present === null ? { namespace, service: Service.Service, id: `${id}@${Node}` } : keyOf(present),
-    declared: declarationOf(Service, Service.Address || Address || (node?.declared.host ?? Node)),
-    kept: kept(Service, id, Node),
-    rules: rulesFor(({ ServiceID }) => ServiceID === id),
-    present,
+}
+
+/** The program that runs these checks registers them again with each result. */
+function changesOf(given: readonly Check[] = []): CheckChanges {
+  const checks = given.map(({ CheckID, Name, Notes, Status, Output }) => ({
+    definition: {
+      kind: "external",
+      id: CheckID || Name,
+      name: Name,
+      notes: Notes,
+      deregisterAfterMs: null,
+    } as const,
+    initial: { status: Status || "critical", output: shorten(registryLimits.checkOutputChars, Output) },
+  }));
+  const definitions = given.flatMap(({ CheckID, Name, Type, Definition }) => {
+    const set = Object.entries(Definition ?? {}).filter(([, value]) => !isZero(value) && value !== "0s");
+    if (Type === "" && set.length === 0) return [];
+    return [{ check: CheckID || Name, type: Type, definition: Object.fromEntries(set) }];
   });
+  return { checks, definitions };
 }
 
-type Entry = Omit<Parameters<typeof submitRegistration>[1], "keepsOthers" | "ifRevision">;
+const deregistrationBody = body(fields({ ...place, ServiceID: textField, CheckID: textField }), {
+  mediaTypes: [],
+});
 
-async function put(call: ConsulCall, entry: Entry): Promise<void> {
-  call.grant.mustReach([entry.key]);
-  const ifRevision = entry.present?.revision ?? null;
-  await submitRegistration(call, { ...entry, keepsOthers: true, ifRevision });
-}
-
-/** A check whose results come with each registration. */
-function ruleOf({ CheckID, Name, Notes, Status, Output }: Check): Rule {
-  const id = CheckID || Name;
-  const status = Status || "critical";
-  const neverRun = { target: null, intervalMs: 0, timeoutMs: 0 };
-  return {
-    id,
-    name: Name || id,
-    notes: Notes,
-    type: "",
-    ...neverRun,
-    status,
-    result: { status, output: Output },
-  };
-}
-
-const deregistrationBody = body(
-  fields({ Node: textField, Datacenter: textField, ServiceID: textField, CheckID: textField }),
-  { mediaTypes: [] },
-);
-
-/** One check, one service, or the node with everything on it. */
-export async function deregisterInCatalog(call: ConsulCall): Promise<Answer> {
-  const given = await deregistrationBody.read(call.exchange, call.arrival);
-  const { ServiceID, CheckID } = given;
-  const Node = nodeNamed(call, given.Node) ?? given.Node;
-  checkDatacenter(call.datacenter, given.Datacenter);
+/** One service, one check, or the node with everything on it. What does not exist counts as deregistered. */
+export async function deregisterInCatalog(request: ConsulCall): Promise<Answer> {
+  const given = await deregistrationBody.read(request.exchange, request.arrival);
+  const { Node, ServiceID, CheckID } = given;
+  checkDatacenter(request.datacenter, given.Datacenter);
   if (Node === "") throw invalidArgument([{ pointer: "/Node", detail: "is missing" }]);
-  const node = registeredNode(call.member.registry, Node);
-  const services = instancesOn(call, Node);
-  const all = node === null ? services : [...services, node];
-  if (CheckID !== "") {
-    const owner = all.find((one) => keptOf(one).checks.some(({ id }) => id === CheckID));
-    if (owner === undefined) return json(200, true);
-    call.grant.mustReach([owner]);
-    const rules = rulesIn(owner).filter(({ id }) => id !== CheckID);
-    await registerAgain(call, owner, { rules, keepsOthers: false });
-    return json(200, true);
-  }
-  const removed = ServiceID === "" ? all : services.filter((one) => keptOf(one).id === ServiceID);
-  call.grant.mustReach(removed);
-  for (const { incarnation, ...key } of removed)
-    await submit(call, { kind: "deregister", ...keyOf(key), incarnation });
+  const call = inNamespace(request, given.Namespace);
+  await call.caller.read({ consistency: "linearizable" });
+  await whileChanged(async () => {
+    if (ServiceID !== "") return removeAll(call, serviceOn(call, Node, ServiceID));
+    if (CheckID === "") return removeAll(call, allOn(call, Node).toReversed());
+    const owner = findOn(call, "check", Node, CheckID);
+    if (owner !== null) await changeChecks(call, owner, { checks: [], isRemoved: (id) => id === CheckID });
+  });
   return json(200, true);
 }
 
-function serviceOn(call: ConsulCall, node: string, id: string): Instance | null {
-  return instancesOn(call, node).find((one) => keptOf(one).id === id) ?? null;
+/** An instance from another protocol is listed with the id `SERVICE:ID`, and can be removed by that. */
+function serviceOn(call: ConsulCall, node: string, id: string): readonly Instance[] {
+  const own = call.directory.find("service", call.namespace, node, id);
+  if (own.length > 0 || !id.includes(":")) return own;
+  return allOn(call, node).filter((one) => one.namespace === call.namespace && factsOf(one).id === id);
 }

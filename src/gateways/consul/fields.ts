@@ -5,12 +5,16 @@ import { z } from "zod";
 /** An object as Consul reads it: `ServiceID`, `serviceid` and `service_id` are the same field. Others are ignored. */
 export function fields<Shape extends z.core.$ZodLooseShape>(shape: Shape, error?: string) {
   const names = new Map(Object.keys(shape).map((name) => [name.toLowerCase(), name]));
-  const nameOf = (given: string): string => names.get(given.replaceAll("_", "").toLowerCase()) ?? given;
   return z.preprocess(
-    (given) =>
-      typeof given === "object" && given !== null && !Array.isArray(given)
-        ? Object.fromEntries(Object.entries(given).map(([name, value]) => [nameOf(name), value]))
-        : given,
+    (given) => {
+      if (typeof given !== "object" || given === null || Array.isArray(given)) return given;
+      // In place, because an error message looks up the wrong value in the body by the name in the schema.
+      for (const [spelled, value] of Object.entries(given)) {
+        const name = names.get(spelled.replaceAll("_", "").toLowerCase());
+        if (name !== undefined) Object.assign(given, { [name]: value });
+      }
+      return given;
+    },
     z.object(shape, error),
   );
 }
@@ -29,11 +33,30 @@ export const durationField = z
   .union([z.string(), z.number()])
   .nullish()
   .transform((given) => given ?? "");
+export const numberField = z
+  .int()
+  .nullish()
+  .transform((given) => given ?? 0);
 export const textsField = z
-  .array(z.string())
+  .array(textField)
   .nullish()
   .transform((given) => given ?? []);
 export const pairsField = z
-  .record(z.string(), z.string())
+  .record(z.string(), textField)
   .nullish()
   .transform((given) => given ?? {});
+
+/** A field of Consul that Rollcall cannot honour. It is accepted only with its zero value, which clients always send. */
+export function unsupported(why: string) {
+  return z
+    .unknown()
+    .optional()
+    .refine(isZero, { error: `is not supported: ${why}` });
+}
+
+export function isZero(value: unknown): boolean {
+  return typeof value === "object" && value !== null ? Object.values(value).every(isZero) : !value;
+}
+
+/** Open-source Consul has only this one. */
+export const partitionField = z.enum(["", "default"], { error: "must be default" }).nullish();

@@ -3,8 +3,10 @@
 import type { Gateway } from "../gateway.ts";
 
 export const gateway: Gateway = {
-  start: async ({ config, listen, serveHttp }) => {
+  start: async ({ core, config, listen, serveHttp }) => {
     const { consulRoutes } = await import("./routes.ts");
+    const { endFailedSessions } = await import("./keys/session-data.ts");
+    endFailedSessions(core);
     await serveHttp(listen, consulRoutes(config.consulDatacenter));
   },
 };

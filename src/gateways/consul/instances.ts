@@ -1,70 +1,96 @@
 /** Instances as Consul's clients see them: a service on a node, with checks. */
 
+import { createHash } from "node:crypto";
 import { isIP } from "node:net";
-import { effective, type Instance } from "../../registry/model.ts";
-import type { RegistryView } from "../../registry/view.ts";
+import { checksOf } from "../../health/any-version.ts";
+import { memoize } from "../../lib/memoize.ts";
+import { isProbe, serviceCheckId, type Check, type CheckStatus } from "../../registry/checks.ts";
+import { effective, isNode, statusOf, type Instance } from "../../registry/model.ts";
+import { statusCause } from "../../registry/status.ts";
 import { givenMetadata } from "../given-metadata.ts";
 import type { ConsulCall } from "./call.ts";
-import { registeredNode } from "./health.ts";
-import { isInMaintenance, keptOf, markOf, marks, readJson, shownResults, type CheckStatus } from "./kept.ts";
+import { factsOf, isOfConsul, nodeAddressesOf, serviceAddressesOf } from "./facts.ts";
+import { durationText } from "./go-values.ts";
+import { nodeRecord } from "./lookup.ts";
 import { version } from "./servers.ts";
 
-export function nodeJson({ member, datacenter }: ConsulCall, name: string) {
-  const own = registeredNode(member.registry, name);
-  const address = own?.declared.host ?? name;
-  // A program that registers a node without an agent says everything about it.
-  const isExternal = own !== null && keptOf(own).isExternal === true;
+export function nodeJson(call: ConsulCall, name: string) {
+  const own = nodeRecord(call, name);
+  const { isExternal = false, address = own?.declared.host ?? name, nodeId = "" } = own ? factsOf(own) : {};
   return {
-    ID: isExternal ? "" : member.clusterId,
-    Node: own?.id ?? name,
+    ID: isExternal ? nodeId : machineId(name),
+    Node: name,
     Address: address,
-    Datacenter: datacenter,
+    Datacenter: call.datacenter,
     TaggedAddresses: {
-      ...(!isExternal && addressesOfAgent(address)),
-      ...(own !== null && taggedOf(own)),
+      ...(!isExternal && { lan: address, wan: address, ...byFamily(address, address) }),
+      ...(own !== null && nodeAddressesOf(own)),
     },
     Meta: {
       ...(!isExternal && { "consul-network-segment": "", "consul-version": version }),
       ...(own !== null && metaOf(own)),
     } as Readonly<Record<string, string>>,
+    ...(own === null ? {} : localityOf(own)),
     CreateIndex: own?.incarnation ?? 1,
     ModifyIndex: own?.revision ?? 1,
   };
 }
 
-function addressesOfAgent(address: string): Readonly<Record<string, string>> {
-  const both = { lan: address, wan: address };
-  const family = isIP(address);
-  if (family === 0) return both;
-  return family === 4
-    ? { ...both, lan_ipv4: address, wan_ipv4: address }
-    : { ...both, lan_ipv6: address, wan_ipv6: address };
-}
+/** A UUID for each machine. Traefik tells instances apart by the ids of their node and their service. */
+export const machineId = memoize((name) =>
+  createHash("sha256")
+    .update(name)
+    .digest("hex")
+    .replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, "$1-$2-$3-$4-$5"),
+);
 
-function taggedOf(instance: Instance): Readonly<Record<string, unknown>> {
-  return readJson(markOf(instance, marks.consul));
+/** The tagged addresses that an agent adds for an IP address. */
+function byFamily<Value>(address: string, value: Value): Readonly<Record<string, Value>> {
+  const family = isIP(address);
+  return family === 0 ? {} : { [`lan_ipv${family}`]: value, [`wan_ipv${family}`]: value };
 }
 
 function metaOf(instance: Instance): Readonly<Record<string, string>> {
   return Object.fromEntries(givenMetadata(instance.declared));
 }
 
+function localityOf(instance: Instance): { readonly Locality?: { Region: string; Zone: string } } {
+  const [Region, Zone] = [factsOf(instance).region ?? "", instance.declared.zone ?? ""];
+  return Region === "" && Zone === "" ? {} : { Locality: { Region, Zone } };
+}
+
+/** With the repeated and the empty ones, unless the tags were changed through another protocol. */
+export function tagsOf(instance: Instance): readonly string[] {
+  const { tags } = effective(instance);
+  const { tagPositions } = factsOf(instance);
+  const isCurrent =
+    tags === instance.declared.tags && Math.max(-1, ...(tagPositions ?? [])) === tags.length - 1;
+  return tagPositions !== undefined && isCurrent
+    ? tagPositions.map((position) => tags[position] ?? "")
+    : tags;
+}
+
 export function serviceJson(instance: Instance) {
-  const { host, port, tags, weight, zone } = effective(instance);
-  const { id, isAtNode, tagOverride = false, warningWeight = 1, region, socketPath } = keptOf(instance);
-  const isSomewhere = zone !== null || region !== undefined;
+  const { host, port, weight } = effective(instance);
+  const facts = factsOf(instance);
+  const Address = facts.isAtNode ? "" : (facts.address ?? host);
+  const isOfAgent = isOfConsul(instance) && !facts.isExternal;
   return {
-    ID: id,
+    ID: facts.id,
     Service: instance.service,
-    Tags: tags,
-    Address: isAtNode ? "" : host,
-    TaggedAddresses: taggedOf(instance),
+    Tags: tagsOf(instance),
+    Address,
+    TaggedAddresses: {
+      ...(isOfAgent && byFamily(Address, { Address, Port: port })),
+      ...serviceAddressesOf(instance),
+    },
     Meta: metaOf(instance),
     Port: port,
-    Weights: { Passing: weight, Warning: warningWeight },
-    EnableTagOverride: tagOverride,
-    ...(isSomewhere && { Locality: { Region: region ?? "", Zone: zone ?? "" } }),
-    ...(socketPath !== undefined && { SocketPath: socketPath }),
+    Weights: { Passing: weight, Warning: facts.warningWeight ?? 1 },
+    EnableTagOverride: facts.tagOverride ?? false,
+    ...localityOf(instance),
+    ...(facts.socketPath !== undefined && { SocketPath: facts.socketPath }),
+    ...(instance.namespace !== "default" && { Namespace: instance.namespace }),
     CreateIndex: instance.incarnation,
     ModifyIndex: instance.revision,
   };
@@ -72,8 +98,8 @@ export function serviceJson(instance: Instance) {
 
 /** A service and its node as the catalog lists them: in one object. */
 export function catalogJson(
-  { Meta, ...node }: ReturnType<typeof nodeJson>,
-  { Service, CreateIndex, ModifyIndex, ...service }: Partial<ReturnType<typeof serviceJson>>,
+  { Meta, Locality: _, ...node }: ReturnType<typeof nodeJson>,
+  { Service, CreateIndex, ModifyIndex, Namespace, ...service }: Partial<ReturnType<typeof serviceJson>>,
 ) {
   const named = Object.entries(service).map(([name, value]) => [`Service${name}`, value]);
   return {
@@ -81,102 +107,92 @@ export function catalogJson(
     NodeMeta: Meta,
     ServiceName: Service,
     ...Object.fromEntries(named),
+    Namespace,
     CreateIndex,
     ModifyIndex,
   };
 }
 
 export interface CheckJson {
+  readonly Node: string;
   readonly CheckID: string;
   readonly Status: CheckStatus;
-  readonly Node: string;
+  readonly Type: string;
   readonly [field: string]: unknown;
 }
 
-/** The checks of a service. `nodeChecksJson` has those of a node. */
-export function checksJson(instance: Instance): CheckJson[] {
-  const { id } = keptOf(instance);
-  const service = { ServiceID: id, ServiceName: instance.service, ServiceTags: effective(instance).tags };
-  const maintenance = { CheckID: `_service_maintenance:${id}`, Name: "Service Maintenance Mode" };
-  return checksWith(instance, service, maintenance);
-}
+const ofNoService = { ServiceID: "", ServiceName: "", ServiceTags: [] };
+const blank = { Notes: "", Output: "", Type: "", Interval: "", Timeout: "", Definition: {} };
 
-const ofNoService = { ServiceID: "", ServiceName: "", ServiceTags: [] as readonly string[] };
+export const aliveCheckId = "serfHealth";
 
 /** Every machine that asks or registers counts as an agent that is alive. */
-export function nodeChecksJson(registry: RegistryView, node: string): CheckJson[] {
-  const own = registeredNode(registry, node);
-  const maintenance = { CheckID: "_node_maintenance", Name: "Node Maintenance Mode" };
-  const checks = own === null ? [] : checksWith(own, ofNoService, maintenance);
-  if (own !== null && keptOf(own).isExternal === true) return checks;
+export function nodeChecksJson(call: Pick<ConsulCall, "caller">, node: string): CheckJson[] {
+  const own = nodeRecord(call, node);
+  const checks = own === null ? [] : checksJson(own);
+  if (own !== null && factsOf(own).isExternal === true) return checks;
   const alive = {
-    Node: own?.id ?? node,
-    CheckID: "serfHealth",
+    Node: node,
+    CheckID: aliveCheckId,
     Name: "Serf Health Status",
     Status: "passing" as const,
-    Notes: "",
+    ...blank,
     Output: "Agent alive and reachable",
     ...ofNoService,
-    Type: "",
-    Definition: {},
     CreateIndex: 1,
     ModifyIndex: 1,
   };
   return [alive, ...checks];
 }
 
-function checksWith(
-  instance: Instance,
-  service: typeof ofNoService,
-  maintenance: { readonly CheckID: string; readonly Name: string },
-): CheckJson[] {
-  const { node, checks } = keptOf(instance);
-  const { status } = effective({ ...instance, inherited: null });
-  const results = shownResults(instance);
-  const indexes = { CreateIndex: instance.incarnation, ModifyIndex: instance.revision };
-  const shown = checks.map((check) => ({
+/** The checks of a service or a node. Whatever else keeps it from being up is shown as one more check. */
+export function checksJson(instance: Instance): CheckJson[] {
+  const { id, node } = factsOf(instance);
+  const common = {
     Node: node,
-    CheckID: check.id,
-    Name: check.name,
-    Status: results.get(check.id)?.status ?? "critical",
-    Notes: check.notes,
-    Output: results.get(check.id)?.output ?? "",
-    ...service,
-    Type: check.type,
-    Definition: {},
-    ...indexes,
-  }));
-  const isExplained = shown.some(({ Status }) => Status === "critical");
-  const more = { Node: node, Output: "", ...service, Definition: {}, ...indexes };
-  if (isInMaintenance(instance))
-    return [
-      ...shown,
-      {
-        ...more,
-        ...maintenance,
-        Status: "critical",
-        Notes: instance.override?.reason ?? "",
-        Type: "maintenance",
-      },
-    ];
-  if (status === "up" || isExplained) return shown;
-  // Its status comes from elsewhere: the program itself, or an operator.
-  const CheckID = `service:${keptOf(instance).id}`;
+    ...blank,
+    ...(isNode(instance)
+      ? ofNoService
+      : { ServiceID: id, ServiceName: instance.service, ServiceTags: tagsOf(instance) }),
+    CreateIndex: instance.incarnation,
+    ModifyIndex: instance.revision,
+  };
+  const shown = checksOf(instance).map((check) => ({ ...common, ...checkJson(instance, check) }));
+  // The checks of the node are listed beside these.
+  const alone = instance.inherited === null ? instance : { ...instance, inherited: null };
+  const status = statusOf(alone);
+  if (status === "draining") {
+    const names = isNode(instance)
+      ? { CheckID: "_node_maintenance", Name: "Node Maintenance Mode" }
+      : { CheckID: `_service_maintenance:${id}`, Name: "Service Maintenance Mode" };
+    const Notes = (instance.drain ?? instance.override)?.reason ?? "";
+    return [...shown, { ...common, ...names, Status: "critical", Notes, Type: "maintenance" }];
+  }
+  if (status === "up" || shown.some(({ Status }) => Status === "critical")) return shown;
+  const CheckID = shown.length === 0 ? `service:${id}` : `_status:${id}`;
+  const why = { Notes: `It is ${status}.`, Output: statusCause(alone) ?? "" };
   const Name = `Service '${instance.service}' check`;
-  return [...shown, { ...more, CheckID, Name, Status: "critical", Notes: `It is ${status}.`, Type: "ttl" }];
+  return [...shown, { ...common, CheckID, Name, Status: "critical", ...why, Type: "ttl" }];
 }
 
-/**
- * The ids that are unique in the list of an agent, because all machines are one here: those of other machines may have
- * their address.
- */
-export function idOnMachine(instance: Instance, machine: string): string {
-  const { id, node } = keptOf(instance);
-  return node === machine || instance.id === id ? id : `${id}@${node}`;
-}
-
-export function checkIdOnMachine(instance: Instance, check: string, machine: string): string {
-  const { id, node } = keptOf(instance);
-  const isUnique = instance.id === id && check.includes(id);
-  return node === machine || isUnique ? check : `${check}@${node}`;
+function checkJson(instance: Instance, { definition, result }: Check) {
+  const { id, definitions } = factsOf(instance);
+  const external = definitions?.find(({ check }) => check === definition.id);
+  // The checks of other protocols have ids that are unique only within their instance.
+  const isOwn = isOfConsul(instance) && definition.id !== serviceCheckId;
+  const overridden = instance.override?.status ?? "draining";
+  const forced = overridden === "up" ? "passing" : "critical";
+  return {
+    CheckID: isOwn ? definition.id : `service:${id}:${definition.id}`,
+    Name: isOwn ? definition.name : definition.name || definition.id,
+    Status: overridden === "draining" ? result.status : forced,
+    Notes: definition.notes,
+    Output: overridden === "draining" ? result.output : "set by an operator",
+    Type: definition.kind === "external" ? (external?.type ?? "") : definition.kind,
+    ...(external !== undefined && { Definition: external.definition }),
+    ...(isProbe(definition) && {
+      Interval: durationText(definition.intervalMs),
+      Timeout: durationText(definition.timeoutMs),
+    }),
+  };
 }

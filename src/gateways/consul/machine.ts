@@ -3,22 +3,26 @@
  * from stands for both. All clients behind one proxy count as one machine.
  */
 
-import { isIPv6 } from "node:net";
-import type { GatewayCall } from "../call.ts";
+import { hostOfUrl } from "../../lib/host-and-port.ts";
+import { memoize } from "../../lib/memoize.ts";
+import { isLoopback } from "../../net/ip-address.ts";
+import type { Caller } from "../../serving/contract.ts";
 
-/** An address that all members can reach. */
-export function machineOf({ exchange, member }: Pick<GatewayCall, "exchange" | "member">): string {
-  const address = (exchange.request.socket.remoteAddress ?? "").replace(/^::ffff:/, "").replace(/%.*$/, "");
-  return isLoopback(address) ? new URL(member.clientUrl).hostname.replaceAll(/[[\]]/g, "") : address;
+const isLocal = memoize(isLoopback);
+const hostOf = memoize((url) => hostOfUrl(url));
+
+/** The name of the caller's node: an address that all members can reach. */
+export function machineOf({ arrival: { address }, member }: Caller): string {
+  return isLocal(address) ? hostOf(member.clientUrl) : address;
 }
 
-/** In the address of a check, `localhost` is the machine that registers it. */
-export function seenFrom(url: URL, machine: string): URL {
-  if (isLoopback(url.hostname) && !isLoopback(machine))
-    url.hostname = isIPv6(machine) ? `[${machine}]` : machine;
-  return url;
+/** In the address of a check, `localhost` and a missing host mean the machine that registers the check. */
+export function seenFrom(host: string, machine: string): string {
+  if (["", "0.0.0.0", "::"].includes(host)) return machine;
+  return isLocal(host) && !isLocal(machine) ? machine : host;
 }
 
-function isLoopback(host: string): boolean {
-  return /^(?:localhost|127\.[\d.]+|\[?::1\]?)$/.test(host);
+/** Node names ignore case. */
+export function isSameName(left: string, right: string): boolean {
+  return left.toLowerCase() === right.toLowerCase();
 }

@@ -1,25 +1,26 @@
 /** The members of the cluster as Consul's servers, and the machine that asks as an agent. */
 
 import { json, type Answer } from "../../ports/answer.ts";
-import { answerNow, type ConsulCall } from "./call.ts";
-import { catalogJson, nodeChecksJson, nodeJson } from "./instances.ts";
-import { machineOf } from "./machine.ts";
+import { answerNow } from "./blocking.ts";
+import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
+import { shapes } from "./filter/selectors.ts";
+import { machineId, nodeChecksJson, nodeJson } from "./instances.ts";
 import { portOf, serversOf, version } from "./servers.ts";
 
 /** Programs such as Vault take their own address from it. */
 export async function self(call: ConsulCall): Promise<Answer> {
-  const { member, datacenter } = call;
-  const node = machineOf(call);
+  const { datacenter, machine: node } = call;
+  const { member } = call.caller;
   const Config = {
     Datacenter: datacenter,
     PrimaryDatacenter: datacenter,
     NodeName: node,
-    NodeID: member.clusterId,
+    NodeID: machineId(node),
     Revision: "",
     Server: true,
     Version: version,
   };
-  const servers = await serversOf(call.member);
+  const servers = await serversOf(call.caller.member);
   const Stats = {
     consul: {
       server: "true",
@@ -41,27 +42,28 @@ export async function self(call: ConsulCall): Promise<Answer> {
 
 /** Machines, not processes: each once. */
 export async function members(call: ConsulCall): Promise<Answer> {
-  const { datacenter, query } = call;
-  const names = [...new Set([machineOf(call), ...(await serversOf(call.member)).map(({ node }) => node)])];
-  const isWide = query.has("wan") && query.get("wan") !== "0";
-  const listed = names.map((name) => memberJson(call, name));
-  return answerNow(
-    call,
-    isWide ? listed.map((one) => ({ ...one, Name: `${one.Name}.${datacenter}` })) : listed,
-  );
+  const { datacenter, machine } = call;
+  const names = [...new Set([machine, ...(await serversOf(call.caller.member)).map(({ node }) => node)])];
+  const isWide = hasFlag(call, "wan");
+  const listed = names.map((name) => ({
+    ...memberJson(call, name),
+    Name: isWide ? `${name}.${datacenter}` : name,
+  }));
+  return answerNow(call, listed.filter(filterOf(call, shapes.member)));
 }
 
-function memberJson({ datacenter, member }: ConsulCall, node: string) {
-  const Tags = { acls: "0", build: version, dc: datacenter, id: member.clusterId, role: "consul", vsn: "2" };
+function memberJson({ datacenter }: ConsulCall, node: string) {
+  const Tags = { acls: "0", build: version, dc: datacenter, id: machineId(node), role: "consul", vsn: "2" };
   const protocol = { ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2 };
   const delegate = { DelegateMin: 2, DelegateMax: 5, DelegateCur: 4 };
   return { Name: node, Addr: node, Port: 8301, Tags, Status: 1, ...protocol, ...delegate };
 }
 
 /** Consul lists its servers as a service. */
-export async function consulService(call: ConsulCall, isHealth: boolean): Promise<Answer> {
-  const { member } = call;
-  const entries = (await serversOf(member)).map((server) => {
+export async function consulService(call: ConsulCall) {
+  // They have no tags.
+  const servers = call.query.has("tag") ? [] : await serversOf(call.caller.member);
+  return servers.map((server) => {
     const Node = nodeJson(call, server.node);
     const Service = {
       ID: `consul-${server.id}`,
@@ -74,26 +76,24 @@ export async function consulService(call: ConsulCall, isHealth: boolean): Promis
       CreateIndex: 1,
       ModifyIndex: 1,
     };
-    if (!isHealth) return catalogJson(Node, Service);
-    return { Node, Service, Checks: nodeChecksJson(member.registry, server.node) };
+    return { Node, Service, Checks: nodeChecksJson(call, server.node) };
   });
-  return answerNow(call, entries);
 }
 
 export async function leader(call: ConsulCall): Promise<Answer> {
-  const found = (await serversOf(call.member)).find(({ isLeader }) => isLeader);
+  const found = (await serversOf(call.caller.member)).find(({ isLeader }) => isLeader);
   return json(200, found?.address ?? "");
 }
 
 export async function peers(call: ConsulCall): Promise<Answer> {
   return json(
     200,
-    (await serversOf(call.member)).map(({ address }) => address),
+    (await serversOf(call.caller.member)).map(({ address }) => address),
   );
 }
 
 export async function raftConfiguration(call: ConsulCall): Promise<Answer> {
-  const Servers = (await serversOf(call.member)).map(({ id, node, address, isLeader, isVoter }) => ({
+  const Servers = (await serversOf(call.caller.member)).map(({ id, node, address, isLeader, isVoter }) => ({
     ID: id,
     Node: node,
     Address: address,
@@ -105,10 +105,10 @@ export async function raftConfiguration(call: ConsulCall): Promise<Answer> {
 }
 
 export async function autopilotHealth(call: ConsulCall): Promise<Answer> {
-  const { peers: views, failuresTolerated } = await call.member.cluster();
+  const { peers: views, failuresTolerated } = await call.caller.member.cluster();
   const isAlive = (id: string): boolean =>
-    id === call.member.id || (views.find((view) => view.id === id)?.reachable ?? false);
-  const Servers = (await serversOf(call.member)).map(({ id, node, address, isLeader, isVoter }) => ({
+    id === call.caller.member.id || (views.find((view) => view.id === id)?.reachable ?? false);
+  const Servers = (await serversOf(call.caller.member)).map(({ id, node, address, isLeader, isVoter }) => ({
     ID: id,
     Name: node,
     Address: address,
@@ -118,6 +118,6 @@ export async function autopilotHealth(call: ConsulCall): Promise<Answer> {
     Healthy: isAlive(id),
     Voter: isVoter,
   }));
-  const Healthy = call.member.leader() !== null && Servers.every((server) => server.Healthy);
+  const Healthy = call.caller.member.leader() !== null && Servers.every((server) => server.Healthy);
   return json(Healthy ? 200 : 429, { Healthy, FailureTolerance: failuresTolerated, Servers });
 }

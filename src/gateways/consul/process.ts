@@ -29,7 +29,7 @@ export function agentHost(): Answer {
 }
 
 /** The few that mean the same here. Our own are at `/metrics` of the HTTP API, for Prometheus. */
-export async function agentMetrics({ member, query }: ConsulCall): Promise<Answer> {
+export async function agentMetrics({ caller: { member }, query }: ConsulCall): Promise<Answer> {
   if (query.get("format") === "prometheus")
     return text(415, "Prometheus finds the metrics of this member at /metrics of its HTTP API (--listen).");
   const { appliedIndex, lastIndex } = (await member.cluster()).raft;

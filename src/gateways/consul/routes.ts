@@ -12,7 +12,7 @@ import type { Handler } from "./call.ts";
 
 // Loaded by the first request.
 const agent = () => import("./agent.ts");
-const checks = () => import("./agent-checks.ts");
+const agentReads = () => import("./agent-reads.ts");
 const catalog = () => import("./catalog.ts");
 const members = () => import("./members.ts");
 const ownProcess = () => import("./process.ts");
@@ -24,48 +24,49 @@ const sessions = () => import("./keys/sessions.ts");
 type Entry = readonly [method: Method, path: string, policy: Policy, load: () => Promise<Handler>];
 
 const {
-  keepInstances,
-  writeInstances,
+  keepInstance,
+  writeInstance,
   inspectMember,
   listServices,
   readService,
+  operateService,
   readKeys,
   writeKeys,
   keepKeys,
 } = policies;
-const readOne = { ...readService, scope: "services in body" } as const;
-const operate = { ...policies.operateService, scope: "services in body" } as const;
+/** Each operation of a transaction needs its own right. */
+const transactKeys = { ...writeKeys, right: "any" } as const;
 
 const entries: readonly Entry[] = [
-  ["PUT", "agent/service/register", writeInstances, async () => (await agent()).register],
-  ["PUT", "agent/service/deregister/{id*}", keepInstances, async () => (await agent()).deregister],
-  ["PUT", "agent/service/maintenance/{id*}", operate, async () => (await agent()).setMaintenance],
+  ["PUT", "agent/service/register", writeInstance, async () => (await agent()).register],
+  ["PUT", "agent/service/deregister/{id*}", keepInstance, async () => (await agent()).deregister],
+  ["PUT", "agent/service/maintenance/{id*}", operateService, async () => (await agent()).setMaintenance],
   ["PUT", "agent/maintenance", policies.operateCluster, async () => (await agent()).setNodeMaintenance],
-  ["PUT", "agent/check/register", writeInstances, async () => (await checks()).registerCheck],
-  ["PUT", "agent/check/deregister/{check*}", keepInstances, async () => (await checks()).deregisterCheck],
-  ["PUT", "agent/check/pass/{check*}", keepInstances, async () => (await checks()).pass],
-  ["PUT", "agent/check/warn/{check*}", keepInstances, async () => (await checks()).warn],
-  ["PUT", "agent/check/fail/{check*}", keepInstances, async () => (await checks()).fail],
-  ["PUT", "agent/check/update/{check*}", keepInstances, async () => (await checks()).updateCheck],
+  ["PUT", "agent/check/register", writeInstance, async () => (await agent()).registerCheck],
+  ["PUT", "agent/check/deregister/{check*}", keepInstance, async () => (await agent()).deregisterCheck],
+  ["PUT", "agent/check/pass/{check*}", keepInstance, async () => (await agent()).pass],
+  ["PUT", "agent/check/warn/{check*}", keepInstance, async () => (await agent()).warn],
+  ["PUT", "agent/check/fail/{check*}", keepInstance, async () => (await agent()).fail],
+  ["PUT", "agent/check/update/{check*}", keepInstance, async () => (await agent()).updateCheck],
 
   ["GET", "agent/self", inspectMember, async () => (await members()).self],
   ["GET", "agent/members", inspectMember, async () => (await members()).members],
   ["GET", "agent/version", inspectMember, async () => (await ownProcess()).agentVersion],
   ["GET", "agent/host", inspectMember, async () => (await ownProcess()).agentHost],
   ["GET", "agent/metrics", inspectMember, async () => (await ownProcess()).agentMetrics],
-  ["GET", "agent/service/{id*}", readOne, async () => (await catalog()).agentService],
-  ["GET", "agent/services", listServices, async () => (await catalog()).agentServices],
-  ["GET", "agent/checks", listServices, async () => (await catalog()).agentChecks],
-  ["GET", "agent/health/service/id/{id*}", readOne, async () => (await catalog()).agentHealthById],
+  ["GET", "agent/service/{id*}", readService, async () => (await agentReads()).agentService],
+  ["GET", "agent/services", listServices, async () => (await agentReads()).agentServices],
+  ["GET", "agent/checks", listServices, async () => (await agentReads()).agentChecks],
+  ["GET", "agent/health/service/id/{id*}", readService, async () => (await agentReads()).agentHealthById],
   [
     "GET",
     "agent/health/service/name/{service*}",
     readService,
-    async () => (await catalog()).agentHealthByName,
+    async () => (await agentReads()).agentHealthByName,
   ],
 
-  ["PUT", "catalog/register", writeInstances, async () => (await external()).registerInCatalog],
-  ["PUT", "catalog/deregister", keepInstances, async () => (await external()).deregisterInCatalog],
+  ["PUT", "catalog/register", writeInstance, async () => (await external()).registerInCatalog],
+  ["PUT", "catalog/deregister", keepInstance, async () => (await external()).deregisterInCatalog],
   ["GET", "catalog/datacenters", inspectMember, async () => (await catalog()).datacenters],
   ["GET", "catalog/nodes", listServices, async () => (await catalog()).nodes],
   ["GET", "catalog/node/{node*}", listServices, async () => (await catalog()).catalogNode],
@@ -93,7 +94,7 @@ const entries: readonly Entry[] = [
   ["GET", "kv/{key*}", readKeys, async () => (await keys()).readKeys],
   ["PUT", "kv/{key*}", writeKeys, async () => (await keys()).putKey],
   ["DELETE", "kv/{key*}", keepKeys, async () => (await keys()).deleteKey],
-  ["PUT", "txn", writeKeys, async () => (await import("./keys/transaction.ts")).transact],
+  ["PUT", "txn", transactKeys, async () => (await import("./keys/transaction.ts")).transact],
   ["PUT", "session/create", writeKeys, async () => (await sessions()).createSession],
   ["PUT", "session/renew/{id}", keepKeys, async () => (await sessions()).renewSession],
   ["PUT", "session/destroy/{id}", keepKeys, async () => (await sessions()).destroySession],
@@ -102,16 +103,16 @@ const entries: readonly Entry[] = [
   ["GET", "session/node/{node}", readKeys, async () => (await sessions()).sessionsOnNode],
 ];
 
-const noAccessLists = [401, "ACL support disabled"] as const;
+const noAcls = [401, "ACL support disabled"] as const;
 const noMesh = [500, "Connect must be enabled in order to use this endpoint"] as const;
 const noAgent = [404, `The members are one cluster, without agents. See ${rollcall} member`] as const;
 /**
- * Parts of Consul that are missing here, and what clients are told. For access lists and the mesh it is the error of a
+ * Parts of Consul that are missing here, and what clients are told. For ACLs and the mesh it is the error of a
  * Consul that is set up without them, which clients know.
  */
 const missing = {
-  "acl/{rest*}": noAccessLists,
-  "agent/token/{rest*}": noAccessLists,
+  "acl/{rest*}": noAcls,
+  "agent/token/{rest*}": noAcls,
   "connect/{rest*}": noMesh,
   "agent/connect/{rest*}": noMesh,
   "agent/join/{rest*}": noAgent,

@@ -1,16 +1,17 @@
 /** Changes of keys. Each verb decides by the present key, as Consul does. */
 
-import { submit } from "../../../serving/submit.ts";
+import type { Caller } from "../../../serving/contract.ts";
+import { keyResource } from "../../../serving/key-resources.ts";
+import { timeouts } from "../../../serving/timeouts.ts";
 import { RollcallError } from "../../../lib/errors.ts";
 import { keyRoots, type Comparison, type Operation } from "../../../keyspace/model.ts";
 import { describedInstance } from "../../keys/described-instance.ts";
 import { stillDrained } from "../../keys/drained-providers.ts";
 import { compareText } from "../../../lib/names.ts";
-import { awaitLevel, type GatewayCall } from "../../call.ts";
-import { fromIndex } from "../call.ts";
+import { fromIndex } from "../blocking.ts";
 import { entriesOf, entryOf, keysIn, nameText, packContent, type Content, type Entry } from "./entry.ts";
 import { isDelayed } from "./lock-delay.ts";
-import { lockDelayOf } from "./sessions.ts";
+import { sessionDataOf } from "./session-data.ts";
 
 /** The names are those of https://developer.hashicorp.com/consul/api-docs/txn#kv-operations */
 export const verbs = [
@@ -55,17 +56,19 @@ export interface ChangeResult {
 const pending = -1;
 
 /** Decides on the present state, and writes only if no key that mattered has changed meanwhile. */
-export async function changeKeys(call: GatewayCall, changes: readonly Change[]): Promise<ChangeResult> {
-  const { options } = call;
-  const endsAtMs = performance.now() + options.timeoutMs;
-  await awaitLevel(call, "linearizable");
+export async function changeKeys(caller: Caller, changes: readonly Change[]): Promise<ChangeResult> {
+  const endsAtMs = performance.now() + timeouts.writeMsDefault;
+  for (const change of changes) checkRight(caller, change);
+  // The comparisons of a write show whether this member's state was current. Any other outcome must ask the leader.
+  let isCurrent = !changes.every(({ verb }) => ["set", "cas", "delete", "delete-cas"].includes(verb));
+  if (isCurrent) await caller.read({ consistency: "linearizable" });
   while (performance.now() < endsAtMs) {
-    const draft = new Draft(call);
+    const draft = new Draft(caller);
     const shown: (readonly Entry[])[] = [];
     const success: Operation[] = [];
     const refused: { position: number; why: RollcallError }[] = [];
     for (const [position, change] of changes.entries()) {
-      const decision = decide(call, change, draft.key(change.name));
+      const decision = decide(caller, change, change.verb.endsWith("-tree") ? null : draft.key(change.name));
       if (decision instanceof RollcallError) {
         refused.push({ position, why: decision });
         continue;
@@ -74,23 +77,41 @@ export async function changeKeys(call: GatewayCall, changes: readonly Change[]):
       success.push(...decision.operations);
       shown.push(draft.shown(change));
     }
-    if (refused.length > 0 || success.length === 0) return { refused, shown };
-    const compare = [...new Set(changes.map(({ name }) => name))].map((name): Comparison => ({
+    if (refused.length > 0 || success.length === 0) {
+      if (isCurrent) return { refused, shown };
+      await caller.read({ consistency: "linearizable" });
+      isCurrent = true;
+      continue;
+    }
+    const single = changes.filter(({ verb }) => !verb.endsWith("-tree"));
+    const compare = [...new Set(single.map(({ name }) => name))].map((name): Comparison => ({
       name: keyRoots.consul + name,
       target: "modRevision",
       is: "=",
-      value: find(call, name)?.modRevision ?? 0,
+      value: find(caller, name)?.modRevision ?? 0,
     }));
     // This member has applied the transaction, so the next attempt sees the new state.
-    const { succeeded, revision } = await submit(call, {
+    const { succeeded, revision } = await caller.write({
       kind: "transaction",
       compare,
       success,
       failure: [],
     });
     if (succeeded) return { refused, shown: shown.map((entries) => entries.map(at(revision))) };
+    isCurrent = true;
   }
-  throw new RollcallError("overloaded", "The key changes all the time. Try again.", { retryAfterMs: 1_000 });
+  throw new RollcallError("overloaded", "The key was modified concurrently. Try again.", {
+    retryAfterMs: 1_000,
+  });
+}
+
+/** Also for changes that turn out to write nothing. `get-tree` leaves out the keys that the token does not cover. */
+function checkRight(caller: Caller, { verb, name }: Change): void {
+  const resource = keyResource(keyRoots.consul + name)!;
+  if (!/^(?:get|check)/.test(verb)) return caller.must("write", resource);
+  if (verb === "get-tree" && (caller.rights.has("read", "keys") || caller.rights.has("write", "keys")))
+    return;
+  if (!caller.rights.may("write", resource)) caller.must("read", resource);
 }
 
 function at(revision: number): (entry: Entry) => Entry {
@@ -104,18 +125,18 @@ function at(revision: number): (entry: Entry) => Entry {
 
 /** The keys as the changes before have left them, which are not written yet. */
 class Draft {
-  readonly #call: GatewayCall;
+  readonly #caller: Caller;
   readonly #changed = new Map<string, Entry | null>();
   readonly #removedTrees: string[] = [];
 
-  constructor(call: GatewayCall) {
-    this.#call = call;
+  constructor(caller: Caller) {
+    this.#caller = caller;
   }
 
   key(name: string): Entry | null {
     const changed = this.#changed.get(name);
     if (changed !== undefined) return changed;
-    return this.#removedTrees.some((prefix) => name.startsWith(prefix)) ? null : find(this.#call, name);
+    return this.#removedTrees.some((prefix) => name.startsWith(prefix)) ? null : find(this.#caller, name);
   }
 
   note({ verb, name }: Change, after: Entry | null): void {
@@ -129,7 +150,7 @@ class Draft {
   /** Written keys are returned without their values. */
   shown({ verb, name }: Change): readonly Entry[] {
     if (verb === "get-tree") {
-      const { registry } = this.#call.member;
+      const { registry } = this.#caller;
       const names = entriesOf(keysIn(registry, treeOf(name))).map((entry) => entry.name);
       const added = [...this.#changed.keys()].filter((changed) => changed.startsWith(name));
       const all = [...new Set([...names, ...added])].toSorted(compareText);
@@ -158,33 +179,38 @@ export function revisionOf(index: number): number {
   return index === 1 ? -2 : fromIndex(index);
 }
 
-export function find({ member }: Pick<GatewayCall, "member">, name: string): Entry | null {
-  const key = member.registry.key(keyRoots.consul + name);
+function find({ registry }: Caller, name: string): Entry | null {
+  const key = registry.key(keyRoots.consul + name);
   return key === null ? null : entryOf(key);
 }
 
-function decide(call: GatewayCall, change: Change, present: Entry | null): Decision {
+function decide(caller: Caller, change: Change, present: Entry | null): Decision {
   const { verb, revision, session } = change;
   const unchanged = { operations: [], after: present };
   switch (verb) {
     case "set":
-      return write(call, change, present);
+      return write(caller, change, present);
     case "cas":
       return revision === (present?.modRevision ?? 0)
-        ? write(call, change, present)
+        ? write(caller, change, present)
         : refusal(change, "has changed");
     case "lock": {
       if (session === "") return new RollcallError("unavailable", "missing session");
-      const lockDelayMs = lockDelayOf(call, session);
-      if (lockDelayMs === null) return new RollcallError("unavailable", `invalid session "${session}"`);
-      if (present?.session === session) return write(call, change, present, { lockDelayMs });
+      const lease = caller.registry.lease(keyRoots.consul + session);
+      if (lease === null) return new RollcallError("unavailable", `invalid session "${session}"`);
+      const { lockDelayMs } = sessionDataOf(lease);
+      if (present?.session === session) return write(caller, change, present, { lockDelayMs });
       if (present !== null && (present.session !== "" || isDelayed(present)))
         return refusal(change, "is locked already");
-      return write(call, change, present, { session, lockDelayMs, lockIndex: (present?.lockIndex ?? 0) + 1 });
+      return write(caller, change, present, {
+        session,
+        lockDelayMs,
+        lockIndex: (present?.lockIndex ?? 0) + 1,
+      });
     }
     case "unlock":
       return session !== "" && present?.session === session
-        ? write(call, change, present, { session: "", lockDelayMs: 0 })
+        ? write(caller, change, present, { session: "", lockDelayMs: 0 })
         : refusal(change, "is not locked by this session");
     case "delete-cas":
       if (present !== null && present.modRevision !== revision) return refusal(change, "has changed");
@@ -212,7 +238,7 @@ function refusal({ name }: Change, why: string): RollcallError {
 }
 
 function write(
-  { member: { registry } }: Pick<GatewayCall, "member">,
+  { registry }: Caller,
   { name, value, flags }: Change,
   present: Entry | null,
   changes: Partial<Content & Pick<Entry, "session">> = {},

@@ -7,7 +7,7 @@ import { RollcallError } from "../../../lib/errors.ts";
 import { keyRoots, type Key, type KeyRange } from "../../../keyspace/model.ts";
 import type { MachineView } from "../../../machine/view.ts";
 import { readKeys, shownService } from "../../keys/consumer-keys.ts";
-import { toIndex } from "../call.ts";
+import { toIndex } from "../blocking.ts";
 
 export interface Entry {
   readonly name: string;
@@ -40,7 +40,9 @@ export function packContent({ flags, lockIndex, lockDelayMs, value }: Content): 
 }
 
 export function entryOf({ name, createRevision, modRevision, lease, value }: Key): Entry {
-  const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
+  const stored = Buffer.from(value.buffer, value.byteOffset, value.length);
+  // Too short for a head, so it was not written by this gateway.
+  const bytes = stored.length < headBytes ? Buffer.concat([Buffer.alloc(headBytes), stored]) : stored;
   return {
     name: name.slice(keyRoots.consul.length),
     createRevision,
@@ -74,7 +76,7 @@ const answerBytesMax = 32 * 1024 * 1024;
 export function entriesOf(keys: readonly Key[]): readonly Entry[] {
   const bytes = keys.reduce((sum, { value }) => sum + value.length, 0);
   if (bytes <= answerBytesMax) return keys.map(entryOf);
-  throw new RollcallError("too_large", `These keys take ${bytes} bytes. Ask for fewer.`);
+  throw new RollcallError("too_large", `These keys take ${bytes} bytes. Ask for a longer prefix.`);
 }
 
 export function nameText(name: string): string {

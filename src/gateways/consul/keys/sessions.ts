@@ -2,30 +2,26 @@
 
 import { createHash, randomUUID } from "node:crypto";
 import { z } from "zod";
+import { keyRoots, type Lease } from "../../../keyspace/model.ts";
+import type { LeaseState } from "../../../keyspace/view.ts";
+import { RollcallError } from "../../../lib/errors.ts";
 import { json, type Answer } from "../../../ports/answer.ts";
 import { optionalBody } from "../../../ports/body.ts";
-import { submit } from "../../../serving/submit.ts";
-import { RollcallError } from "../../../lib/errors.ts";
-import { keyRoots, type Lease } from "../../../keyspace/model.ts";
 import { registryLimits } from "../../../registry/limits.ts";
-import type { GatewayCall } from "../../call.ts";
-import { queryHeaders, waitUntil, type ConsulCall } from "../call.ts";
-import { isSameName, nodeNamed } from "../catalog.ts";
-import { durationMs } from "../duration.ts";
+import { preview } from "../../../serving/input/invalid.ts";
+import { queryHeaders, waitUntil } from "../blocking.ts";
+import type { ConsulCall } from "../call.ts";
 import { durationField, fields, textField } from "../fields.ts";
-import { machineOf } from "../machine.ts";
+import { durationMs } from "../go-values.ts";
+import { aliveCheckId } from "../instances.ts";
+import { nodeNamed } from "../lookup.ts";
+import { isSameName } from "../machine.ts";
+import { failingCheck, sessionDataOf, type SessionData } from "./session-data.ts";
 
-/** The client's own fields, which are returned unchanged. */
-interface SessionData {
-  readonly name: string;
-  readonly ttl: string;
-  readonly lockDelayMs: number;
-  /** Earlier releases kept none. */
-  readonly node?: string;
-}
-
+const lockDelayMsDefault = 15_000;
 const lockDelayMsMax = 60_000;
 
+const ids = z.array(z.string()).nullish();
 const sessionBody = optionalBody(
   fields({
     Name: textField,
@@ -33,96 +29,123 @@ const sessionBody = optionalBody(
     TTL: durationField,
     LockDelay: durationField,
     Behavior: z.enum(["", "release", "delete"]).nullish(),
+    Checks: ids,
+    NodeChecks: ids,
+    ServiceChecks: z.array(fields({ ID: z.string() })).nullish(),
   }),
   { mediaTypes: [] },
 );
 
 export async function createSession(call: ConsulCall): Promise<Answer> {
   const given = await sessionBody.read(call.exchange, call.arrival);
-  const node = nodeNamed(call, given.Node || machineOf(call));
-  if (node === undefined)
-    throw new RollcallError("unavailable", `Missing node registration: there is no node "${given.Node}"`);
-  const id = randomUUID();
-  const { LockDelay: delay } = given;
+  const { LockDelay: delay, Checks, NodeChecks, ServiceChecks } = given;
+  const nodeChecks = Checks || NodeChecks ? [...(NodeChecks ?? []), ...(Checks ?? [])] : undefined;
+  const serviceChecks = ServiceChecks?.map(({ ID }) => ID);
+  const hasChecks = [...(nodeChecks ?? []), ...(serviceChecks ?? [])].some((id) => id !== aliveCheckId);
+  // The node or the checks may have been registered at another member a moment ago.
+  if (hasChecks || given.Node !== "") await call.caller.read({ consistency: "linearizable" });
+  const node = nodeNamed(call, given.Node || call.machine);
+  if (node === null)
+    throw new RollcallError(
+      "unavailable",
+      `Missing node registration: there is no node ${preview(given.Node)}`,
+    );
   // As in Consul, a small number means seconds, and a large one nanoseconds.
   const isSeconds = typeof delay === "number" && delay < 1_000;
-  const lockDelayMs = isSeconds ? delay * 1_000 : durationMs(delay, "/LockDelay");
+  const lockDelayMs = isSeconds ? Math.round(delay * 1_000) : durationMs(delay, "/LockDelay");
   const data: SessionData = {
     name: given.Name,
     ttl: String(given.TTL),
-    lockDelayMs: Math.min(Math.max(lockDelayMs ?? 15_000, 0), lockDelayMsMax),
+    lockDelayMs: Math.min(Math.max(lockDelayMs ?? lockDelayMsDefault, 0), lockDelayMsMax),
     node,
+    nodeChecks,
+    serviceChecks,
+    ...(hasChecks && { namespace: call.namespace }),
   };
-  await submit(call, {
+  const failing = failingCheck(call.caller, data);
+  if (failing !== null) throw new RollcallError("unavailable", failing);
+  const id = randomUUID();
+  await call.caller.write({
     kind: "grantLease",
     id: keyRoots.consul + id,
     ttlMs: leaseMs(data.ttl),
     atEnd: given.Behavior === "delete" ? "delete" : "release",
     data: Buffer.from(JSON.stringify(data)),
   });
+  // A check may have failed meanwhile, before the leader's job could know the session.
+  if (failingCheck(call.caller, data) !== null)
+    await call.caller.attempt({ kind: "revokeLease", id: keyRoots.consul + id });
   return json(200, { ID: id });
 }
 
 /** Consul ends a session after twice its TTL, and clients rely on it: some renew it only once in a TTL. */
 function leaseMs(ttl: string): number {
   const { ttlMsMin, ttlMsMax } = registryLimits;
-  return Math.min(Math.max(2 * (durationMs(ttl, "/TTL") ?? ttlMsMax), ttlMsMin), ttlMsMax);
+  return Math.min(Math.max(2 * (durationMs(ttl, "/TTL") || ttlMsMax), ttlMsMin), ttlMsMax);
 }
 
-export async function renewSession(call: GatewayCall): Promise<Answer> {
-  const id = idIn(call);
-  const { member, options } = call;
-  const renewed = await member.renewLease(keyRoots.consul + id, options.timeoutMs);
+export async function renewSession(call: ConsulCall): Promise<Answer> {
+  const { caller, names } = call;
+  const renewed = await caller.renewLease(leaseIdIn(call));
   if (!renewed.ok && renewed.code !== "not_found")
     throw new RollcallError(renewed.code, renewed.detail, { outcome: renewed.outcome });
-  const lease = member.registry.lease(keyRoots.consul + id);
-  if (!renewed.ok || lease === null) throw new RollcallError("not_found", `Session id '${id}' not found`);
+  const lease = caller.registry.lease(leaseIdIn(call));
+  if (!renewed.ok || lease === null)
+    throw new RollcallError("not_found", `Session id '${names["id"]}' not found`);
   return json(200, [sessionJson(lease)]);
 }
 
-export async function destroySession(call: GatewayCall): Promise<Answer> {
-  await submit(call, { kind: "revokeLease", id: keyRoots.consul + idIn(call) }).catch((error: unknown) => {
+export async function destroySession(call: ConsulCall): Promise<Answer> {
+  await call.caller.write({ kind: "revokeLease", id: leaseIdIn(call) }).catch((error: unknown) => {
     if (!(error instanceof RollcallError && error.code === "not_found")) throw error;
   });
   return json(200, true);
 }
 
 export function sessionInfo(call: ConsulCall): Promise<Answer> {
-  const id = keyRoots.consul + idIn(call);
-  return answerSessions(call, (lease) => lease.id === id);
+  return answerSessions(call, () => [call.caller.registry.lease(leaseIdIn(call)) ?? []].flat());
 }
 
 export function listSessions(call: ConsulCall): Promise<Answer> {
-  return answerSessions(call, () => true);
+  return answerSessions(call, () => sessionsFor(call));
 }
 
 export function sessionsOnNode(call: ConsulCall): Promise<Answer> {
   const { node = "" } = call.names;
-  return answerSessions(call, (lease) => isSameName(sessionJson(lease).Node, node));
+  return answerSessions(call, () =>
+    sessionsFor(call).filter((lease) => isSameName(sessionJson(lease).Node, node)),
+  );
+}
+
+/** A token that may not read all keys sees only its own sessions. */
+function sessionsFor({ caller }: ConsulCall): readonly LeaseState[] {
+  const all = caller.registry.leases(keyRoots.consul);
+  const seesAll = caller.rights.sees({ kind: "keys", namespace: null, name: "" });
+  return seesAll ? all : all.filter(({ owner }) => owner === caller.name);
 }
 
 /** Sessions come and go without a revision. */
 const lookEveryMs = 500;
 
 /** The index stands for the ids in the list. So it changes with each session that comes or goes. */
-async function answerSessions(call: ConsulCall, isMeant: (lease: Lease) => boolean): Promise<Answer> {
-  const listed = (): readonly Lease[] => call.member.registry.leases(keyRoots.consul).filter(isMeant);
+async function answerSessions(call: ConsulCall, listed: () => readonly Lease[]): Promise<Answer> {
   const index = (): string => {
     const hash = createHash("sha256").update(JSON.stringify(listed().map(({ id }) => id)));
     return String(1 + hash.digest().readUIntBE(0, 6));
   };
   const seen = call.query.get("index") ?? "";
-  if (!["", "0"].includes(seen)) await waitUntil(call, ["others"], () => index() !== seen, lookEveryMs);
-  const headers = { ...queryHeaders(call, 0), "X-Consul-Index": index() };
-  return json(200, listed().map(sessionJson), headers);
+  if (!["", "0"].includes(seen)) await waitUntil(call, [], () => index() !== seen, lookEveryMs);
+  const sessions = listed();
+  if (sessions.length === 0) call.caller.confirmAbsence();
+  return json(200, sessions.map(sessionJson), { ...queryHeaders(call, 0), "X-Consul-Index": index() });
 }
 
-function idIn({ names }: GatewayCall): string {
-  return Buffer.from(names["id"] ?? "").toString("latin1");
+function leaseIdIn({ names }: ConsulCall): string {
+  return keyRoots.consul + Buffer.from(names["id"] ?? "").toString("latin1");
 }
 
 function sessionJson(lease: Lease) {
-  const { name, ttl, lockDelayMs, node = "rollcall" } = dataOf(lease);
+  const { name, ttl, lockDelayMs, node, nodeChecks = [aliveCheckId], serviceChecks } = sessionDataOf(lease);
   return {
     ID: lease.id.slice(keyRoots.consul.length),
     Name: name,
@@ -130,19 +153,9 @@ function sessionJson(lease: Lease) {
     LockDelay: lockDelayMs * 1e6,
     Behavior: lease.atEnd,
     TTL: ttl,
-    NodeChecks: ["serfHealth"],
-    ServiceChecks: null,
+    NodeChecks: nodeChecks,
+    ServiceChecks: serviceChecks?.map((ID) => ({ ID, Namespace: "" })) ?? null,
     CreateIndex: 1,
     ModifyIndex: 1,
   };
-}
-
-function dataOf({ data }: Lease): SessionData {
-  return JSON.parse(Buffer.from(data).toString()) as SessionData;
-}
-
-/** Null if there is no such session. */
-export function lockDelayOf({ member }: GatewayCall, session: string): number | null {
-  const lease = member.registry.lease(keyRoots.consul + session);
-  return lease === null ? null : dataOf(lease).lockDelayMs;
 }

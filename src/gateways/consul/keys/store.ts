@@ -9,26 +9,30 @@ import { keyRoots, type Key, type KeyRange } from "../../../keyspace/model.ts";
 import type { MachineView } from "../../../machine/view.ts";
 import { changesForConsumers } from "../../keys/consumer-keys.ts";
 import { holdForKeys } from "../../keys/hold-for-keys.ts";
-import type { GatewayCall } from "../../call.ts";
-import { hasFlag, queryHeaders, seenRevision, waitMsOf } from "../call.ts";
+import { queryHeaders, reaches, seenRevision, waitMsOf } from "../blocking.ts";
+import { hasFlag, type ConsulCall } from "../call.ts";
 import { changeKeys, revisionOf, treeOf, type Change } from "./change.ts";
 import { entriesOf, entryJson, keysIn, nameText } from "./entry.ts";
 
 /** As in Consul. */
 const valueBytesMax = 512 * 1024;
 
-export async function readKeys(call: GatewayCall): Promise<Answer> {
+export async function readKeys(call: ConsulCall): Promise<Answer> {
   const isList = hasFlag(call, "keys");
   const name = nameIn(call);
   if (name === "" && !isList && !hasFlag(call, "recurse")) throw wrong("key", "is missing from the path");
-  const range = isList || hasFlag(call, "recurse") ? treeOf(name) : { name: keyRoots.consul + name };
+  const range: KeyRange =
+    isList || hasFlag(call, "recurse") ? treeOf(name) : { name: keyRoots.consul + name };
   const headers = queryHeaders(call, await revisionAfter(call, range));
-  const keys = keysIn(call.member.registry, range);
+  const keys = keysIn(call.caller.registry, range);
+  if (keys.length === 0) call.caller.confirmAbsence();
   if (keys.length === 0 && isList && name === "") return json(200, [], headers);
   if (keys.length === 0) return { kind: "whole", status: 404, headers, content: null };
-  if (isList) return json(200, folders(keys, range.name, call.query.get("separator") ?? ""), headers);
+  // Consul accepts the misspelling too.
+  const separator = call.query.get("separator") ?? call.query.get("seperator") ?? "";
+  if (isList) return json(200, folders(keys, range.name, separator), headers);
   const entries = entriesOf(keys);
-  if (!hasFlag(call, "raw")) return json(200, entries.map(entryJson), headers);
+  if (!hasFlag(call, "raw") || range.end !== undefined) return json(200, entries.map(entryJson), headers);
   const content = { mediaType: "application/octet-stream", body: entries[0]!.value };
   return { kind: "whole", status: 200, headers, content };
 }
@@ -38,18 +42,20 @@ export async function readKeys(call: GatewayCall): Promise<Answer> {
  * key, because libkv sends it back in `cas`. Otherwise the answer has all changes up to the revision, which stays
  * the same after a wait in vain.
  */
-async function revisionAfter(call: GatewayCall, range: KeyRange): Promise<number> {
-  const { member } = call;
+async function revisionAfter(call: ConsulCall, range: KeyRange): Promise<number> {
+  const { caller } = call;
   const keyRevision = (): number | null =>
-    range.end === undefined ? (member.registry.key(range.name)?.modRevision ?? null) : null;
+    range.end === undefined ? (caller.registry.key(range.name)?.modRevision ?? null) : null;
   const seen = seenRevision(call);
+  const isWaiting =
+    seen !== null && (await reaches(call, ["others"], () => caller.registry.revision >= seen));
   const revision = keyRevision();
-  if (seen === null) return revision ?? member.registry.revision;
-  const after = Math.max(seen, member.registry.revision);
+  if (!isWaiting) return revision ?? caller.registry.revision;
+  const after = Math.max(seen, caller.registry.revision);
   const hasChanged =
-    (revision === null ? hasChangedSince(member.registry, range, seen) : revision > seen) ||
+    (revision === null ? hasChangedSince(caller.registry, range, seen) : revision > seen) ||
     (await holdForKeys(call, [range], { after, waitMs: waitMsOf(call) }));
-  return keyRevision() ?? (hasChanged ? member.registry.revision : seen);
+  return keyRevision() ?? (hasChanged ? caller.registry.revision : seen);
 }
 
 /** Without the events, the client may have missed a deletion. */
@@ -73,9 +79,10 @@ function folders(keys: readonly Key[], prefix: string, separator: string): strin
   return [...new Set(names)];
 }
 
-export async function putKey(call: GatewayCall): Promise<Answer> {
+export async function putKey(call: ConsulCall): Promise<Answer> {
   const { exchange, query, arrival } = call;
   const value = await readBytes(exchange, { bytesMax: valueBytesMax, ...arrival });
+  refuseTogether(call, ["cas", "acquire", "release"]);
   const session = query.get("acquire") ?? query.get("release") ?? "";
   const verb = query.has("acquire")
     ? "lock"
@@ -87,12 +94,18 @@ export async function putKey(call: GatewayCall): Promise<Answer> {
   return change(call, { verb, value, session });
 }
 
-export function deleteKey(call: GatewayCall): Promise<Answer> {
+export function deleteKey(call: ConsulCall): Promise<Answer> {
+  refuseTogether(call, ["recurse", "cas"]);
   const isTree = hasFlag(call, "recurse");
   return change(call, { verb: isTree ? "delete-tree" : call.query.has("cas") ? "delete-cas" : "delete" });
 }
 
-async function change(call: GatewayCall, given: Pick<Change, "verb"> & Partial<Change>): Promise<Answer> {
+function refuseTogether({ query }: ConsulCall, parameters: readonly string[]): void {
+  const [first, second] = parameters.filter((name) => query.has(name));
+  if (second !== undefined) throw wrong(second, `cannot be used with ${first}: Conflicting flags`);
+}
+
+async function change(call: ConsulCall, given: Pick<Change, "verb"> & Partial<Change>): Promise<Answer> {
   const { query } = call;
   const name = nameIn(call);
   if (name === "" && given.verb !== "delete-tree") throw wrong("key", "is missing from the path");
@@ -107,7 +120,7 @@ async function change(call: GatewayCall, given: Pick<Change, "verb"> & Partial<C
     revision: revisionOf(index),
     session: "",
   };
-  const [refusal] = (await changeKeys(call, [{ ...defaults, ...given }])).refused;
+  const [refusal] = (await changeKeys(call.caller, [{ ...defaults, ...given }])).refused;
   if (refusal?.why.code === "unavailable") throw refusal.why;
   return json(200, refusal === undefined);
 }
@@ -116,7 +129,7 @@ export function isFlags(text: string): boolean {
   return /^\d{1,20}$/.test(text) && BigInt(text) < 2n ** 64n;
 }
 
-function nameIn({ names }: GatewayCall): string {
+function nameIn({ names }: ConsulCall): string {
   return Buffer.from(names["key"] ?? "").toString("latin1");
 }
 

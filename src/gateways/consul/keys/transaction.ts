@@ -42,7 +42,7 @@ export async function transact(call: ConsulCall): Promise<Answer> {
     revision: revisionOf(KV.Index ?? 0),
     session: KV.Session,
   }));
-  const { refused, shown } = await changeKeys(call, changes);
+  const { refused, shown } = await changeKeys(call.caller, changes);
   if (refused.length > 0) {
     const Errors = refused.map(({ position, why }) => ({ OpIndex: position, What: why.message }));
     return json(409, { Results: null, Errors });

@@ -1,0 +1,108 @@
+/** The reads of Consul's agent API. An agent knows only its own services: here those of the caller's machine. */
+
+import { json, text, type Answer } from "../../ports/answer.ts";
+import type { Instance } from "../../registry/model.ts";
+import { instancesNamed } from "../services.ts";
+import { answerForAll, waitUntil } from "./blocking.ts";
+import { filterOf, type ConsulCall } from "./call.ts";
+import { factsOf, isOfConsul } from "./facts.ts";
+import { shapes } from "./filter/selectors.ts";
+import { aliveCheckId, checksJson, nodeChecksJson, serviceJson, type CheckJson } from "./instances.ts";
+import { findAtAgent, findOn, mustFindAtAgent, servicesOn } from "./lookup.ts";
+
+export function agentServices(call: ConsulCall): Promise<Answer> {
+  const isKept = filterOf(call, shapes.service);
+  const list = (): object => {
+    const services = ownServices(call).map((instance) => agentServiceJson(call, instance));
+    return Object.fromEntries(services.filter(isKept).map((service) => [service.ID, service]));
+  };
+  return answerForAll(call, list, call.machine);
+}
+
+export function agentChecks(call: ConsulCall): Promise<Answer> {
+  const isKept = filterOf(call, shapes.check);
+  const list = (): object => {
+    const checks = [...checksOfNode(call, call.machine), ...ownServices(call).flatMap(checksJson)];
+    return Object.fromEntries(checks.filter(isKept).map((check) => [check.CheckID, check]));
+  };
+  return answerForAll(call, list, call.machine);
+}
+
+function ownServices(call: ConsulCall): readonly Instance[] {
+  return servicesOn(call, call.machine).filter((instance) => isOwn(call, instance));
+}
+
+/** Tools such as Nomad deregister what they find here and do not run, so copies and other machines stay out. */
+function isOwn(call: ConsulCall, instance: Instance): boolean {
+  const { id, isExternal } = factsOf(instance);
+  return isOfConsul(instance) && !isExternal && findOn(call, "service", call.machine, id) === instance;
+}
+
+function checksOfNode(call: ConsulCall, node: string): CheckJson[] {
+  return nodeChecksJson(call, node).filter(({ CheckID }) => CheckID !== aliveCheckId);
+}
+
+/** A client that sends the hash of the present state waits until the state changes. */
+export async function agentService(call: ConsulCall): Promise<Answer> {
+  const find = async (): Promise<Instance> =>
+    (await mustFindAtAgent(call, "service", call.names["id"] ?? "")).instance;
+  const first = await find();
+  const hash = (): string =>
+    (call.caller.registry.instance(first)?.revision ?? 0).toString(16).padStart(16, "0");
+  const seen = call.query.get("hash") ?? "";
+  if (seen !== "") await waitUntil(call, [first], () => hash() !== seen);
+  const service = agentServiceJson(call, await find());
+  return json(200, { ...service, ContentHash: hash() }, { "X-Consul-ContentHash": hash() });
+}
+
+/** An agent knows no revisions, and leaves out `TaggedAddresses` if there are none. */
+function agentServiceJson({ datacenter }: ConsulCall, instance: Instance) {
+  const { CreateIndex: _, ModifyIndex: __, TaggedAddresses, ...service } = serviceJson(instance);
+  const isTagged = Object.keys(TaggedAddresses).length > 0;
+  return { ...service, ...(isTagged && { TaggedAddresses }), Datacenter: datacenter };
+}
+
+/** From the worst to the best, with the HTTP status that load balancers get. */
+const httpStatuses = { maintenance: 503, critical: 503, warning: 429, passing: 200 } as const;
+type Health = keyof typeof httpStatuses;
+
+function worstOf(all: readonly string[]): Health {
+  return (Object.keys(httpStatuses) as Health[]).find((health) => all.includes(health)) ?? "passing";
+}
+
+function healthJson(call: ConsulCall, instance: Instance) {
+  const Checks = [...checksOfNode(call, factsOf(instance).node), ...checksJson(instance)];
+  const AggregatedStatus = worstOf(
+    Checks.map(({ Status, Type }) => (Type === "maintenance" ? Type : Status)),
+  );
+  return { AggregatedStatus, Service: agentServiceJson(call, instance), Checks };
+}
+
+export async function agentHealthById(call: ConsulCall): Promise<Answer> {
+  const { id = "" } = call.names;
+  const found = await findAtAgent(call, "service", id);
+  if (found === null) {
+    const nothing = { AggregatedStatus: "critical", Service: null, Checks: null };
+    return wantsText(call) ? text(404, `ServiceId ${id} not found`) : json(404, nothing);
+  }
+  const health = healthJson(call, found.instance);
+  const status = httpStatuses[health.AggregatedStatus];
+  return wantsText(call) ? text(status, health.AggregatedStatus) : json(status, health);
+}
+
+export function agentHealthByName(call: ConsulCall): Answer {
+  const { service = "" } = call.names;
+  const all = instancesNamed(call.caller.registry, call.namespace, service)
+    .filter((instance) => isOwn(call, instance))
+    .map((instance) => healthJson(call, instance));
+  if (all.length === 0) {
+    call.caller.confirmAbsence();
+    return wantsText(call) ? text(404, `ServiceName ${service} Not Found`) : json(404, []);
+  }
+  const worst = worstOf(all.map(({ AggregatedStatus }) => AggregatedStatus));
+  return wantsText(call) ? text(httpStatuses[worst], worst) : json(httpStatuses[worst], all);
+}
+
+function wantsText({ query, exchange }: ConsulCall): boolean {
+  return query.get("format") === "text" || exchange.request.headers.accept?.startsWith("text/plain") === true;
+}

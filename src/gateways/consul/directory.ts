@@ -1,0 +1,138 @@
+/**
+ * Finds services and checks by their node and id, because Consul's requests often name no service. It reads the
+ * registry's events when it is asked, so no request scans the registry, and nothing runs while entries are applied.
+ */
+
+import { checksOf } from "../../health/any-version.ts";
+import { isCopy } from "../../lib/link-marks.ts";
+import { joinNames } from "../../lib/names.ts";
+import { isOfService } from "../../machine/commands.ts";
+import type { MachineView } from "../../machine/view.ts";
+import { isLoopback } from "../../net/ip-address.ts";
+import { isNode, type Instance, type InstanceKey } from "../../registry/model.ts";
+import type { Core } from "../../serving/contract.ts";
+import { factsOf, isOfConsul } from "./facts.ts";
+
+export type Kind = "service" | "check";
+
+/** In place of a node, for the ids that any machine may use. */
+export const anyNode = "";
+
+/** It has what was registered through Consul's API, whatever a token may see. Get it with `core.shared`. */
+export class Directory {
+  readonly #core: Core;
+  readonly #byKey = new Map<string, Instance>();
+  /** By the names from `namesOf`. Several services of one machine may use the same check id. */
+  readonly #byName = new Map<string, Instance[]>();
+  /** The services and the node itself, by the name of the node in lower case. */
+  readonly #byNode = new Map<string, Set<Instance>>();
+  /** Every change up to this revision is in the maps; -1 before the first use. */
+  #revision = -1;
+  #servicesRevision = 0;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** The revision of the last change of any service. Changes of keys do not count. */
+  get servicesRevision(): number {
+    this.#catchUp();
+    return this.#servicesRevision;
+  }
+
+  /** The services that have this id, or the services and nodes that have a check with it. */
+  find(kind: Kind, namespace: string, node: string, id: string): readonly Instance[] {
+    this.#catchUp();
+    return this.#byName.get(joinNames(kind, namespace, node.toLowerCase(), id)) ?? [];
+  }
+
+  /** In all namespaces, with the node itself if it is registered. */
+  on(node: string): Iterable<Instance> {
+    this.#catchUp();
+    return this.#byNode.get(node.toLowerCase()) ?? [];
+  }
+
+  /** The name of a node as it was registered; null if nothing was registered there. */
+  spelling(node: string): string | null {
+    const [first] = this.on(node);
+    return first === undefined ? null : factsOf(first).node;
+  }
+
+  #catchUp(): void {
+    const { registry } = this.#core.own;
+    if (this.#revision === registry.revision) return;
+    const events = this.#revision < 0 ? null : registry.eventsSince(this.#revision);
+    if (events === null) this.#rebuild(registry);
+    for (const event of events ?? []) {
+      if (isOfService(event)) this.#servicesRevision = event.revision;
+      if (event.type === "put") this.#put(event.instance);
+      else if (event.type === "delete") this.#delete(event);
+    }
+    this.#revision = registry.revision;
+  }
+
+  #rebuild(registry: MachineView): void {
+    for (const map of [this.#byKey, this.#byName, this.#byNode]) map.clear();
+    // An unknown service has the revision of the last forgotten one.
+    this.#servicesRevision = registry.service("default", "").revision;
+    for (const { name: namespace } of registry.namespaces())
+      for (const { name, revision } of registry.services(namespace)) {
+        this.#servicesRevision = Math.max(this.#servicesRevision, revision);
+        for (const instance of registry.instances(namespace, name)) this.#put(instance);
+      }
+  }
+
+  #put(instance: Instance): void {
+    this.#delete(instance);
+    if (!isOfConsul(instance) || isCopy(instance.declared.metadata)) return;
+    this.#byKey.set(keyText(instance), instance);
+    for (const name of namesOf(instance))
+      this.#byName.set(name, [...(this.#byName.get(name) ?? []), instance]);
+    const node = factsOf(instance).node.toLowerCase();
+    this.#byNode.set(node, (this.#byNode.get(node) ?? new Set()).add(instance));
+  }
+
+  #delete(key: InstanceKey): void {
+    const known = this.#byKey.get(keyText(key));
+    if (known === undefined) return;
+    this.#byKey.delete(keyText(key));
+    for (const name of namesOf(known)) {
+      const others = this.#byName.get(name)?.filter((instance) => instance !== known) ?? [];
+      if (others.length === 0) this.#byName.delete(name);
+      else this.#byName.set(name, others);
+    }
+    const node = factsOf(known).node.toLowerCase();
+    const neighbours = this.#byNode.get(node);
+    neighbours?.delete(known);
+    if (neighbours?.size === 0) this.#byNode.delete(node);
+  }
+}
+
+function keyText({ namespace, service, id }: InstanceKey): string {
+  return joinNames(namespace, service, id);
+}
+
+function namesOf(instance: Instance): string[] {
+  const { id, node } = factsOf(instance);
+  const checks = checksOf(instance).map(({ definition }) => definition.id);
+  const on = (place: string, checkIds: readonly string[]): string[] => [
+    ...(isNode(instance) ? [] : [joinNames("service", instance.namespace, place, id)]),
+    ...checkIds.map((check) => joinNames("check", instance.namespace, place, check)),
+  ];
+  const own = on(node.toLowerCase(), checks);
+  if (!isFromElsewhere(instance)) return own;
+  const unique = checks.filter((check) => check.includes(id));
+  return [...own, ...on(anyNode, unique)];
+}
+
+/**
+ * Whether an agent's service was registered from another address than its own, under an id of its own. Its client may
+ * be behind a load balancer or NAT, so its next request may come from yet another address.
+ */
+function isFromElsewhere(instance: Instance): boolean {
+  const { id, node, isAtNode, isExternal } = factsOf(instance);
+  const { host } = instance.declared;
+  return (
+    instance.id === id && !isAtNode && !isExternal && !isNode(instance) && host !== node && !isLoopback(host)
+  );
+}
