@@ -29,6 +29,7 @@ import type {
   WaitEnd,
   WriteLimits,
 } from "./contract.ts";
+import { mayUseLease, withWriterLimits } from "./lease-owners.ts";
 import type { Policy } from "./policy.ts";
 import { clusterResource, resourceInWords, Rights, serviceResource, type Resource } from "./rights.ts";
 import type { RunningMember } from "./running-member.ts";
@@ -163,8 +164,9 @@ export class AdmittedCaller implements Caller {
   ): Promise<CommandResult> {
     if (this.rights !== Rights.all)
       for (const [right, resource] of needsOf(command, this.#onServices)) this.must(right, resource);
+    const limited = this.rights === Rights.all ? command : withWriterLimits(command, this);
     if (this.#host.pause.isRecent) await this.#mustStillWait();
-    return this.#host.running().member.submit(command, { timeoutMs, idempotencyKey, by: this.name });
+    return this.#host.running().member.submit(limited, { timeoutMs, idempotencyKey, by: this.name });
   }
 
   register(instance: NewInstance): Promise<SuccessOf<"register">> {
@@ -189,7 +191,14 @@ export class AdmittedCaller implements Caller {
   }
 
   renewLease(id: string, timeoutMs: number = timeouts.writeMsDefault): Promise<RenewalResult> {
-    return this.#host.running().member.renewLease(id, timeoutMs);
+    const { member } = this.#host.running();
+    if (this.rights === Rights.all || mayUseLease(this, member.registry.lease(id)?.owner ?? null))
+      return member.renewLease(id, timeoutMs);
+    const error = new RollcallError(
+      "forbidden",
+      `The token "${this.name}" may not renew the lease of another token.`,
+    );
+    return Promise.reject(this.#host.refused(this.arrival, this.identity.token, error));
   }
 
   awaitSubscribers(revision: number, budgetMs: number): Promise<readonly string[]> {

@@ -4,6 +4,8 @@ import { keyRoots, type KeyRange } from "../keyspace/model.ts";
 import { splitNames } from "../lib/names.ts";
 import { clusterResource, withoutFirstSlash, type Resource } from "./rights.ts";
 
+export const allKeysResource: Resource = keys("");
+
 /** `name` may also be the beginning of several names. Null for a key that needs no right. */
 export function keyResource(name: string): Resource | null {
   const root = name.slice(0, name.indexOf("/") + 1);

@@ -19,7 +19,9 @@ const listen = { host: "127.0.0.1", port: 0 };
 test("an instance that registered through any protocol is found through all others", async () => {
   const { url, server, core, register } = await serve({ gateways: await gatewayRoutes(defaultConfig()) });
   const consul = `http://127.0.0.1:${await server.open(listen, consulRoutes("dc1"))}`;
-  const etcd = new EtcdClient(`http://127.0.0.1:${await server.openProtocol(listen, etcdServer)}`);
+  const etcd = new EtcdClient(
+    `http://127.0.0.1:${await server.openProtocol(listen, (shared) => etcdServer(shared, []))}`,
+  );
   const dns = await DnsServer.open({ core, listen, domains: ["consul"], datacenter: "dc1" });
   onTestFinished(() => dns.close());
   const resolver = new Resolver();

@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { connect } from "node:net";
 import { expect, test, vi } from "vitest";
 import { etcdServer } from "../../src/gateways/etcd/server.ts";
+import { monitoringRoutes } from "../../src/http/endpoints.ts";
 import { serve, until, type Served, type ServeOptions } from "../http/harness.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 import { restart, restLong } from "../support/long-rest.ts";
@@ -19,7 +20,9 @@ interface ServedEtcd extends Pick<Served, "member" | "server"> {
 
 async function serveEtcd(options: ServeOptions = {}): Promise<ServedEtcd> {
   const { member, server, get: getOwn } = await serve(options);
-  const etcdPort = await server.openProtocol({ host: "127.0.0.1", port: 0 }, etcdServer);
+  const etcdPort = await server.openProtocol({ host: "127.0.0.1", port: 0 }, (shared) =>
+    etcdServer(shared, monitoringRoutes),
+  );
   const url = `http://127.0.0.1:${etcdPort}`;
   return {
     member,
@@ -264,6 +267,11 @@ test("a password is a token, and its rights count", async () => {
   const sha256 = createHash("sha256").update("secret").digest();
   const reader = { name: "reader", sha256, rights: ["read"], namespace: null, servicePrefix: null } as const;
   const { client } = await serveEtcd({ tokens: [reader] });
+  await expect(client.ask("range", below)).rejects.toMatchObject({
+    code: 3,
+    message: "etcdserver: user name is empty",
+  });
+  client.headers["token"] = "guess";
   await expect(client.ask("range", below)).rejects.toMatchObject({ code: 16 });
   await expect(client.ask("authenticate", { name: "x", password: "guess" })).rejects.toMatchObject({
     message: "etcdserver: authentication failed, invalid user ID or password",

@@ -6,13 +6,14 @@
 import type { AddressInfo, Server, Socket } from "node:net";
 import { Server as TlsServer, TLSSocket } from "node:tls";
 import { keyRoots } from "../../keyspace/model.ts";
-import type { ClusterPicture, RegistryMember } from "../../replica/registry-member.ts";
+import type { Caller } from "../../serving/contract.ts";
+import type { ClusterPicture } from "../../serving/member.ts";
 
 /**
  * By member id. Without those that take no clients of etcd, or have just started. `socket`: of a client of this one.
  */
 export function clientUrls(
-  { registry }: RegistryMember,
+  { registry }: Caller,
   { members, member: own }: ClusterPicture,
   socket: Socket,
 ): ReadonlyMap<string, string> {
@@ -26,17 +27,18 @@ export function clientUrls(
 }
 
 /** Announces the address of this member to the cluster if it has changed. */
-export async function announceClientUrl(member: RegistryMember, listener: Server): Promise<void> {
+export async function announceClientUrl(caller: Caller, listener: Server): Promise<void> {
+  const { member } = caller;
+  if (!listener.listening || member.leader() === null) return;
   const { members } = await member.cluster();
   const own = members.find(({ id }) => id === member.id);
   if (own === undefined) return;
   const name = nameOf(member.id);
   const { port } = listener.address() as AddressInfo;
   const value = Buffer.from(urlOf(own.clientUrl, port, listener instanceof TlsServer));
-  if (value.equals(member.registry.key(name)?.value ?? Buffer.alloc(0))) return;
+  if (value.equals(caller.registry.key(name)?.value ?? Buffer.alloc(0))) return;
   const put = { kind: "put", name, value } as const;
-  const options = { timeoutMs: 5_000, idempotencyKey: null, by: null };
-  await member.submit({ kind: "transaction", compare: [], success: [put], failure: [] }, options);
+  await caller.write({ kind: "transaction", compare: [], success: [put], failure: [] });
 }
 
 function nameOf(memberId: string): string {

@@ -22,12 +22,12 @@ import type { Sendable } from "../grpc/protobuf.ts";
 export const apiVersion = "3.6.0";
 
 /** With the addresses for clients of etcd, because clients replace theirs by them. */
-export async function memberList({ member, socket }: GrpcCall): Promise<Sendable<MemberListResponse>> {
-  const picture = await member.cluster();
+export async function memberList({ caller, socket }: GrpcCall): Promise<Sendable<MemberListResponse>> {
+  const picture = await caller.member.cluster();
   const { voters, outgoing } = picture.raft.membership;
-  const urls = clientUrls(member, picture, socket);
+  const urls = clientUrls(caller.core.own, picture, socket);
   return {
-    header: headerOf(member),
+    header: headerOf(caller),
     members: picture.members.map(({ id, peerUrl }) => {
       const clientUrl = urls.get(id);
       return {
@@ -41,19 +41,19 @@ export async function memberList({ member, socket }: GrpcCall): Promise<Sendable
   };
 }
 
-export async function status({ member }: GrpcCall): Promise<Sendable<StatusResponse>> {
-  const { raft } = await member.cluster();
+export async function status({ caller }: GrpcCall): Promise<Sendable<StatusResponse>> {
+  const { raft } = await caller.member.cluster();
   const { id, leader, term, commitIndex, appliedIndex, membership } = raft;
   return {
-    header: headerOf(member),
+    header: headerOf(caller),
     version: apiVersion,
     leader: leader === null ? 0n : numberOf(leader),
     raftIndex: commitIndex,
     raftTerm: term,
     raftAppliedIndex: appliedIndex,
     // `etcdctl` divides by the size. It is never 0, because members write their addresses.
-    dbSize: member.registry.keyBytes,
-    dbSizeInUse: member.registry.keyBytes,
+    dbSize: caller.registry.keyBytes,
+    dbSizeInUse: caller.registry.keyBytes,
     dbSizeQuota: keyspaceLimits.keyspaceBytes,
     errors: leader === null ? ["etcdserver: no leader"] : [],
     isLearner: membership.learners.includes(id),
@@ -61,26 +61,26 @@ export async function status({ member }: GrpcCall): Promise<Sendable<StatusRespo
 }
 
 /** Any name is accepted. The password is a token of Rollcall, and the client sends it with every call from now on. */
-export function authenticate(
-  { member, access, socket }: GrpcCall,
+export async function authenticate(
+  { caller, admit }: GrpcCall,
   { password }: AuthenticateRequest,
-): Sendable<AuthenticateResponse> {
-  if (access.isOpen) throw etcdError("authenticationOff");
+): Promise<Sendable<AuthenticateResponse>> {
+  if (!caller.core.hasTokens) throw etcdError("authenticationOff");
   try {
-    access.grant({ headers: { authorization: `Bearer ${password}` }, socket }, policies.inspectMember);
+    await admit(policies.logIn, password);
   } catch (error) {
     if (error instanceof RollcallError && error.code === "unauthenticated")
       throw etcdError("authenticationFailed");
     throw error;
   }
-  return { header: headerOf(member), token: password };
+  return { header: headerOf(caller), token: password };
 }
 
-export function authStatus({ member, access }: GrpcCall): Sendable<AuthStatusResponse> {
-  return { header: headerOf(member), enabled: !access.isOpen };
+export function authStatus({ caller }: GrpcCall): Sendable<AuthStatusResponse> {
+  return { header: headerOf(caller), enabled: caller.core.hasTokens };
 }
 
-export function health({ member }: GrpcCall): Sendable<HealthCheckResponse> {
+export function health({ caller }: GrpcCall): Sendable<HealthCheckResponse> {
   const { serving, notServing } = servingStatuses;
-  return { status: member.leader() === null ? notServing : serving };
+  return { status: caller.member.leader() === null ? notServing : serving };
 }

@@ -3,41 +3,46 @@
  * see. The registry frees memory by its own limits, which may have dropped newer revisions too.
  */
 
-import { submit } from "../../serving/submit.ts";
 import { keyRoots } from "../../keyspace/model.ts";
 import type { MachineView } from "../../machine/view.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { allKeysResource } from "../../serving/key-resources.ts";
 import type { GrpcCall } from "../grpc/method.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
 import { etcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
 import type { CompactionRequest, HeaderOnly } from "./messages.ts";
-import { readable } from "./readable.ts";
 
 const name = `${keyRoots.members}etcd-compacted`;
 
 export async function compact(call: GrpcCall, request: CompactionRequest): Promise<Sendable<HeaderOnly>> {
-  await readable(call, false);
+  // It hides the history of all keys.
+  call.caller.must("write", allKeysResource);
+  const caller = call.caller.unrestricted;
+  await caller.read({ consistency: "linearizable" });
   const { revision } = request;
-  const { registry } = call.member;
+  const { registry } = caller;
   if (revision > registry.revision) throw etcdError("futureRevision");
-  if (revision <= firstReadable(registry)) throw etcdError("compacted");
-  const { succeeded } = await submit(call, {
+  if (revision <= firstReadable(caller)) throw etcdError("compacted");
+  const { succeeded } = await caller.write({
     kind: "transaction",
     compare: [{ name, target: "modRevision", is: "=", value: registry.key(name)?.modRevision ?? 0 }],
     success: [{ kind: "put", name, value: Buffer.from(String(revision)) }],
     failure: [],
   });
   // Otherwise another client has compacted at the same time, perhaps up to a later revision.
-  return succeeded ? { header: headerOf(call.member) } : compact(call, request);
+  return succeeded ? { header: headerOf(caller) } : compact(call, request);
 }
 
 /** The oldest revision that clients can read. */
-export function firstReadable(registry: MachineView): number {
+export function firstReadable({ core }: Caller): number {
+  const { registry } = core.own;
   return Math.max(chosen(registry), registry.compactedRevision);
 }
 
 /** The oldest revision whose changes clients can watch. */
-export function firstWatchable(registry: MachineView): number {
+export function firstWatchable({ core }: Caller): number {
+  const { registry } = core.own;
   return Math.max(chosen(registry), registry.compactedRevision + 1);
 }
 

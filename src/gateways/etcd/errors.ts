@@ -3,6 +3,7 @@
  * https://github.com/etcd-io/etcd/blob/main/api/v3rpc/rpctypes/error.go
  */
 
+import type { IncomingHttpHeaders } from "node:http";
 import { RollcallError, type ErrorCode } from "../../lib/errors.ts";
 import { GrpcError, type GrpcStatus } from "../grpc/errors.ts";
 
@@ -12,12 +13,16 @@ const etcdErrors = {
   valueProvided: ["invalidArgument", "value is provided"],
   leaseProvided: ["invalidArgument", "lease is provided"],
   tooManyOperations: ["invalidArgument", "too many operations in txn request"],
+  invalidCompare: ["invalidArgument", "invalid compare result or target"],
   duplicateKey: ["invalidArgument", "duplicate key given in txn request"],
   invalidSort: ["invalidArgument", "invalid sort option"],
   tooLarge: ["invalidArgument", "request is too large"],
   compacted: ["outOfRange", "mvcc: required revision has been compacted"],
   futureRevision: ["outOfRange", "mvcc: required revision is a future revision"],
-  answerTooLarge: ["resourceExhausted", "the answer is larger than 32 MiB: ask for fewer keys at a time"],
+  responseTooLarge: [
+    "resourceExhausted",
+    "the response is larger than 32 MiB: use a limit, or a smaller range",
+  ],
   noSpace: ["resourceExhausted", "mvcc: database space exceeded"],
   tooManyRequests: ["resourceExhausted", "too many requests"],
   leaseNotFound: ["notFound", "requested lease not found"],
@@ -32,6 +37,7 @@ const etcdErrors = {
   timedOut: ["unavailable", "request timed out"],
   authenticationFailed: ["invalidArgument", "authentication failed, invalid user ID or password"],
   authenticationOff: ["failedPrecondition", "authentication is not enabled"],
+  userEmpty: ["invalidArgument", "user name is empty"],
   invalidToken: ["unauthenticated", "invalid auth token"],
   permissionDenied: ["permissionDenied", "permission denied"],
 } as const satisfies Record<string, readonly [GrpcStatus, string]>;
@@ -60,9 +66,16 @@ const names: Partial<Record<ErrorCode, EtcdError>> = {
   revision_not_reached: "timedOut",
 };
 
-export function toEtcdError(thrown: unknown): GrpcError {
+export function toEtcdError(thrown: unknown, headers: IncomingHttpHeaders): GrpcError {
   if (thrown instanceof GrpcError) return thrown;
   if (!(thrown instanceof RollcallError)) return new GrpcError("internal", "etcdserver: internal error");
+  // After "invalid auth token" clients log in and try again, without a pause.
+  if (thrown.code === "unauthenticated" && !(headers["token"] ?? headers.authorization))
+    return etcdError("userEmpty");
+  // Go's client gives up a watch after "no leader". Unless it has asked for that, it must continue at another member.
+  const isResumed = headers[":path"] === "/etcdserverpb.Watch/Watch" && headers["hasleader"] !== "true";
+  if (thrown.code === "no_leader" && isResumed)
+    return new GrpcError("unavailable", `etcdserver: ${thrown.message}`);
   const name = names[thrown.code];
   if (name !== undefined) return etcdError(name);
   const status =

@@ -3,7 +3,8 @@
 import type { Gateway } from "../gateway.ts";
 
 export const gateway: Gateway = {
-  start: async ({ listen, serveTcp }) => {
-    await serveTcp(listen, (await import("./server.ts")).etcdServer);
+  start: async ({ listen, serveTcp, monitoringRoutes }) => {
+    const { etcdServer } = await import("./server.ts");
+    await serveTcp(listen, (shared) => etcdServer(shared, monitoringRoutes));
   },
 };

@@ -1,11 +1,11 @@
 /** The header of every answer: which member of which cluster answered, and at which revision. */
 
 import { createHash } from "node:crypto";
-import type { RegistryMember } from "../../replica/registry-member.ts";
+import type { Caller } from "../../serving/contract.ts";
 import type { Header } from "./messages.ts";
 
 /** `revision`: by default the present one. */
-export function headerOf(member: RegistryMember, revision = member.registry.revision): Header {
+export function headerOf({ member, registry }: Caller, revision = registry.revision): Header {
   return {
     clusterId: numberOf(member.clusterId),
     memberId: numberOf(member.id),

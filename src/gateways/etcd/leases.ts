@@ -1,9 +1,12 @@
 /** Leases: keys with a lease are deleted when it ends. TTLs are in seconds. */
 
-import { randomBytes } from "node:crypto";
-import { renewalError, submit } from "../../serving/submit.ts";
+import { randomInt } from "node:crypto";
 import { keyspaceLimits } from "../../keyspace/limits.ts";
 import { keyRoots } from "../../keyspace/model.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { allKeysResource } from "../../serving/key-resources.ts";
+import { mayUseLease } from "../../serving/lease-owners.ts";
+import { renewalError } from "../../serving/member.ts";
 import { drained, type GrpcCall, type Stream } from "../grpc/method.ts";
 import { etcdError, toEtcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
@@ -18,7 +21,6 @@ import type {
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from "./messages.ts";
-import { readable } from "./readable.ts";
 import { bytesOf, leaseIdOf, leaseNameOf } from "./names.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
 
@@ -32,19 +34,19 @@ export async function grant(
   const ttl = Math.max(request.ttl, ttlMin);
   if (ttl * 1_000 > keyspaceLimits.leaseTtlMsMax) throw etcdError("ttlTooLarge");
   const id = request.id === 0n ? randomId() : request.id;
-  const { revision } = await submit(call, {
+  const { revision } = await call.caller.write({
     kind: "grantLease",
     id: nameOf(id),
     ttlMs: ttl * 1_000,
     atEnd: "delete",
     data: new Uint8Array(),
   });
-  return { header: headerOf(call.member, revision), id, ttl };
+  return { header: headerOf(call.caller, revision), id, ttl };
 }
 
 /** Positive, because some clients take a negative one for an error. */
 function randomId(): bigint {
-  return BigInt.asUintN(63, randomBytes(8).readBigUInt64BE()) || 1n;
+  return (BigInt(randomInt(2 ** 31)) << 32n) | BigInt(randomInt(1, 2 ** 32));
 }
 
 function nameOf(id: bigint): string {
@@ -54,32 +56,36 @@ function nameOf(id: bigint): string {
 }
 
 export async function revoke(call: GrpcCall, { id }: LeaseRevokeRequest): Promise<Sendable<HeaderOnly>> {
-  const { revision } = await submit(call, { kind: "revokeLease", id: nameOf(id) });
-  return { header: headerOf(call.member, revision) };
+  const { revision } = await call.caller.write({ kind: "revokeLease", id: nameOf(id) });
+  return { header: headerOf(call.caller, revision) };
 }
 
 export async function timeToLive(
   call: GrpcCall,
   { id, keys }: LeaseTimeToLiveRequest,
 ): Promise<Sendable<LeaseTimeToLiveResponse>> {
-  await readable(call, false);
-  const { member } = call;
-  const lease = member.registry.lease(nameOf(id));
-  const answer = { header: headerOf(member), id };
+  await call.caller.read({ consistency: "linearizable" });
+  const { caller } = call;
+  const lease = caller.registry.lease(nameOf(id));
+  const answer = { header: headerOf(caller), id };
   if (lease === null) return { ...answer, ttl: -1 };
   return {
     ...answer,
-    ttl: Math.max(0, Math.floor((lease.dueAt - member.clusterNow()) / 1_000)),
+    ttl: Math.max(0, Math.floor((lease.dueAt - caller.member.clusterNow()) / 1_000)),
     grantedTtl: lease.ttlMs / 1_000,
     keys: keys ? lease.keys().map(bytesOf) : [],
   };
 }
 
 export async function leases(call: GrpcCall): Promise<Sendable<LeaseLeasesResponse>> {
-  await readable(call, false);
-  const { member } = call;
-  const known = member.registry.leases(keyRoots.etcd);
-  return { header: headerOf(member), leases: known.map(({ id }) => ({ id: leaseIdOf(id) })) };
+  await call.caller.read({ consistency: "linearizable" });
+  const { caller } = call;
+  const known = caller.registry.leases(keyRoots.etcd).filter(({ owner }) => isListedFor(caller, owner));
+  return { header: headerOf(caller), leases: known.map(({ id }) => ({ id: leaseIdOf(id) })) };
+}
+
+function isListedFor(caller: Caller, owner: string | null): boolean {
+  return caller.rights.sees(allKeysResource) || (owner !== null && mayUseLease(caller, owner));
 }
 
 type KeepAlives = Stream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
@@ -90,7 +96,7 @@ export async function keepAlive(call: GrpcCall, stream: KeepAlives): Promise<voi
   for await (const { id } of stream.requests) {
     const renewal = renew(call, id)
       .then((answer) => stream.send(answer))
-      .catch((error: unknown) => stream.end(toEtcdError(error)));
+      .catch((error: unknown) => stream.end(toEtcdError(error, call.headers)));
     pending.add(renewal);
     void renewal.then(() => pending.delete(renewal));
     await drained(stream);
@@ -98,11 +104,11 @@ export async function keepAlive(call: GrpcCall, stream: KeepAlives): Promise<voi
   await Promise.all(pending);
 }
 
-async function renew({ member, options }: GrpcCall, id: bigint): Promise<Sendable<LeaseKeepAliveResponse>> {
+async function renew({ caller }: GrpcCall, id: bigint): Promise<Sendable<LeaseKeepAliveResponse>> {
   // A client may conclude that the lease was there at this revision, so it must not be a later one.
-  const header = headerOf(member);
+  const header = headerOf(caller);
   if (id === 0n) return { header, id, ttl: 0 };
-  const renewed = await member.renewLease(nameOf(id), options.timeoutMs);
+  const renewed = await caller.renewLease(nameOf(id));
   if (!renewed.ok && renewed.code !== "not_found") throw renewalError(renewed);
   // A TTL of 0 means that the lease has ended.
   const ttl = renewed.ok ? Math.ceil(renewed.ttlMs / 1_000) : 0;

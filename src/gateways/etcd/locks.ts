@@ -1,13 +1,12 @@
 /** The services `Lock` and `Election`, for clients that leave these to the server, such as jetcd. */
 
-import { submit } from "../../serving/submit.ts";
 import type { Key } from "../../keyspace/model.ts";
 import { isBlocked, type GrpcCall, type Stream } from "../grpc/method.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
 import { KeyWatch } from "../keys/key-watch.ts";
 import { etcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
-import { deleteRange } from "./keys.ts";
+import { deleteRange } from "./writes.ts";
 import type {
   CampaignRequest,
   CampaignResponse,
@@ -23,11 +22,10 @@ import type {
 } from "./messages.ts";
 import { keyValueOf, leaseNameOf, nameOf } from "./names.ts";
 import { becomeFirst, firstIn, leave, rangeBelow } from "./queue.ts";
-import { readable } from "./readable.ts";
 
 export async function lock(call: GrpcCall, { name, lease }: LockRequest): Promise<Sendable<LockResponse>> {
   const { key } = await becomeFirst(call, name, new Uint8Array(), lease);
-  return { header: headerOf(call.member), key };
+  return { header: headerOf(call.caller), key };
 }
 
 export async function unlock(call: GrpcCall, { key }: UnlockRequest): Promise<Sendable<HeaderOnly>> {
@@ -42,9 +40,9 @@ export async function campaign(
   const place = await becomeFirst(call, name, value, lease);
   const leader = { name, key: place.key, rev: place.revision, lease: place.lease };
   // The session may have campaigned before, with another value.
-  const present = call.member.registry.key(nameOf(place.key));
+  const present = call.caller.registry.key(nameOf(place.key));
   const isSame = present !== null && Buffer.compare(present.value, value) === 0;
-  return { header: isSame ? headerOf(call.member) : await announce(call, leader, value), leader };
+  return { header: isSame ? headerOf(call.caller) : await announce(call, leader, value), leader };
 }
 
 export async function proclaim(
@@ -60,14 +58,14 @@ async function announce(
   value: Uint8Array,
 ): Promise<HeaderOnly["header"]> {
   const name = nameOf(key);
-  const { succeeded, revision } = await submit(call, {
+  const { succeeded, revision } = await call.caller.write({
     kind: "transaction",
     compare: [{ name, target: "createRevision", is: "=", value: rev }],
     success: [{ kind: "put", name, value, lease: leaseNameOf(lease) }],
     failure: [],
   });
   if (!succeeded) throw etcdError("notLeader");
-  return headerOf(call.member, revision);
+  return headerOf(call.caller, revision);
 }
 
 function known(leader: LeaderKey | null): LeaderKey {
@@ -78,39 +76,41 @@ function known(leader: LeaderKey | null): LeaderKey {
 export async function resign(call: GrpcCall, { leader }: ResignRequest): Promise<Sendable<HeaderOnly>> {
   const { key, rev } = known(leader);
   await leave(call, { key, revision: rev });
-  return { header: headerOf(call.member) };
+  return { header: headerOf(call.caller) };
 }
 
 export async function leaderOf(call: GrpcCall, { name }: LeaderRequest): Promise<Sendable<LeaderResponse>> {
-  await readable(call, false);
+  await call.caller.read({ consistency: "linearizable" });
   const first = firstIn(call, rangeBelow(name));
   if (first === undefined) throw etcdError("noElectedLeader");
-  return { header: headerOf(call.member), kv: keyValueOf(first) };
+  return { header: headerOf(call.caller), kv: keyValueOf(first) };
 }
 
 /** Sends the present leader, and each new one. A client that reads too slowly misses some. */
 export async function observe(call: GrpcCall, stream: Stream<LeaderRequest, LeaderResponse>): Promise<void> {
-  const { member } = call;
+  const { caller } = call;
   const { output } = stream;
   for await (const { name } of stream.requests) {
-    await readable(call, false);
+    await call.caller.read({ consistency: "linearizable" });
     const range = rangeBelow(name);
     let told: Key | undefined;
     const tell = (): void => {
       const first = firstIn(call, range);
       if (first === undefined || isBlocked(stream) || first.modRevision === told?.modRevision) return;
       told = first;
-      stream.send({ header: headerOf(member, first.modRevision), kv: keyValueOf(first) });
+      stream.send({ header: headerOf(caller, first.modRevision), kv: keyValueOf(first) });
     };
     const ended = Promise.withResolvers<void>();
-    const watch = new KeyWatch(member, range, member.registry.revision + 1, {
+    const watch = new KeyWatch(caller, range, caller.registry.revision + 1, {
       changed: tell,
       lost: (_, bug) => ended.reject(bug ?? etcdError("compacted")),
     });
-    output.on("drain", tell).once("close", ended.resolve);
     tell();
+    output.on("drain", tell);
+    call.stayOpen().onEnd(() => ended.resolve());
     watch.start();
     await ended.promise;
     watch.close();
+    return;
   }
 }

@@ -3,6 +3,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { rollcall } from "../../lib/own-command.ts";
+import { timeouts } from "../../serving/timeouts.ts";
 import { GrpcError } from "../grpc/errors.ts";
 import type { GrpcCall } from "../grpc/method.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
@@ -11,37 +12,44 @@ import { etcdError } from "./errors.ts";
 import { headerOf, numberOf } from "./header.ts";
 import {
   alarmActions,
+  alarmTypes,
   type AlarmRequest,
+  type AlarmResponse,
   type HashKvRequest,
   type HashKvResponse,
   type HeaderOnly,
   type MoveLeaderRequest,
 } from "./messages.ts";
 import { allKeys } from "./names.ts";
-import { readable } from "./readable.ts";
+import { mustSeeRange } from "./rights.ts";
 
 /** Clients ask for alarms to learn whether this member is healthy, and ask another one after an error. */
-export async function alarm(call: GrpcCall, { action }: AlarmRequest): Promise<Sendable<HeaderOnly>> {
+export async function alarm(call: GrpcCall, { action }: AlarmRequest): Promise<Sendable<AlarmResponse>> {
   if (action === alarmActions.activate) throw instead("doctor");
-  return done(call);
+  const { header = null } = await done(call);
+  const { bytes, bytesMax, valueBytesMax } = call.caller.registry.keyspaceUse;
+  // It ends by itself when keys are deleted, so there is nothing to deactivate.
+  const isFull = action === alarmActions.get && bytes + valueBytesMax > bytesMax;
+  const memberId = numberOf(call.caller.member.id);
+  return { header, alarms: isFull ? [{ memberId, alarm: alarmTypes.noSpace }] : [] };
 }
 
 /** Answers calls for work that Rollcall does by itself, or does not need. */
 export async function done(call: GrpcCall): Promise<Sendable<HeaderOnly>> {
-  await readable(call, false);
-  return { header: headerOf(call.member) };
+  await call.caller.read({ consistency: "linearizable" });
+  return { header: headerOf(call.caller) };
 }
 
 export async function moveLeader(
   call: GrpcCall,
   { targetId }: MoveLeaderRequest,
 ): Promise<Sendable<HeaderOnly>> {
-  const { member, options } = call;
-  const { members } = await member.cluster();
+  const { caller } = call;
+  const { members } = await caller.member.cluster();
   const target = members.find(({ id }) => numberOf(id) === BigInt.asUintN(64, targetId));
   if (target === undefined) throw etcdError("badTransferee");
-  await member.transferLeadership(target.id, options.timeoutMs);
-  return { header: headerOf(member) };
+  await caller.operateCluster().transferLeadership(target.id, timeouts.writeMsDefault);
+  return { header: headerOf(caller) };
 }
 
 /** How many keys are hashed without a pause. */
@@ -49,11 +57,12 @@ const keysPerTurn = 1_000;
 
 /** The same on every member for the same revision. */
 export async function hashKv(call: GrpcCall, { revision }: HashKvRequest): Promise<Sendable<HashKvResponse>> {
-  await readable(call, false);
-  const { registry } = call.member;
+  mustSeeRange(call.caller, allKeys);
+  await call.caller.read({ consistency: "linearizable" });
+  const { registry } = call.caller;
   if (revision > registry.revision) throw etcdError("futureRevision");
   const at = revision > 0 ? revision : registry.revision;
-  const compactRevision = firstReadable(registry);
+  const compactRevision = firstReadable(call.caller);
   const found = at < compactRevision ? null : registry.keys(allKeys, { at });
   if (found === null) throw etcdError("compacted");
   let hash = 0;
@@ -61,7 +70,7 @@ export async function hashKv(call: GrpcCall, { revision }: HashKvRequest): Promi
     hash = crc32(value, crc32(`${name}\0${createRevision} ${modRevision} ${version}\0`, hash));
     if (i % keysPerTurn === keysPerTurn - 1) await nextTurn();
   }
-  return { header: headerOf(call.member), hash, compactRevision, hashRevision: at };
+  return { header: headerOf(call.caller), hash, compactRevision, hashRevision: at };
 }
 
 function instead(command: string): GrpcError {

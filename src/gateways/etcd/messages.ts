@@ -328,6 +328,17 @@ export const alarmActions = { get: 0, activate: 1, deactivate: 2 } as const;
 export const alarmRequest = message({ action: [1, choice("GET", "ACTIVATE", "DEACTIVATE")] });
 export type AlarmRequest = Decoded<typeof alarmRequest>;
 
+export const alarmTypes = { noSpace: 1 } as const;
+const alarmMember = message({
+  memberId: [1, unsignedId, "memberID"],
+  alarm: [2, choice("NONE", "NOSPACE", "CORRUPT")],
+});
+export const alarmResponse = message({
+  header: [1, embedded(() => header)],
+  alarms: [2, repeated(embedded(() => alarmMember))],
+});
+export type AlarmResponse = Decoded<typeof alarmResponse>;
+
 export const moveLeaderRequest = message({ targetId: [1, unsignedId, "targetID"] });
 export type MoveLeaderRequest = Decoded<typeof moveLeaderRequest>;
 

@@ -1,26 +1,16 @@
 /** The methods of etcd's services that are served, with the rights that they need and their priority. */
 
-import type { Policy } from "../../serving/policy.ts";
 import { streaming, unary, type Method } from "../grpc/method.ts";
 import { authenticate, authStatus, health, memberList, status } from "./cluster.ts";
 import { compact } from "./compaction.ts";
-import { deleteRange, put, range, txn } from "./keys.ts";
 import { grant, keepAlive, leases, revoke, timeToLive } from "./leases.ts";
 import { campaign, leaderOf, lock, observe, proclaim, resign, unlock } from "./locks.ts";
 import { alarm, done, hashKv, moveLeader, ownCommands, refuse } from "./maintenance.ts";
 import * as of from "./messages.ts";
+import { range } from "./reads.ts";
+import { policies } from "./rights.ts";
 import { watch } from "./watch.ts";
-
-/** A key can be about any service, so a token that is limited to some services cannot be used. */
-const policies = {
-  read: { right: "read", scope: "everything", priority: "read" },
-  watch: { right: "read", scope: "everything", priority: "list" },
-  write: { right: "write", scope: "everything", priority: "registration" },
-  keep: { right: "write", scope: "everything", priority: "high" },
-  operate: { right: "operate", scope: "everything", priority: "high" },
-  inspect: { right: "read", scope: "nothing", priority: "high" },
-  open: { right: "open", scope: "nothing", priority: "high" },
-} as const satisfies Record<string, Policy>;
+import { deleteRange, put, txn } from "./writes.ts";
 
 export const methods: ReadonlyMap<string, Method> = new Map<string, Method>([
   ["/etcdserverpb.KV/Range", unary(policies.read, of.rangeRequest, of.rangeResponse, range)],
@@ -29,7 +19,7 @@ export const methods: ReadonlyMap<string, Method> = new Map<string, Method>([
     "/etcdserverpb.KV/DeleteRange",
     unary(policies.keep, of.deleteRangeRequest, of.deleteRangeResponse, deleteRange),
   ],
-  ["/etcdserverpb.KV/Txn", unary(policies.write, of.txnRequest, of.txnResponse, txn)],
+  ["/etcdserverpb.KV/Txn", unary(policies.transaction, of.txnRequest, of.txnResponse, txn)],
   ["/etcdserverpb.KV/Compact", unary(policies.write, of.compactionRequest, of.headerOnly, compact)],
   ["/etcdserverpb.Watch/Watch", streaming(policies.watch, of.watchRequest, of.watchResponse, watch)],
   [
@@ -61,7 +51,7 @@ export const methods: ReadonlyMap<string, Method> = new Map<string, Method>([
     unary(policies.inspect, of.emptyRequest, of.memberListResponse, memberList),
   ],
   ["/etcdserverpb.Maintenance/Status", unary(policies.inspect, of.emptyRequest, of.statusResponse, status)],
-  ["/etcdserverpb.Maintenance/Alarm", unary(policies.inspect, of.alarmRequest, of.headerOnly, alarm)],
+  ["/etcdserverpb.Maintenance/Alarm", unary(policies.inspect, of.alarmRequest, of.alarmResponse, alarm)],
   ["/etcdserverpb.Maintenance/Defragment", unary(policies.inspect, of.emptyRequest, of.headerOnly, done)],
   [
     "/etcdserverpb.Maintenance/Hash",

@@ -1,12 +1,8 @@
-/** The pages that etcd serves over HTTP/1.1: `/health`, `/version`, `/metrics`, and its methods in JSON. */
+/** The pages that etcd serves over HTTP/1.1: `/health`, `/version`, and its methods in JSON. */
 
 import { json } from "../../ports/answer.ts";
 import type { Route } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
-import { live, ready } from "../../http/routes/health.ts";
-import { metrics } from "../../http/routes/metrics.ts";
-import { timeouts } from "../../serving/timeouts.ts";
-import { runningMember } from "../../ports/server-state.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { queryOf } from "../call.ts";
 import { apiVersion } from "./cluster.ts";
@@ -19,8 +15,7 @@ const health: Route = {
   answer: async (state, exchange) => {
     const consistency = queryOf(exchange).get("serializable") === "true" ? "local" : "linearizable";
     try {
-      const { member } = runningMember(state);
-      await member.read({ consistency, minRevision: null, waitMs: timeouts.waitMsDefault, maxStaleMs: null });
+      await state.core.own.read({ consistency });
       return json(200, { health: "true", reason: "" });
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error;
@@ -38,7 +33,7 @@ const version: Route = {
     Promise.resolve(json(200, { etcdserver: apiVersion, etcdcluster: apiVersion, storage: apiVersion })),
 };
 
-export const pages: readonly Route[] = [health, version, metrics, live, ready];
+export const pages: readonly Route[] = [health, version];
 
 const methodsByPath = {
   "kv/range": "/etcdserverpb.KV/Range",

@@ -4,12 +4,12 @@
  * clients can be mixed.
  */
 
-import { submit } from "../../serving/submit.ts";
 import type { Key, KeyRange } from "../../keyspace/model.ts";
 import type { GrpcCall } from "../grpc/method.ts";
 import { KeyWatch } from "../keys/key-watch.ts";
 import { etcdError } from "./errors.ts";
 import { grant } from "./leases.ts";
+import { mustSeeRange } from "./rights.ts";
 import { latin1, leaseNameOf, nameOf } from "./names.ts";
 
 /** The TTL for a client that has no lease, seconds. As in etcd. */
@@ -27,8 +27,10 @@ export function rangeBelow(name: Uint8Array): KeyRange {
   return { name: `${nameOf(name)}/`, end: `${nameOf(name)}0` };
 }
 
-export function firstIn({ member }: GrpcCall, range: KeyRange): Key | undefined {
-  return (member.registry.keys(range)?.keys ?? []).toSorted(byAge)[0];
+export function firstIn({ caller }: GrpcCall, range: KeyRange): Key | undefined {
+  // Among some of the keys, another one could be the first.
+  mustSeeRange(caller, range);
+  return (caller.registry.keys(range)?.keys ?? []).toSorted(byAge)[0];
 }
 
 function byAge(a: Key, b: Key): number {
@@ -45,10 +47,11 @@ export async function becomeFirst(
   value: Uint8Array,
   givenLease: bigint,
 ): Promise<Place> {
+  mustSeeRange(call.caller, rangeBelow(name));
   const lease = givenLease === 0n ? (await grant(call, { ttl: ttlDefault, id: 0n })).id! : givenLease;
   const key = Buffer.from(`${latin1(name)}/${BigInt.asUintN(64, lease).toString(16)}`, "latin1");
   const stored = nameOf(key);
-  const { succeeded, results, revision } = await submit(call, {
+  const { succeeded, results, revision } = await call.caller.write({
     kind: "transaction",
     compare: [{ name: stored, target: "createRevision", is: "=", value: 0 }],
     success: [{ kind: "put", name: stored, value, lease: leaseNameOf(lease) }],
@@ -60,16 +63,20 @@ export async function becomeFirst(
   try {
     await untilFirst(call, rangeBelow(name), place);
   } catch (error) {
-    await leave(call, place);
+    // The client may have gone, or lost its token.
+    await leave({ caller: call.caller.core.own }, place);
     throw error;
   }
   return place;
 }
 
 /** Leaves the queue. Returns whether the client still had its place. */
-export async function leave(call: GrpcCall, { key, revision }: Omit<Place, "lease">): Promise<boolean> {
+export async function leave(
+  call: Pick<GrpcCall, "caller">,
+  { key, revision }: Omit<Place, "lease">,
+): Promise<boolean> {
   const name = nameOf(key);
-  const { succeeded } = await submit(call, {
+  const { succeeded } = await call.caller.write({
     kind: "transaction",
     compare: [{ name, target: "createRevision", is: "=", value: revision }],
     success: [{ kind: "delete", name }],
@@ -81,12 +88,12 @@ export async function leave(call: GrpcCall, { key, revision }: Omit<Place, "leas
 async function untilFirst(call: GrpcCall, range: KeyRange, { key, revision }: Place): Promise<void> {
   /** Throws if the place has ended with its lease. */
   const isFirst = (): boolean => {
-    const keys = call.member.registry.keys(range)?.keys ?? [];
+    const keys = call.caller.registry.keys(range)?.keys ?? [];
     if (!keys.some(({ name }) => name === nameOf(key))) throw etcdError("sessionExpired");
     return keys.every(({ createRevision }) => createRevision >= revision);
   };
   if (isFirst()) return;
-  call.stayOpen();
+  const subscription = call.stayOpen();
   await new Promise<void>((resolve, reject) => {
     const look = (): void => {
       try {
@@ -98,14 +105,13 @@ async function untilFirst(call: GrpcCall, range: KeyRange, { key, revision }: Pl
     const giveUp = (): void => end(() => reject(etcdError("timedOut")));
     const end = (settle: () => void): void => {
       watch.close();
-      call.output.off("close", giveUp);
       settle();
     };
-    const watch = new KeyWatch(call.member, range, call.member.registry.revision + 1, {
+    const watch = new KeyWatch(call.caller, range, call.caller.registry.revision + 1, {
       changed: look,
       lost: (_, bug) => (bug === undefined ? giveUp() : end(() => reject(bug))),
     });
-    call.output.once("close", giveUp);
     watch.start();
+    subscription.onEnd((over) => (over.cause === "closed" ? giveUp() : end(() => reject(over.error))));
   });
 }

@@ -1,13 +1,34 @@
 /** Reads keys: filters, sorts and cuts off as etcd does. */
 
+import { keyspaceLimits } from "../../keyspace/limits.ts";
 import type { Key } from "../../keyspace/model.ts";
 import { etcdError } from "./errors.ts";
 import { sortOrders, sortTargets, type RangeRequest, type RangeResponse } from "./messages.ts";
 import { keyValueOf } from "./names.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
 
-/** All values together. A larger answer would keep this member from its other work for too long. */
-const answerBytesMax = 32 * 1024 * 1024;
+/** A larger response would keep this member from its other work for too long. */
+const responseBytesMax = 32 * 1024 * 1024;
+
+/** The body of a response, without its header. */
+export type RangeResult = Omit<Sendable<RangeResponse>, "header">;
+
+/** Counts what one request reads, in all its ranges. */
+export class ReadBudget {
+  #keys = 0;
+  #bytes = 0;
+
+  visited(keys: number): void {
+    // One range may have any size, as in etcd.
+    if (this.#keys > keyspaceLimits.keysVisited) throw etcdError("tooLarge");
+    this.#keys += keys;
+  }
+
+  returned(bytes: number): void {
+    this.#bytes += bytes;
+    if (this.#bytes > responseBytesMax) throw etcdError("responseTooLarge");
+  }
+}
 
 type Compare = (a: Key, b: Key) => number;
 
@@ -43,14 +64,15 @@ export function readLimitOf(request: RangeRequest): number | undefined {
 export function rangeAnswer(
   request: RangeRequest,
   { keys, count }: { readonly keys: readonly Key[]; readonly count: number },
-): Omit<Sendable<RangeResponse>, "header"> {
+  budget = new ReadBudget(),
+): RangeResult {
+  budget.visited(count);
   const { limit, keysOnly, countOnly } = request;
   if (countOnly) return { count };
   const found = sorted(request, keys.filter(isWithin(request)));
   const more = limit > 0 && found.length > limit;
   const kvs = (more ? found.slice(0, limit) : found).map(keyValueOf);
-  if (!keysOnly && kvs.reduce((sum, { value }) => sum + value.length, 0) > answerBytesMax)
-    throw etcdError("answerTooLarge");
+  if (!keysOnly) budget.returned(kvs.reduce((sum, { value }) => sum + value.length, 0));
   return { count, more, kvs: keysOnly ? kvs.map(({ value: _value, lease: _lease, ...kv }) => kv) : kvs };
 }
 

@@ -1,6 +1,7 @@
 /** The port for clients of etcd. */
 
 import type { IncomingHttpHeaders } from "node:http";
+import type { Route } from "../../ports/endpoint.ts";
 import type { ProtocolServer, SharedServer } from "../../ports/http-server.ts";
 import { grpcServer } from "../grpc/server.ts";
 import { announceClientUrl } from "./client-urls.ts";
@@ -11,28 +12,14 @@ import { jsonPaths, pages } from "./pages.ts";
 /** How often the member looks whether its address has changed, milliseconds. */
 const announceEveryMs = 1_000;
 
-export function etcdServer(shared: SharedServer): ProtocolServer {
-  const server = grpcServer(shared, {
-    methods,
-    jsonPaths,
-    pages,
-    errorOf: toEtcdError,
-    tokenOf,
-  });
-  const { listener } = server;
-  const timer = setInterval(() => {
-    const member = shared.state.running?.member;
-    if (member === undefined || !listener.listening || member.leader() === null) return;
-    // If it fails, the next turn tries again.
-    announceClientUrl(member, listener).catch(() => {});
-  }, announceEveryMs);
-  return {
-    ...server,
-    stop: (deadlineMs) => {
-      clearInterval(timer);
-      return server.stop(deadlineMs);
-    },
-  };
+/** `monitoring`: `/metrics`, `/livez` and `/readyz`, which etcd has too. */
+export function etcdServer(shared: SharedServer, monitoring: readonly Route[]): ProtocolServer {
+  const protocol = { methods, jsonPaths, pages: [...pages, ...monitoring], errorOf: toEtcdError, tokenOf };
+  const server = grpcServer(shared, protocol);
+  shared.core.every("announce the address for etcd clients", announceEveryMs, (own) =>
+    announceClientUrl(own, server.listener),
+  );
+  return server;
 }
 
 /** From `Authenticate`. In JSON's requests it is all that `authorization` says. */

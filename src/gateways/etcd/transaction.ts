@@ -46,6 +46,8 @@ function checkLists({ compare, success, failure }: TxnRequest, max: number): num
   const longest = Math.max(compare.length, success.length, failure.length);
   if (longest > max) throw etcdError("tooManyOperations");
   if (compare.some(({ key }) => key.length === 0)) throw etcdError("emptyKey");
+  if (compare.some(({ result, target }) => !signs.has(result) || target < 0 || target > compareTargets.lease))
+    throw etcdError("invalidCompare");
   let count = 0;
   for (const { range, put, deleteRange, txn } of [...success, ...failure]) {
     count += txn === null ? 1 : checkLists(txn, max - longest);
@@ -116,7 +118,7 @@ const signs = new Map<number, Comparison["is"]>([
   [compareResults.notEqual, "!="],
 ]);
 
-function comparisonOf(compare: Compare): Comparison {
+export function comparisonOf(compare: Compare): Comparison {
   const range = rangeOf(compare);
   const is = signs.get(compare.result) ?? "=";
   switch (compare.target) {
@@ -154,7 +156,8 @@ function operationOf(registry: MachineView, { range, put, deleteRange, txn }: Re
   }
   if (put !== null) {
     const name = nameOf(put.key);
-    const described = put.ignoreValue ? undefined : describedInstance(latin1(put.key), put.value);
+    const isAnnouncing = !put.ignoreValue && (put.ignoreLease || put.lease !== 0n);
+    const described = isAnnouncing ? describedInstance(latin1(put.key), put.value) : undefined;
     return {
       kind: "put",
       name,

@@ -1,9 +1,10 @@
 /** Watches: a stream carries any number of them. */
 
 import type { Key, KeyChange, KeyRange } from "../../keyspace/model.ts";
-import type { Logger } from "../../observability/logger.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
+import { RollcallError } from "../../lib/errors.ts";
+import type { Caller } from "../../serving/contract.ts";
 import type { TrackedStream } from "../../serving/propagation.ts";
+import { readKeys } from "../keys/consumer-keys.ts";
 import { allWatchesTold, KeyWatch, toldRevision } from "../keys/key-watch.ts";
 import { drained, isBlocked, type GrpcCall, type Stream } from "../grpc/method.ts";
 import { firstWatchable } from "./compaction.ts";
@@ -18,18 +19,24 @@ import {
   type WatchResponse,
 } from "./messages.ts";
 import { bytesOf, keyValueOf, rangeOf } from "./names.ts";
-import type { Sendable } from "../grpc/protobuf.ts";
+import { mustSeeRange } from "./rights.ts";
+import { intMax, type Sendable } from "../grpc/protobuf.ts";
 
 type WatchStream = Stream<WatchRequest, WatchResponse>;
 
 export async function watch(call: GrpcCall, stream: WatchStream): Promise<void> {
+  const { caller } = call;
   const { output, requests } = stream;
-  const watches = new Watches(call, stream);
-  const closed = new Promise<void>((resolve) => output.once("close", resolve));
-  void closed.then(() => watches.close());
+  const subscription = call.stayOpen();
+  const watches = new Watches(caller, stream);
+  const closed = new Promise((resolve) => subscription.onEnd(resolve)).then(() => watches.close());
   output.on("drain", () => watches.resume());
-  call.stayOpen().waitInDrains(watches);
+  subscription.waitInDrains(watches);
   for await (const { create, cancel, progress } of requests) {
+    // The client may come from a member that is further than this one.
+    if (create !== null)
+      await caller.read({ consistency: isFarAhead(caller, create) ? "linearizable" : "local" });
+    if (subscription.isOver) return;
     if (create !== null) watches.create(create);
     if (cancel !== null) watches.cancel(cancel.watchId);
     if (progress !== null) watches.askProgress();
@@ -37,6 +44,16 @@ export async function watch(call: GrpcCall, stream: WatchStream): Promise<void> 
   }
   // The client has no more requests, and still wants the changes.
   await closed;
+}
+
+/**
+ * As in etcd, a watch can wait for a revision in the future. But a client that is further ahead than this has its
+ * revision from the cluster that it used before, and would miss every change until this one gets there.
+ */
+const revisionsAheadMax = 10;
+
+function isFarAhead({ registry }: Caller, { startRevision }: WatchCreateRequest): boolean {
+  return startRevision > registry.revision + 1 + revisionsAheadMax;
 }
 
 interface Watch {
@@ -79,8 +96,7 @@ const fragmentBytes = 1.5 * 1024 * 1024;
 const watchesMax = 10_000;
 
 class Watches implements TrackedStream {
-  readonly #member: RegistryMember;
-  readonly #logger: Logger;
+  readonly #caller: Caller;
   readonly #stream: WatchStream;
   readonly #open = new Map<number, Watch>();
   readonly #timer: NodeJS.Timeout;
@@ -88,9 +104,8 @@ class Watches implements TrackedStream {
   /** The client has asked for the revision up to which it has received everything. */
   #isProgressDue = false;
 
-  constructor({ member, logger }: GrpcCall, stream: WatchStream) {
-    this.#member = member;
-    this.#logger = logger;
+  constructor(caller: Caller, stream: WatchStream) {
+    this.#caller = caller;
     this.#stream = stream;
     this.#timer = setInterval(() => void this.#notifyProgress(), progressEveryMs).unref();
   }
@@ -104,18 +119,35 @@ class Watches implements TrackedStream {
     }
     while (this.#open.has(this.#nextId)) this.#nextId += 1;
     const id = request.watchId === 0 ? this.#nextId : request.watchId;
-    const next = request.startRevision > 0 ? request.startRevision : this.#member.registry.revision + 1;
+    const next = request.startRevision > 0 ? request.startRevision : this.#caller.registry.revision + 1;
     const opened: Watch = { id, range, request, source: null, next, past: null };
     this.#open.set(id, opened);
     this.#send({ watchId: id, created: true });
-    this.#start(opened);
+    if (request.startRevision < 0 || isFarAhead(this.#caller, request))
+      this.#lose(opened, firstWatchable(this.#caller));
+    else this.#start(opened);
   }
 
-  #refusal({ watchId }: WatchCreateRequest, { name, end }: KeyRange): string | null {
+  #refusal({ watchId }: WatchCreateRequest, range: KeyRange): string | null {
+    const { name, end } = range;
+    if (Math.abs(watchId) === intMax) return `the watch ID must be less than ${intMax}`;
+    if (end === undefined && !this.#maySee(range))
+      return "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
     if (end !== undefined && end <= name) return "mvcc: watcher range is empty";
     if (watchId !== 0 && this.#open.has(watchId))
       return "mvcc: duplicate watch ID provided on the WatchStream";
     return this.#open.size < watchesMax ? null : `a stream can have ${watchesMax} watches`;
+  }
+
+  /** A watch of a range is filtered. A watch of one hidden key would stay silent for ever. */
+  #maySee(key: KeyRange): boolean {
+    try {
+      if (readKeys(this.#caller.registry, key)?.count === 0) mustSeeRange(this.#caller, key);
+      return true;
+    } catch (error) {
+      if (error instanceof RollcallError) return false;
+      throw error;
+    }
   }
 
   cancel(id: number): void {
@@ -138,7 +170,7 @@ class Watches implements TrackedStream {
 
   mark(revision: number): number | null {
     const isBehind = [...this.#open.values()].some(({ source, past }) => source === null || past !== null);
-    return isBehind || toldRevision(this.#member) < revision ? null : 0;
+    return isBehind || toldRevision(this.#caller.core) < revision ? null : 0;
   }
 
   hasFlushed(): boolean {
@@ -151,18 +183,17 @@ class Watches implements TrackedStream {
   }
 
   #start(watch: Watch): void {
-    const first = firstWatchable(this.#member.registry);
+    const first = firstWatchable(this.#caller);
     if (watch.next < first) return this.#lose(watch, first);
     watch.past = new PastEvents();
-    watch.source = new KeyWatch(this.#member, watch.range, watch.next, {
+    watch.source = new KeyWatch(this.#caller, watch.range, watch.next, {
       changed: (revision, changes) => this.#changed(watch, revision, changes),
       pastTold: () => {
         if (watch.past !== null) this.#sendPast(watch, watch.past);
         watch.past = null;
       },
       lost: (first, bug) => {
-        if (bug !== undefined)
-          this.#logger.error({ err: bug }, "a watch of etcd failed: this is a bug in Rollcall");
+        if (bug !== undefined) this.#caller.core.reportBug("an etcd watch failed", bug);
         this.#lose(watch, first);
       },
     });
@@ -208,20 +239,20 @@ class Watches implements TrackedStream {
 
   /** Only when every watch is up to date. */
   async #answerProgress(): Promise<void> {
-    await allWatchesTold(this.#member);
+    await allWatchesTold(this.#caller.core);
     if (!this.#isProgressDue || [...this.#open.values()].some(({ source }) => source === null)) return;
     this.#isProgressDue = false;
     this.#send({ watchId: noWatch });
   }
 
   async #notifyProgress(): Promise<void> {
-    await allWatchesTold(this.#member);
+    await allWatchesTold(this.#caller.core);
     for (const { id, request, source } of this.#open.values())
       if (request.progressNotify && source !== null) this.#send({ watchId: id });
   }
 
   #send(response: Sendable<WatchResponse>, revision?: number): void {
-    this.#stream.send({ header: headerOf(this.#member, revision), ...response });
+    this.#stream.send({ header: headerOf(this.#caller, revision), ...response });
   }
 }
 

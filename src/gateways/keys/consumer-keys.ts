@@ -74,10 +74,11 @@ export function readKeys(registry: MachineView, range: KeyRange, query: KeyQuery
   return { keys: sorted.slice(0, limit), count: sorted.length };
 }
 
+/** Only those that the token covers. */
 function servicesOf(registry: MachineView, { service, isPrefix }: Listing): readonly string[] {
-  if (!isPrefix) return [service];
-  const all = { prefix: service, after: null, limit: Number.MAX_SAFE_INTEGER };
-  return registry.services(namespace, all).map(({ name }) => name);
+  const page = { prefix: service, after: null, limit: isPrefix ? Number.MAX_SAFE_INTEGER : 1 };
+  const names = registry.services(namespace, page).map(({ name }) => name);
+  return isPrefix ? names : names.filter((name) => name === service);
 }
 
 /** Whether a key in another environment of the same framework has announced the instance. */
@@ -107,8 +108,8 @@ export function changesForConsumers(
   event: ServiceEvent,
   environmentOf: (removed: InstanceKey) => string | undefined = () => undefined,
 ): readonly ListChange[] {
-  if (event.type === "service" || (event.type === "put" ? event.instance : event).namespace !== namespace)
-    return [];
+  const { namespace: changedIn, service } = event.type === "put" ? event.instance : event;
+  if (event.type === "service" || changedIn !== namespace) return [];
   const ofKey = event.type === "put" ? listChange(registry, range, event.instance) : null;
   const listing = listingOf(range);
   let made: ListChange | null = null;
@@ -118,8 +119,10 @@ export function changesForConsumers(
   if (listing !== null && event.type === "delete" && !areApart(listing.environment, environmentOf(event)))
     made = { before: removedKey(listing, event), after: null };
   const name = (made?.after ?? made?.before)?.name;
-  if (name === undefined || !isWithin(range, name) || registry.key(name) !== null) made = null;
-  return [ofKey, made].filter((change) => change !== null);
+  const changes = ofKey === null ? [] : [ofKey];
+  if (made === null || name === undefined || !isWithin(range, name)) return changes;
+  // `keys` leaves out what a limited token does not cover, where `key` would throw.
+  return registry.keys({ name })?.count === 0 ? [...changes, { ...made, madeFor: service }] : changes;
 }
 
 function changeOfPut(registry: MachineView, listing: Listing, instance: Instance): ListChange | null {

@@ -10,9 +10,12 @@ import type { MachineView } from "../../machine/view.ts";
 import { effective, type Instance } from "../../registry/model.ts";
 import { describedByKey } from "./described-instance.ts";
 
-/** The key is still there: only lists have changed. */
+/** A change as consumers see it. */
 export interface ListChange extends KeyChange {
+  /** The key is still there: only lists have changed. */
   readonly isOnlyInLists?: true;
+  /** The key is stored nowhere: it was made from an instance of this service. */
+  readonly madeFor?: string;
 }
 
 export function isDrained(registry: MachineView, key: Key): boolean {

@@ -11,11 +11,13 @@ import type { MachineView } from "../../machine/view.ts";
 import { isWithin } from "../../keyspace/keys-before.ts";
 import type { Key, KeyRange } from "../../keyspace/model.ts";
 import type { InstanceKey } from "../../registry/model.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
+import type { Rights } from "../../serving/rights.ts";
 import { changesForConsumers } from "./consumer-keys.ts";
 import { describedByKey } from "./described-instance.ts";
 import { isDrained, type ListChange } from "./drained-providers.ts";
 import { environmentIn } from "./environments.ts";
+import { visibleChanges } from "./visible-keys.ts";
 import { WatchIndex } from "./watch-index.ts";
 
 export interface KeyWatcher {
@@ -30,7 +32,9 @@ export interface KeyWatcher {
   lost(from: number, bug?: Error): void;
 }
 
+/** Its watcher gets only the keys that the token of the caller covers. */
 export class KeyWatch {
+  readonly rights: Rights;
   readonly range: KeyRange;
   /** The first revision to deliver, which may be a past or a future one. */
   readonly from: number;
@@ -38,11 +42,12 @@ export class KeyWatch {
   readonly #all: AllWatches;
   isClosed = false;
 
-  constructor(member: RegistryMember, range: KeyRange, from: number, watcher: KeyWatcher) {
+  constructor({ core, rights }: Caller, range: KeyRange, from: number, watcher: KeyWatcher) {
+    this.rights = rights;
     this.range = range;
     this.from = from;
     this.watcher = watcher;
-    this.#all = watchesOf(member);
+    this.#all = core.shared(AllWatches);
   }
 
   start(): void {
@@ -59,28 +64,20 @@ export class KeyWatch {
  * Resolves when all watches on this member have been told everything. Code that awaits it continues before the next
  * change is applied.
  */
-export function allWatchesTold(member: RegistryMember): Promise<void> {
-  return watchesOf(member).tell();
+export function allWatchesTold(core: Core): Promise<void> {
+  return core.shared(AllWatches).tell();
 }
 
 /** All watches on this member have been told every change up to this revision. */
-export function toldRevision(member: RegistryMember): number {
-  return watchesOf(member).told;
-}
-
-const ofMembers = new WeakMap<RegistryMember, AllWatches>();
-
-function watchesOf(member: RegistryMember): AllWatches {
-  const known = ofMembers.get(member) ?? new AllWatches(member);
-  ofMembers.set(member, known);
-  return known;
+export function toldRevision(core: Core): number {
+  return core.shared(AllWatches).told;
 }
 
 /** How long watches are notified before other work gets its turn, milliseconds. */
 const turnMs = 5;
 
 class AllWatches {
-  readonly #member: RegistryMember;
+  readonly #own: Caller;
   /** Watches that have received all changes up to `#told`. */
   readonly #following = new WatchIndex<KeyWatch>();
   /** Watches that have just started, and may need past changes first. */
@@ -89,10 +86,11 @@ class AllWatches {
   #telling: Promise<void> | null = null;
   #turnEndsMs = 0;
 
-  constructor(member: RegistryMember) {
-    this.#member = member;
-    this.#told = member.registry.revision;
-    member.onEvents(() => void this.tell());
+  constructor(core: Core) {
+    this.#own = core.own;
+    this.#told = core.own.registry.revision;
+    core.onEvents(() => this.tell());
+    core.addPublisher({ hasTold: (revision) => this.#told >= revision });
   }
 
   get told(): number {
@@ -109,16 +107,12 @@ class AllWatches {
     this.#following.delete(watch);
   }
 
-  async tell(): Promise<void> {
-    if (this.#isTold) return;
-    this.#telling ??= this.#tellAll();
-    await this.#telling;
+  tell(): Promise<void> {
+    return this.#isTold ? Promise.resolve() : (this.#telling ??= this.#tellAll());
   }
 
   get #isTold(): boolean {
-    return (
-      this.#telling === null && this.#started.size === 0 && this.#told === this.#member.registry.revision
-    );
+    return this.#telling === null && this.#started.size === 0 && this.#told === this.#own.registry.revision;
   }
 
   async #tellAll(): Promise<void> {
@@ -126,12 +120,12 @@ class AllWatches {
     do {
       await this.#tellNews();
       await this.#tellPast();
-    } while (this.#started.size > 0 || this.#told !== this.#member.registry.revision);
+    } while (this.#started.size > 0 || this.#told !== this.#own.registry.revision);
     this.#telling = null;
   }
 
   async #tellNews(): Promise<void> {
-    const { registry } = this.#member;
+    const { registry } = this.#own;
     const { revision } = registry;
     const events = this.#following.isEmpty ? [] : registry.eventsSince(this.#told);
     // After this member has installed a snapshot.
@@ -146,7 +140,7 @@ class AllWatches {
     const started = this.#endLost([...this.#started]);
     this.#started = new Set();
     const from = started.reduce((first, watch) => Math.min(first, watch.from), this.#told + 1);
-    const events = this.#member.registry.eventsSince(from - 1) ?? [];
+    const events = this.#own.registry.eventsSince(from - 1) ?? [];
     const index = new WatchIndex<KeyWatch>();
     for (const watch of started) index.add(watch);
     await this.#tellEvents(
@@ -167,7 +161,7 @@ class AllWatches {
 
   /** Ends watches whose next changes are no longer known. Returns the others. */
   #endLost(watches: readonly KeyWatch[]): readonly KeyWatch[] {
-    const known = this.#member.registry.compactedRevision + 1;
+    const known = this.#own.registry.compactedRevision + 1;
     return watches.filter((watch) => {
       if (watch.from >= known) return true;
       endLost(watch, known);
@@ -176,7 +170,7 @@ class AllWatches {
   }
 
   async #tellEvents(index: WatchIndex<KeyWatch>, events: readonly RegistryEvent[]): Promise<void> {
-    const { registry } = this.#member;
+    const { registry } = this.#own;
     const deleted = new DeletedKeys(events);
     for (const event of events) {
       for (const { range, watches } of index.near(event, registry)) {
@@ -196,10 +190,14 @@ class AllWatches {
     revision: number,
     changes: readonly ListChange[],
   ): Promise<void> {
+    const byRights = new Map<Rights, readonly ListChange[]>();
     for (const watch of watches) {
       if (watch.isClosed || revision < watch.from) continue;
       try {
-        const done = watch.watcher.changed(revision, changes);
+        const { rights, watcher } = watch;
+        if (rights.isLimited && !byRights.has(rights)) byRights.set(rights, visibleChanges(rights, changes));
+        const visible = byRights.get(rights) ?? changes;
+        const done = visible.length === 0 ? undefined : watcher.changed(revision, visible);
         if (done !== undefined) await done;
       } catch (bug) {
         endLost(watch, revision + 1, bug);

@@ -4,6 +4,7 @@
  * rest of their lease.
  */
 
+import type { GrpcCall } from "../grpc/method.ts";
 import { randomUUID } from "node:crypto";
 import type { RunningMember } from "../../ports/server-state.ts";
 import { RollcallError } from "../../lib/errors.ts";
@@ -105,7 +106,10 @@ export class Client {
     const key = JSON.stringify(given);
     if (this.#subscriptions.has(key)) return;
     this.#mustHavePlaceFor(key);
-    this.#follow(key, new ConfigurationChanges(this.#running.member, name, given, this.#logger));
+    this.#follow(
+      key,
+      new ConfigurationChanges((this.#running as GrpcCall).caller.core.own, name, given, this.#logger),
+    );
   }
 
   ignore(given: GivenName): void {

@@ -2,21 +2,21 @@
 
 import { KeyWatch } from "../keys/key-watch.ts";
 import type { Logger } from "../../observability/logger.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
+import type { Caller } from "../../serving/contract.ts";
 import { configurationKeyName, type ConfigurationName } from "../../keyspace/configuration-keys.ts";
 import type { GivenName } from "./configuration-fields.ts";
 import { nextRequestId, payloadOf } from "./payload.ts";
 import type { Followed, Subscriber } from "./subscription.ts";
 
 export class ConfigurationChanges implements Followed {
-  readonly #member: RegistryMember;
+  readonly #member: Caller;
   readonly #name: ConfigurationName;
   readonly #given: GivenName;
   readonly #logger: Logger;
   #watch: KeyWatch | null = null;
   messages = { requestId: "", notification: payloadOf("", {}) };
 
-  constructor(member: RegistryMember, name: ConfigurationName, given: GivenName, logger: Logger) {
+  constructor(member: Caller, name: ConfigurationName, given: GivenName, logger: Logger) {
     this.#member = member;
     this.#name = name;
     this.#given = given;

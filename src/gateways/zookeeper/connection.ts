@@ -84,7 +84,7 @@ export class Connection implements Watcher {
     this.#watches = port.watchesOf(member);
     this.#identities = [{ scheme: "ip", id: socket.remoteAddress?.replace(/^::ffff:/, "") ?? "" }];
     hub.takePlace(socket);
-    const mark = (revision: number): number | null => (toldRevision(member) < revision ? null : 0);
+    const mark = (revision: number): number | null => (toldRevision(port.core) < revision ? null : 0);
     hub.track({ mark, hasFlushed: () => !socket.writableNeedDrain || socket.destroyed }, socket);
     port.overload.connections.requested(socket, socket, true);
   }
@@ -263,7 +263,7 @@ export class Connection implements Watcher {
         this.#isEnding = true;
     }
     // ZooKeeper promises that a client is notified of a change before it can read it.
-    await allWatchesTold(this.#member);
+    await allWatchesTold(this.#port.core);
     const answer = new JuteWriter().int(number).long(this.#member.registry.revision).int(error);
     this.#send(error === 0 ? answer.append(body) : answer);
     this.#port.figures.answered(performance.now() - startedAtMs);
@@ -307,7 +307,7 @@ export class Connection implements Watcher {
             maxStaleMs: staleMsMax,
           });
           // A new watch is only for changes that the client does not see now.
-          await allWatchesTold(this.#member);
+          await allWatchesTold(this.#port.core);
           const reader = { ...this.#asker, watches: this.#watches, watcher: this, known: this.#identities };
           if (operation === operations.multiRead) readTogether(reader, request, answer);
           else answerRead(reader, operation, request, answer);

@@ -4,7 +4,6 @@ import { createServer, type Socket } from "node:net";
 import { createServer as createTlsServer, Server as TlsServer } from "node:tls";
 import { tlsOptions, type ProtocolServer, type SharedServer } from "../../ports/http-server.ts";
 import { RollcallError } from "../../lib/errors.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
 import { Figures } from "./commands.ts";
 import { removeEmptyContainers } from "./containers.ts";
 import { Connection, type ZooKeeperPort } from "./connection.ts";
@@ -15,16 +14,11 @@ const containersEveryMs = 60_000;
 
 export function zooKeeperServer(shared: SharedServer): ProtocolServer {
   const { tls, state } = shared;
-  const watches = new WeakMap<RegistryMember, Watches>();
   const port: ZooKeeperPort = {
     ...shared,
     sessions: new Map(),
     figures: new Figures(),
-    watchesOf: (member) => {
-      const known = watches.get(member) ?? new Watches(member, shared.logger);
-      watches.set(member, known);
-      return known;
-    },
+    watchesOf: () => shared.core.shared(Watches),
   };
   const connections = new Map<Socket, Connection>();
   const accept = (socket: Socket): void => {

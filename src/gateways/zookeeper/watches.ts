@@ -4,8 +4,7 @@
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Logger } from "../../observability/logger.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
 import type { ListChange } from "../keys/drained-providers.ts";
 import { KeyWatch } from "../keys/key-watch.ts";
 import { allNodes, parentOf, pathOf, rpcxRange } from "./tree.ts";
@@ -36,22 +35,20 @@ const once = watched.data | watched.children;
 const clientsPerTurn = 500;
 
 export class Watches {
-  readonly #member: RegistryMember;
-  readonly #logger: Logger;
+  readonly #own: Caller;
   readonly #byPath = new Map<string, Map<Watcher, number>>();
   readonly #byWatcher = new Map<Watcher, Set<string>>();
   /** The watched paths where consumers of rpcx may look for instances. */
   readonly #ofRpcx = new Map<string, KeyWatch>();
   #notified = 0;
 
-  constructor(member: RegistryMember, logger: Logger) {
-    this.#member = member;
-    this.#logger = logger;
+  constructor(core: Core) {
+    this.#own = core.own;
     this.#follow();
   }
 
   #follow(): void {
-    const next = this.#member.registry.revision + 1;
+    const next = this.#own.registry.revision + 1;
     const watcher = {
       changed: (revision: number, changes: readonly ListChange[]) =>
         this.#byPath.size === 0 ? undefined : this.#nodesChanged(changes, revision),
@@ -61,7 +58,7 @@ export class Watches {
         this.#follow();
       },
     };
-    new KeyWatch(this.#member, allNodes, next, watcher).start();
+    new KeyWatch(this.#own, allNodes, next, watcher).start();
   }
 
   add(watcher: Watcher, path: string, what: number): void {
@@ -147,14 +144,14 @@ export class Watches {
   }
 
   #report(bug: unknown): void {
-    this.#logger.error({ err: bug }, "a watch of ZooKeeper failed: this is a bug in Rollcall");
+    this.#own.core.reportBug("a ZooKeeper watch failed", bug);
   }
 
   /** rpcx consumers see all instances as children of `/rpcx.../SERVICE`. */
   #followInstances(path: string): void {
     const range = rpcxRange(path);
     if (range === null) return;
-    const watch = new KeyWatch(this.#member, range, this.#member.registry.revision + 1, {
+    const watch = new KeyWatch(this.#own, range, this.#own.registry.revision + 1, {
       changed: (revision) => this.#tell(watchEvents.childrenChanged, path, revision),
       lost: (_, bug) => {
         if (bug !== undefined) this.#report(bug);

@@ -5,14 +5,14 @@ import { describedInstance } from "../../../src/gateways/keys/described-instance
 import { allWatchesTold, KeyWatch, type KeyWatcher } from "../../../src/gateways/keys/key-watch.ts";
 import { readKeys } from "../../../src/gateways/keys/consumer-keys.ts";
 import { deregister, register } from "../../support/commands.ts";
-import { LocalMember } from "../../support/local-member.ts";
+import { servedMember, type ServedMember } from "./served-member.ts";
 import { bytes, inWords, put, transaction } from "../../keyspace/keys.ts";
 
 /** What a consumer of the service Arith reads and watches. */
 const range = { name: "etcd//rpcx_test/Arith", end: "etcd//rpcx_test/Ariti" };
 
-function withInstances(): LocalMember {
-  const member = new LocalMember();
+function withInstances(): ServedMember {
+  const member = servedMember();
   member.commit(register("a1", { host: "10.0.0.7", port: 9999, metadata: [["group", "test"]] }, "Arith"));
   member.commit(register("a2", { host: "::1", port: 80, scheme: "http" }, "Arith"));
   member.commit(register("a3", { status: "draining" }, "Arith"));
@@ -62,7 +62,7 @@ test.for([
     `{"id":"a1","name":"hello","version":"","metadata":{"group":"test"},"endpoints":["grpc://10.0.0.7:9999"]}`,
   ],
 ])("consumers of %s find an instance, and see it go", async ([, service, base, id, value]) => {
-  const member = new LocalMember();
+  const member = servedMember();
   const name = `etcd/${base}`;
   const list = { name, end: `${name.slice(0, -1)}0` };
   const told: string[] = [];
@@ -73,12 +73,12 @@ test.for([
     },
     lost: () => {},
   };
-  new KeyWatch(member, list, 1, watcher).start();
+  new KeyWatch(member.core.own, list, 1, watcher).start();
   member.commit(register("a1", other, service));
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(inWords(readKeys(member.registry, list)!.keys)).toEqual([`${name}${id}=${value}`]);
   member.commit(deregister("a1", service));
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(readKeys(member.registry, list)!.count).toBe(0);
   expect(told).toEqual([`+ ${name}${id}`, `- ${name}a1`]);
 });
@@ -91,7 +91,7 @@ test("a program that keeps its own keys below the name of a service sees no othe
 test("a watch of such keys tells when instances come and go", async () => {
   const member = withInstances();
   const told: string[] = [];
-  const watch = new KeyWatch(member, range, 5, {
+  const watch = new KeyWatch(member.core.own, range, 5, {
     changed: (_, changes) => {
       told.push(
         ...changes.map(({ before, after }) => (after === null ? `- ${before?.name}` : `+ ${after.name}`)),
@@ -105,7 +105,7 @@ test("a watch of such keys tells when instances come and go", async () => {
   member.commit(register("a4", { host: "h", port: 1 }, "Arith"));
   member.commit(register("b2", {}, "Other"));
   member.commit(deregister("a4", "Arith"));
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(told).toEqual(["+ etcd//rpcx_test/Arith/tcp@h:1", "- etcd//rpcx_test/Arith/a4"]);
 
   told.length = 0;
@@ -114,6 +114,6 @@ test("a watch of such keys tells when instances come and go", async () => {
   const instance = describedInstance(name, bytes(""));
   member.commit(transaction([put(name, "", { lease: "l", instance })]));
   member.advance(9_001);
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(told).toEqual([`+ ${name}`, `- ${name}`]);
 });

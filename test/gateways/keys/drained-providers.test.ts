@@ -4,7 +4,7 @@ import { describedInstance } from "../../../src/gateways/keys/described-instance
 import { stillDrained } from "../../../src/gateways/keys/drained-providers.ts";
 import { allWatchesTold, KeyWatch } from "../../../src/gateways/keys/key-watch.ts";
 import { effective, type InstanceStatus } from "../../../src/registry/model.ts";
-import { LocalMember } from "../../support/local-member.ts";
+import { servedMember, type ServedMember } from "./served-member.ts";
 import { bytes, put, transaction } from "../../keyspace/keys.ts";
 import { recordedKeys } from "./recorded-keys.ts";
 
@@ -12,7 +12,7 @@ const list = { name: "etcd/", end: "etcd0" };
 
 /** A provider that writes its key as the etcd gateway does. */
 function provide(key: string, value: string) {
-  const member = new LocalMember();
+  const member = servedMember();
   const name = `etcd/${key}`;
   const described = describedInstance(key, bytes(value))!;
   const write = (text = value): void => {
@@ -35,7 +35,7 @@ function provide(key: string, value: string) {
 
 /** What a watch is told, from the next revision on. */
 function watch(
-  member: LocalMember,
+  member: ServedMember,
   range: { name: string; end?: string },
   from = member.registry.revision + 1,
 ) {
@@ -44,7 +44,7 @@ function watch(
     for (const { after } of changes)
       told.push(after === null ? `${revision} -` : `${revision} + ${after.modRevision}`);
   };
-  new KeyWatch(member, range, from, { changed, lost: () => {} }).start();
+  new KeyWatch(member.core.own, range, from, { changed, lost: () => {} }).start();
   return told;
 }
 
@@ -57,21 +57,21 @@ test.for(active)("%s: a drained provider is in no list until the drain ends", as
 
   patch("draining");
   const drainedAt = member.registry.revision;
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(listed()).toBe(0);
   expect(ofConsumer).toEqual([`${drainedAt} -`]);
   expect(readKeys(member.registry, { name })?.count).toBe(1);
 
   // As rpcx does every minute.
   write();
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(status()).toBe("draining");
   expect(ofConsumer).toHaveLength(1);
   expect(ofProvider).toHaveLength(1);
 
   patch("up");
   const { revision } = member.registry;
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(listed()).toBe(1);
   expect(ofConsumer).toEqual([`${drainedAt} -`, `${revision} + ${revision}`]);
   expect(ofProvider).toHaveLength(1);
@@ -84,11 +84,11 @@ test("an override takes a provider out of lists, and its end brings it back", as
   expect(listed()).toBe(0);
   member.advance(2_001);
   expect(listed()).toBe(1);
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(told).toEqual(["3 -", "4 + 4"]);
   // A consumer that was away learns it too.
   const later = watch(member, list, 3);
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(later).toEqual(told);
 });
 

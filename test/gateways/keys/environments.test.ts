@@ -7,16 +7,16 @@ import { allWatchesTold, KeyWatch } from "../../../src/gateways/keys/key-watch.t
 import type { KeyRange } from "../../../src/keyspace/model.ts";
 import { bytes, put, transaction } from "../../keyspace/keys.ts";
 import { deregister, register } from "../../support/commands.ts";
-import { LocalMember } from "../../support/local-member.ts";
+import { servedMember, type ServedMember } from "./served-member.ts";
 
 function below(folder: string): KeyRange {
   return { name: `${folder}/`, end: `${folder}0` };
 }
 
 /** The changes that a watch from the first revision on receives. */
-function watch(member: LocalMember, range: KeyRange): readonly string[] {
+function watch(member: ServedMember, range: KeyRange): readonly string[] {
   const told: string[] = [];
-  new KeyWatch(member, range, 1, {
+  new KeyWatch(member.core.own, range, 1, {
     changed: (_, changes) =>
       void told.push(
         ...changes.map(({ before, after }) => (after ? `+ ${after.name}` : `- ${before?.name}`)),
@@ -26,7 +26,7 @@ function watch(member: LocalMember, range: KeyRange): readonly string[] {
   return told;
 }
 
-function announce(member: LocalMember, key: string, value: string): void {
+function announce(member: ServedMember, key: string, value: string): void {
   member.commit({ kind: "grantLease", id: key, ttlMs: 9_000, atEnd: "delete", data: bytes("") });
   const instance = describedInstance(key, bytes(value));
   expect(instance).toBeDefined();
@@ -40,20 +40,20 @@ test.for([
   ["staging/echo/h:1", `{"network":"tcp","address":"h:1","weight":10}`, "kitex/registry-etcd/echo"],
   ["/test/micro/registry/a/a1", `{"name":"a","nodes":[{"id":"a1","address":"h:1"}]}`, "/micro/registry/a"],
 ] as const)("the provider %s is not shown in another environment", async ([key, value, folder]) => {
-  const member = new LocalMember();
+  const member = servedMember();
   const range = below(`etcd/${folder}`);
   const live = watch(member, range);
   announce(member, key, value);
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(readKeys(member.registry, range)?.keys).toEqual([]);
   member.commit({ kind: "revokeLease", id: key });
   const replayed = watch(member, range);
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect([live, replayed]).toEqual([[], []]);
 });
 
 test("providers that mass-expiry protection keeps without their keys stay in their environment", () => {
-  const member = new LocalMember();
+  const member = servedMember();
   for (let i = 1; i <= 10; i += 1) announce(member, `staging/user.rpc/${i}`, `h:${i}`);
   member.advance(9_001);
   expect(member.registry.instances("default", "user.rpc").length).toBeGreaterThan(0);
@@ -61,7 +61,7 @@ test("providers that mass-expiry protection keeps without their keys stay in the
 });
 
 test("a provider that an earlier release has stored stays in its environment", () => {
-  const member = new LocalMember();
+  const member = servedMember();
   const [key, value] = ["staging/user.rpc/7", "h:1"];
   member.commit({ kind: "grantLease", id: "l", ttlMs: 9_000, atEnd: "delete", data: bytes("") });
   const described = describedInstance(key, bytes(value))!;
@@ -71,31 +71,31 @@ test("a provider that an earlier release has stored stays in its environment", (
 });
 
 test("a provider is found in its environment through other protocols, and by other frameworks", () => {
-  const member = new LocalMember();
+  const member = servedMember();
   announce(member, "/rpcx_test/Arith/tcp@h:1", "");
   for (const folder of ["consul/rpcx_test/Arith", "zookeeper//rpcx_test/Arith", "etcd//microservices/Arith"])
     expect(readKeys(member.registry, below(folder))?.count).toBe(1);
 });
 
 test("instances of other namespaces reach neither reads nor watches", async () => {
-  const member = new LocalMember();
+  const member = servedMember();
   const range = below("etcd/hello.rpc");
   const told = watch(member, range);
   member.commit({ ...register("a1", {}, "hello.rpc"), namespace: "staging" });
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(readKeys(member.registry, range)?.keys).toEqual([]);
   member.commit({ ...deregister("a1", "hello.rpc"), namespace: "staging" });
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(told).toEqual([]);
 });
 
 test("Kitex consumers do not see an instance of weight 0, because they would read it as 10", async () => {
-  const member = new LocalMember();
+  const member = servedMember();
   const range = below("etcd/kitex/registry-etcd/hello");
   const told = watch(member, range);
   member.commit(register("a1", { host: "h", port: 1 }, "hello"));
   member.commit(register("a1", { host: "h", port: 1, weight: 0 }, "hello"));
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(readKeys(member.registry, range)?.keys).toEqual([]);
   expect(told).toEqual([`+ ${range.name}h:1`, `- ${range.name}h:1`]);
 });

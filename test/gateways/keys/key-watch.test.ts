@@ -4,18 +4,18 @@ import type { KeyRange } from "../../../src/keyspace/model.ts";
 import { Machine } from "../../../src/machine/machine.ts";
 import { put, transaction } from "../../keyspace/keys.ts";
 import { register } from "../../support/commands.ts";
-import { LocalMember } from "../../support/local-member.ts";
+import { servedMember, type ServedMember } from "./served-member.ts";
 
 const range = { name: "a", end: "b" };
 
 /** Starts a watch that writes down what it is told. */
 function watch(
-  member: LocalMember,
+  member: ServedMember,
   from: number,
   watched: KeyRange = range,
 ): { told: string[]; close: () => void } {
   const told: string[] = [];
-  const keyWatch = new KeyWatch(member, watched, from, {
+  const keyWatch = new KeyWatch(member.core.own, watched, from, {
     changed: (revision, changes) => {
       told.push(`${revision}: ${changes.map(({ before, after }) => (after ?? before)?.name).join(" ")}`);
     },
@@ -28,51 +28,51 @@ function watch(
 }
 
 test("a watch tells past and new changes of its range, each once and in order", async () => {
-  const member = new LocalMember();
+  const member = servedMember();
   member.commit(transaction([put("a1", "")]));
   member.commit(transaction([put("a2", ""), put("a3", ""), put("b", "")]));
   const fromPast = watch(member, 2);
   const ofOneKey = watch(member, 1, { name: "a2" });
   const fromFuture = watch(member, 5);
   member.commit(register("x"));
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   member.commit(transaction([put("a4", "")]));
   member.commit(transaction([{ kind: "delete", ...range }]));
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(fromPast.told).toEqual(["2: a2 a3", "4: a4", "5: a1 a2 a3 a4"]);
   expect(ofOneKey.told).toEqual(["2: a2", "5: a2"]);
   expect(fromFuture.told).toEqual(["5: a1 a2 a3 a4"]);
   fromPast.close();
   member.commit(transaction([put("a5", "")]));
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(fromPast.told).toHaveLength(3);
   expect(fromFuture.told).toHaveLength(2);
 });
 
 test("a watch ends when changes are no longer known, such as after a restore, and the others go on", async () => {
-  const member = new LocalMember();
+  const member = servedMember();
   member.commit(transaction([put("a1", "")]));
   const past = watch(member, 2);
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   const restored = Machine.load(member.registry.takeChanges().puts);
   restored.leapAhead();
   member.replaceRegistry(restored);
   const known = 2 ** 40 + 1;
   const next = watch(member, known);
   member.commit(transaction([put("a2", "")]));
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(past.told).toEqual([`lost before ${known}`]);
   expect(next.told).toEqual([`${known}: a2`]);
 });
 
 test("a watch that fails ends alone, and says from where its client can continue", async () => {
-  const member = new LocalMember();
+  const member = servedMember();
   const lost: unknown[] = [];
   const failing = (range: KeyRange): void => {
     const changed = (): never => {
       throw new Error("planted");
     };
-    new KeyWatch(member, range, 1, { changed, lost: (from, bug) => lost.push(from, bug) }).start();
+    new KeyWatch(member.core.own, range, 1, { changed, lost: (from, bug) => lost.push(from, bug) }).start();
   };
   const before = watch(member, 1);
   failing(range);
@@ -80,7 +80,7 @@ test("a watch that fails ends alone, and says from where its client can continue
   const after = watch(member, 1);
   for (const name of ["a1", "a2"]) {
     member.commit(transaction([put(name, "")]));
-    await allWatchesTold(member);
+    await allWatchesTold(member.core);
   }
   expect([before.told, after.told]).toEqual([
     ["1: a1", "2: a2"],
@@ -90,7 +90,7 @@ test("a watch that fails ends alone, and says from where its client can continue
 });
 
 test("thousands of watches are told after the change is applied, and other work goes on meanwhile", async () => {
-  const member = new LocalMember();
+  const member = servedMember();
   let told = 0;
   const changed = (): void => {
     // As long as it takes to send a change to a client.
@@ -98,10 +98,11 @@ test("thousands of watches are told after the change is applied, and other work 
     told += 1;
   };
   const lost = (): void => {};
-  for (let i = 0; i < 5_000; i += 1) new KeyWatch(member, { name: "a" }, 1, { changed, lost }).start();
   for (let i = 0; i < 5_000; i += 1)
-    new KeyWatch(member, { name: "a", end: `b${i}` }, 1, { changed, lost }).start();
-  await allWatchesTold(member);
+    new KeyWatch(member.core.own, { name: "a" }, 1, { changed, lost }).start();
+  for (let i = 0; i < 5_000; i += 1)
+    new KeyWatch(member.core.own, { name: "a", end: `b${i}` }, 1, { changed, lost }).start();
+  await allWatchesTold(member.core);
   member.commit(transaction([put("a", "")]));
   expect(told).toBe(0);
   let turns = 0;
@@ -110,7 +111,7 @@ test("thousands of watches are told after the change is applied, and other work 
     if (told < 10_000) setImmediate(countTurns);
   };
   countTurns();
-  await allWatchesTold(member);
+  await allWatchesTold(member.core);
   expect(told).toBe(10_000);
   // They take at least 200 ms.
   expect(turns).toBeGreaterThan(20);

@@ -54,7 +54,7 @@ async function revisionAfter(call: ConsulCall, range: KeyRange): Promise<number>
   const after = Math.max(seen, caller.registry.revision);
   const hasChanged =
     (revision === null ? hasChangedSince(caller.registry, range, seen) : revision > seen) ||
-    (await holdForKeys(call, [range], { after, waitMs: waitMsOf(call) }));
+    (await holdForKeys(call, [range], { after, waitMs: waitMsOf(call) })) === "met";
   return keyRevision() ?? (hasChanged ? caller.registry.revision : seen);
 }
 

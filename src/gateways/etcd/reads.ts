@@ -1,0 +1,88 @@
+/** Requests that only read keys. This member answers them from its memory, without an entry in the log. */
+
+import { holdsForAll } from "../../keyspace/comparison.ts";
+import type { Caller } from "../../serving/contract.ts";
+import type { GrpcCall } from "../grpc/method.ts";
+import type { Sendable } from "../grpc/protobuf.ts";
+import { readKeys } from "../keys/consumer-keys.ts";
+import { firstReadable } from "./compaction.ts";
+import { etcdError } from "./errors.ts";
+import { headerOf } from "./header.ts";
+import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "./messages.ts";
+import { rangeOf } from "./names.ts";
+import { checkRange, rangeAnswer, ReadBudget, readLimitOf, type RangeResult } from "./range.ts";
+import { mustSeeRange } from "./rights.ts";
+import { comparisonOf } from "./transaction.ts";
+
+export async function range({ caller }: GrpcCall, request: RangeRequest): Promise<Sendable<RangeResponse>> {
+  checkRange(request);
+  await untilReadable(caller, [request]);
+  return { header: headerOf(caller), ...readRange(caller, request, new ReadBudget()) };
+}
+
+/**
+ * Resolves when this member may answer these reads. The client may know a revision from another member, which this one
+ * has not reached yet: etcd's transactional memory (STM) does.
+ */
+export function untilReadable(caller: Caller, ranges: readonly RangeRequest[]): Promise<void> {
+  const present = caller.registry.revision;
+  const mayBeStale = ranges.length > 0 && ranges.every((one) => one.serializable && one.revision <= present);
+  return caller.read({ consistency: mayBeStale ? "local" : "linearizable" });
+}
+
+export function readRange(caller: Caller, request: RangeRequest, budget: ReadBudget): RangeResult {
+  const { registry } = caller;
+  const { revision } = request;
+  if (revision > registry.revision) throw etcdError("futureRevision");
+  if (revision > 0 && revision < firstReadable(caller)) throw etcdError("compacted");
+  const asked = rangeOf(request);
+  const at = revision > 0 ? revision : undefined;
+  const found = readKeys(registry, asked, { limit: readLimitOf(request), at });
+  if (found === null) throw etcdError("compacted");
+  if (found.count === 0) {
+    // A range is filtered, but "no such key" would be wrong.
+    if (asked.end === undefined) mustSeeRange(caller, asked);
+    caller.confirmAbsence();
+  }
+  return rangeAnswer(request, found, budget);
+}
+
+export function isReadOnly({ success, failure }: TxnRequest): boolean {
+  return [...success, ...failure].every(({ range: read, txn }) =>
+    txn === null ? read !== null : isReadOnly(txn),
+  );
+}
+
+/** Of both branches, whichever is taken. */
+export function rangesIn({ success, failure }: TxnRequest): readonly RangeRequest[] {
+  return [...success, ...failure].flatMap(({ range: read, txn }) => {
+    if (txn !== null) return rangesIn(txn);
+    return read === null ? [] : [read];
+  });
+}
+
+export async function readOnlyTransaction(
+  caller: Caller,
+  request: TxnRequest,
+): Promise<Sendable<TxnResponse>> {
+  await untilReadable(caller, rangesIn(request));
+  return { ...readBranch(caller, request, new ReadBudget()), header: headerOf(caller) };
+}
+
+function readBranch(caller: Caller, request: TxnRequest, budget: ReadBudget): Sendable<TxnResponse> {
+  const { registry } = caller;
+  const succeeded = request.compare.map(comparisonOf).every((comparison) => {
+    mustSeeRange(caller, comparison);
+    const keys = registry.keys(comparison)?.keys ?? [];
+    if (keys.length === 0) caller.confirmAbsence();
+    budget.visited(keys.length);
+    return holdsForAll(comparison, keys);
+  });
+  const header = { revision: registry.revision };
+  const responses = (succeeded ? request.success : request.failure).map(({ range: read, txn }) =>
+    read === null
+      ? { txn: readBranch(caller, txn!, budget) }
+      : { range: { header, ...readRange(caller, read, budget) } },
+  );
+  return { header: {}, succeeded, responses };
+}

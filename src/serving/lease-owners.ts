@@ -1,0 +1,60 @@
+/**
+ * A lease of keys, which is also a session of ZooKeeper and Consul, belongs to the token that was granted it. Only that
+ * token or an operator ends it.
+ */
+
+import type { WriterLimits } from "../keyspace/commands.ts";
+import type { Command } from "../machine/commands.ts";
+import { isInForce } from "../state/versions.ts";
+import type { Caller } from "./contract.ts";
+import { allKeysResource } from "./key-resources.ts";
+import { serviceResource } from "./rights.ts";
+
+type Writer = Pick<Caller, "name" | "rights">;
+
+/** A rotation keeps the earlier token under its name with this ending. */
+const rotated = "-old";
+
+/** The name that stays when the token is rotated. */
+export function lastingName(name: string): string {
+  return name.endsWith(rotated) ? name.slice(0, -rotated.length) : name;
+}
+
+function ownNames(name: string): readonly string[] {
+  return [lastingName(name), lastingName(name) + rotated];
+}
+
+export function isKeysOperator({ rights }: Writer): boolean {
+  return rights.may("operate", allKeysResource);
+}
+
+/** Whether the token may renew a lease of this owner. A token that may write all keys could keep them alive anyway. */
+export function mayUseLease(writer: Writer, owner: string | null): boolean {
+  if (owner === null || writer.name === null || ownNames(writer.name).includes(owner)) return true;
+  return isKeysOperator(writer) || writer.rights.may("write", allKeysResource);
+}
+
+/** Undefined for a token that may write all keys and all services, or no keys. */
+export function writerLimitsOf({ name, rights }: Writer): WriterLimits | undefined {
+  if (name === null || !rights.has("write", "keys")) return undefined;
+  // Keys announce instances only in this namespace.
+  const services = (service: string) => serviceResource({ namespace: "default", service });
+  if (rights.may("write", allKeysResource) && rights.may("write", services(""))) return undefined;
+  const servicePrefixes = rights.grants
+    .filter(({ on, prefix }) => on === "services" && rights.may("write", services(prefix)))
+    .map(({ prefix }) => prefix);
+  return { servicePrefixes: [...new Set(servicePrefixes)], leaseOwners: ownNames(name) };
+}
+
+/** Adds the rights that only the state machine can check. */
+export function withWriterLimits(command: Command, caller: Writer & Pick<Caller, "registry">): Command {
+  if (command.kind === "transaction") {
+    const limits = writerLimitsOf(caller);
+    return limits === undefined ? command : { ...command, limits };
+  }
+  if (command.kind !== "revokeLease" || caller.name === null || isKeysOperator(caller)) return command;
+  const owners = ownNames(caller.name);
+  if (!caller.rights.may("write", allKeysResource)) return { ...command, owners };
+  // Leases from before the upgrade have no owner, and such a token could always end them.
+  return isInForce("writerLimits", caller.registry) ? { ...command, owners: [...owners, ""] } : command;
+}
