@@ -1,5 +1,7 @@
 /** How commands print: a table, JSON, or names. In a pipe a table has tabs between its columns. */
 
+import { printable, printableLine } from "../lib/printable.ts";
+
 export const outputFormats = ["table", "wide", "json", "name"] as const;
 export type OutputFormat = (typeof outputFormats)[number];
 
@@ -58,29 +60,12 @@ function aligned(lines: readonly (readonly string[])[]): string {
 function cell(value: string | number | boolean | null | undefined, empty: string): string {
   if (value === null || value === undefined || value === "") return empty;
   if (typeof value === "boolean") return value ? "yes" : "no";
-  return printable(String(value)).replaceAll("\n", "\\n").replaceAll("\t", "\\t");
-}
-
-/**
- * Control characters of ASCII (except tab and line break) and of Latin 1, and those that change the writing
- * direction. With them, a client's text could move the cursor or hide what follows.
- */
-// oxlint-disable-next-line no-control-regex -- it searches for control characters
-const obeyed = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
-
-/** Escapes control characters, so that the terminal shows them and does not act on them. */
-export function printable(text: string): string {
-  return text.replaceAll(obeyed, escaped);
+  return printableLine(String(value));
 }
 
 /** Escapes the control characters that JSON.stringify leaves as they are. */
 export function asJson(value: unknown, indent = 2): string {
   return printable(JSON.stringify(value, null, indent));
-}
-
-/** As in JSON. */
-function escaped(character: string): string {
-  return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 
 /** A result, to standard output. */

@@ -2,9 +2,10 @@
 
 import { Option } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";
+import { printable } from "../lib/printable.ts";
 import type { Context } from "./context.ts";
 import { CommandFailure } from "./exit-codes.ts";
-import { asJson, asText, note, print, printable, type Table } from "./output.ts";
+import { asJson, asText, note, print, type Table } from "./output.ts";
 
 export interface Shown<Row> extends Table<Row> {
   /** Sentences above and below the table, for people. */

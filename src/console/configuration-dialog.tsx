@@ -115,7 +115,7 @@ export function ConfigurationDialog(props: {
           <pre class="diff" tabIndex={0} aria-label="Differences">
             {lines.map(({ sign, text }, i) => (
               <span key={i} class={signs[sign]}>
-                {`${sign} ${text}\n`}
+                {`${sign} ${text.replace(/\r$/, "")}\n`}
               </span>
             ))}
           </pre>

@@ -1,6 +1,17 @@
-import { render } from "preact";
+import { options, render, type ComponentChildren } from "preact";
+import { printable } from "../lib/printable.ts";
 import { App } from "./app.ts";
 import { Shell } from "./shell.tsx";
+
+// Any text may come from a client, and a character such as U+202E would reverse the rest of its row.
+options.vnode = ({ props }) => {
+  if ("children" in props) props.children = shown(props.children);
+};
+
+function shown(children: ComponentChildren): ComponentChildren {
+  if (typeof children === "string") return printable(children);
+  return Array.isArray(children) ? children.map(shown) : children;
+}
 
 const root = document.querySelector("#app");
 if (root === null) throw new Error("index.html has no #app");

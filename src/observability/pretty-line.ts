@@ -4,6 +4,7 @@
  */
 
 import { styleText } from "node:util";
+import { printable } from "../lib/printable.ts";
 
 type Style = Parameters<typeof styleText>[0];
 
@@ -41,8 +42,7 @@ function parse(line: string): Readonly<Record<string, unknown>> | null {
 }
 
 function shown(value: unknown): string {
-  if (typeof value === "string") return /^[\w.:/@+-]+$/.test(value) ? value : JSON.stringify(value);
-  return JSON.stringify(value);
+  return typeof value === "string" && /^[\w.:/@+-]+$/.test(value) ? value : printable(JSON.stringify(value));
 }
 
 /** A stack below its line, indented. */
@@ -50,5 +50,5 @@ function errorLines(error: unknown): string {
   if (typeof error !== "object" || error === null) return "";
   const { stack, message } = error as { readonly stack?: unknown; readonly message?: unknown };
   const text = typeof stack === "string" ? stack : String(message);
-  return `${text.replaceAll(/^/gm, "    ")}\n`;
+  return `${printable(text).replaceAll(/^/gm, "    ")}\n`;
 }

@@ -74,6 +74,12 @@ test("an instance is drained, and the page reports it when it is in effect", asy
   await expectShown(page.getByText("changed its status, up -> draining: deploy"));
 });
 
+test("a character that changes the writing direction is shown, and does not reverse its row", async (context) => {
+  const { page, follower } = await openConsole(context, "#/services/default/odd");
+  await register(follower, "odd/instances/a1", { version: "v\u202e1" });
+  await expectShown(page.getByRole("button", { name: /^a1/ }).getByText("v\\u202e1"));
+});
+
 test("a new version gets some of the calls, and the page says how many", async (context) => {
   const { page, follower } = await openConsole(context, "#/services/default/orders");
   for (const version of ["v1", "v2"]) await register(follower, `orders/instances/${version}`, { version });

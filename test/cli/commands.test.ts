@@ -637,6 +637,8 @@ test("split refuses versions that nobody has, and shares that do not add up", as
   expect(await refused("2.14.0=95", "3=50")).toEqual([2, expect.stringContaining("145% together")]);
   expect(await refused("2.14.0")).toEqual([2, expect.stringContaining("such as v2=5")]);
   expect(await refused("3=0", "--create")).toEqual([0, ""]);
+  await rollcall("register", "pay", "a2", ...address, "--release", "two\nlines", "-s", url);
+  expect(await refused("unknown=5")).toEqual([3, expect.stringContaining("two\\nlines")]);
 });
 
 test("bootstrap writes the zone, the namespace and the token into the file", async () => {

@@ -135,6 +135,7 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
         term: z.int(),
         version: z.string(),
         instances: z.int(),
+        keys: z.int(),
         revision: z.int(),
       }),
     ],

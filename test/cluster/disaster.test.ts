@@ -1,7 +1,9 @@
 // Backup, restore and recovery, with real members and the commands that an operator types.
 
+import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { rollcall } from "../cli/commands.ts";
 import { steadyLeader, TestCluster, type ClusterAnswer } from "../support/cluster.ts";
@@ -54,9 +56,12 @@ test("a backup of a running cluster can be restored as a new cluster, and a dama
 
   const saved = await command(...server, "backup", file);
   expect(saved.status, saved.said).toBe(0);
-  expect(saved.said).toContain("holds 3 instances at revision 3");
-  expect((await command("inspect", file)).said).toContain("state: 3 instances at revision 3");
+  expect(saved.said).toContain("holds 3 instances and 0 keys at revision 3");
+  expect((await command("inspect", file)).said).toContain("state: 3 instances and 0 keys at revision 3");
   expect((await command(...server, "backup", file)).said).toContain("exists already");
+  const piped = execFileSync(fileURLToPath(new URL("../../scripts/rollcall", import.meta.url)), [...server, "backup", "-"], { stdio: "pipe" });
+  writeFileSync(`${file}.piped`, piped);
+  expect((await command("inspect", `${file}.piped`)).said).toContain("state: 3 instances");
 
   const data = join(cluster.folder, "m1");
   const to = ["--data", data, "--id", "m1"];

@@ -14,7 +14,12 @@ test("changed lines are shown with two neighbours", () => {
 
 test("texts that are too long to compare are all removed and added", () => {
   const lines = (name: string): readonly string[] => Array.from({ length: 2_001 }, (_, i) => `${name}${i}`);
-  const found = shown(["same", ...lines("a")], ["same", ...lines("b")]);
-  expect(found).toHaveLength(1 + 2 * 2_001);
-  expect(found.slice(0, 2)).toEqual([" same", "-a0"]);
+  const found = shown(lines("a"), lines("b"));
+  expect(found).toHaveLength(2 * 2_001);
+  expect([found[0], found.at(-1)]).toEqual(["-a0", "+b2000"]);
+});
+
+test("two changes far apart in a long text are found", () => {
+  const lines = Array.from({ length: 20_000 }, (_, i) => String(i));
+  expect(shown(lines, lines.with(5, "x").with(19_000, "y")).filter((line) => line[0] !== " ")).toEqual(["-5", "+x", "-19000", "+y"]);
 });

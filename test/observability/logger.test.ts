@@ -58,6 +58,7 @@ const plain = (record: object): string =>
 test.each([
   [{ msg: "became leader", term: 7 }, "12:34:56.789 became leader term=7\n"],
   [{ level: "warn", msg: "disk is full" }, "12:34:56.789 warn: disk is full\n"],
+  [{ msg: "saw", id: "a\u009b2J\u202eb" }, '12:34:56.789 saw id="a\\u009b2J\\u202eb"\n'],
   [{ level: "debug", msg: "append" }, "12:34:56.789 append\n"],
   [
     { msg: "saw", url: "http://n2:1", why: "two words", list: [1] },

@@ -244,7 +244,7 @@ test("inspect describes a backup, and reports a damaged one", async () => {
   await storage.close();
   const lines = await inspectBackup(file);
   expect(lines[0]).toBe("backup of cluster c1, by member n1, written by version 0");
-  expect(lines[1]).toMatch(/^state: 7 instances at revision 7, at 8@1, \d+ records$/);
+  expect(lines[1]).toMatch(/^state: 7 instances and 0 keys at revision 7, at 8@1, \d+ records$/);
   fs.truncateSync(file, 200);
   await expect(inspectBackup(file)).rejects.toThrow(/is not a backup, or it is damaged/);
 });

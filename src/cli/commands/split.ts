@@ -1,4 +1,5 @@
 import { percentInWords, sharesOf } from "../../diagnosis/split.ts";
+import { printableLine } from "../../lib/printable.ts";
 import { nearestName } from "../../lib/nearest-name.ts";
 import { rollcall } from "../../lib/own-command.ts";
 import { sumOf, type TrafficSplit, type TrafficSplitJson } from "../../lib/traffic-split.ts";
@@ -85,7 +86,7 @@ function mustHaveVersions({ service, instances }: ServiceList, split: TrafficSpl
         : " Its instances register without a version.";
   throw new CommandFailure(
     exitCodes.notFound,
-    `${writeName(service)} has no instance of version ${unknown}.${hint} Nothing was changed. ${createAdvice}`,
+    printableLine(`${writeName(service)} has no instance of version ${unknown}.${hint} Nothing was changed. ${createAdvice}`),
   );
 }
 

@@ -28,7 +28,7 @@ export interface Backup {
   readonly header: BackupHeader;
   readonly base: LogBase;
   readonly records: readonly StateRecord[];
-  readonly size: StateSize;
+  readonly size: StateSize & { readonly keys: number };
 }
 
 /** Not all of a backup arrived, or it could not be written. Nothing is left of it. */
@@ -39,14 +39,23 @@ export class BackupBrokeOffError extends Error {}
  * file with that name can be restored. Throws BackupBrokeOffError, or StorageRefusal when what came is no
  * backup or the file cannot be created.
  */
-export async function saveBackup(parts: AsyncIterable<Uint8Array>, file: string): Promise<Backup> {
+export function saveBackup(parts: AsyncIterable<Uint8Array>, file: string): Promise<Backup> {
+  return writeBackup(parts, file, readBackup);
+}
+
+/** Like `saveBackup`, with a check of the caller's choice before the file gets its name. */
+export async function writeBackup<Checked>(
+  parts: AsyncIterable<Uint8Array>,
+  file: string,
+  check: (path: string) => Promise<Checked>,
+): Promise<Checked> {
   const unfinished = `${file}.unfinished`;
   try {
     await write(parts, unfinished);
-    const backup = await readBackup(unfinished);
+    const checked = await check(unfinished);
     await rename(unfinished, file);
     await syncPath(dirname(resolve(file)));
-    return backup;
+    return checked;
   } finally {
     await rm(unfinished, { force: true });
   }
@@ -103,8 +112,9 @@ function parse(bytes: Buffer): Backup {
   const digest = createHash("sha256").update(bytes.subarray(0, end.from)).digest();
   if (!digest.equals(end.body)) throw new Error("its checksum is wrong");
   const { base, records } = recordsOf(rest);
-  const { instanceCount: instances, revision } = Machine.load(records);
-  return { header, base, records, size: { instances, revision } };
+  const machine = Machine.load(records);
+  const keys = machine.keys({ name: "", end: "\xff" }, { limit: 0 })?.count ?? 0;
+  return { header, base, records, size: { instances: machine.instanceCount, keys, revision: machine.revision } };
 }
 
 interface Frame {

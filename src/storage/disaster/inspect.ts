@@ -57,7 +57,7 @@ export async function inspectBackup(path: string): Promise<string[]> {
   const { member, clusterId, version } = header;
   return [
     `backup of cluster ${clusterId}, by member ${member}, written by version ${version}`,
-    `state: ${size.instances} instances at revision ${size.revision}, at ${nameOf(base.last)}, ${records.length} records`,
+    `state: ${size.instances} instances and ${size.keys} keys at revision ${size.revision}, at ${nameOf(base.last)}, ${records.length} records`,
     "damage: none found",
   ];
 }
