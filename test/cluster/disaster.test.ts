@@ -59,7 +59,11 @@ test("a backup of a running cluster can be restored as a new cluster, and a dama
   expect(saved.said).toContain("holds 3 instances and 0 keys at revision 3");
   expect((await command("inspect", file)).said).toContain("state: 3 instances and 0 keys at revision 3");
   expect((await command(...server, "backup", file)).said).toContain("exists already");
-  const piped = execFileSync(fileURLToPath(new URL("../../scripts/rollcall", import.meta.url)), [...server, "backup", "-"], { stdio: "pipe" });
+  const piped = execFileSync(
+    fileURLToPath(new URL("../../scripts/rollcall", import.meta.url)),
+    [...server, "backup", "-"],
+    { stdio: "pipe" },
+  );
   writeFileSync(`${file}.piped`, piped);
   expect((await command("inspect", `${file}.piped`)).said).toContain("state: 3 instances");
 

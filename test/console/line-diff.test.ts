@@ -21,5 +21,10 @@ test("texts that are too long to compare are all removed and added", () => {
 
 test("two changes far apart in a long text are found", () => {
   const lines = Array.from({ length: 20_000 }, (_, i) => String(i));
-  expect(shown(lines, lines.with(5, "x").with(19_000, "y")).filter((line) => line[0] !== " ")).toEqual(["-5", "+x", "-19000", "+y"]);
+  expect(shown(lines, lines.with(5, "x").with(19_000, "y")).filter((line) => line[0] !== " ")).toEqual([
+    "-5",
+    "+x",
+    "-19000",
+    "+y",
+  ]);
 });

@@ -4,7 +4,7 @@ image: rollcall
 # Members that create the cluster together: 3 or 5.
 members: 5
 
-# How many members keep their image in an upgrade. With 1 you can go back without a loss: src/manual/upgrades.md.
+# How many members keep their image in an upgrade. With 1 you can roll back without data loss: src/manual/upgrades.md.
 partition: 0
 
 # The secret with tls.crt, tls.key, ca.crt and tokens.json. Default: the name of the release.

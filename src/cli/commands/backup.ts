@@ -14,13 +14,15 @@ import { withProgress } from "../progress.ts";
 import { orFailure } from "../storage-failures.ts";
 
 export function define(command: Command): void {
-  command.argument("<file>", "the file to create; - writes to standard output").action(async (file: string) => {
-    const { api, printDone } = contextOf(command);
-    if (file === "-") return note(inWords("The backup", await toStandardOutput(api)));
-    if (existsSync(file)) throw new CommandFailure(exitCodes.conflict, `${file} exists already.`);
-    const backup = await save(api, file);
-    printDone(inWords(file, backup), { ...backup.header, ...backup.size });
-  });
+  command
+    .argument("<file>", "the file to create; - writes to standard output")
+    .action(async (file: string) => {
+      const { api, printDone } = contextOf(command);
+      if (file === "-") return note(inWords("The backup", await toStandardOutput(api)));
+      if (existsSync(file)) throw new CommandFailure(exitCodes.conflict, `${file} exists already.`);
+      const backup = await save(api, file);
+      printDone(inWords(file, backup), { ...backup.header, ...backup.size });
+    });
 }
 
 async function save(api: Api, file: string): Promise<Backup> {
@@ -31,7 +33,10 @@ async function save(api: Api, file: string): Promise<Backup> {
 /** Through a file, so that nothing is written before the whole backup was verified. */
 async function toStandardOutput(api: Api): Promise<Backup> {
   if (process.stdout.isTTY)
-    throw new CommandFailure(exitCodes.usage, "A backup is binary: redirect standard output, or name a file.");
+    throw new CommandFailure(
+      exitCodes.usage,
+      "A backup is binary: redirect standard output, or name a file.",
+    );
   const folder = await mkdtemp(join(tmpdir(), "rollcall-backup-"));
   const file = join(folder, "backup");
   try {

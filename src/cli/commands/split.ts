@@ -86,7 +86,9 @@ function mustHaveVersions({ service, instances }: ServiceList, split: TrafficSpl
         : " Its instances register without a version.";
   throw new CommandFailure(
     exitCodes.notFound,
-    printableLine(`${writeName(service)} has no instance of version ${unknown}.${hint} Nothing was changed. ${createAdvice}`),
+    printableLine(
+      `${writeName(service)} has no instance of version ${unknown}.${hint} Nothing was changed. ${createAdvice}`,
+    ),
   );
 }
 

@@ -114,7 +114,12 @@ function parse(bytes: Buffer): Backup {
   const { base, records } = recordsOf(rest);
   const machine = Machine.load(records);
   const keys = machine.keys({ name: "", end: "\xff" }, { limit: 0 })?.count ?? 0;
-  return { header, base, records, size: { instances: machine.instanceCount, keys, revision: machine.revision } };
+  return {
+    header,
+    base,
+    records,
+    size: { instances: machine.instanceCount, keys, revision: machine.revision },
+  };
 }
 
 interface Frame {
