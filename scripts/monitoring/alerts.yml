@@ -141,6 +141,14 @@ groups:
           summary: "A certificate of {{ $labels.about }} expires soon, or has expired."
           action: "See which, and when: rollcall doctor. Put a new one in its place. The member reads it without a restart."
           runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/certificate_expires"
+      - alert: RollcallBackupOverdue
+        expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="backup_overdue"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The scheduled backups of {{ $labels.about }} fail, or the newest is older than two intervals."
+          action: "See why: rollcall doctor"
+          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/backup_overdue"
       - alert: RollcallOverloaded
         expr: sum by (job, member) (rate(rollcall_http_rejected_total{job="rollcall"}[5m])) > 1
         for: 5m

@@ -17,6 +17,7 @@ import { onStopSignals } from "../runtime/stop-signals.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { HttpTransport, TransportError, type Reply } from "../client/transport.ts";
 import { isPortFree } from "./is-port-free.ts";
+import { gatewayLines, gatewayOptionsOf, gatewayPortsOf, usualBasePort } from "./local-gateways.ts";
 
 export interface LocalClusterOptions {
   /** 1 to 9. */
@@ -30,6 +31,8 @@ export interface LocalClusterOptions {
   readonly isReset: boolean;
   /** Whether to run example services (demo.ts). */
   readonly isDemo: boolean;
+  /** Whether to open every gateway that has a port of its own. */
+  readonly hasGateways: boolean;
 }
 
 interface Member {
@@ -40,8 +43,6 @@ interface Member {
 }
 
 const entryPoint = fileURLToPath(import.meta.url).replace(/local-cluster\.([jt]s)$/, "main.$1");
-/** The commands ask this cluster without `--server`. */
-const usualPort = 7_400;
 const colours = ["cyan", "magenta", "yellow", "blue", "green", "red", "cyan", "magenta", "yellow"] as const;
 const bold = (text: string): string => styleText("bold", text);
 const dim = (text: string): string => styleText("dim", text);
@@ -70,9 +71,13 @@ export class LocalCluster {
    */
   async run(): Promise<void> {
     this.#prepareFolder();
-    const { size, port } = this.#options;
-    const ports = Array.from({ length: size }, (_, index) => [port + 1 + index, port + 101 + index]).flat();
-    await mustBeFree(ports);
+    const { size, port, hasGateways } = this.#options;
+    const ports = Array.from({ length: size }, (_, index) => [
+      port + 1 + index,
+      port + 101 + index,
+      ...(hasGateways ? gatewayPortsOf(port, index) : []),
+    ]);
+    await mustBeFree(ports.flat());
     this.#members = Array.from({ length: size }, (_, index) => this.#start(index));
     onStopSignals(() => void this.#stop());
     // Also when this process ends in another way, for example because nobody reads its output any more.
@@ -111,7 +116,7 @@ export class LocalCluster {
   }
 
   #start(index: number): Member {
-    const { folder, size, port } = this.#options;
+    const { folder, size, port, hasGateways } = this.#options;
     const id = `n${index + 1}`;
     const peerUrls = Array.from({ length: size }, (_, i) => [
       `n${i + 1}`,
@@ -123,6 +128,7 @@ export class LocalCluster {
       listen: `127.0.0.1:${port + 1 + index}`,
       peerListen: `127.0.0.1:${port + 101 + index}`,
       members: Object.fromEntries(peerUrls) as Readonly<Record<string, string>>,
+      ...(hasGateways && gatewayOptionsOf(port, index)),
     };
     const configFile = join(folder, `${id}.json`);
     writeFileSync(configFile, `${JSON.stringify(config, null, 2)}\n`, { mode: 0o600 });
@@ -233,7 +239,10 @@ export class LocalCluster {
     ${dim("kill the leader, see below how another one takes over, and find it again")}
     kill -9 ${leaderPid}
 `;
-    const { port } = this.#options;
+    const { port, hasGateways } = this.#options;
+    const gateways = hasGateways
+      ? `:\n\n    ${gatewayLines(port, members.length).join("\n    ")}`
+      : ": start with --gateways";
     const asking = `
     ${dim("have the rollcall command ask this cluster")}
     export ROLLCALL_SERVER=${members.map(({ clientUrl }) => clientUrl).join(",")}
@@ -247,6 +256,8 @@ ${rows.join("\n")}
 
   ${bold("The console")}: ${others[0]?.clientUrl}
 
+  ${bold("For clients of other registries")}${gateways}
+
   Try, in another terminal:
 
     ${dim("register an instance at one member")}
@@ -254,7 +265,7 @@ ${rows.join("\n")}
 
     ${dim("find it at another")}
     curl ${others.at(-1)?.clientUrl}/v1/services/web/instances
-${canLoseOne ? killing : ""}${port === usualPort ? "" : asking}
+${canLoseOne ? killing : ""}${port === usualBasePort ? "" : asking}
   Ctrl-C stops all members.
 `);
     this.#printKeptBack();
@@ -311,6 +322,9 @@ function stopMember(member: Member): Promise<void> {
 }
 
 async function mustBeFree(ports: readonly number[]): Promise<void> {
+  const impossible = ports.find((port) => port < 1 || port > 65_535);
+  if (impossible !== undefined)
+    throw new CommandFailure(exitCodes.usage, `a gateway would get port ${impossible}: give another --port.`);
   const free = await Promise.all(ports.map(isPortFree));
   const port = ports.find((_, index) => !free[index]);
   if (port === undefined) return;

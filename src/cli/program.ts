@@ -220,6 +220,13 @@ function buildProgram(): Command {
   return program;
 }
 
+/** With the options of every command, which otherwise are loaded only for the command that runs. */
+export async function wholeProgram(): Promise<Command> {
+  const program = buildProgram();
+  await Promise.all(program.commands.map(defineOptions));
+  return program;
+}
+
 async function defineOptions(command: Command): Promise<void> {
   const file = await entries.get(command.name())?.load();
   file?.define(command);

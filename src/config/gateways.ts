@@ -35,8 +35,8 @@ function withPort<const Name extends string, Options extends GatewayEntry["optio
 ) {
   const switchedBy = `${entry.name}Listen` as const;
   const security = hasTokens
-    ? "With --tls-cert-file, clients must use TLS. Any other host than 127.0.0.1 also needs --auth-tokens-file."
-    : `${entry.title} has no tokens: everybody who reaches this address can look up every service.`;
+    ? "With --tls-cert-file, clients must use TLS. Any address other than loopback also needs --auth-tokens-file."
+    : `${entry.title} has no tokens: anyone who can reach this address can look up every service.`;
   const help = `The address for ${entry.title} clients, such as 127.0.0.1:${usual}. ${more}Off by default. ${security}`;
   const listen = { [switchedBy]: optionalAddress(help) } as Record<
     typeof switchedBy,
@@ -88,7 +88,7 @@ export const gateways = [
     switchedBy: "mdnsService",
     options: {
       mdnsService: optionalName(
-        "The service whose instances are announced on the local network by mDNS, for rpcx clients. Off by default. Everybody on that network can see the announcements.",
+        "The service whose instances are announced on the local network by mDNS, for rpcx clients. Off by default. Anyone on that network can see the announcements.",
       ),
     },
   },

@@ -32,11 +32,11 @@ export const options = {
   }),
   listen: address({
     fallback: { host: "127.0.0.1", port: 7401 },
-    help: "The address for clients. Any other address than 127.0.0.1 also needs --auth-tokens-file, or else everybody who reaches it could change everything.",
+    help: "The address for clients. Any address other than loopback also needs --auth-tokens-file.",
   }),
   peerListen: address({
     fallback: { host: "127.0.0.1", port: 7501 },
-    help: "The address for the other members. Any other address than 127.0.0.1 also needs --peer-tls-cert-file or --peer-secret-file, because members trust each other.",
+    help: "The address for the other members. Any address other than loopback also needs --peer-tls-cert-file or --peer-secret-file, because members trust each other.",
   }),
   advertise: optionalUrl(
     "The URL at which clients reach this member. Default: the host and port of --listen; if that host is 0.0.0.0, the host of this member's peer URL. After a change, the member announces the new URL to the cluster.",
@@ -51,21 +51,21 @@ export const options = {
     "The client URL of any member of a running cluster. This member, with an empty data folder, asks to be added as a learner. Give --members or --join, not both.",
   ),
   peerSecretFile: optionalPath(
-    "A file whose first line is a secret that all members share. Members prove to each other that they know it. Without it, anybody who can reach the peer port is trusted.",
+    "A file whose first line is a secret that all members share. Members prove to each other that they know it. Without it, anyone who can reach the peer port is trusted.",
   ),
   authTokensFile: optionalPath(
     'A JSON file with the tokens that clients must send, as `rollcall tokens add --file` writes it: {"tokens": [{"name": "shop", "sha256": "...", "grants": {"read": ["services"], "write": ["services:shop-"]}}]}. The file has the SHA-256 of each token, never the token itself. Use the same file on every member. Without it, anyone who can reach --listen may do everything.',
   ),
   allowedHosts: nameList({
     fallback: [],
-    help: "Host names by which browsers reach this member, such as registry.example.com. Other programs may use any name. Without --auth-tokens-file a member answers browsers only at IP addresses, localhost, names without a dot, the names in the URLs of the members, and these. Otherwise a web page could use the member through the browser of somebody on your network (DNS rebinding). Behind a proxy with plain http, the buttons of the console need it too, unless the proxy passes on the Host that the browser sent, with its port.",
+    help: "Host names by which browsers reach this member, such as registry.example.com. Other programs may use any name. Without --auth-tokens-file a member serves browsers only at IP addresses, localhost, names without a dot, the names in the URLs of the members, and these. Otherwise a web page could use the member through a browser on your network (DNS rebinding). Behind a proxy with plain http, the buttons of the console need it too, unless the proxy passes on the Host that the browser sent, with its port.",
   }),
   checkNetworks: networkList(
     "The networks that health checks may connect to. The rule applies to the resolved address, and again after each redirect. Default: every address except link-local ones, where clouds keep their metadata service. A link-local network must be listed by itself. Give every member the same list.",
   ),
   insecure: yesOrNo({
     fallback: "no",
-    help: "yes: start although others on the network can change everything: --listen leaves this machine without --auth-tokens-file, or --peer-listen does without --peer-tls-cert-file or --peer-secret-file. For trials only.",
+    help: "yes: start even though anyone on the network gets full access, because --listen is not loopback and has no --auth-tokens-file, or --peer-listen has no --peer-tls-cert-file or --peer-secret-file. For trials only.",
   }),
   ...gatewayOptions,
   tlsCertFile: optionalPath(
@@ -73,14 +73,14 @@ export const options = {
   ),
   tlsKeyFile: optionalPath("The private key of --tls-cert-file, in PEM."),
   tlsCaFile: optionalPath(
-    "The certificate authority of clients, in PEM. A client with a certificate from it needs no token: it has the rights of the token in --auth-tokens-file whose name is the common name (CN) of the certificate.",
+    "The certificate authority of clients, in PEM. A client with a certificate from this CA needs no token: it has the rights of the token in --auth-tokens-file whose name is the common name (CN) of the certificate.",
   ),
   peerTlsCertFile: optionalPath(
     "This member's certificate for the peer port, in PEM. With it, members only talk over TLS, and their URLs begin with https://. It needs --peer-tls-key-file and --peer-tls-ca-file. It must be valid for servers and for clients. Use it on every member.",
   ),
   peerTlsKeyFile: optionalPath("The private key of --peer-tls-cert-file, in PEM."),
   peerTlsCaFile: optionalPath(
-    "The certificate authority of the members, in PEM. Use one that certifies nothing else: everybody with a server certificate from it counts as a member.",
+    "The certificate authority of the members, in PEM. Use a dedicated CA: any server certificate that it signs is accepted as a member.",
   ),
   joinTokenFile: optionalPath(
     "A file whose first line is the token that --join sends. The token needs the rights read and operate. Only for clusters with --auth-tokens-file.",
@@ -119,7 +119,7 @@ export const options = {
     fallback: 5,
     min: 0,
     max: 1_000,
-    help: "The longest time that a member collects lease renewals into a batch while the batch before is unanswered. Otherwise it waits 1 ms. A longer time makes renewals cheaper under load, and can delay each by this time.",
+    help: "The longest time that a member collects lease renewals into a batch while the previous batch is in flight. Otherwise it waits 1 ms. A longer time makes renewals cheaper under load, and can delay each by this time.",
   }),
   flushIntervalMs: milliseconds({
     fallback: 5_000,
@@ -137,7 +137,7 @@ export const options = {
     fallback: 10_000,
     min: 0,
     max: 10_000_000,
-    help: "How many log entries to keep for members that are behind. With fewer entries, a member that was away needs a full snapshot more often.",
+    help: "How many log entries to keep for members that are behind. With fewer entries, a member that was down needs a full snapshot more often.",
   }),
   diskStallMs: milliseconds({
     fallback: 4_000,
@@ -167,31 +167,46 @@ export const options = {
     fallback: 10_000,
     min: 10,
     max: 1_000_000,
-    help: "The most client requests at a time. A fifth is reserved for renewals and deregistrations. Further requests are refused with status 503 and Retry-After.",
+    help: "The maximum number of concurrent client requests. A fifth is reserved for renewals and deregistrations. Further requests are refused with status 503 and Retry-After.",
   }),
   readsPerSecondMax: count({
     fallback: 0,
     min: 0,
     max: 1_000_000,
-    help: "The most reads a second that this member takes from each token, and from each address. Further ones are refused with status 429 and Retry-After. 0 for no limit.",
+    help: "The rate limit for reads at this member, per token and per address. Further reads are refused with status 429 and Retry-After. 0 for no limit.",
   }),
   writesPerSecondMax: count({
     fallback: 0,
     min: 0,
     max: 1_000_000,
-    help: "The most writes a second that this member takes from each token, and from each address. Renewals and deregistrations are never limited. 0 for no limit.",
+    help: "The rate limit for writes at this member, per token and per address. Renewals and deregistrations are never limited. 0 for no limit.",
   }),
   watchesMax: count({
     fallback: 20_000,
     min: 1,
     max: 1_000_000,
-    help: "The most open watches and long polls at a time. Each needs memory and a file descriptor: with a low `ulimit -n` the member takes fewer, and its first log line says how many.",
+    help: "The maximum number of open watches and long polls. Each needs memory and a file descriptor: with a low `ulimit -n` the member accepts fewer, and its first log line says how many.",
   }),
   pendingWritesMax: count({
     fallback: 20_000,
     min: 16,
     max: 1_000_000,
-    help: "The most writes that wait in this member at a time. Further writes are refused with status 503 and Retry-After.",
+    help: "The maximum number of pending writes at this member. Further writes are refused with status 503 and Retry-After.",
+  }),
+  backupDir: optionalPath(
+    "The folder for scheduled backups, which this member writes by itself. Use a different disk from --data. Off by default.",
+  ),
+  backupIntervalMs: milliseconds({
+    fallback: 3_600_000,
+    min: 1_000,
+    max: 30 * 86_400_000,
+    help: "The time between two scheduled backups.",
+  }),
+  backupKeep: count({
+    fallback: 24,
+    min: 1,
+    max: 10_000,
+    help: "How many scheduled backups to keep. The member deletes its older backups of the same cluster, and no other files.",
   }),
   logLevel: choice({
     of: ["debug", "info", "warn", "error"],

@@ -5,6 +5,7 @@ import { flagOf, optionNames, options, variableOf, type OptionName } from "./opt
 
 const groups: Readonly<Record<string, (name: OptionName) => boolean>> = {
   "Protocols of other registries": (name) => name in gatewayOptions,
+  Backups: (name) => name.startsWith("backup"),
   TLS: (name) => /tls/i.test(name),
   Times: (name) => name.endsWith("Ms"),
   "Limits and sizes": (name) => /(?:Bytes|Max|Entries)$/.test(name),
@@ -28,7 +29,7 @@ export function optionsAsMarkdown(): string {
   return [introduction, ...sections].join("\n\n");
 }
 
-const introduction = `# Options of a member
+const introduction = `# Options
 
 \`rollcall serve\` takes options as flags, from the environment, and from a JSON file: \`--election-ms 2000\`,
 \`ROLLCALL_ELECTION_MS=2000\`, or \`{"electionMs": 2000}\` in the file that \`--config\` or \`ROLLCALL_CONFIG\` names. A flag

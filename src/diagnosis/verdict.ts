@@ -37,6 +37,7 @@ export const codes = {
   member_not_reached: "info",
   member_not_trusted: "warning",
   certificate_expires: "warning",
+  backup_overdue: "warning",
   // a service
   service_empty: "critical",
   service_not_up: "critical",

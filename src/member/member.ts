@@ -38,6 +38,7 @@ import { LogEvents, logRecovered, logRecovery } from "./log-events.ts";
 import { sampleOf } from "./member-sample.ts";
 import { gatewayRoutes, startGateways } from "./gateways.ts";
 import { permanentRenewalMs, renewPermanentInstances } from "./permanent-instances.ts";
+import { backupTickMs, ScheduledBackups } from "./scheduled-backups.ts";
 import { StartGarbage } from "./start-garbage.ts";
 import { rollcall } from "../lib/own-command.ts";
 
@@ -72,6 +73,7 @@ export class Member {
   readonly #stopCertificateWarnings: () => void;
   #bootstrap: Bootstrap | null = null;
   #replica: Replica | null = null;
+  #backups: ScheduledBackups | null = null;
   #stopTicks: () => void = () => {};
   /** Entering the cluster, which may take until other members are up. Never rejects. */
   #entering: Promise<void> = Promise.resolve();
@@ -134,7 +136,7 @@ export class Member {
       metrics: this.#metrics,
       memberId: config.id,
       tokens: access.tokens,
-      certificateChecks: () => certificates.checks(),
+      warnings: () => [...certificates.checks(), ...(this.#backups?.checks() ?? [])],
       rates: { reads: config.readsPerSecondMax, writes: config.writesPerSecondMax },
       watchLimits: { streamsMax: limits.watches },
       presenceLimits: { sessionsMax: limits.presences },
@@ -273,6 +275,7 @@ export class Member {
     this.#core.setMember(replica);
     this.#network.start(clusterId, replica);
     replica.start();
+    this.#scheduleBackups(replica);
     const garbage = isNew ? null : new StartGarbage(replica);
     const tick = (): void => {
       replica.tick();
@@ -290,6 +293,14 @@ export class Member {
       stopTicks();
       stopChecks();
     };
+  }
+
+  #scheduleBackups(replica: Replica): void {
+    const { backupDir: dir, backupIntervalMs: intervalMs, backupKeep: keep } = this.#config;
+    if (dir === null) return;
+    const backups = new ScheduledBackups({ dir, intervalMs, keep }, replica, this.#logger, this.#metrics);
+    this.#core.every("scheduled backups", backupTickMs, () => backups.tick());
+    this.#backups = backups;
   }
 
   /** Reports why this member does not serve yet: in `/readyz` and in the log. */
@@ -334,6 +345,7 @@ export class Member {
     const replica = this.#replica;
     const startedMs = nodeClock.monotonicMs();
     this.#bootstrap?.stop();
+    const backupsStopped = this.#backups?.stop();
     // Leadership first, so that no request waits for an election; then the requests, the peers, and the disk
     // last.
     this.#core.setStopping();
@@ -344,6 +356,7 @@ export class Member {
     await this.#network.stop();
     // A first start that is under way may still be writing.
     await this.#entering;
+    await backupsStopped;
     await this.#storage.close();
     this.#stopLagReports();
     this.#stopCredentialChecks();

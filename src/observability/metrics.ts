@@ -182,6 +182,11 @@ export class Metrics {
     ["file"],
   );
 
+  readonly #backupTime = this.#gauge(
+    "rollcall_backup_last_success_timestamp_seconds",
+    "When this member wrote its newest scheduled backup, in seconds since 1970. 0 if there is none.",
+  );
+
   readonly #problems = this.#gauge(
     "rollcall_problems",
     "Problems that this member knows of, as rollcall doctor shows them; 0 if there are none. `about`: the member that has the problem.",
@@ -338,6 +343,10 @@ export class Metrics {
 
   storageFailed(part: string, kind: string): void {
     this.#storageFailures.inc({ part, kind });
+  }
+
+  backupWritten(atMs: number): void {
+    this.#backupTime.set(atMs / 1000);
   }
 
   certificateExpires(file: string, atMs: number): void {

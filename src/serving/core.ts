@@ -33,8 +33,8 @@ export interface CoreOptions extends OverloadOptions {
   readonly random?: () => number;
   readonly watchLimits?: Partial<WatchLimits>;
   readonly presenceLimits?: Partial<PresenceLimits>;
-  /** One for each certificate that expires soon. */
-  readonly certificateChecks?: () => readonly ReadinessCheck[];
+  /** Problems that leave the member ready, such as a certificate that expires soon. */
+  readonly warnings?: () => readonly ReadinessCheck[];
 }
 
 /** For the writes that the member makes itself. */
@@ -56,7 +56,7 @@ export class MemberCore implements Core {
   readonly #pause = new RecentPause();
   readonly own: Caller;
   readonly #host: CallerHost;
-  readonly #certificateChecks: () => readonly ReadinessCheck[];
+  readonly #warnings: () => readonly ReadinessCheck[];
   readonly #publishers = new Set<Publisher>();
   readonly #parts = new Map<unknown, unknown>();
   /** Null once stopped. */
@@ -77,7 +77,7 @@ export class MemberCore implements Core {
     };
     this.overload = new Overload(options, () => this.#running?.member.writeWaitMs() ?? 0, this.random);
     this.#tokens.set(options.tokens ?? null);
-    this.#certificateChecks = options.certificateChecks ?? (() => []);
+    this.#warnings = options.warnings ?? (() => []);
     this.#host = {
       core: this,
       pause: this.#pause,
@@ -190,7 +190,7 @@ export class MemberCore implements Core {
   }
 
   checks(): readonly ReadinessCheck[] {
-    return this.#running === null ? [] : [...this.#running.member.readiness(), ...this.#certificateChecks()];
+    return this.#running === null ? [] : [...this.#running.member.readiness(), ...this.#warnings()];
   }
 
   readiness(): readonly ReadinessCheck[] {

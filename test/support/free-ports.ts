@@ -33,7 +33,7 @@ export async function freePorts(number: number): Promise<readonly number[]> {
 /** Returns a port such that the ports at these distances from it are free as well. */
 export async function freePortRun(distances: readonly number[]): Promise<number> {
   for (let attempt = 1; attempt <= attempts; attempt += 1) {
-    const first = lowest + Math.floor(Math.random() * (highest - lowest));
+    const first = lowest + Math.floor(Math.random() * (highest - lowest - Math.max(...distances)));
     const ports = distances.map((distance) => first + distance);
     if (ports.every(claim) && (await Promise.all(ports.map(isPortFree))).every(Boolean)) return first;
   }

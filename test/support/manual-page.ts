@@ -20,6 +20,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished } from "vitest";
+import { gatewayPortsOf, usualBasePort } from "../../src/cli/local-gateways.ts";
 import { freePortRun } from "./free-ports.ts";
 import { ShellProcess } from "./shell-process.ts";
 
@@ -85,15 +86,21 @@ export async function runPage(name: string): Promise<PageRun> {
   return { folder, here, run };
 }
 
-/** The members' ports keep their distances, which `dev` relies on. Others leave room for Nacos' port + 1000. */
+/** All ports move by the same distance, as with `rollcall dev --port`. Each leaves room for Nacos' port + 1000. */
 async function freePortsFor(page: string): Promise<{ base: number; here: (text: string) => string }> {
-  const distances = [1, 2, 3, 4, 5, 101, 102, 103, 104, 105];
-  const base = await freePortRun(distances);
-  const ports = new Map(distances.map((distance) => [String(7400 + distance), base + distance]));
-  for (const port of page.match(addressPattern) ?? []) {
-    if (!ports.has(port)) ports.set(port, await freePortRun([0, 1000]));
-  }
-  return { base, here: (text) => text.replaceAll(addressPattern, (port) => String(ports.get(port) ?? port)) };
+  const named = (page.match(addressPattern) ?? []).map(Number).flatMap((port) => [port, port + 1_000]);
+  const ofDev = [0, 1, 2].flatMap((index) => [
+    7401 + index,
+    7501 + index,
+    ...gatewayPortsOf(usualBasePort, index),
+  ]);
+  const ports = [...new Set([...named, ...ofDev])];
+  const lowest = Math.min(...ports);
+  const shift = (await freePortRun(ports.map((port) => port - lowest))) - lowest;
+  return {
+    base: usualBasePort + shift,
+    here: (text) => text.replaceAll(addressPattern, (port) => String(Number(port) + shift)),
+  };
 }
 
 /** The lines without what differs from run to run, or between a terminal and a pipe. */

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { resolve } from "node:path";
 import { numberBetween } from "../arguments.ts";
 import { LocalCluster } from "../local-cluster.ts";
+import { usualBasePort } from "../local-gateways.ts";
 
 interface Options {
   readonly members: number;
@@ -9,6 +10,7 @@ interface Options {
   readonly port: number;
   readonly reset?: true;
   readonly demo?: true;
+  readonly gateways?: true;
 }
 
 export function define(command: Command): void {
@@ -19,12 +21,13 @@ export function define(command: Command): void {
       "--port <base>",
       "client ports follow this port; peer ports are 100 higher",
       numberBetween(1, 65_400),
-      7_400,
+      usualBasePort,
     )
     .option("--reset", "starts with empty members: removes what an earlier cluster left in --data")
     .option("--demo", "adds example services that call each other")
-    .action(async ({ members, data, port, reset, demo }: Options) => {
-      const kind = { isReset: reset === true, isDemo: demo === true };
+    .option("--gateways", "also opens the ports for clients of Consul, etcd, ZooKeeper, Nacos, xDS and DNS")
+    .action(async ({ members, data, port, reset, demo, gateways }: Options) => {
+      const kind = { isReset: reset === true, isDemo: demo === true, hasGateways: gateways === true };
       await new LocalCluster({ size: members, folder: resolve(data), port, ...kind }).run();
     });
 }

@@ -91,6 +91,7 @@ test.for<[string, Record<string, string>, readonly string[]]>([
   ["memory is low", { [problem("n1", "memory_low", "n1")]: steady(1) }, ["RollcallMemoryLow"]],
   ["the keyspace is full", { [problem("n1", "keys_full")]: steady(1) }, ["RollcallKeysFull"]],
   ["the keyspace is nearly full", { [problem("n1", "keys_low")]: steady(1) }, ["RollcallKeysLow"]],
+  ["backups fail", { [problem("n2", "backup_overdue", "n2")]: steady(1) }, ["RollcallBackupOverdue"]],
   ["a disk is slow", { [problem("n1", "disk_slow", "n2")]: steady(1) }, ["RollcallDiskSlow"]],
   ["a member is busy", { [problem("n1", "member_slow", "n2")]: steady(1) }, ["RollcallMemberSlow"]],
   [
