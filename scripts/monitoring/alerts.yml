@@ -2,7 +2,7 @@
 # critical: clients are affected, or will be after one more failure. warning: it can wait until the morning.
 # The members diagnose problems, as for `rollcall doctor`. These rules add what a single member cannot see: that no
 # member responds, and what happens repeatedly.
-# runbook_url leads to the manual in the console. Set the external label rollcall_url to the console's address.
+# runbook_url leads to the manual in the console. Set the external label console_url to the console's address.
 groups:
   - name: rollcall
     rules:
@@ -13,7 +13,7 @@ groups:
         annotations:
           summary: "{{ $labels.service }} (namespace {{ $labels.namespace }}) has no instance left: the last one expired."
           action: "Start one: it registers by itself. To see which instances left, and why: rollcall doctor"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/service_empty"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/service_empty"
       - alert: RollcallServiceNotUp
         # Long enough for a service whose instances all start at the same time.
         expr: max by (job, namespace, service) (rollcall_service_problem{job="rollcall", code="service_not_up"}) > 0
@@ -22,7 +22,7 @@ groups:
         annotations:
           summary: "{{ $labels.service }} (namespace {{ $labels.namespace }}) has instances, but none is up."
           action: "See why: rollcall doctor"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/service_not_up"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/service_not_up"
       - alert: RollcallMassExpiry
         expr: max by (job) (rollcall_problems{job="rollcall", code="service_protected"}) > 0
         for: 1m
@@ -30,7 +30,7 @@ groups:
         annotations:
           summary: "Many instances stopped renewing at once (services affected: {{ $value }}). The last ones stay listed for now."
           action: "See which, and what to do: rollcall doctor"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/service_protected"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/service_protected"
       - alert: RollcallNoLeader
         # A member that is cut off knows no leader either, so all must say it. If no member answers, only `up` is left.
         expr: >
@@ -40,7 +40,7 @@ groups:
         annotations:
           summary: No member knows a leader, so nothing can be registered or changed.
           action: "A majority of the voters must be up and reach each other. See which do: rollcall doctor"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/no_leader"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/no_leader"
       - alert: RollcallOneFailureLeft
         expr: max by (job) (rollcall_problems{job="rollcall", code=~"one_failure_left|no_quorum"}) > 0
         for: 5m
@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: One more failure stops all writes, if they have not stopped already.
           action: "Bring back the members that are down or cannot write: rollcall doctor"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/one_failure_left"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/one_failure_left"
       - alert: RollcallMemberDown
         expr: up{job="rollcall"} == 0
         for: 1m
@@ -56,7 +56,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not respond."
           action: "If its process has exited, restart it: it resumes from its data folder. If not: rollcall doctor"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/member_down"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/member_down"
       - alert: RollcallMemberNotReady
         # Without a leader no member is ready, and RollcallNoLeader says so once.
         expr: >
@@ -68,7 +68,7 @@ groups:
         annotations:
           summary: "{{ $labels.about }} runs, but is cut off from the leader, cannot write to its disk, or has not joined."
           action: "See which of these, and what to do: rollcall doctor"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/member_not_ready"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/member_not_ready"
       - alert: RollcallMemberSlow
         expr: >
           max by (job, about) (rollcall_problems{job="rollcall", about!="", code=~"member_slow|member_behind"}) > 0
@@ -77,14 +77,14 @@ groups:
         annotations:
           summary: "{{ $labels.about }} has high event-loop lag, or lags far behind the leader."
           action: "Its machine is short of CPU, or its disk or network is slow: rollcall doctor"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/member_slow"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/member_slow"
       - alert: RollcallMemberRestarts
         expr: changes(process_start_time_seconds{job="rollcall"}[15m]) > 2
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.member }} has started {{ $value }} times in 15 minutes."
           action: The last lines of its log before each start say why it exited.
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/repeated-restarts"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/repeated-restarts"
       - alert: RollcallDiskSpaceLow
         expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="disk_full"}) > 0
         for: 1m
@@ -92,7 +92,7 @@ groups:
         annotations:
           summary: "{{ $labels.about }} has too little free disk space, so registrations are rejected."
           action: Free some space there. Registrations then resume.
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/disk_full"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/disk_full"
       - alert: RollcallMemoryFull
         expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="memory_full"}) > 0
         for: 1m
@@ -100,7 +100,7 @@ groups:
         annotations:
           summary: "The memory of {{ $labels.about }} is full, so new instances and keys are rejected."
           action: "See who stores most: rollcall usage"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/memory_full"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/memory_full"
       - alert: RollcallMemoryLow
         expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="memory_low"}) > 0
         for: 1m
@@ -108,7 +108,7 @@ groups:
         annotations:
           summary: "{{ $labels.about }} has filled 80 % of the memory that the registry may use."
           action: "See who stores most: rollcall usage"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/memory_low"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/memory_low"
       - alert: RollcallKeysFull
         expr: max by (job) (rollcall_problems{job="rollcall", code="keys_full"}) > 0
         for: 1m
@@ -116,7 +116,7 @@ groups:
         annotations:
           summary: "Keys and configurations have reached their limit, so new ones are rejected."
           action: "See who stores most: rollcall usage"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/keys_full"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/keys_full"
       - alert: RollcallKeysLow
         expr: max by (job) (rollcall_problems{job="rollcall", code="keys_low"}) > 0
         for: 1m
@@ -124,7 +124,7 @@ groups:
         annotations:
           summary: "Keys and configurations have reached 80 % of their limit."
           action: "See who stores most: rollcall usage"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/keys_low"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/keys_low"
       - alert: RollcallDiskSlow
         expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="disk_slow"}) > 0
         for: 5m
@@ -132,7 +132,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.about }} takes more than half a second for a write."
           action: See what else uses this disk.
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/disk_slow"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/disk_slow"
       - alert: RollcallCertificateExpires
         expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="certificate_expires"}) > 0
         for: 1h
@@ -140,7 +140,7 @@ groups:
         annotations:
           summary: "A certificate of {{ $labels.about }} expires soon, or has expired."
           action: "See which, and when: rollcall doctor. Put a new one in its place. The member reads it without a restart."
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/certificate_expires"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/certificate_expires"
       - alert: RollcallBackupOverdue
         expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="backup_overdue"}) > 0
         for: 15m
@@ -148,7 +148,7 @@ groups:
         annotations:
           summary: "The scheduled backups of {{ $labels.about }} fail, or the newest is older than two intervals."
           action: "See why: rollcall doctor"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/backup_overdue"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/backup_overdue"
       - alert: RollcallOverloaded
         expr: sum by (job, member) (rate(rollcall_http_rejected_total{job="rollcall"}[5m])) > 1
         for: 5m
@@ -156,11 +156,11 @@ groups:
         annotations:
           summary: "{{ $labels.member }} rejects {{ $value | humanize }} requests a second because of overload."
           action: Spread the clients over all members, or replace polling with watches.
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/overload"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/overload"
       - alert: RollcallLeaderUnstable
         expr: max by (job) (increase(rollcall_raft_leader_changes_total{job="rollcall"}[15m])) > 4
         labels: { severity: warning }
         annotations:
           summary: 'The leader has changed {{ printf "%.0f" $value }} times in 15 minutes.'
           action: The console's Cluster page shows the reason for each election.
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/frequent-elections"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/frequent-elections"

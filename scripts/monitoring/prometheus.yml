@@ -3,7 +3,7 @@ global:
   scrape_interval: 5s
   evaluation_interval: 5s
   # Alerts link to the manual in this console.
-  external_labels: { rollcall_url: "http://127.0.0.1:7401" }
+  external_labels: { console_url: "http://127.0.0.1:7401" }
 rule_files: [alerts.yml]
 # Alertmanager sends the alerts to people:
 # alerting: { alertmanagers: [{ static_configs: [{ targets: ["127.0.0.1:9093"] }] }] }
