@@ -53,12 +53,12 @@ export function addSelectionOptions(command: Command): Command {
   // The --tag of `override` is what an instance gets.
   const hasTag = command.options.some(({ long }) => long === "--tag");
   return command
-    .optionsGroup("Many at once, after a list of them and a question:")
+    .optionsGroup("Many instances at once (lists them and asks for confirmation):")
     .option("--host <host>", "all instances at this host")
     .option("--zone <zone>", "all instances in this zone")
     .option(hasTag ? "--with-tag <tag>" : "--tag, --with-tag <tag>", "all instances with this tag")
     .option("-A, --all-namespaces", "in every namespace")
-    .option("-y, --yes", "does not ask");
+    .option("-y, --yes", "does not ask for confirmation");
 }
 
 export function selects({ host, zone, withTag, all }: SelectionOptions): boolean {
@@ -84,7 +84,8 @@ export async function changeSelected<Answer extends object>(
   const targets = selected.filter(({ instance }) => change.concerns(instance));
   if (targets.length === 0) {
     const statuses = [...new Set(selected.map(({ instance }) => instance.status))].join(" or ");
-    const why = selected.length === 0 ? whatThereIs(all, options) : ` Those that are there are ${statuses}.`;
+    const why =
+      selected.length === 0 ? whatThereIs(all, options) : ` The matching instances are ${statuses}.`;
     throw new CommandFailure(
       exitCodes.notFound,
       `There is no instance ${inWords(options)} to be ${change.done}.${why}`,

@@ -44,7 +44,9 @@ function rowOf(name: OptionName): string {
 }
 
 function withFlagsAsCode(help: string): string {
-  return help.replaceAll(/(?<![\w`-])--[a-z][a-z-]*/g, "`$&`");
+  return help.replaceAll(/`[^`]*`|(?<![\w-])(--[a-z][a-z-]*)/g, (code, flag) =>
+    flag === undefined ? code : `\`${flag}\``,
+  );
 }
 
 /** One option, as `--help` and `rollcall options` show it. */

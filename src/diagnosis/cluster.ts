@@ -141,7 +141,7 @@ export function memberLost(member: string, why: string, seenAt: string): Verdict
 export function nobodyAnswers(asked: readonly { readonly url: string; readonly why: string }[]): Verdict {
   return verdict("no_answer", {
     problem: `No member answers (${asked.map(({ url, why }) => `${url}: ${why}`).join("; ")}).`,
-    advice: `If the cluster is running, say where: --server URL; with TLS it begins with https://. If not, start its members: ${startCommand}. Their logs say why they ended.`,
+    advice: `If the cluster is running, give its address: --server URL (https:// with TLS). If not, start its members: ${startCommand}. Their logs say why they exited.`,
   });
 }
 
@@ -149,10 +149,10 @@ function noLeader(views: readonly View[], { members, quorum }: Cluster): Verdict
   const voters = members.filter(({ voter }) => voter);
   const silent = voters.filter((member) => viewOf(member, views)?.cluster == null).map(({ id }) => id);
   const answering = voters.length - silent.length;
-  const problem = `There is no leader: nothing can be registered or changed, and lists grow old. ${answering} of ${voters.length} voters can be reached, and ${quorum} are needed.`;
+  const problem = `There is no leader: nothing can be registered or changed, and reads are stale. ${answering} of ${voters.length} voters can be reached, and ${quorum} are needed.`;
   const advice =
     answering < quorum
-      ? `Start ${inList(silent)} again: ${startCommand}. If the disks of a majority are lost for good: ${rollcall} recover --help`
+      ? `Start ${inList(silent)} again: ${startCommand}. If the disks of a majority are lost permanently: ${rollcall} recover --help`
       : checkNetwork(voters);
   return verdict("no_leader", { problem, advice });
 }
@@ -175,13 +175,13 @@ function fewVoters(views: readonly View[], { members, quorum }: Cluster): readon
     return [
       verdict("no_quorum", {
         problem: `Nothing can be registered or changed: ${count}`,
-        advice: `Bring back ${names}. To see when they are there: ${rollcall} status -w`,
+        advice: `Bring back ${names}. To watch them return: ${rollcall} status -w`,
       }),
     ];
   return [
     verdict("one_failure_left", {
       problem: `One more failure stops all writes: ${count}`,
-      advice: `Bring back ${names} before you stop any other member. To see when that is: ${rollcall} status -w`,
+      advice: `Bring back ${names} before you stop any other member. To watch it return: ${rollcall} status -w`,
     }),
   ];
 }
@@ -205,7 +205,7 @@ function onMember(member: ClusterMember, view: View | undefined, cluster: Cluste
         member: id,
         state: "cut off",
         problem: `${id} is cut off from the other members: its data is ${ageInWords(view.staleMs)}, and it takes no writes.`,
-        advice: `Check the network between ${peerUrl} and the other members. Clients that ask only ${id} need other members in their list.`,
+        advice: `Check the network between ${peerUrl} and the other members. Clients that know only ${id} need the other members' addresses too.`,
       }),
     ];
   }
@@ -225,7 +225,7 @@ function onSilence(
       member: id,
       state: "no answer",
       problem: `${id} does not answer: ${clientUrl} ${why}.${isLeader}`,
-      advice: `Look at its process: is it stopped (kill -CONT PID), short of processor time or memory, or waiting for a disk? If it does not recover, kill it and start it again; it goes on from its data folder.`,
+      advice: `Check its process: is it suspended (kill -CONT PID), short of CPU or memory, or blocked on its disk? If it does not recover, kill and restart it. It resumes from its data folder.`,
     });
   }
   if (kind === "refused") {
@@ -257,7 +257,7 @@ function onSilence(
     member: id,
     state: "down",
     problem: `${id} is down (${clientUrl}: ${why}${lastHeard}).`,
-    advice: `Start it again: ${startCommand}. It goes on from its data folder. If its disk is lost, start it with an empty folder, then: ${rollcall} member replace ${id}`,
+    advice: `Start it again: ${startCommand}. It resumes from its data folder. If its disk is lost, start it with an empty folder, then: ${rollcall} member replace ${id}`,
   });
 }
 
@@ -346,9 +346,9 @@ function onSpeed({ id, diskWriteMs, eventLoopLagMs }: ClusterMember): readonly V
       verdict("member_slow", {
         member: id,
         state: "slow",
-        problem: `${id} is ${timeInWords(eventLoopLagMs ?? 0)} behind with its own work.`,
+        problem: `${id} has an event-loop lag of ${timeInWords(eventLoopLagMs ?? 0)}.`,
         advice:
-          "Its machine is short of processor time or memory (top shows who uses it), or too many clients ask this member: spread them over all members.",
+          "Its machine is short of CPU or memory (see top), or too many clients use this member: spread them over all members.",
       }),
     );
   return verdicts;
@@ -379,7 +379,7 @@ function differentClocks(views: readonly View[]): readonly Verdict[] {
   if (slowest === undefined || fastest === undefined || fastest.ms - slowest.ms < clocksDifferMs) return [];
   return [
     verdict("clocks_differ", {
-      problem: `The clock of ${fastest.id} is ${timeInWords(fastest.ms - slowest.ms)} ahead of that of ${slowest.id}.`,
+      problem: `The clock of ${fastest.id} is ${timeInWords(fastest.ms - slowest.ms)} ahead of the clock of ${slowest.id}.`,
       advice:
         "Leases are not affected, but times in the history are wrong, and certificates may be refused. On both machines, timedatectl shows whether the clock is synchronized.",
     }),

@@ -110,7 +110,7 @@ test("members that are away or refuse are passed over; when all are away the com
   const alone = await rollcall(...clear, "-s", away);
   expect(alone.status).toBe(5);
   expect(alone.noted).toContain(
-    `No member answers (${away}: connection refused). If the cluster is running, say where: --server`,
+    `No member answers (${away}: connection refused). If the cluster is running, give its address: --server`,
   );
 });
 

@@ -37,7 +37,7 @@ test("without --yes and without a terminal, drain shows what would happen and ch
   expect(noted).toContain("2 instances at host 10.0.0.1 will be drained:\n");
   expect(noted).toMatch(/solo\/x +10\.0\.0\.1:80 +up +solo has no other instance that is up\n/);
   expect(noted).toMatch(/web\/a1 +10\.0\.0\.1:80 +up +-\n/);
-  expect(noted).toContain("Nothing was changed. To do it without a question, add --yes.");
+  expect(noted).toContain("Nothing was changed. To skip the confirmation, add --yes.");
   expect(await statuses(url)).toBe("up up up");
 });
 
@@ -54,7 +54,7 @@ test.each([
   expect(await statuses(url)).toBe("draining draining up");
   const again = await rollcall("drain", flag, value, "--yes", "-s", url);
   expect(again).toMatchObject({ status: 3, printed: "" });
-  expect(again.noted).toContain("Those that are there are draining.");
+  expect(again.noted).toContain("The matching instances are draining.");
   expect((await rollcall("undrain", "web", flag, value, "--yes", "-s", url)).status).toBe(0);
   expect(await statuses(url)).toBe("draining up up");
 });
@@ -74,7 +74,7 @@ test("what could not be changed is told, and the rest is changed", async () => {
   await rollcall("override", "web/a1", "--status", "up", "--reason", "its check is wrong", "-s", url);
   const { status, printed, noted } = await rollcall("drain", "--host", "10.0.0.1", "--yes", "-s", url);
   expect({ status, printed }).toEqual({ status: 1, printed: "1 of 2 instances at host 10.0.0.1 drained.\n" });
-  expect(noted).toContain("web/a1 stays up, because an operator's override says so");
+  expect(noted).toContain("web/a1 stays up, because of an operator's override");
   expect(await statuses(url)).toBe("draining up up");
 });
 

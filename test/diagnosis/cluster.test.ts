@@ -122,7 +122,7 @@ test("without a leader it says how many voters are missing", () => {
     { leader: null },
   );
   expect(first).toBe(
-    "There is no leader: nothing can be registered or changed, and lists grow old. 1 of 3 voters can be reached, and 2 are needed.",
+    "There is no leader: nothing can be registered or changed, and reads are stale. 1 of 3 voters can be reached, and 2 are needed.",
   );
 });
 
@@ -204,7 +204,7 @@ test("a slow disk, a busy member and a wrong clock are told with their figures",
   }));
   expect(told(views, { members })).toEqual([
     "The disk of n2 takes 800ms for a write.",
-    "n2 is 2s behind with its own work.",
-    "The clock of n3 is 45s ahead of that of n1.",
+    "n2 has an event-loop lag of 2s.",
+    "The clock of n3 is 45s ahead of the clock of n1.",
   ]);
 });

@@ -402,7 +402,7 @@ test("inspect describes a folder and changes nothing in it", async () => {
 test("inspect refuses a folder that is no member's", async () => {
   fs.mkdirSync(dir, { recursive: true });
   fs.writeFileSync(join(dir, "notes.txt"), "mine");
-  await expect(inspectFolder({ dir })).rejects.toThrow(/is no member's data folder/);
+  await expect(inspectFolder({ dir })).rejects.toThrow(/is not a member's data folder/);
 });
 
 async function chunksOf(

@@ -31,7 +31,7 @@ export function define(command: Command): void {
       const again = registersAgain(instance);
       if (again !== null)
         note(
-          `${again} Stop the process, or take the instance out of use: ${rollcall} override ${written} --status down --reason WHY`,
+          `${again} Stop the process, or take the instance out of service: ${rollcall} override ${written} --status down --reason WHY`,
         );
     });
 }

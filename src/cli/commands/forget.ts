@@ -17,7 +17,7 @@ export function define(command: Command): void {
   command
     .argument("[services...]")
     .option("--all-empty", "all services without instances; lists them and asks for confirmation")
-    .option("-y, --yes", "does not ask")
+    .option("-y, --yes", "does not ask for confirmation")
     .addHelpText("after", help)
     .action(async (given: readonly string[], options: Options) => {
       const context = contextOf(command);

@@ -39,7 +39,7 @@ export async function inspectFolder({
   const { identity, watermark, scan, search } = folder;
   const isEmpty = !watermark.exists && scan.segments.length === 0 && search.snapshot === null;
   if (identity.kind === "missing" && isEmpty)
-    throw new StorageRefusal(`${dir} is no member's data folder: it has no identity, log or snapshot`);
+    throw new StorageRefusal(`${dir} is not a member's data folder: it has no identity, log or snapshot`);
   return [
     ...identityLines(identity),
     ...watermarkLines(watermark),
