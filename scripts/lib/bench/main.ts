@@ -8,6 +8,7 @@ import { growth } from "./growth.ts";
 import { nacos } from "./nacos.ts";
 import { overload } from "./overload.ts";
 import { protocols } from "./protocols/protocols.ts";
+import { sameClient } from "./same-client.ts";
 import { scale } from "./scale/scale.ts";
 import { storage } from "./storage.ts";
 import { watchers } from "./watchers.ts";
@@ -22,6 +23,9 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
   compare      the same work on Rollcall and on etcd, as a table
                  --etcd PATH (etcd)  --seconds N (5)  --rounds N (3)
                  --requests KIND@CLIENTS,... (discover@64,linear@64,register@64,register@512,renew@64,watch@1000)
+  same-client  one client library on the real server and on Rollcall's port for it. Needs Go, and that server
+                 --protocol etcd|zookeeper|consul|native (etcd; native: our API against etcd's)  --etcd PATH (etcd)
+                 --seconds N (5)  --rounds N (3)  --requests KIND@CLIENTS,...
   growth       whether a request costs the same with many instances
                  --count INSTANCES (200000)  --members N (3)  --seconds N (5)
   protocols    whether register, renew, discover and remove of each protocol cost the same beside 100,000 instances and keys
@@ -48,6 +52,7 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
 const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> = {
   baseline,
   compare,
+  "same-client": sameClient,
   growth,
   protocols,
   nacos,
@@ -72,6 +77,7 @@ const { values, positionals } = parseArgs({
     etcd: text,
     factor: text,
     members: text,
+    protocol: text,
     requests: text,
     rounds: text,
     connections: text,
