@@ -64,8 +64,8 @@ export class Feed<Value> {
   readonly #subscribers = new Set<FeedSubscriber<Value>>();
   readonly #close: () => void;
   #value: Value;
-  /** What subscribers were last pushed. */
-  #pushed: Value;
+  /** Whether some subscribers may have an earlier value. */
+  #isUnpushed = false;
 
   #isUnread = false;
   #isDue = false;
@@ -76,7 +76,6 @@ export class Feed<Value> {
     this.#topic = topic;
     this.#behind = behind;
     this.#value = topic.read(reader.registry, null);
-    this.#pushed = this.#value;
     const stopListening = reader.core.onChange([topic], () => this.refresh());
     this.#close = () => {
       stopListening();
@@ -88,9 +87,15 @@ export class Feed<Value> {
 
   /** The newest state, which subscribers may not have been pushed yet. */
   get value(): Value {
-    if (this.#isUnread) this.#value = this.#topic.read(this.#reader.registry, this.#value);
-    this.#isUnread = false;
+    this.#readIfDue();
     return this.#value;
+  }
+
+  #readIfDue(): void {
+    const before = this.#value;
+    if (this.#isUnread) this.#value = this.#topic.read(this.#reader.registry, before);
+    this.#isUnread = false;
+    this.#isUnpushed ||= this.#value !== before;
   }
 
   add(subscriber: FeedSubscriber<Value>): void {
@@ -117,7 +122,7 @@ export class Feed<Value> {
       while (this.#isDue && this.#subscribers.size > 0) {
         this.#isDue = false;
         const { revision } = this.#reader.registry;
-        await this.#push(this.value);
+        await this.#push();
         if (this.#isDue && this.#subscribers.size > 0) this.#behind.set(this, revision);
         else this.#behind.delete(this);
         await sleep(this.#topic.gatherMs, null, { ref: false });
@@ -128,9 +133,10 @@ export class Feed<Value> {
     this.#isPushing = false;
   }
 
-  async #push(value: Value): Promise<void> {
-    if (value === this.#pushed) return;
-    this.#pushed = value;
+  async #push(): Promise<void> {
+    this.#readIfDue();
+    if (!this.#isUnpushed) return;
+    this.#isUnpushed = false;
     let count = 0;
     for (const subscriber of this.#subscribers) {
       try {

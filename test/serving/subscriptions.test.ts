@@ -1,0 +1,60 @@
+import { PassThrough } from "node:stream";
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { Core, SubscriptionOptions } from "../../src/serving/contract.ts";
+import { policies } from "../../src/serving/policy.ts";
+import { aToken } from "../guarantees/world.ts";
+import { anArrival, localCore } from "../support/local-core.ts";
+
+/** Returns the causes with which the subscription has ended. */
+function subscribe(core: Core, token: string | null, options: SubscriptionOptions = {}): string[] {
+  const causes: string[] = [];
+  const caller = core.identify(anArrival(new PassThrough(), token), policies.listServices);
+  caller.subscribe(options).onEnd(({ cause }) => void causes.push(cause));
+  return causes;
+}
+
+test("a subscription ends when its token is removed or narrowed, and outlives a rotation", () => {
+  const { core } = localCore({ tokens: ["removed", "narrowed", "rotated"].map((name) => aToken(name)) });
+  const ends = ["removed", "narrowed", "rotated"].map((name) => subscribe(core, name));
+  core.setTokens([
+    aToken("narrowed", { read: ["services:a-"] }),
+    { ...aToken("rotated"), name: "rotated-old" },
+  ]);
+  expect(ends).toEqual([["revoked"], ["revoked"], []]);
+});
+
+test("a token that was removed while its request waited opens nothing", () => {
+  const { core } = localCore({ tokens: [aToken("a"), aToken("b")] });
+  const caller = core.identify(anArrival(new PassThrough(), "a"), policies.listServices);
+  core.setTokens([aToken("b")]);
+  expect(() => caller.subscribe()).toThrow("The token was removed");
+});
+
+test("an election sends nobody away; a member that stays without a leader does, and lets the client return", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { core, member } = localCore();
+  const { address } = anArrival(new PassThrough());
+  const [leaving, staying] = [subscribe(core, null), subscribe(core, null, { staysWithoutLeader: true })];
+  member.leaderId = null;
+  vi.advanceTimersByTime(2_500);
+  member.leaderId = "n2";
+  vi.advanceTimersByTime(2_500);
+  expect(leaving).toEqual([]);
+
+  member.leaderId = null;
+  vi.advanceTimersByTime(3_250);
+  expect([leaving, staying, core.turnsAway(address), core.turnsAway("10.0.0.200")]).toEqual([
+    ["cutOff"],
+    [],
+    true,
+    false,
+  ]);
+  vi.advanceTimersByTime(2_000);
+  expect(core.turnsAway(address)).toBe(false);
+  const returned = subscribe(core, null);
+  vi.advanceTimersByTime(2_000);
+  expect(returned).toEqual([]);
+  vi.advanceTimersByTime(1_000);
+  expect(returned).toEqual(["cutOff"]);
+});
