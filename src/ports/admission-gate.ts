@@ -8,7 +8,7 @@ import { disconnectAfter, respondProblem } from "./answer.ts";
 import type { App } from "./app.ts";
 import { openExchange } from "./exchange.ts";
 import type { Priority } from "../serving/policy.ts";
-import { endpointAt, type FindPlace, type Place } from "./routing.ts";
+import { endpointAt, type FindPath, type PathMatch } from "./routing.ts";
 import type { Connections } from "../net/connections.ts";
 import type { ReportedError } from "./problem.ts";
 import type { ServerState } from "./server-state.ts";
@@ -24,7 +24,7 @@ export type Overload = Pick<ServerState["core"]["overload"], "admission" | "turn
 interface Gate {
   readonly connections: Connections;
   readonly backpressure: Backpressure;
-  readonly find: FindPlace;
+  readonly find: FindPath;
   /** Of requests for which there is no endpoint. */
   readonly protocol: string;
 }
@@ -37,13 +37,13 @@ export function admissionGate(
   const { core, bodyMs } = server;
   const { admission } = core.overload;
   return (request, response) => {
-    const place = find(request);
-    const priority = priorityOf(request, place);
+    const match = find(request);
+    const priority = priorityOf(request, match);
     connections.requested(request.socket, response, priority === "high" && request.method !== "GET");
     const leave = admission.enter(priority);
     if (leave !== null) {
       response.on("close", leave);
-      return application(openExchange(request, response, { priority, protocol }, leave), place);
+      return application(openExchange(request, response, { priority, protocol }, leave), match);
     }
     const waitMs = backpressure.drawWaitMs();
     response.once("close", () => {
@@ -67,8 +67,8 @@ const overloaded: ReportedError = {
 };
 
 /** By the policy of the endpoint; the lowest for what no endpoint takes. */
-export function priorityOf({ method, url }: IncomingMessage, place: Place | null): Priority {
+export function priorityOf({ method, url }: IncomingMessage, match: PathMatch | null): Priority {
   // Waiting for a change costs as much as a watch.
   if (method === "GET" && url?.includes("afterRevision=") === true) return "list";
-  return (place === null ? undefined : endpointAt(place, method))?.policy.priority ?? "list";
+  return (match === null ? undefined : endpointAt(match, method))?.policy.priority ?? "list";
 }

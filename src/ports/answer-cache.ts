@@ -11,7 +11,7 @@ import type { IncomingMessage } from "node:http";
 import { gzipSync } from "node:zlib";
 import { LRUCache } from "lru-cache";
 import type { Caller } from "../serving/contract.ts";
-import { preferred } from "./accept.ts";
+import { takesGzip } from "./accept.ts";
 
 interface EncodedList {
   readonly body: string | Uint8Array;
@@ -62,11 +62,11 @@ export class AnswerCache {
   }
 
   answer(request: IncomingMessage, query: string, revision: number, encode: () => string): EncodedList {
-    const takesGzip = preferred(request.headers["accept-encoding"], ["gzip"]) !== null;
-    const key = takesGzip ? `${query} gzip` : query;
+    const mayCompress = takesGzip(request);
+    const key = mayCompress ? `${query} gzip` : query;
     const known = this.#entries.get(key);
     if (known?.revision === revision) return known;
-    const entry = newEntry(key, revision, takesGzip, encode());
+    const entry = newEntry(key, revision, mayCompress, encode());
     this.#entries.set(key, entry);
     return entry;
   }
@@ -78,9 +78,9 @@ class AnswersOfMember extends AnswerCache {
   }
 }
 
-function newEntry(key: string, revision: number, takesGzip: boolean, json: string): Entry {
+function newEntry(key: string, revision: number, mayCompress: boolean, json: string): Entry {
   const plain = Buffer.from(json);
-  const isCompressed = takesGzip && plain.length >= compressedFromBytes;
+  const isCompressed = mayCompress && plain.length >= compressedFromBytes;
   // The default level takes three times as long, for a tenth less.
   const bytes = isCompressed ? gzipSync(plain, { level: 1 }) : plain;
   // The digest tells apart two clusters at the same address that have reached the same revision.

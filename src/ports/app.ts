@@ -22,7 +22,7 @@ import { refuseForeignPages, refuseUnknownHosts } from "./browsers.ts";
 import type { Pipelining } from "./connections/pipelining.ts";
 import type { Route } from "./endpoint.ts";
 import { ClientGone, type Exchange } from "./exchange.ts";
-import { checkPath, endpointAt, type Place } from "./routing.ts";
+import { checkPath, endpointAt, type PathMatch } from "./routing.ts";
 import { invalidArgument } from "../serving/input/invalid.ts";
 import { toRollcallError } from "./problem.ts";
 import type { ServerState } from "./server-state.ts";
@@ -34,8 +34,8 @@ export interface AppOptions {
   readonly pipelining: Pipelining;
 }
 
-/** `place`: what is at the path of the request. */
-export type App = (exchange: Exchange, place: Place | null) => void;
+/** `match`: what is at the path of the request. */
+export type App = (exchange: Exchange, match: PathMatch | null) => void;
 
 /**
  * While the member stops, a client has this long to read the end of its answer, such as the goaway of a
@@ -47,24 +47,24 @@ export function createApp({ server, hasDocs, pipelining }: AppOptions): App {
   const { core, bodyMs } = server;
   const { turns } = core.overload;
   const seeDocs = hasDocs ? " /docs shows every endpoint." : "";
-  const answer = async (exchange: Exchange, found: Place | null): Promise<void> => {
+  const answer = async (exchange: Exchange, found: PathMatch | null): Promise<void> => {
     try {
       const { request } = exchange;
       checkHost(request);
-      const place = found ?? nothingAt(server, request, seeDocs);
-      const endpoint = endpointFor(exchange, place, seeDocs);
+      const match = found ?? nothingAt(server, request, seeDocs);
+      const endpoint = endpointFor(exchange, match, seeDocs);
       // Pages, scripts and probes are for everybody.
       if (endpoint.policy.right !== "open") {
         refuseForeignPages(request, server.allowedHosts);
         if (!core.hasTokens) refuseUnknownHosts(request, server.hostNames);
       }
-      respond(server, exchange, await endpoint.answer(server, exchange, place.names));
+      respond(server, exchange, await endpoint.answer(server, exchange, match.names));
     } catch (thrown) {
       fail(server, exchange, thrown);
     }
   };
 
-  return (exchange, place) => {
+  return (exchange, match) => {
     const { request, response } = exchange;
     response.on("close", () => {
       core.metrics.httpRequest({
@@ -78,7 +78,7 @@ export function createApp({ server, hasDocs, pipelining }: AppOptions): App {
     response.on("finish", () => {
       if (!request.complete) disconnectAfter(core.isStopping ? lastReadMs : bodyMs, request);
     });
-    pipelining.enter(exchange, () => turns.enter(exchange, () => void answer(exchange, place)));
+    pipelining.enter(exchange, () => turns.enter(exchange, () => void answer(exchange, match)));
   };
 }
 
@@ -99,10 +99,10 @@ function nothingAt(server: ServerState, { url = "" }: IncomingMessage, seeDocs: 
   throw new RollcallError("not_found", `There is no endpoint ${shorten(200, path)}.${hint}`);
 }
 
-function endpointFor(exchange: Exchange, place: Place, seeDocs: string): Route {
+function endpointFor(exchange: Exchange, match: PathMatch, seeDocs: string): Route {
   const { request, response } = exchange;
-  const { path, endpoints } = place;
-  const endpoint = endpointAt(place, request.method);
+  const { path, endpoints } = match;
+  const endpoint = endpointAt(match, request.method);
   exchange.route = (endpoint ?? endpoints[0])?.path ?? "other";
   if (endpoint === undefined) {
     const allow = endpoints.flatMap((one) => (one.method === "GET" ? ["GET", "HEAD"] : [one.method]));

@@ -6,7 +6,7 @@ import { memoize } from "../lib/memoize.ts";
 import type { PathNames, Route } from "./endpoint.ts";
 import { invalidArgument } from "../serving/input/invalid.ts";
 
-export interface Place {
+export interface PathMatch {
   /**
    * With {names}. A slash too many at the end is ignored. A last one with a star, {key*}, may be empty and may hold
    * slashes.
@@ -18,16 +18,16 @@ export interface Place {
 }
 
 /** Gives null if there is nothing at the target of a request. */
-export type FindPlace = (request: Pick<IncomingMessage, "method" | "url">) => Place | null;
+export type FindPath = (request: Pick<IncomingMessage, "method" | "url">) => PathMatch | null;
 
-export function routing(endpoints: readonly Route[]): FindPlace {
+export function routing(endpoints: readonly Route[]): FindPath {
   const router = Router({ caseSensitive: true });
-  let found: Place | null = null;
+  let found: PathMatch | null = null;
   for (const [path, those] of Map.groupBy(endpoints, (one) => one.path))
     router.all(expressPath(path), ({ params }) => {
       found = { path, endpoints: those, names: namesIn(params) };
     });
-  const placeOf = (target: string): Place | null => {
+  const matchOf = (target: string): PathMatch | null => {
     found = null;
     // Express would take the path out of an absolute URL.
     if (!target.startsWith("/")) return null;
@@ -36,12 +36,12 @@ export function routing(endpoints: readonly Route[]): FindPlace {
     return found;
   };
   // Clients ask for the same again and again, but what they register is new each time.
-  const rememberedPlaceOf = memoize(placeOf);
-  return ({ method, url = "" }) => (method === "PUT" ? placeOf(url) : rememberedPlaceOf(url));
+  const rememberedMatchOf = memoize(matchOf);
+  return ({ method, url = "" }) => (method === "PUT" ? matchOf(url) : rememberedMatchOf(url));
 }
 
 /** The endpoint for a method. HEAD asks for what GET would give. */
-export function endpointAt({ endpoints }: Place, method: string | undefined): Route | undefined {
+export function endpointAt({ endpoints }: PathMatch, method: string | undefined): Route | undefined {
   return endpoints.find((one) => one.method === (method === "HEAD" ? "GET" : method));
 }
 

@@ -7,7 +7,7 @@ import type { Cluster, ClusterMember } from "../../diagnosis/cluster.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import type { Caller } from "../../serving/contract.ts";
 import type { ClusterPicture, MemberFacts } from "../../serving/member.ts";
-import { preferred } from "../../ports/accept.ts";
+import { takesGzip } from "../../ports/accept.ts";
 import { json, type Answer } from "../../ports/answer.ts";
 import { read, write, type Endpoint } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
@@ -152,7 +152,7 @@ export const backup: Endpoint = read({
   handle: async ({ caller, exchange }) => {
     const bytes = await caller.operateCluster().backup();
     exchange.park();
-    const isCompressed = preferred(exchange.request.headers["accept-encoding"], ["gzip"]) !== null;
+    const isCompressed = takesGzip(exchange.request);
     return {
       kind: "stream",
       mediaType: "application/octet-stream",
@@ -162,6 +162,8 @@ export const backup: Endpoint = read({
       },
       open: (response) => {
         const packing = isCompressed ? [createGzip({ level: constants.Z_BEST_SPEED })] : [];
+        // `pipeline` adds seven listeners to those of every request, and Node would warn of a leak.
+        response.setMaxListeners(20);
         // A backup ends with a checksum, so a client notices when a part is missing.
         void pipeline([Readable.from(bytes), ...packing, response]).catch(() => response.destroy());
       },
