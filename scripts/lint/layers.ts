@@ -16,11 +16,12 @@ export const layers: Readonly<Record<string, Layer>> = {
   state: { imports: ["lib"], outside: ["node:zlib"] },
   registry: { imports: ["state", "lib"], outside: "nothing" },
   keyspace: { imports: ["registry", "state", "lib"], outside: "nothing" },
-  machine: { imports: ["keyspace", "registry", "state", "lib"], outside: "nothing" },
+  administration: { imports: ["keyspace", "registry", "state", "lib"], outside: "nothing" },
+  machine: { imports: ["administration", "keyspace", "registry", "state", "lib"], outside: "nothing" },
   lib: { imports: [], outside: ["msgpackr"] },
   diagnosis: { imports: ["lib"], outside: "nothing" },
   replica: {
-    imports: ["raft", "machine", "registry", "state", "diagnosis", "observability", "lib"],
+    imports: ["administration", "raft", "machine", "registry", "state", "diagnosis", "observability", "lib"],
     outside: "node and packages",
   },
   net: { imports: ["lib"], outside: "node and packages" },
@@ -36,6 +37,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   // LEGACY: "ports" goes.
   serving: {
     imports: [
+      "administration",
       "ports",
       "replica",
       "machine",
@@ -56,6 +58,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   },
   http: {
     imports: [
+      "administration",
       "ports",
       "serving",
       "replica",

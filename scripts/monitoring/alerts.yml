@@ -125,6 +125,22 @@ groups:
           summary: "Keys and configurations have reached 80 % of their limit."
           action: "See who stores most: rollcall usage"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/keys_low"
+      - alert: RollcallQuotaFillsUp
+        expr: max by (job) (rollcall_problems{job="rollcall", code=~"quota_low|quota_full"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A team has used 80 % of its quota, or all of it."
+          action: "See which: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/quota_low"
+      - alert: RollcallTokenExpires
+        expr: max by (job) (rollcall_problems{job="rollcall", code="token_expires"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A stored token expires soon, or has expired."
+          action: "See which: rollcall tokens list"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/token_expires"
       - alert: RollcallDiskSlow
         expr: max by (job, about) (rollcall_problems{job="rollcall", about!="", code="disk_slow"}) > 0
         for: 5m

@@ -44,3 +44,23 @@ export function memberUrl(text: string): string {
   if (/^https?:\/\/[^/\s]+:\d+$/.test(text) && URL.canParse(text)) return text;
   throw new InvalidArgumentError("It must be http://HOST:PORT or https://HOST:PORT.");
 }
+
+const unitsBytes: Readonly<Record<string, number>> = { KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
+
+/** Bytes. */
+export function size(text: string): number {
+  const [, number = "", unit = ""] = /^(\d{1,12})(KiB|MiB|GiB)?$/.exec(text) ?? [];
+  if (number !== "") return Number(number) * (unitsBytes[unit] ?? 1);
+  throw new InvalidArgumentError("It must be a size such as 4096, 512KiB, 20MiB or 1GiB.");
+}
+
+/** Milliseconds since 1970. Without a time zone it is UTC, as in everything that is printed. */
+export function pointInTime(text: string): number {
+  if (/^\d+[a-z]*$/i.test(text)) return Date.now() - duration(text);
+  const time = text.replace(" ", "T");
+  const hasZone = !time.includes("T") || /(Z|[+-]\d\d:?\d\d)$/i.test(time);
+  const ms = /^\d{4}-/.test(time) ? Date.parse(hasZone ? time : `${time}Z`) : Number.NaN;
+  if (Number.isNaN(ms))
+    throw new InvalidArgumentError("It must be a time such as 2026-12-24T22:00Z, or 12h.");
+  return ms;
+}

@@ -8,8 +8,10 @@ import type { Verdict } from "../diagnosis/verdict.ts";
 import type { Api } from "./api.ts";
 import { CommandFailure, exitCodeOf, exitCodes } from "./exit-codes.ts";
 import type { Connection } from "./http.ts";
-import { instancesOf, namespaceNames, servicesIn } from "./registry.ts";
+import { instancesOf, namespaceNames, servicesIn, allQuotas } from "./registry.ts";
 import { survey } from "./survey.ts";
+import { allTokens } from "./stored-tokens.ts";
+import { problemsOfQuota, problemsOfToken } from "../diagnosis/teams.ts";
 
 /** A member that takes longer to answer is reported as a problem, milliseconds. */
 const answerMs = 800;
@@ -28,16 +30,36 @@ export async function examine(
   throw new CommandFailure(exitCodes.unavailable, why);
 }
 
-/** A token that may not see the largest users, or a member of an older release, leaves the verdicts as they are. */
-export async function nameLargestUsers(api: Api, problems: readonly Verdict[]): Promise<readonly Verdict[]> {
-  if (!problems.some(isAboutRoom)) return problems;
+/** Null if the token may not ask this, or the member is of an older release. */
+async function ifOffered<Answer>(asked: Promise<Answer>): Promise<Answer | null> {
   try {
-    const users = await api.get<LargestUsers>("/v1/usage");
-    return problems.map((problem) => withLargestUsers(problem, users));
+    return await asked;
   } catch (error) {
-    if (error instanceof CommandFailure) return problems;
+    if (error instanceof CommandFailure) return null;
     throw error;
   }
+}
+
+export async function nameLargestUsers(api: Api, problems: readonly Verdict[]): Promise<readonly Verdict[]> {
+  const users = problems.some(isAboutRoom) ? await ifOffered(api.get<LargestUsers>("/v1/usage")) : null;
+  return users === null ? problems : problems.map((problem) => withLargestUsers(problem, users));
+}
+
+/** Quotas that fill up, and tokens that expire. */
+export async function examineTeams(api: Api): Promise<readonly Verdict[]> {
+  // Asked first, because a refusal would be logged as one.
+  const caller = await ifOffered(api.get<{ readonly rights: readonly string[] }>("/v1/whoami"));
+  const [quotas, tokens] = await Promise.all([
+    ifOffered(allQuotas(api)),
+    caller?.rights.includes("admin") === true ? ifOffered(allTokens(api)) : null,
+  ]);
+  const ofTokens = (tokens ?? []).flatMap(({ name, lifetimeMs, expiresAt }) =>
+    problemsOfToken(
+      { name, lifetimeMs, expiresAtMs: expiresAt === null ? null : Date.parse(expiresAt) },
+      Date.now(),
+    ),
+  );
+  return [...(quotas ?? []).flatMap(problemsOfQuota), ...ofTokens];
 }
 
 /** Says why a command has no answer yet. Takes `waitMs` at most. */

@@ -31,9 +31,17 @@ export function addGrantOptions(command: Command): Command {
       selectorsIn,
     )
     .option("--check <resources...>", "services for which it may declare health checks", selectorsIn)
+    .option("--admin <resources...>", "with cluster: it may manage the stored tokens", selectorsIn)
     .option("--rights <list>", `some of ${accessRights.join(",")}, on everything`, rightsIn)
     .option("--only-namespace <name>", "limits it to this namespace; --namespace does the same")
     .option("--service-prefix <text>", "limits --rights to services whose names begin with this");
+}
+
+export function hasGrantOptions(command: Command): boolean {
+  const options = command.opts<GrantOptions>();
+  return [...accessRights, "rights" as const, "servicePrefix" as const].some(
+    (name) => options[name] !== undefined,
+  );
 }
 
 /** Throws a CommandFailure if the options allow nothing, or contradict each other. */

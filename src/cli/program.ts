@@ -96,6 +96,20 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     },
     backup: { summary: "saves everything registered to a file", load: () => import("./commands/backup.ts") },
   },
+  "Teams:": {
+    tokens: {
+      summary: "adds, rotates, lists and removes the tokens of clients",
+      load: () => import("./commands/tokens.ts"),
+    },
+    quotas: {
+      summary: "limits what a namespace or a token may store",
+      load: () => import("./commands/quotas.ts"),
+    },
+    audit: {
+      summary: "shows who changed keys, tokens, settings and members",
+      load: () => import("./commands/audit.ts"),
+    },
+  },
   "Run members:": {
     dev: {
       summary: "runs a cluster on this machine, to try things out",
@@ -105,10 +119,6 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     certificates: {
       summary: "makes certificates and a token, to try out TLS",
       load: () => import("./commands/certificates.ts"),
-    },
-    tokens: {
-      summary: "adds, rotates, lists and removes the tokens of clients",
-      load: () => import("./commands/tokens.ts"),
     },
     options: { summary: "lists the options of serve", load: () => import("./commands/options.ts") },
   },

@@ -13,6 +13,7 @@ import { nearestName } from "../lib/nearest-name.ts";
 import { rollcall } from "../lib/own-command.ts";
 import type { TrafficSplitJson } from "../lib/traffic-split.ts";
 import { writeInstance, writeName } from "../lib/written-names.ts";
+import type { QuotaFacts } from "../diagnosis/teams.ts";
 
 export interface ServiceList {
   readonly service: string;
@@ -87,6 +88,11 @@ export function lastInstanceInWords({ lastInstance }: Service): string {
   return `no instance left: ${writeName(id)} ${reason} ${timeInWords(agoMs)} ago`;
 }
 
+/** Those that the token may see. */
+export async function allQuotas(api: Api): Promise<readonly QuotaFacts[]> {
+  return (await api.get<{ readonly quotas: readonly QuotaFacts[] }>("/v1/quotas")).quotas;
+}
+
 export interface Namespace {
   readonly name: string;
   readonly services: number;
@@ -106,7 +112,7 @@ export async function namespaceNames(api: Api, own: string): Promise<readonly st
   );
 }
 
-async function allPages<Row>(
+export async function allPages<Row>(
   api: Api,
   path: string,
   field: string,

@@ -172,7 +172,10 @@ export interface CertificateFacts {
   readonly expiresAtMs: number;
 }
 
-export function expiresSoon({ validFromMs, expiresAtMs }: CertificateFacts, nowMs: number): boolean {
+export function expiresSoon(
+  { validFromMs, expiresAtMs }: Omit<CertificateFacts, "file">,
+  nowMs: number,
+): boolean {
   return nowMs >= expiresAtMs - Math.min(warnedMsMax, (expiresAtMs - validFromMs) * warnedShareOfLife);
 }
 

@@ -38,6 +38,10 @@ export const codes = {
   member_not_trusted: "warning",
   certificate_expires: "warning",
   backup_overdue: "warning",
+  // a team
+  quota_full: "warning",
+  quota_low: "warning",
+  token_expires: "warning",
   // a service
   service_empty: "critical",
   service_not_up: "critical",

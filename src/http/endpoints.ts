@@ -25,6 +25,9 @@ import { getLeases } from "./routes/leases.ts";
 import { renewMany, renewOne } from "./routes/renewals.ts";
 import { listNamespaces, listServices, removeService } from "./routes/services.ts";
 import { deleteOverride, getSettings, putOverride, putSettings } from "./routes/settings.ts";
+import { listAudit } from "./routes/audit.ts";
+import { deleteQuota, listQuotas, putQuota } from "./routes/quotas.ts";
+import { addToken, changeToken, listTokens, removeToken, rotateToken } from "./routes/tokens.ts";
 import { getUsage } from "./routes/usage.ts";
 import { watchServices } from "./routes/watch.ts";
 
@@ -56,6 +59,15 @@ export const endpoints: readonly Endpoint[] = [
   getActivity,
   getUsage,
   whoAmI,
+  addToken,
+  listTokens,
+  changeToken,
+  rotateToken,
+  removeToken,
+  putQuota,
+  listQuotas,
+  deleteQuota,
+  listAudit,
   addMember,
   promoteMember,
   removeMember,

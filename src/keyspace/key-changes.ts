@@ -7,12 +7,14 @@
 
 import type { KeyspaceContext } from "./context.ts";
 import { failure, type Failure } from "../state/failure.ts";
-import { registerDescribed, removeDescribed, renewKeyLease } from "./described-instance.ts";
-import { bytesOf, type Keyspace } from "./keyspace.ts";
+import { instanceOf, registerDescribed, removeDescribed, renewKeyLease } from "./described-instance.ts";
+import { bytesOf, holderOf, type Keyspace } from "./keyspace.ts";
 import { keyspaceLimits } from "./limits.ts";
 import type { DescribedInstance, Key } from "./model.ts";
 import { StoredKey } from "./stored-key.ts";
 import { isUserKey } from "./user-keys.ts";
+import { bytesOfInstance, growthBy } from "../registry/size.ts";
+import type { Growth } from "../state/quotas.ts";
 
 interface Change {
   readonly before: StoredKey | null;
@@ -104,7 +106,29 @@ export class KeyChanges {
       if (bytes > 0 && (this.#keyspace.lease(id)?.bytes ?? 0) + bytes > leaseBytes)
         return failure("too_large", `the keys of one lease may take ${leaseBytes} bytes; use several leases`);
     }
-    return null;
+    const { quotas } = this.#context.state;
+    return quotas.size === 0
+      ? null
+      : quotas.fault(this.#changes().flatMap((change) => this.#growthBy(change)));
+  }
+
+  /** With the instances that the keys describe. They are registered later, when nothing can be refused any more. */
+  #growthBy({ before, after }: Change): readonly Growth[] {
+    const { state, envelope } = this.#context;
+    const bytes = (after === null ? 0 : bytesOf(after)) - (before === null ? 0 : bytesOf(before));
+    const growth = [{ ...holderOf((after ?? before)!), instances: 0, bytes }];
+    const described = after === null || after.lease === "" ? undefined : this.#described.get(after.name);
+    const present = described === undefined ? null : state.catalog.find(described);
+    if (described !== undefined) {
+      const holder = { namespace: described.namespace, token: state.ownerFor(envelope) };
+      growth.push({ ...holder, ...growthBy(bytesOfInstance(described), present?.instance ?? null) });
+    }
+    const former = before === null ? null : instanceOf(this.#context, before);
+    if (former !== null && former !== present && former.incarnation !== after?.incarnation) {
+      const { instance, owner: token } = former;
+      growth.push({ namespace: instance.namespace, token, instances: -1, bytes: -bytesOfInstance(instance) });
+    }
+    return growth;
   }
 
   /** Raises the revision and makes the event, if anything has changed. The instances of the keys follow. */

@@ -2,11 +2,11 @@
 
 import { isName } from "./names.ts";
 
-export const accessRights = ["read", "write", "operate", "check"] as const;
+export const accessRights = ["read", "write", "operate", "check", "admin"] as const;
 
 /**
  * `read`: look; `write`: register, renew, patch, deregister; `operate`: members, leadership, overrides, settings;
- * `check`: register checks for which members open connections.
+ * `check`: register checks for which members open connections; `admin`: manage the tokens that the cluster stores.
  */
 export type AccessRight = (typeof accessRights)[number];
 

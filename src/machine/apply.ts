@@ -15,7 +15,7 @@ import { deleteKeyOf } from "../keyspace/key-changes.ts";
 import { applyGrantLease, applyRenewLease, applyRevokeLease } from "../keyspace/leases.ts";
 import { applyTransaction } from "../keyspace/transaction.ts";
 import { registryLimits } from "../registry/limits.ts";
-import { commandFingerprint, KeptResult, type KeptResults } from "./idempotency.ts";
+import { commandFingerprint, KeptResult } from "./idempotency.ts";
 import { applyExpire, applyRenew } from "./renew-and-expire.ts";
 import type { MachineState } from "./state.ts";
 import { failure } from "../state/failure.ts";
@@ -32,6 +32,10 @@ import type { RegistryState } from "../registry/state/registry-state.ts";
 import { ServiceChange } from "../registry/state/service-change.ts";
 import { applySetSettings } from "../registry/apply/settings.ts";
 import { commandVersion, isInForce } from "../state/versions.ts";
+import { applyAdministration } from "../administration/apply.ts";
+import { actionOf, actionsOnKeys, isAction } from "../administration/audited.ts";
+import { quotaFault } from "../administration/quota-faults.ts";
+import type { AuditEntry } from "../administration/view.ts";
 
 /** The results and events of one entry. */
 export interface AppliedBatch {
@@ -39,6 +43,15 @@ export interface AppliedBatch {
   readonly results: CommandResult[];
   /** In order of revision, without a gap: the registry's revision has risen by their number. */
   readonly events: RegistryEvent[];
+  /** The new entries of the audit trail. */
+  readonly audited: AuditEntry[];
+}
+
+interface EntryContext extends KeyspaceContext {
+  readonly machine: MachineState;
+  readonly envelope: Envelope;
+  readonly events: (RegistryEvent | ServiceChange)[];
+  readonly audited: AuditEntry[];
 }
 
 export function applyBatch(machine: MachineState, batch: CommandBatch): AppliedBatch {
@@ -47,14 +60,15 @@ export function applyBatch(machine: MachineState, batch: CommandBatch): AppliedB
   state.counters.commandVersion = Math.max(state.counters.commandVersion, batch.version);
   state.changed.useVersion(state.counters.commandVersion);
   const changes: (RegistryEvent | ServiceChange)[] = [];
+  const audited: AuditEntry[] = [];
   const results = batch.envelopes.map((envelope) =>
-    applyOnce({ state, keyspace, events: changes, envelope }, envelope, machine.keptResults),
+    applyOnce({ machine, state, keyspace, events: changes, audited, envelope }),
   );
   const events = changes.map((change) => (change instanceof ServiceChange ? change.event : change));
   for (const change of changes) window.push(change, state.now, state.counters.commandVersion);
   removeOldData(machine);
   state.counters.events = window.size;
-  return { results, events };
+  return { results, events, audited };
 }
 
 /** Runs first, so that a member that stops never has half of an entry in its state. */
@@ -74,27 +88,39 @@ function refuseUnknown(batch: CommandBatch): void {
  * A repeat with the same idempotency key gets the first result again, even a failure: the client was told of
  * it.
  */
-function applyOnce(
-  context: KeyspaceContext,
-  { command, idempotencyKey: key }: Envelope,
-  keptResults: KeptResults,
-): CommandResult {
-  const { state } = context;
-  if (key === null) return applyCommand(context, command);
+function applyOnce(context: EntryContext): CommandResult {
+  const { state, envelope, machine } = context;
+  const { command, idempotencyKey: key } = envelope;
+  const { keptResults } = machine;
+  if (key === null) return applyAudited(context);
   const fingerprint = commandFingerprint(command);
   const kept = keptResults.find(key, state.now);
   if (kept !== null) {
     if (kept.fingerprint === fingerprint) return kept.result;
     return failure("conflict", `the idempotency key ${key} was used for another request; use a new one`);
   }
-  const result = applyCommand(context, command);
+  const result = applyAudited(context);
   state.counters.keptResultSequence += 1;
   const sequence = state.counters.keptResultSequence;
   keptResults.keep(new KeptResult({ key, sequence, at: state.now, fingerprint, result }));
   return result;
 }
 
-function applyCommand(context: KeyspaceContext, command: Command): CommandResult {
+function applyAudited(context: EntryContext): CommandResult {
+  const { state, envelope, events, machine, audited } = context;
+  const { command, origin } = envelope;
+  const eventsBefore = events.length;
+  const result = applyCommand(context, command);
+  if (origin === undefined || !result.ok) return result;
+  const keyChanges = events.slice(eventsBefore).flatMap((event) => ("changes" in event ? event.changes : []));
+  const actions = isAction(command)
+    ? [actionOf(command)]
+    : actionsOnKeys(keyChanges, state.ownerFor(envelope));
+  for (const action of actions) audited.push(machine.auditTrail.add(envelope, origin, action));
+  return result;
+}
+
+function applyCommand(context: EntryContext, command: Command): CommandResult {
   switch (command.kind) {
     case "register":
     case "renewOne":
@@ -125,17 +151,26 @@ function applyCommand(context: KeyspaceContext, command: Command): CommandResult
       return applyRenewLease(context, command);
     case "revokeLease":
       return applyRevokeLease(context, command);
+    case "addToken":
+    case "rotateToken":
+    case "changeToken":
+    case "removeToken":
+    case "setQuota":
+    case "recordAction": {
+      const { machine, state, envelope } = context;
+      return applyAdministration({ tokens: machine.tokens, quotas: state.quotas, at: envelope.at }, command);
+    }
   }
 }
 
 function applyToInstance(context: KeyspaceContext, command: InstanceCommand): RegistryResult {
   switch (command.kind) {
     case "register":
-      return applyRegister(context, command);
+      return quotaFault(context, command) ?? applyRegister(context, command);
     case "renewOne":
       return applyRenewOne(context, command);
     case "patch":
-      return applyPatch(context, command);
+      return quotaFault(context, command) ?? applyPatch(context, command);
     case "deregister":
       return deregister(context, command);
   }

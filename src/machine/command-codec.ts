@@ -42,6 +42,8 @@ import {
 } from "../registry/codec.ts";
 import { instanceStatuses, type ServiceSettings } from "../registry/model.ts";
 import { commandVersion } from "../state/versions.ts";
+import { administrationFields, readAdministration } from "../administration/codec.ts";
+import { administrationKinds } from "../administration/commands.ts";
 
 /**
  * The log or the state holds something that this release does not know. Skipping it would make this member differ
@@ -75,6 +77,12 @@ export const kindNumbers = {
   renewLease: 14,
   revokeLease: 15,
   reportChecks: 16,
+  addToken: 30,
+  rotateToken: 31,
+  changeToken: 32,
+  removeToken: 33,
+  setQuota: 34,
+  recordAction: 35,
 } as const satisfies Record<CommandKind, number>;
 
 /** The result is a copy, because log entries live long and the encoder's buffer holds much else. */
@@ -95,8 +103,9 @@ export function decodeCommands(bytes: Uint8Array): CommandBatch {
 }
 
 function envelopeFields(envelope: Envelope): unknown[] {
-  const { command, member, at, idempotencyKey, by } = envelope;
-  return [member, at, idempotencyKey, by, commandToArray(command)];
+  const { command, member, at, idempotencyKey, by, origin } = envelope;
+  const fields = [member, at, idempotencyKey, by, commandToArray(command)];
+  return origin === undefined ? fields : [...fields, origin.protocol, origin.address];
 }
 
 function readEnvelope(fields: FieldReader): Envelope {
@@ -106,6 +115,7 @@ function readEnvelope(fields: FieldReader): Envelope {
     idempotencyKey: fields.textOrNull(),
     by: fields.textOrNull(),
     command: fields.nested("command", readCommand),
+    ...(fields.hasMore() && { origin: { protocol: fields.text(), address: fields.text() } }),
   };
 }
 
@@ -182,6 +192,13 @@ function commandFields(command: Command): readonly unknown[] {
       ];
     case "transaction":
       return transactionFields(command);
+    case "addToken":
+    case "rotateToken":
+    case "changeToken":
+    case "removeToken":
+    case "setQuota":
+    case "recordAction":
+      return administrationFields(command);
     case "grantLease":
       return leaseFields(command);
     case "renewLease":
@@ -226,8 +243,11 @@ function readCommand(fields: FieldReader): Command {
       return { kind: "renewLease", id: fields.text() };
     case kindNumbers.revokeLease:
       return readRevocation(fields);
-    default:
-      throw new UnknownCommandError(`a command of kind ${number}`);
+    default: {
+      const kind = administrationKinds.find((one) => kindNumbers[one] === number);
+      if (kind === undefined) throw new UnknownCommandError(`a command of kind ${number}`);
+      return readAdministration(kind, fields);
+    }
   }
 }
 

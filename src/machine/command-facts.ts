@@ -9,6 +9,9 @@ import { transactionFault } from "../keyspace/transaction-fault.ts";
 import type { Failure } from "../state/failure.ts";
 import type { MachineView } from "./view.ts";
 import { bytesOfInstance, bytesToRegister } from "../registry/size.ts";
+import { isAction, mayBeAudited } from "../administration/audited.ts";
+import { isInForce } from "../state/versions.ts";
+import type { Origin } from "../state/shared-state.ts";
 
 /** Estimated bytes of a command besides its strings: names, numbers, framing. */
 const baseBytes = 128;
@@ -31,6 +34,12 @@ const names: Readonly<Record<Command["kind"], string>> = {
   grantLease: "grant of the lease",
   renewLease: "renewal of the lease",
   revokeLease: "revocation of the lease",
+  addToken: "new token",
+  rotateToken: "rotation of the token",
+  changeToken: "change of the token",
+  removeToken: "removal of the token",
+  setQuota: "change of the quota",
+  recordAction: "entry of the audit trail",
 };
 
 /** The name of a command in messages to its client. */
@@ -38,13 +47,17 @@ export function nameOf({ kind }: Command): string {
   return names[kind];
 }
 
-/** Renewals keep leases alive, and deregistrations free space. Both must work in an overloaded cluster. */
+/**
+ * Renewals keep leases alive, deregistrations free space, and removing a token stops its program. All must work in an
+ * overloaded cluster.
+ */
 export function hasPriority({ kind }: Command): boolean {
   return (
     kind === "renew" ||
     kind === "renewOne" ||
     kind === "reportChecks" ||
     kind === "deregister" ||
+    kind === "removeToken" ||
     kind === "renewLease" ||
     kind === "revokeLease"
   );
@@ -86,6 +99,20 @@ function growsKeys(operation: Operation, registry: Stored, freeBytes: number): b
   if (operation.kind !== "put") return false;
   const present = operation.numberedBy === undefined ? registry.key(operation.name) : null;
   return present === null || (operation.value?.length ?? 0) > present.value.length + freeBytes;
+}
+
+/** The origin for the envelope of a command. Registrations and renewals, also those by keys, go without one. */
+export function originFor(
+  command: Command,
+  origin: Origin | undefined,
+  registry: Pick<MachineView, "key" | "commandVersion">,
+): Origin | undefined {
+  if (origin === undefined || !isInForce("administration", registry)) return undefined;
+  const isAudited =
+    command.kind === "transaction"
+      ? operationsOf(command).some((operation) => mayBeAudited(operation, registry))
+      : command.kind === "revokeLease" || isAction(command);
+  return isAudited ? { protocol: origin.protocol, address: origin.address } : undefined;
 }
 
 /** The operations of all branches, whichever is taken. */
@@ -146,6 +173,14 @@ export function commandBytes(command: Command): number {
       return 2 * baseBytes + stringsBytes(command.override?.tags ?? []);
     case "transaction":
       return baseBytes + transactionBytes(command);
+    case "addToken":
+    case "changeToken":
+      return baseBytes + sumOf(command.grants ?? [], ({ prefix }) => baseBytes + prefix.length);
+    case "rotateToken":
+    case "removeToken":
+    case "setQuota":
+    case "recordAction":
+      return 2 * baseBytes;
     case "grantLease":
       return baseBytes + command.data.length;
     case "renewLease":

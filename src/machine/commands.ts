@@ -28,7 +28,8 @@ import type {
   SetSettings,
 } from "../registry/commands.ts";
 import type { Failure } from "../state/failure.ts";
-import type { Sender } from "../state/shared-state.ts";
+import type { Origin, Sender } from "../state/shared-state.ts";
+import type { AdministrationCommand, AdministrationSuccess } from "../administration/commands.ts";
 
 export interface CommandBatch {
   /** The highest version among the applied entries is the one in force: new entries may use it. */
@@ -41,6 +42,8 @@ export interface Envelope extends Sender {
   readonly command: Command;
   /** A repeat with this key within 10 minutes of cluster time gets the first result again. */
   readonly idempotencyKey: string | null;
+  /** Only for commands that the audit trail may record: see `originFor`. */
+  readonly origin?: Origin | undefined;
 }
 
 /**
@@ -86,7 +89,8 @@ export type Command =
   | Transaction
   | GrantLease
   | RenewLease
-  | RevokeLease;
+  | RevokeLease
+  | AdministrationCommand;
 
 export type CommandKind = Command["kind"];
 
@@ -94,6 +98,7 @@ export type CommandKind = Command["kind"];
 export type Success =
   | RegistrySuccess
   | KeyspaceSuccess
+  | AdministrationSuccess
   /** For each incarnation the TTL of its lease, or 0 if it is no longer registered. */
   | { readonly ok: true; readonly kind: "renew"; readonly ttlsMs: readonly number[] }
   | { readonly ok: true; readonly kind: "expire"; readonly expired: number; readonly suspected: number }

@@ -26,6 +26,9 @@ import { UnknownCommandError } from "./command-codec.ts";
 import { fieldsOf, type StateRecord } from "../state/record-format.ts";
 import type { Recorded } from "../state/records.ts";
 import { commandVersion } from "../state/versions.ts";
+import { AuditRecord } from "../administration/audit-trail.ts";
+import { TokenRecord } from "../administration/tokens.ts";
+import { QuotaRecord, readQuota } from "../state/quotas.ts";
 
 /** @param records In order of their keys. */
 export function* loadState(records: Iterable<StateRecord>): Generator<undefined, MachineState> {
@@ -122,6 +125,21 @@ class Loading {
         const parked = decode(value, key, (fields) => ParkedOverride.read(Number(namespace), fields));
         state.registry.parkedOverrides.load(parked);
         return parked;
+      }
+      case "token": {
+        const token = decode(value, key, (fields) => TokenRecord.read(fields));
+        state.tokens.load(token);
+        return token;
+      }
+      case "quota": {
+        const quota = new QuotaRecord(decode(value, key, readQuota));
+        state.registry.quotas.load(quota);
+        return quota;
+      }
+      case "trail": {
+        const entry = decode(value, key, (fields) => AuditRecord.read(Number(namespace), fields));
+        state.auditTrail.load(entry);
+        return entry;
       }
       default:
         throw broken(key, "its kind is unknown; a newer release may have written it");

@@ -36,18 +36,21 @@ import type {
   NamespaceSummary,
   ServiceSummary,
 } from "../registry/view.ts";
-import type { EventsSince, MachineView } from "./view.ts";
+import type { EventsSince, MachineView, QuotaUse } from "./view.ts";
 import { keyspaceLimitsOf } from "../keyspace/limits.ts";
 import { bytesOf } from "../keyspace/keyspace.ts";
+import type { AdministrationView } from "../administration/view.ts";
 
 const revisionLeap = 2 ** 40;
 const leaseHeapBytes = 768;
 
 export class Machine implements MachineView {
+  readonly administration: AdministrationView;
   readonly #state: MachineState;
 
   constructor(state: MachineState = new MachineState()) {
     this.#state = state;
+    this.administration = { tokens: state.tokens, audit: (query) => state.auditTrail.select(query) };
   }
 
   /** Throws when the records do not make a registry: a bug, or a newer release's records. */
@@ -259,6 +262,14 @@ export class Machine implements MachineView {
 
   get usage(): UsageView {
     return this.#state.registry.usage;
+  }
+
+  quotas(): readonly QuotaUse[] {
+    const { quotas, usage } = this.#state.registry;
+    return quotas.all().map((quota) => {
+      const { instances, bytes } = usage.of(quota.scope, quota.name);
+      return { ...quota, used: { instances, bytes } };
+    });
   }
 
   /** About how much of the heap the instances, keys and leases take. */

@@ -9,6 +9,7 @@ import type { Failure } from "../state/failure.ts";
 import type { FieldReader } from "../lib/message-pack.ts";
 import { operationResultFields, readOperationResults } from "../keyspace/codec.ts";
 import { readSettings, readWholeInstance, settingsFields, wholeInstanceFields } from "../registry/codec.ts";
+import { administrationKinds } from "../administration/commands.ts";
 
 const failureCodes = [
   "not_registered",
@@ -39,6 +40,7 @@ const kinds = [
   "renewLease",
   "revokeLease",
   "reportChecks",
+  ...administrationKinds,
 ] as const satisfies readonly Success["kind"][];
 
 export function resultToArray(result: CommandResult): unknown[] {
@@ -66,6 +68,13 @@ function successFields(result: Success): readonly unknown[] {
       const { revision, succeeded, results, failedCheck } = result;
       return [revision, succeeded, results.map(operationResultFields), failedCheck];
     }
+    case "addToken":
+    case "rotateToken":
+    case "changeToken":
+    case "removeToken":
+    case "setQuota":
+    case "recordAction":
+      return [];
     case "renewLease":
       return [result.incarnation, result.ttlMs];
     case "expire":
@@ -131,6 +140,13 @@ function readSuccess(kind: Success["kind"], fields: FieldReader): Success {
         results: readOperationResults(fields),
         failedCheck: fields.integerOrNull(),
       };
+    case "addToken":
+    case "rotateToken":
+    case "changeToken":
+    case "removeToken":
+    case "setQuota":
+    case "recordAction":
+      return { ok, kind };
     case "renewLease":
       return { ok, kind, incarnation: fields.integer(), ttlMs: fields.integer() };
     case "expire":

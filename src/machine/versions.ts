@@ -11,6 +11,7 @@ import {
 import { limitsOf } from "../registry/limits.ts";
 import type { Declaration } from "../registry/model.ts";
 import { ruleVersions, versionBefore } from "../state/versions.ts";
+import { isAdministration } from "../administration/commands.ts";
 
 /**
  * The version that added the command. It may be written once every member knows that version. Renewals are never
@@ -18,6 +19,7 @@ import { ruleVersions, versionBefore } from "../state/versions.ts";
  */
 export function versionOf(command: Command): number {
   if (command.kind === "batch") return Math.max(1, ...command.operations.map(versionOf));
+  if (isAdministration(command)) return ruleVersions.administration;
   if (usesTypedChecks(command)) return ruleVersions.typedChecks;
   if (usesDrains(command)) return ruleVersions.lastingDrains;
   if (command.kind === "setSettings" && command.changes.trafficSplit !== undefined)

@@ -4,9 +4,15 @@ import type { KeyspaceUse, KeyspaceView } from "../keyspace/view.ts";
 import type { RegistryView } from "../registry/view.ts";
 import type { Amount, UsageView } from "../state/usage.ts";
 import type { RegistryEvent } from "./commands.ts";
+import type { AdministrationView } from "../administration/view.ts";
+import type { Quota } from "../state/quotas.ts";
 
 /** Events after a revision, or null if they are no longer kept and a snapshot is needed. */
 export type EventsSince = readonly RegistryEvent[] | null;
+
+export interface QuotaUse extends Quota {
+  readonly used: Amount;
+}
 
 export interface MachineView extends RegistryView, KeyspaceView {
   /** The revision of the newest visible change. */
@@ -19,6 +25,9 @@ export interface MachineView extends RegistryView, KeyspaceView {
   /** The revision of this many milliseconds ago, or `compactedRevision` if that is newer. */
   revisionBefore(ageMs: number): number;
   readonly usage: UsageView;
+  readonly administration: AdministrationView;
+  /** All quotas with what is used of them, in no order. */
+  quotas(): readonly QuotaUse[];
   readonly keyspaceUse: KeyspaceUse;
   /** The size of each service, in no order. The state may change between two steps. */
   serviceSizes(): Iterable<Amount & { readonly namespace: string; readonly name: string }>;

@@ -16,6 +16,7 @@ import type { Replica } from "../replica/replica.ts";
 import { nodeClock } from "../runtime/node-runtime.ts";
 import type { OpenedStorage } from "../storage/open-member.ts";
 import { Elections } from "./elections.ts";
+import type { AuditEntry } from "../administration/view.ts";
 
 /** Up to this many instances that expire together get a line each; more share one line. */
 const expiriesLoggedMax = 20;
@@ -123,6 +124,10 @@ export class LogEvents implements ReplicaObserver {
     if (nowMs - this.#listenerFailedAtMs < listenerFailureLogMs) return;
     this.#listenerFailedAtMs = nowMs;
     this.#logger.error({ err: error }, "could not pass on a change: some subscribers may have missed it");
+  }
+
+  audited({ sequence, action, subject, detail, by, protocol, address }: AuditEntry): void {
+    this.#logger.info({ action, subject, detail, by, protocol, address, sequence }, "audit");
   }
 
   applied(): void {

@@ -90,7 +90,7 @@ export const problemKinds: Readonly<Record<ErrorCode, ProblemKind>> = {
     title: "The cluster has no room for this",
     retryable: true,
     meaning:
-      "A disk, a member's memory or the keyspace is full; `detail` says which. Renewals, reads and removals still work.",
+      "A disk, a member's memory, the keyspace or a quota is full; `detail` says which. Renewals, reads and removals still work.",
   },
   rate_limited: {
     status: 429,

@@ -3,7 +3,8 @@
 import { definitionLength, serviceCheckId, type DeclaredCheck } from "./checks.ts";
 import type { Register } from "./commands.ts";
 import { textLength } from "./declaration.ts";
-import type { Declaration } from "./model.ts";
+import type { Declaration, Instance } from "./model.ts";
+import type { Amount } from "../state/usage.ts";
 
 /** Only what its client has declared counts: an operator's override or check must not use up a team's quota. */
 export function bytesOfInstance({
@@ -22,4 +23,11 @@ export function bytesOfInstance({
 /** Of the instance that the command makes. */
 export function bytesToRegister({ declared, monitoring }: Register): number {
   return bytesOfInstance({ declared, checks: monitoring?.checks });
+}
+
+/** What an instance of this size adds in the place of the present one. Taking over an instance adds none. */
+export function growthBy(bytes: number, present: Instance | null): Amount {
+  return present === null
+    ? { instances: 1, bytes }
+    : { instances: 0, bytes: bytes - bytesOfInstance(present) };
 }

@@ -8,6 +8,7 @@ import type { RaftEvent } from "../raft/io.ts";
 import type { Index, Member, NodeId } from "../raft/types.ts";
 import type { CommandKind, RegistryEvent } from "../machine/commands.ts";
 import type { Fitness, StorageFailure } from "./ports.ts";
+import type { AuditEntry } from "../administration/view.ts";
 
 export type WriteOutcome = "committed" | "rejected" | "unknown" | "failed";
 
@@ -28,6 +29,8 @@ export interface ReplicaObserver {
   registryEvents(events: readonly RegistryEvent[], isReplay: boolean): void;
   /** A listener to the events has thrown. The member and the other listeners go on. */
   listenerFailed(error: unknown): void;
+  /** A request that this member took has led to an entry of the audit trail. */
+  audited(entry: AuditEntry): void;
   applied(index: Index): void;
   /** A client's write was answered. */
   writeEnded(kind: CommandKind, outcome: WriteOutcome, durationMs: number): void;
@@ -61,6 +64,7 @@ export const silentObserver: ReplicaObserver = {
   listenerFailed: (error) => {
     throw error;
   },
+  audited: () => {},
   applied: () => {},
   writeEnded: () => {},
   persisted: () => {},

@@ -11,6 +11,7 @@ import type { MachineView } from "../machine/view.ts";
 import type { MemberReport, PeerView } from "./ports.ts";
 import type { EventListener } from "./driver/applier.ts";
 import type { WatchProgress } from "./cluster/watch-progress.ts";
+import type { Origin } from "../state/shared-state.ts";
 
 /** The value of `staleMs` while it is unknown: larger than any age. */
 export const unknownStaleMs = stalenessUnknownMs;
@@ -21,6 +22,8 @@ export interface WriteOptions {
   readonly idempotencyKey: string | null;
   /** The client, for the history. */
   readonly by: string | null;
+  /** For the audit trail. */
+  readonly origin?: Origin;
 }
 
 export interface Renewal {

@@ -37,6 +37,8 @@ import { scopedView } from "./scoped-view.ts";
 import { timeouts } from "./timeouts.ts";
 import type { Identity } from "./tokens.ts";
 import { waitFor } from "./wait.ts";
+import { auditedOperations } from "./cluster-operations.ts";
+import type { RefusalLog } from "./refusals.ts";
 
 /** What a caller shares with the core that admitted it. */
 export interface CallerHost {
@@ -44,6 +46,7 @@ export interface CallerHost {
   readonly pause: RecentPause;
   /** Throws `unavailable` until the member runs. */
   running(): RunningMember;
+  readonly refusals: RefusalLog;
   /** Records the refusal, and returns the error. */
   refused(arrival: Arrival, token: AccessToken | null, error: RollcallError): RollcallError;
 }
@@ -101,7 +104,7 @@ export class AdmittedCaller implements Caller {
 
   operateCluster(): ClusterOperations {
     this.must("operate", clusterResource);
-    return this.#host.running().member;
+    return auditedOperations(this, this.#host.running().member);
   }
 
   #refuse(right: Need[0], resource: Resource): never {
@@ -115,7 +118,7 @@ export class AdmittedCaller implements Caller {
   get registry(): MachineView {
     const { member } = this.#host.running();
     if (!this.rights.isLimited) return member.registry;
-    this.#scoped ??= scopedView(member, this.rights, (resource) => this.#refuse("see", resource));
+    this.#scoped ??= scopedView(member, this, (resource) => this.#refuse("see", resource));
     return this.#scoped;
   }
 
@@ -166,7 +169,12 @@ export class AdmittedCaller implements Caller {
       for (const [right, resource] of needsOf(command, this.#onServices)) this.must(right, resource);
     const limited = this.rights === Rights.all ? command : withWriterLimits(command, this);
     if (this.#host.pause.isRecent) await this.#mustStillWait();
-    return this.#host.running().member.submit(limited, { timeoutMs, idempotencyKey, by: this.name });
+    const options = { timeoutMs, idempotencyKey, by: this.name, origin: this.arrival };
+    const result = await this.#host.running().member.submit(limited, options);
+    for (const one of result.ok && result.kind === "batch" ? result.results : [result])
+      if (!one.ok && (one.code === "forbidden" || one.code === "storage_full"))
+        this.#host.refusals.add(this.arrival, this.name, one.code, one.detail);
+    return result;
   }
 
   register(instance: NewInstance): Promise<SuccessOf<"register">> {

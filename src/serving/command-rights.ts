@@ -51,6 +51,13 @@ export function needsOf(command: Command, onServices: AccessRight): readonly Nee
     case "renewLease":
     case "revokeLease":
       return [];
+    case "addToken":
+    case "rotateToken":
+    case "changeToken":
+    case "removeToken":
+      return [["admin", clusterResource]];
+    case "setQuota":
+    case "recordAction":
     case "renew":
     case "expire":
       return [["operate", clusterResource]];

@@ -1,7 +1,7 @@
 /** The contract between a protocol and its member. Protocols need no other part of the member. */
 
 import type { ReadinessCheck } from "../diagnosis/member.ts";
-import type { AccessRight } from "../lib/access-token.ts";
+import type { AccessRight, AccessToken } from "../lib/access-token.ts";
 import type { RollcallError } from "../lib/errors.ts";
 import type { Command, CommandResult, RegistryEvent } from "../machine/commands.ts";
 import type { MachineView } from "../machine/view.ts";
@@ -36,6 +36,8 @@ export interface Core {
   readonly overload: Overload;
   /** False if everybody may do everything. */
   readonly hasTokens: boolean;
+  /** Those of --auth-tokens-file. The others are in the replicated state. */
+  readonly fileTokens: readonly AccessToken[];
   /** Null until the member has found or formed its cluster. */
   readonly member: MemberFacts | null;
   /** The member itself, without limits: for jobs, and for what many clients share. */

@@ -23,6 +23,7 @@ import { policies, type Policy } from "./policy.ts";
 import type { Publisher } from "./propagation.ts";
 import { RunningMember } from "./running-member.ts";
 import { anonymous, Tokens, unlimited, type Identity } from "./tokens.ts";
+import { RefusalLog } from "./refusals.ts";
 
 export interface CoreOptions extends OverloadOptions {
   readonly logger: Logger;
@@ -52,7 +53,7 @@ export class MemberCore implements Core {
   readonly random: () => number;
   readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
   readonly overload: Overload;
-  readonly #tokens = new Tokens();
+  readonly #tokens = new Tokens(() => this.#running?.member ?? null);
   readonly #pause = new RecentPause();
   readonly own: Caller;
   readonly #host: CallerHost;
@@ -81,6 +82,7 @@ export class MemberCore implements Core {
     this.#host = {
       core: this,
       pause: this.#pause,
+      refusals: new RefusalLog(this.logger),
       running: () => this.#mustRun(),
       refused: (...refusal) => this.#refused(...refusal),
     };
@@ -120,8 +122,9 @@ export class MemberCore implements Core {
     throw this.#refused(arrival, token, new RollcallError("forbidden", message));
   }
 
-  #refused({ protocol, address }: Arrival, token: AccessToken | null, error: RollcallError): RollcallError {
-    this.logger.debug({ protocol, address, token: token?.name, reason: error.message }, "request refused");
+  #refused(arrival: Arrival, token: AccessToken | null, error: RollcallError): RollcallError {
+    if (error.code !== "unavailable")
+      this.#host.refusals.add(arrival, token?.name ?? null, error.code, error.message);
     return error;
   }
 
@@ -179,6 +182,10 @@ export class MemberCore implements Core {
 
   get hasTokens(): boolean {
     return !this.#tokens.isOpen;
+  }
+
+  get fileTokens(): readonly AccessToken[] {
+    return this.#tokens.inFile;
   }
 
   get isStopping(): boolean {

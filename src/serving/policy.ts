@@ -54,5 +54,8 @@ export const policies = {
   keepKeys: { right: "write", scope: "keys", priority: "high" },
   readConfigurations: { right: "read", scope: "configurations", priority: "read" },
   writeConfigurations: { right: "write", scope: "configurations", priority: "registration" },
+  listQuotas: { right: "read", scope: "nothing", priority: "list" },
+  readAudit: { right: "operate", scope: "cluster", priority: "list" },
+  manageTokens: { right: "admin", scope: "cluster", priority: "high" },
   operateCluster: { right: "operate", scope: "cluster", priority: "high" },
 } as const satisfies Record<string, Policy>;

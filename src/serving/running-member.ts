@@ -14,6 +14,7 @@ export class RunningMember {
   readonly subscriptions: Subscriptions;
   readonly changes: Changes;
   readonly #core: Core;
+  readonly #tokens: Tokens;
   readonly #timer: NodeJS.Timeout;
   readonly #stopEvents: () => void;
   /** When clients are sent away next, unless a leader is known by then. */
@@ -22,6 +23,7 @@ export class RunningMember {
 
   constructor(core: Core, member: RegistryMember, publishers: Set<Publisher>, tokens: Tokens) {
     this.#core = core;
+    this.#tokens = tokens;
     this.member = member;
     this.subscriptions = new Subscriptions(core.limits, core.metrics, tokens);
     this.changes = new Changes(member, (error) => core.reportBug("a change could not be told", error));
@@ -51,6 +53,7 @@ export class RunningMember {
    */
   #check(): void {
     this.changes.tell();
+    if (this.#tokens.haveChanged()) this.subscriptions.endRevoked();
     const nowMs = performance.now();
     const { withoutLeaderMsMax, turnedAwayMs } = this.#core.limits.watch;
     if (this.member.leader() !== null) this.#sendAwayAtMs = nowMs + withoutLeaderMsMax;

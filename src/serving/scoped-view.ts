@@ -11,6 +11,8 @@ import type { Instance, InstanceKey } from "../registry/model.ts";
 import type { NamespaceSummary, ServiceSummary } from "../registry/view.ts";
 import { keyResource } from "./key-resources.ts";
 import { clusterResource, serviceResource, type Resource, type Rights } from "./rights.ts";
+import { hasNamespaces } from "../lib/access-token.ts";
+import type { Quota } from "../state/quotas.ts";
 
 type Page = NonNullable<Parameters<MachineView["services"]>[1]>;
 
@@ -19,7 +21,7 @@ const allServices: Page = { prefix: "", after: null, limit: Number.POSITIVE_INFI
 /** `refuse` throws. */
 export function scopedView(
   member: { readonly registry: MachineView },
-  rights: Rights,
+  { name: tokenName, rights }: { readonly name: string | null; readonly rights: Rights },
   refuse: (resource: Resource) => never,
 ): MachineView {
   const seesService = (of: Pick<InstanceKey, "namespace" | "service">): boolean =>
@@ -64,6 +66,15 @@ export function scopedView(
     return changes.length === 0 ? [] : [{ ...event, changes }];
   };
 
+  /** Those that can refuse its writes. */
+  const seesQuota = ({ scope, name }: Quota): boolean => {
+    if (rights.sees(clusterResource)) return true;
+    if (scope === "token") return name === tokenName;
+    return rights.grants.some(
+      ({ right, on, namespace }) => right === "write" && hasNamespaces(on) && (namespace ?? name) === name,
+    );
+  };
+
   const leaseSeen = (lease: LeaseState): LeaseState => ({
     ...lease,
     keys: () => lease.keys().filter(seesName),
@@ -94,6 +105,10 @@ export function scopedView(
     get usage() {
       return rights.sees(clusterResource) ? member.registry.usage : refuse(clusterResource);
     },
+    get administration() {
+      return rights.sees(clusterResource) ? member.registry.administration : refuse(clusterResource);
+    },
+    quotas: () => member.registry.quotas().filter(seesQuota),
     *serviceSizes() {
       for (const size of member.registry.serviceSizes())
         if (seesService({ namespace: size.namespace, service: size.name })) yield size;

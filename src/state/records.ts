@@ -16,6 +16,8 @@
  * | `history/<namespace>/<service>/<revision>` | a line of history from before version 5 of the commands |
  * | `idempotency/<sequence>` | the result of a write that may be repeated |
  * | `override/<revision>` | the operator's override of an instance that is gone |
+ * | `token/<name>`, `quota/<scope>/<name>` | a stored token without its secret, and a quota |
+ * | `trail/<sequence>` | an entry of the audit trail |
  */
 
 import { FieldHash } from "./field-hash.ts";

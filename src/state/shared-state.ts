@@ -8,6 +8,7 @@ import { Leases } from "./leases.ts";
 import { ChangedRecords, Recorded } from "./records.ts";
 import { isInForce } from "./versions.ts";
 import { Usage } from "./usage.ts";
+import { Quotas } from "./quotas.ts";
 
 const recordVersion = 2;
 
@@ -73,6 +74,7 @@ export class SharedState {
   readonly counters = new Counters();
   readonly leases = new Leases(this.changed);
   readonly usage = new Usage();
+  readonly quotas = new Quotas(this.changed, this.usage);
 
   /** Cluster time. */
   get now(): number {
@@ -84,9 +86,10 @@ export class SharedState {
     return this.counters.revision;
   }
 
-  /** The owner of the instances and keys that the sender stores. */
+  /** The owner of the instances and keys that the sender stores. A rotation in the token file appends `-old`. */
   ownerFor({ by }: Sender): string | null {
-    return isInForce("owners", this.counters) ? this.usage.sharedName(by) : null;
+    if (by === null || !isInForce("owners", this.counters)) return null;
+    return this.usage.sharedName(by.endsWith("-old") ? by.slice(0, -"-old".length) : by);
   }
 
   /** The number by which leases name a member. */
@@ -104,7 +107,15 @@ export class SharedState {
   }
 }
 
-/** The origin of a command. */
+/** How a request arrived, for the audit trail. */
+export interface Origin {
+  /** The name of the gateway, or `native`. */
+  readonly protocol: string;
+  /** The IP address of the client. */
+  readonly address: string;
+}
+
+/** Who sent a command. */
 export interface Sender {
   /** The member that took the request. */
   readonly member: string;

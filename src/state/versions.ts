@@ -75,6 +75,8 @@ export const ruleVersions = {
   memoryReports: 7,
   /** Instances and keys name the token that stored them. */
   owners: 7,
+  /** The commands on stored tokens and quotas, and the audit trail. */
+  administration: 7,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -16,6 +16,8 @@ import { createCluster } from "../../src/storage/disaster/new-cluster.ts";
 import { openMemberStorage } from "../../src/storage/open-member.ts";
 import { rollcall } from "./commands.ts";
 import { servedMember } from "./served-member.ts";
+import { quota } from "../../src/http/routes/quotas.ts";
+import { auditEntry } from "../../src/http/routes/audit.ts";
 
 const problem = z.strictObject({
   problem: z.string(),
@@ -185,6 +187,12 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     ],
     [["remove", "ci-old", "--file", at("tokens.json")], z.strictObject({ name: z.string() })],
   ],
+  quotas: [
+    [["set", "token", "ci", "--instances", "5"], quota],
+    [["list"], z.array(quota).length(1)],
+    [["remove", "token", "ci"], quota.pick({ scope: true, name: true })],
+  ],
+  audit: [[[], z.array(auditEntry).min(1)]],
   usage: [[[], usage]],
   completion: [[["bash"], z.strictObject({ script: z.string() })]],
 };

@@ -1,10 +1,13 @@
 // Runs every example of src/manual/http-api.md against a cluster, and compares what it prints with the page.
 
 import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { hash } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
+import type { MemberProcess } from "../support/member-process.ts";
 
 interface Example {
   /** The heading, such as `GET /v1/cluster`. */
@@ -41,18 +44,20 @@ test("every example in http-api.md prints what the page shows", async () => {
 
   await waitFor(() => n4.log.includes("not a member of the cluster"), { what: "n4 waits to be added" });
 
+  const secured = await securedMember();
+
   let revision = 0;
   const runHere = async (call: string): Promise<string> => {
     const command = examples.find((example) => example.call === call)?.command ?? "false";
     const here = command
-      .replaceAll("http://127.0.0.1:7401", leader.clientUrl)
+      .replaceAll("http://127.0.0.1:7401", (call.includes("/v1/tokens") ? secured : leader).clientUrl)
       .replaceAll("http://127.0.0.1:7404", n4.clientUrl)
       .replaceAll("http://127.0.0.1:7504", peerUrl(n4))
       // The page registers at revision 42, and a watch resumes after 41.
       .replaceAll(/\b4[12]\b/g, (shown) => String(revision - 42 + Number(shown)));
     const printed = await run(here, cluster.folder);
     if (call === `PUT ${one}`) revision = (JSON.parse(printed) as { readonly revision: number }).revision;
-    return printed;
+    return printed.replace(/(?<="token":")[\w-]{32}/, "THE-SECRET");
   };
 
   await runHere(`PUT ${one}`);
@@ -80,6 +85,18 @@ test("every example in http-api.md prints what the page shows", async () => {
   }
   expect(wrong).toEqual([]);
 });
+
+/** Only a cluster that asks for tokens stores any. */
+async function securedMember(): Promise<MemberProcess> {
+  const cluster = await TestCluster.prepare({ size: 1 });
+  const file = join(cluster.folder, "tokens.json");
+  const admin = { name: "admin", sha256: hash("sha256", "THE-ADMIN-SECRET"), rights: ["admin"] };
+  writeFileSync(file, JSON.stringify({ tokens: [admin] }));
+  const member = cluster.member("n1");
+  member.start({ "auth-tokens-file": file });
+  await waitFor(() => member.log.includes("became leader"), { what: "the member with tokens leads" });
+  return member;
+}
 
 const isFailure = /^exit status|"type": "\/errors\//;
 

@@ -4,7 +4,7 @@
 
 import { declarationDefaults } from "../../src/registry/declaration.ts";
 import fc from "fast-check";
-import type { Command, CommandKind } from "../../src/machine/commands.ts";
+import type { Command, CommandKind, Envelope } from "../../src/machine/commands.ts";
 import { grantLease, renewLease, revokeLease, transaction } from "../keyspace/random-transactions.ts";
 import {
   checkStatuses,
@@ -19,6 +19,7 @@ import {
   type Declaration,
   type InstanceKey,
 } from "../../src/registry/model.ts";
+import { administration } from "../administration/random-commands.ts";
 
 const keyInService: fc.Arbitrary<InstanceKey> = fc.record({
   namespace: fc.constantFrom("default", "default", "default", "default", "blue"),
@@ -262,6 +263,7 @@ const byKind: { readonly [Kind in CommandKind]: fc.Arbitrary<Extract<Command, { 
   grantLease,
   renewLease,
   revokeLease,
+  ...administration,
 };
 
 const weights: Record<CommandKind, number> = {
@@ -281,6 +283,12 @@ const weights: Record<CommandKind, number> = {
   grantLease: 2,
   renewLease: 1,
   revokeLease: 1,
+  addToken: 1,
+  rotateToken: 1,
+  changeToken: 1,
+  removeToken: 1,
+  setQuota: 1,
+  recordAction: 1,
 };
 
 export const command: fc.Arbitrary<Command> = fc.oneof(
@@ -292,13 +300,7 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
 
 export interface RandomEntry {
   readonly passMs: number;
-  readonly envelopes: readonly {
-    readonly command: Command;
-    readonly member: string;
-    readonly at: number;
-    readonly idempotencyKey: string | null;
-    readonly by: string | null;
-  }[];
+  readonly envelopes: readonly Envelope[];
 }
 
 export const entry: fc.Arbitrary<RandomEntry> = fc.record({
@@ -308,13 +310,17 @@ export const entry: fc.Arbitrary<RandomEntry> = fc.record({
     { weight: 1, arbitrary: fc.constantFrom(40_000, 700_000, 90_000_000) },
   ),
   envelopes: fc.array(
-    fc.record({
-      command,
-      member: fc.constantFrom("n1", "n2", "n3"),
-      at: fc.nat(1_000),
-      idempotencyKey: rarely(fc.constantFrom("k1", "k2")),
-      by: maybe(fc.constant("somebody")),
-    }),
+    fc.record(
+      {
+        command,
+        member: fc.constantFrom("n1", "n2", "n3"),
+        at: fc.nat(1_000),
+        idempotencyKey: rarely(fc.constantFrom("k1", "k2")),
+        by: maybe(fc.constantFrom("somebody", "another")),
+        origin: fc.constant({ protocol: "native", address: "10.0.0.9" }),
+      },
+      { requiredKeys: ["command", "member", "at", "idempotencyKey", "by"] },
+    ),
     { maxLength: 4 },
   ),
 });

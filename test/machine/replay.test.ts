@@ -52,6 +52,9 @@ function aimed(harness: Harness, command: Command): Command {
 /** The machine may be busy with other tests. */
 const timeout = 60_000;
 
+const byName = (left: { readonly name: string }, right: { readonly name: string }): number =>
+  left.name.localeCompare(right.name);
+
 /** Everything that a member can be asked. */
 function answers(registry: Machine): unknown {
   return {
@@ -73,6 +76,10 @@ function answers(registry: Machine): unknown {
         };
       }),
     ),
+    tokens: [...registry.administration.tokens.all()].toSorted(byName),
+    quotas: registry.quotas().toSorted(byName),
+    audit: registry.administration.audit({ limit: 999 }),
+    heapBytes: registry.heapBytes,
     unknown: registry.service("default", "unknown"),
     keys: registry.keys({ name: "", end: "~" }),
     leases: registry.leases("").map((lease) => ({ ...lease, keys: lease.keys() })),
@@ -203,6 +210,9 @@ test("the random logs reach every kind of change", { timeout }, () => {
   }
   const wanted = [
     "record override",
+    "record token",
+    "record quota",
+    "record trail",
     "record idempotency",
     "record lease-block",
     "protected true",

@@ -7,6 +7,7 @@ import { nameRule, serviceNameRule } from "../../src/lib/names.ts";
 import { bodyLimits } from "../../src/ports/body.ts";
 import { registryLimits as registry } from "../../src/registry/limits.ts";
 import { timeouts } from "../../src/serving/timeouts.ts";
+import { administrationLimits as administration } from "../../src/administration/commands.ts";
 
 const count = (value: number): string => value.toLocaleString("en-US");
 const chars = (value: number): string => `${count(value)} characters`;
@@ -50,6 +51,11 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Leases and sessions": count(keys.leases),
     "All keys of one lease": size(keys.leaseBytes),
   },
+  Teams: {
+    "Stored tokens": count(administration.tokens),
+    "Grants of a stored token": count(administration.grantsPerToken),
+    Quotas: count(administration.quotas),
+  },
   "Requests to the HTTP API": {
     Body: size(bodyLimits.bytesMax),
     "Body of a batch": size(bodyLimits.bulkBytesMax),
@@ -61,6 +67,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Retention: {
     "History of a service": `${count(registry.historyPerService)} events`,
     "Services without instances": `${time(registry.emptyServiceKeptMs)}, for the latest ${count(registry.emptyServicesKept)} services`,
+    "Audit trail": `${count(administration.auditEntries)} entries of each kind`,
     "Overrides of instances that are gone": count(registry.overridesParked),
     "Drain of an instance that has expired": time(registry.drainKeptMs),
     "Results for an `Idempotency-Key`": `${time(registry.idempotencyMs)}, for the latest ${count(registry.idempotencyKeys)} keys or ${size(registry.idempotencyBytes)}`,

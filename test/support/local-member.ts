@@ -19,6 +19,7 @@ import type {
 } from "../../src/replica/registry-member.ts";
 import type { WatchProgress } from "../../src/replica/cluster/watch-progress.ts";
 import { commandVersion } from "../../src/state/versions.ts";
+import { originFor } from "../../src/machine/command-facts.ts";
 
 type Listener = (events: readonly RegistryEvent[]) => void;
 
@@ -296,6 +297,7 @@ export class LocalMember implements RegistryMember {
       at: 1_760_000_000_000 + this.#clusterTime,
       idempotencyKey: options?.idempotencyKey ?? null,
       by: options?.by ?? null,
+      origin: originFor(command, options?.origin, { commandVersion, key: (name) => this.registry.key(name) }),
     };
     // Encoded and decoded, as between members.
     const payload = encodeCommands({ version: this.commandVersion, envelopes: [envelope] });

@@ -3,7 +3,7 @@ import { helpAddress, worstFirst, type Code, type Verdict } from "../../diagnosi
 import { counted } from "../../lib/in-words.ts";
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
-import { examine, examineInstances, examineServices, nameLargestUsers } from "../examine.ts";
+import { examine, examineInstances, examineServices, examineTeams, nameLargestUsers } from "../examine.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 
 /** Many services can have the same problem. With `-o json` all are listed. */
@@ -12,12 +12,12 @@ const shownOfEachCode = 10;
 export function define(command: Command): void {
   command.addHelpText("after", help).action(async () => {
     const { api, connection, namespace, printDone } = contextOf(command);
-    const [{ cluster, problems: ofCluster }, { services, problems: ofServices }] = await Promise.all([
-      examine(connection),
-      examineServices(api, namespace),
-    ]);
+    const [{ cluster, problems: ofCluster }, { services, problems: ofServices }, ofTeams] = await Promise.all(
+      [examine(connection), examineServices(api, namespace), examineTeams(api)],
+    );
     const problems = worstFirst([
       ...(await nameLargestUsers(api, ofCluster)),
+      ...ofTeams,
       ...ofServices,
       ...(await examineInstances(api, services)),
     ]);

@@ -1,10 +1,10 @@
 import { timeInWords } from "../../lib/in-words.ts";
 import { rollcall } from "../../lib/own-command.ts";
 import { writeInstance, writeName } from "../../lib/written-names.ts";
-import { InvalidArgumentError, type Command } from "commander";
+import type { Command } from "commander";
 import { namedNamespace, queryString, servicePath } from "../../client/paths.ts";
 import type { Api } from "../api.ts";
-import { collect, duration, wholeNumber } from "../arguments.ts";
+import { collect, pointInTime, wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { serviceAndId } from "../instance-arguments.ts";
 import { note, type Column } from "../output.ts";
@@ -76,17 +76,6 @@ async function read(
       note(`These are the newest ${limit}. For more: --limit`);
     return { events, next: cursor };
   }
-}
-
-/** Milliseconds since 1970. Without a time zone it is UTC, as in everything that is printed. */
-function pointInTime(text: string): number {
-  if (/^\d+[a-z]*$/i.test(text)) return Date.now() - duration(text);
-  const time = text.replace(" ", "T");
-  const hasZone = !time.includes("T") || /(Z|[+-]\d\d:?\d\d)$/i.test(time);
-  const ms = /^\d{4}-/.test(time) ? Date.parse(hasZone ? time : `${time}Z`) : Number.NaN;
-  if (Number.isNaN(ms))
-    throw new InvalidArgumentError("It must be a time such as 2026-12-24T22:00Z, or 12h.");
-  return ms;
 }
 
 const columns: readonly Column<Event>[] = [

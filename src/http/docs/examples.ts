@@ -61,6 +61,25 @@ const settings = {
   protectionHoldMs: 300_000,
   trafficSplit: {},
 };
+const token = {
+  name: "shop",
+  source: "cluster",
+  grants: { read: ["services"], write: ["services:shop-", "keys:shop/"] },
+  createdAt: "2026-11-20T09:00:00.000Z",
+  lifetimeMs: 7_776_000_000,
+  expiresAt: "2027-02-18T09:00:00.000Z",
+  expired: false,
+  previousExpiresAt: null,
+};
+const asAdmin = { Authorization: "Bearer THE-ADMIN-SECRET" };
+const secret = "THE-SECRET";
+const quota = {
+  scope: "token",
+  name: "shop",
+  instances: 500,
+  bytes: null,
+  used: { instances: 2, bytes: 2_400 },
+};
 const member = {
   id: "n1",
   role: "leader",
@@ -177,10 +196,45 @@ export const examples: Readonly<Record<string, Example>> = {
   whoAmI: {
     answer: {
       name: null,
-      rights: ["read", "write", "operate", "check"],
+      rights: ["read", "write", "operate", "check", "admin"],
       namespace: null,
       servicePrefix: null,
       grants: grantsJson(Rights.all.grants),
+    },
+  },
+  listTokens: { headers: asAdmin, answer: { tokens: [token] } },
+  addToken: {
+    headers: asAdmin,
+    body: { name: token.name, grants: token.grants, lifetimeMs: token.lifetimeMs },
+    answer: { ...token, token: secret },
+  },
+  changeToken: { headers: asAdmin, names: { name: "shop" }, body: { grants: token.grants }, answer: token },
+  rotateToken: {
+    headers: asAdmin,
+    names: { name: "shop" },
+    body: { overlapMs: 3_600_000 },
+    answer: { ...token, previousExpiresAt: "2026-11-20T10:00:00.000Z", token: secret },
+  },
+  removeToken: { headers: asAdmin, names: { name: "shop" }, answer: { name: "shop" } },
+  listQuotas: { answer: { quotas: [quota] } },
+  putQuota: { names: { scope: "token", name: "shop" }, body: { instances: 500 }, answer: quota },
+  deleteQuota: { names: { scope: "token", name: "shop" }, answer: { scope: "token", name: "shop" } },
+  listAudit: {
+    query: "kind=settings&limit=20",
+    answer: {
+      entries: [
+        {
+          sequence: 7,
+          at: "2026-11-20T09:00:00.000Z",
+          action: "quota.set",
+          subject: "token:shop",
+          detail: "500 instances",
+          by: null,
+          protocol: "native",
+          address: "127.0.0.1",
+          member: "n1",
+        },
+      ],
     },
   },
   getUsage: {

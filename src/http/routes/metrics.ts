@@ -10,8 +10,12 @@ import { text } from "../../ports/answer.ts";
 import { server, type Endpoint } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
 import type { Core } from "../../serving/contract.ts";
-import { allServices } from "../../serving/rights.ts";
+import { allServices, clusterResource } from "../../serving/rights.ts";
 import { clusterFacts } from "./cluster.ts";
+import { largest } from "./usage.ts";
+import { renderUsage } from "../../observability/usage-metrics.ts";
+import { problemsOfQuota, problemsOfToken } from "../../diagnosis/teams.ts";
+import type { MachineView } from "../../machine/view.ts";
 
 export const metrics: Endpoint = server({
   id: "metrics",
@@ -25,9 +29,19 @@ export const metrics: Endpoint = server({
   handle: async ({ core }, _, __, caller) => {
     const { metrics: ofMember, member, memberId } = core;
     const services = member === null ? [] : await measured(core.own.registry);
-    const problems = [...(await problemsOfMembers(core)), ...services.flatMap((one) => one.problems)];
+    const problems = [
+      ...(await problemsOfMembers(core)),
+      ...services.flatMap((one) => one.problems),
+      ...(member === null ? [] : problemsOfTeams(core.own.registry)),
+    ];
     const parts = [await ofMember.render(problems)];
     if (caller.rights.sees(allServices)) parts.push(await renderServices(memberId, services));
+    if (member !== null && caller.rights.sees(clusterResource)) {
+      const { registry } = caller;
+      const namespace = await largest(registry.usage.accounts("namespace"));
+      const token = await largest(registry.usage.accounts("token"));
+      parts.push(await renderUsage(memberId, { namespace, token }, registry.quotas()));
+    }
     return text(200, parts.join("\n"), ofMember.contentType);
   },
 });
@@ -36,6 +50,13 @@ async function problemsOfMembers(core: Core): Promise<readonly Verdict[]> {
   const { member, memberId } = core;
   if (member !== null) return problemsSeenByOne(await clusterFacts(core.own), member.staleMs());
   return core.readiness().map((check) => onCheck(memberId, check));
+}
+
+function problemsOfTeams(registry: MachineView): readonly Verdict[] {
+  const ofTokens = [...registry.administration.tokens.all()].flatMap(({ name, lifetimeMs, secret }) =>
+    problemsOfToken({ name, lifetimeMs, expiresAtMs: secret.expiresAt }, Date.now()),
+  );
+  return [...registry.quotas().flatMap(problemsOfQuota), ...ofTokens];
 }
 
 /** There may be 100,000 services, so other work gets its turn after so many. */

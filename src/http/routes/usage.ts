@@ -53,7 +53,7 @@ export const getUsage: Endpoint = read({
     } satisfies LargestUsers),
 });
 
-async function largest<Item extends { readonly bytes: number }>(
+export async function largest<Item extends { readonly bytes: number }>(
   items: Iterable<Item>,
 ): Promise<readonly Item[]> {
   let found: Item[] = [];

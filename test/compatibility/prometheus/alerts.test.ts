@@ -92,6 +92,8 @@ test.for<[string, Record<string, string>, readonly string[]]>([
   ["the keyspace is full", { [problem("n1", "keys_full")]: steady(1) }, ["RollcallKeysFull"]],
   ["the keyspace is nearly full", { [problem("n1", "keys_low")]: steady(1) }, ["RollcallKeysLow"]],
   ["backups fail", { [problem("n2", "backup_overdue", "n2")]: steady(1) }, ["RollcallBackupOverdue"]],
+  ["a quota is used up", { [problem("n1", "quota_full")]: steady(1) }, ["RollcallQuotaFillsUp"]],
+  ["a token expires", { [problem("n1", "token_expires")]: steady(1) }, ["RollcallTokenExpires"]],
   ["a disk is slow", { [problem("n1", "disk_slow", "n2")]: steady(1) }, ["RollcallDiskSlow"]],
   ["a member is busy", { [problem("n1", "member_slow", "n2")]: steady(1) }, ["RollcallMemberSlow"]],
   [

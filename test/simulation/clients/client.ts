@@ -20,6 +20,9 @@ import { labelsOf, loadPercentOf, oddService, type Workload, type WriteTask } fr
 
 const checker = "declaration";
 
+/** With it, changes of keys and settings go into the audit trail. */
+const origin = { protocol: "simulated", address: "10.0.0.9" };
+
 export interface ClientOptions {
   readonly name: string;
   readonly time: VirtualTime;
@@ -120,7 +123,7 @@ export class Client {
       member,
       patienceMs(callTimeoutMs),
       (answer) => {
-        const options = { timeoutMs: callTimeoutMs, idempotencyKey: task.idempotencyKey, by: name };
+        const options = { timeoutMs: callTimeoutMs, idempotencyKey: task.idempotencyKey, by: name, origin };
         member.replica?.writes.submit(task.command, options, (end) => {
           this.#writeEnded(name, member, end);
           this.#checkDeclared(name, task.command, end);

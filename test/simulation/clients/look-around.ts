@@ -5,6 +5,7 @@
 
 import type { Replica } from "../../../src/replica/replica.ts";
 import type { InstanceKey } from "../../../src/registry/model.ts";
+import { checkUsage } from "./administration.ts";
 import { checkLeases } from "./keys.ts";
 import type { Violate } from "../violation.ts";
 import { loadPercentOf } from "./workload.ts";
@@ -49,6 +50,7 @@ export function lookAround(
   if (lines.some((line, i) => i > 0 && line.revision > lines[i - 1]!.revision))
     violate("queries", `${replica.id} returns the history of ${service} out of order`);
   checkLeases(registry, violate);
+  checkUsage(registry, violate);
   replica.readiness();
   replica.clusterNow();
   replica.admin.clusterStatus(() => {});

@@ -9,6 +9,7 @@ import type { Declaration, InstanceKey, InstanceStatus } from "../../../src/regi
 import type { Random } from "../random.ts";
 import { isStable } from "./history.ts";
 import { isOfKeyspace, keyCommand, keyService } from "./keys.ts";
+import { administrationCommand } from "./administration.ts";
 
 export interface WriteTask {
   readonly kind: "write";
@@ -172,6 +173,8 @@ export class Workload {
       }
       case 4:
         return { kind: "removeService", namespace, service: oddService };
+      case 5:
+        return administrationCommand(name, this.#register(random, key, name));
       default:
         return this.#register(random, key, name);
     }

@@ -1,0 +1,49 @@
+/** Changes of membership and leadership are not commands of the state machine. This adds them to the audit trail. */
+
+import type { Action } from "../administration/view.ts";
+import { RollcallError } from "../lib/errors.ts";
+import type { MembershipRequest, RegistryMember } from "../replica/registry-member.ts";
+import type { Caller } from "./contract.ts";
+import type { ClusterOperations } from "./member.ts";
+
+/** Long enough for an election. The change is made by then, so its client must not wait much longer. */
+const recordMs = 3_000;
+
+export function auditedOperations(caller: Caller, member: RegistryMember): ClusterOperations {
+  const { protocol, address } = caller.arrival;
+  const who = { by: caller.name, protocol, address };
+  const record = async (action: Action): Promise<void> => {
+    const options = { timeoutMs: recordMs, idempotencyKey: crypto.randomUUID(), by: who.by, origin: who };
+    try {
+      await member.submit({ kind: "recordAction", ...action }, options);
+    } catch (error) {
+      if (!(error instanceof RollcallError)) throw error;
+      caller.core.logger.warn({ ...action, ...who, reason: error.message }, "audit: not stored");
+    }
+  };
+  return {
+    changeMembership: async (request, timeoutMs) => {
+      // A member that has left can write nothing more.
+      const leaves = request.kind === "remove" && request.id === member.id;
+      if (leaves) await record({ ...actionOf(request), detail: "requested" });
+      await member.changeMembership(request, timeoutMs);
+      if (!leaves) await record(actionOf(request));
+    },
+    transferLeadership: async (to, timeoutMs) => {
+      await member.transferLeadership(to, timeoutMs);
+      await record({ action: "leader.transfer", subject: to ?? member.leader() ?? "", detail: "" });
+    },
+    compact: () => member.compact(),
+    backup: () => {
+      // Only logged, because a backup must work without a leader.
+      caller.core.logger.info({ action: "backup", ...who }, "audit");
+      return member.backup();
+    },
+  };
+}
+
+function actionOf(request: MembershipRequest): Action {
+  if (request.kind === "addLearner")
+    return { action: "member.add", subject: request.id, detail: request.peerUrl };
+  return { action: `member.${request.kind}`, subject: request.id, detail: "" };
+}

@@ -1,0 +1,34 @@
+/** Logs requests that were refused for their token or a quota. Anybody can cause these, so the lines are bounded. */
+
+import type { Logger } from "../observability/logger.ts";
+import type { Origin } from "../state/shared-state.ts";
+
+/** A client that repeats its request gets one line in a window, so that it cannot hide the others. */
+const limits = { windowMs: 10_000, linesMax: 100 } as const;
+
+export class RefusalLog {
+  readonly #logger: Logger;
+  readonly #logged = new Set<string>();
+  #windowEndsMs = 0;
+  #omitted = 0;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  /** `by`: the name of the token, if it is known. */
+  add({ protocol, address }: Origin, by: string | null, code: string, detail: string): void {
+    const nowMs = performance.now();
+    if (nowMs >= this.#windowEndsMs) {
+      this.#logged.clear();
+      this.#windowEndsMs = nowMs + limits.windowMs;
+    }
+    const client = `${protocol} ${address} ${by} ${code}`;
+    if (this.#logged.has(client) || this.#logged.size >= limits.linesMax) return void (this.#omitted += 1);
+    this.#logged.add(client);
+    // The detail may quote the name of a key.
+    const fields = { code, reason: detail.slice(0, 512), by, protocol, address };
+    this.#logger.info(this.#omitted === 0 ? fields : { ...fields, omitted: this.#omitted }, "audit: refused");
+    this.#omitted = 0;
+  }
+}
