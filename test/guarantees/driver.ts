@@ -3,6 +3,8 @@
  * the gateway with this name.
  */
 
+import type { Core } from "../../src/serving/contract.ts";
+
 /** Where a client connects, and with which token. */
 export interface Endpoint {
   /** Of the HTTP API, where gateways without a port of their own are too. */
@@ -10,6 +12,8 @@ export interface Endpoint {
   /** The gateway's own ports on 127.0.0.1, in the order in which it opens them. */
   readonly ports: readonly number[];
   readonly token: string;
+  /** Only for a protocol that cannot be spoken on loopback. */
+  readonly core: Core;
 }
 
 /** The host of all instances. They differ by their ports. */

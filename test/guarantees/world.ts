@@ -132,6 +132,7 @@ export async function aWorld(
       at: (protocol, token = admin.name) => ({
         url,
         token,
+        core,
         ports: protocol === "native" ? [] : (ports.get(protocol) ?? []),
       }),
       ask: (method, path, body) =>

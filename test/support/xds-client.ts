@@ -62,6 +62,10 @@ export class XdsClient {
     this.#node = null;
   }
 
+  end(): void {
+    this.#stream.end();
+  }
+
   /** Rejects with an EtcdError if the stream has ended with an error. */
   async next(): Promise<Answer> {
     const { typeUrl, versionInfo: version, nonce, resources } = await this.#stream.next();

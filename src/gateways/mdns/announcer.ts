@@ -8,6 +8,7 @@ import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { isIP, isIPv4 } from "node:net";
 import { AUTHORITATIVE_ANSWER, decode, encode, type Answer, type DecodedPacket } from "dns-packet";
+import { RollcallError } from "../../lib/errors.ts";
 import { hostAndPort } from "../../lib/host-and-port.ts";
 import { canonicalIp } from "../../net/ip-address.ts";
 import { effective, type Instance } from "../../registry/model.ts";
@@ -64,10 +65,12 @@ export function respond(core: Core, message: Buffer, service: string): readonly 
   const startedAtMs = performance.now();
   let status = 200;
   try {
+    // Clients add up all responses, so a member that may have outdated instances stays silent.
+    core.own.confirmAbsence();
     return responsesTo(query, core.own.registry, service);
   } catch (error) {
-    status = 500;
-    core.reportBug("mDNS query failed", error);
+    status = error instanceof RollcallError ? 503 : 500;
+    if (status === 500) core.reportBug("mDNS query failed", error);
     return [];
   } finally {
     core.metrics.httpRequest({

@@ -1,0 +1,23 @@
+import { decode, encode } from "dns-packet";
+import { respond } from "../../../src/gateways/mdns/announcer.ts";
+import type { Driver } from "../driver.ts";
+import { noKeys, onlyPolls, onlyReads } from "../driver-parts.ts";
+
+const query = encode({ type: "query", questions: [{ type: "PTR", name: "_rpcxservices.local" }] });
+const noTokens = "mDNS has no tokens";
+
+export const drivers: readonly Driver[] = [
+  {
+    title: "mDNS",
+    // Without a socket, because a multicast would reach the whole network, and both members.
+    list: ({ core }, service) => {
+      const answers = respond(core, query, service).flatMap((response) => decode(response).answers ?? []);
+      const ports = answers.flatMap((answer) => (answer.type === "SRV" ? [answer.data.port] : []));
+      return ports.length > 0 ? Promise.resolve(ports) : Promise.reject(new Error("no response"));
+    },
+    provide: onlyReads,
+    subscribe: onlyPolls,
+    store: noKeys,
+    exceptions: { tokenNamespace: noTokens, teams: noTokens },
+  },
+];

@@ -1,0 +1,13 @@
+import type { Driver } from "../driver.ts";
+import { ask, noKeys, onlyPolls, onlyReads, portsIn } from "../driver-parts.ts";
+
+export const drivers: readonly Driver[] = [
+  {
+    title: "text",
+    list: async (at, service) => portsIn((await (await ask(at, `/text/${service}`)).text()).split("\n")),
+    provide: onlyReads,
+    subscribe: onlyPolls,
+    store: noKeys,
+    exceptions: {},
+  },
+];
