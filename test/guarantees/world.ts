@@ -98,6 +98,8 @@ export interface Side<Member extends LocalMember> {
 }
 
 export interface World {
+  /** The errors that the members have logged. */
+  readonly bugs: string[];
   readonly leader: Side<LocalMember>;
   readonly follower: Side<Follower>;
 }
@@ -140,7 +142,7 @@ export async function aWorld(
     };
   };
   const leader = new LocalMember("n1");
-  return { leader: await serve(leader), follower: await serve(new Follower(leader)) };
+  return { bugs, leader: await serve(leader), follower: await serve(new Follower(leader)) };
 }
 
 async function configFor(protocols: readonly Protocol[]): Promise<Config> {

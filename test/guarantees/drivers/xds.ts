@@ -43,7 +43,7 @@ async function subscribe(at: Endpoint, service: string): Promise<Subscriber> {
       notices += 1;
     }
   };
-  return { notices: () => notices, ports: () => portsOf(last), ended: follow().catch(() => {}) };
+  return { notices: () => notices, ports: () => portsOf(last), ended: follow().catch(() => client.end()) };
 }
 
 export const drivers: readonly Driver[] = [
