@@ -71,7 +71,7 @@ export function createApp({ server, hasDocs, pipelining }: AppOptions): App {
         protocol: exchange.protocol,
         route: exchange.route,
         method: request.method ?? "",
-        status: response.statusCode,
+        status: exchange.measuredStatus ?? response.statusCode,
         ms: (exchange.parkedAtMs ?? performance.now()) - exchange.startedAtMs,
       });
     });

@@ -26,6 +26,8 @@ export interface Exchange {
   /** Nothing can have been written, so the outcome of a failure is `none`. */
   readonly isRead: boolean;
   isWatch: boolean;
+  /** For the metrics, if the protocol reports a failure in the body of a 200. */
+  measuredStatus?: number;
   /** When it began to wait for long; null if it has not. Monotonic clock. */
   parkedAtMs: number | null;
   /** Gives back the place of a request that will wait for long, and that is counted elsewhere from now on. */

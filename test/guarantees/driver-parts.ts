@@ -2,20 +2,22 @@
 
 import type { Endpoint, Lacking, Provider } from "./driver.ts";
 
-/** Rejects unless the status is a success, or `absent`. */
+interface Asked {
+  readonly method?: string;
+  readonly body?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** Rejects unless the status is a success. */
 export async function ask(
   { url, token }: Endpoint,
   path: string,
-  {
-    absent,
-    headers,
-    ...init
-  }: RequestInit & { readonly absent?: number; readonly headers?: Record<string, string> } = {},
+  { headers, ...init }: Asked = {},
 ): Promise<Response> {
   // These clients have the token in their address.
   const authorization = `Basic ${Buffer.from(`:${token}`).toString("base64")}`;
   const response = await fetch(url + path, { ...init, headers: { ...headers, authorization } });
-  if (response.ok || response.status === absent) return response;
+  if (response.ok) return response;
   throw new Error(`${response.status} ${await response.text()}`);
 }
 

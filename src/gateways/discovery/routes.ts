@@ -5,6 +5,7 @@
 
 import { json, type Answer } from "../../ports/answer.ts";
 import type { Method, Route } from "../../ports/endpoint.ts";
+import type { Exchange } from "../../ports/exchange.ts";
 import { policies, type Policy } from "../../serving/policy.ts";
 import { problemKinds } from "../../ports/problem.ts";
 import type { RollcallError } from "../../lib/errors.ts";
@@ -29,14 +30,18 @@ export const discoveryRoutes: readonly Route[] = [
 /** Clients look for a failure in the body, and some take every answer without a `code` for a success. */
 function route(method: Method, name: string, policy: Policy, load: () => Promise<Handler>): Route {
   return gatewayRoute(method, `/discovery/${name}`, policy, (server, exchange, names) =>
-    answerOr(refusal, async () => {
-      const call = await openCall(server, exchange, { policy, names });
-      const handle = await load();
-      return json(200, await handle(call));
-    }),
+    answerOr(
+      (error) => refusal(exchange, error),
+      async () => {
+        const call = await openCall(server, exchange, { policy, names });
+        const handle = await load();
+        return json(200, await handle(call));
+      },
+    ),
   );
 }
 
-function refusal({ code, message }: RollcallError): Answer {
-  return json(200, { code: -problemKinds[code].status, message });
+function refusal(exchange: Exchange, { code, message }: RollcallError): Answer {
+  exchange.measuredStatus = problemKinds[code].status;
+  return json(200, { code: -exchange.measuredStatus, message });
 }
