@@ -324,6 +324,14 @@ test("a persistent instance comes over gRPC too, and outlives its connection", a
   expect(await listed()).toEqual([]);
 });
 
+test("a member without a leader gives a list the time of its data", async () => {
+  const { ask, member } = await serveWeb();
+  member.leaderId = null;
+  member.stale = 60_000;
+  const { lastRefTime } = (await ask("GET", "ns/instance/list?serviceName=web")).json;
+  expect(lastRefTime).toBeLessThan(Date.now() - 50_000);
+});
+
 test("the time of lists does not go back with the wall clock", async () => {
   const { ask, member } = await serveWeb();
   const time = async (): Promise<number> =>

@@ -2,22 +2,19 @@
 
 import { createHash } from "node:crypto";
 import { createSocket } from "node:dgram";
-import { EventEmitter, once } from "node:events";
+import { once } from "node:events";
+import { Writable } from "node:stream";
 import { gunzipSync } from "node:zlib";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import { ownWriter } from "../../src/gateways/nacos/change-keys.ts";
 import { placeOf } from "../../src/gateways/nacos/names.ts";
-import { ProvidedAddresses } from "../../src/gateways/nacos/provided-address.ts";
 import { Client } from "../../src/gateways/nacos/client.ts";
 import { configurationEndpoints } from "../../src/gateways/nacos/endpoints.ts";
-import { payloadOf, type PayloadStream } from "../../src/gateways/nacos/payload.ts";
+import type { PayloadStream } from "../../src/gateways/nacos/payload.ts";
 import { nacosRoutes } from "../../src/gateways/nacos/routes.ts";
-import { ServiceLists } from "../../src/gateways/nacos/service-lists.ts";
-import { Subscription } from "../../src/gateways/nacos/subscription.ts";
-import type { RunningMember } from "../../src/ports/server-state.ts";
-import { silentLogger } from "../../src/observability/logger.ts";
+import { notificationOf, Pushes } from "../../src/gateways/nacos/pushes.ts";
+import { policies } from "../../src/serving/policy.ts";
 import { serve, until } from "../http/harness.ts";
-import { LocalMember } from "../support/local-member.ts";
+import { anArrival, localCore } from "../support/local-core.ts";
 import type { Fields, NacosClient } from "../support/nacos-client.ts";
 import { listen, serveHttp, serveNacos, token } from "./serve-nacos.ts";
 
@@ -332,26 +329,33 @@ test("under overload, lists are refused before what keeps instances", async () =
   ]);
 });
 
-test("the leader checks persistent instances, which needs a right of its own", async () => {
+test("a persistent instance has a TCP check instead of a lease, which needs a right of its own", async () => {
   const tokens = [token("writer", ["read", "write"]), token("checker", ["read", "write", "check"])];
   const { member, ask } = await serveHttp({ tokens });
+  await ask("POST", "ns/instance?serviceName=web&ip=10.0.0.1&port=1&accessToken=writer");
   const instance1 = "ns/instance?serviceName=db&ip=10.0.0.1&port=5432&ephemeral=false";
   expect((await ask("POST", `${instance1}&accessToken=writer`)).status).toBe(403);
   expect((await ask("POST", `${instance1}&accessToken=checker`)).status).toBe(200);
-  expect(member.registry.checkedInstances()).toHaveLength(1);
-  const { json } = await ask("GET", "ns/instance/list?serviceName=db&accessToken=writer");
-  expect(json.hosts).toMatchObject([{ healthy: true, ephemeral: false }]);
-  member.advance(11_000);
-  const later = await ask("GET", "ns/instance/list?serviceName=db&accessToken=writer");
-  expect(later.json.hosts).toMatchObject([{ healthy: false, ephemeral: false }]);
+  const hosts = async () =>
+    (await ask("GET", "ns/instance/list?serviceName=db&accessToken=writer")).json.hosts;
+  expect(await hosts()).toMatchObject([{ healthy: true, ephemeral: false }]);
+  const key = { namespace: "default", service: "db", id: "10.0.0.1:5432" };
+  const report = { ...key, incarnation: null, check: "tcp", outcome: "critical", output: "refused" } as const;
+  member.commit({ kind: "reportChecks", reports: [report], voters: ["n1"] });
+  member.advance(7 * 86_400_000);
+  expect(await hosts()).toMatchObject([{ healthy: false, ephemeral: false }]);
 });
 
-test("a limited token does not list all services, whichever one the request names", async () => {
-  const { ask } = await serveHttp({ tokens: [token("all", ["read"]), token("limited", ["read"], "pay")] });
-  const list = async (query: string) => (await ask("GET", `ns/service/list?${query}`)).status;
-  expect(await list("accessToken=all")).toBe(200);
-  expect(await list("accessToken=limited")).toBe(403);
-  expect(await list("accessToken=limited&serviceName=pay")).toBe(403);
+test("while a cluster is being upgraded, a persistent instance is stored as the last release stored it", async () => {
+  const { member, ask } = await serveHttp();
+  member.commandVersion = 6;
+  await ask("POST", "ns/instance?serviceName=web&ip=10.0.0.1&port=1");
+  await ask("POST", "ns/instance?serviceName=db&ip=10.0.0.1&port=5432&ephemeral=false");
+  const [stored] = member.registry.instances("default", "db");
+  expect(JSON.parse(stored?.health?.checks ?? "")).toMatchObject({ targets: [{ kind: "tcp", port: 5432 }] });
+  expect((await ask("GET", "ns/instance/list?serviceName=db")).json.hosts).toMatchObject([
+    { healthy: true, ephemeral: false },
+  ]);
 });
 
 const yaml = { requestId: "", group: "APP", dataId: "app.yaml", tenant: "", module: "config" };
@@ -496,34 +500,52 @@ test("people search configurations, and change what nobody else has changed", as
 });
 
 test("services that a client no longer provides do not count against its limit", async () => {
-  const member = new LocalMember();
-  const running = { member, hub: { isStopped: true } } as unknown as RunningMember;
-  const stream = { output: new EventEmitter(), end: () => {} } as unknown as PayloadStream;
-  const client = new Client(
-    running,
-    stream,
-    new ServiceLists(() => {}),
-    new ProvidedAddresses(member),
-    silentLogger,
-  );
-  onTestFinished(() => client.end("the test has ended"));
-  const provide = (i: number) => client.provide(ownWriter(member), placeOf("", `job${i}`, ""), []);
+  const output = new Writable();
+  const caller = localCore().core.identify(anArrival(output), policies.probe);
+  const client = new Client(caller.subscribe(), { output, end: () => {} } as unknown as PayloadStream);
+  const provide = (i: number) => client.provide(caller, placeOf(caller, "", `job${i}`, ""), []);
   for (let i = 0; i < 10_000; i += 1) await provide(i);
   await expect(provide(10_000)).resolves.toBeUndefined();
 });
 
-test("a list that could not be made once is sent after the next change", async () => {
+test("a client whose list cannot be built is disconnected, and gets the list when it comes back", async () => {
   const { connect, member, register: provide } = await serveNacos();
   const client = connect();
   await subscribe(client);
   await hears(client, []);
-  const read = vi.spyOn(member.registry, "instances").mockImplementationOnce(() => {
+  vi.spyOn(member.registry, "instances").mockImplementationOnce(() => {
     throw new Error("planted");
   });
   await provide("a1", { port: 1 });
-  await until(() => read.mock.results.some(({ type }) => type === "throw"));
-  await provide("a2", { port: 2 });
-  expect((await hears(client, [1, 2])).hosts).toHaveLength(2);
+  await expect(client.heard()).rejects.toThrow("the stream has ended");
+  expect(portsOf((await subscribe(connect()))[1])).toEqual([1]);
+});
+
+test("subscribers get a new list when the protection threshold changes", async () => {
+  const { ask, connect, register: provide } = await serveHttp();
+  await provide("a1", { port: 1, status: "down" });
+  const client = connect();
+  await subscribe(client);
+  await hears(client, [1]);
+  await ask("PUT", "ns/service?serviceName=web&protectThreshold=0.5");
+  expect(await hears(client, [1])).toMatchObject({ reachProtectionThreshold: true });
+});
+
+test("gRPC requests are measured by their type and their real outcome", async () => {
+  const { connect, core } = await serveNacos();
+  const client = connect();
+  await client.ask("ConfigQueryRequest", yaml);
+  await register(client, instance(70_000));
+  await client.ask("MadeUpRequest");
+  const counted = (await core.metrics.render())
+    .split("\n")
+    .filter((line) => line.includes("_seconds_count{"));
+  for (const labels of [
+    /route="ConfigQueryRequest".*status="4/,
+    /route="InstanceRequest".*status="4/,
+    /route="other"/,
+  ])
+    expect(counted).toContainEqual(expect.stringMatching(labels));
 });
 
 afterEach(() => void vi.useRealTimers());
@@ -532,27 +554,25 @@ test("what is not acknowledged is sent again, as it is then", () => {
   vi.useFakeTimers();
   const sent: unknown[] = [];
   const output = { writableNeedDrain: false };
-  const stream = { output, send: (message: unknown) => sent.push(message) } as unknown as PayloadStream;
-  const [first, second] = [payloadOf("first", {}), payloadOf("second", {})];
-  const list = {
-    messages: { requestId: "1", notification: first },
-    subscribe: () => {},
-    unsubscribe: () => {},
-  };
-  const subscription = new Subscription(stream, list);
-  onTestFinished(() => subscription.close());
-  subscription.push();
-  list.messages = { requestId: "2", notification: second };
-  subscription.push();
-  subscription.acknowledged("1");
+  const pushes = new Pushes({
+    output,
+    sendFrame: (frame: Buffer) => sent.push(frame),
+  } as unknown as PayloadStream);
+  const [first, second] = [notificationOf("first", {}), notificationOf("second", {})];
+  pushes.push("web", first);
+  const mark = pushes.mark();
+  pushes.push("web", second);
+  pushes.acknowledged(first.id);
   // It reads nothing for a while.
   output.writableNeedDrain = true;
   vi.advanceTimersByTime(6_000);
   output.writableNeedDrain = false;
-  expect(sent).toEqual([first, second]);
+  expect(sent).toEqual([first.frame, second.frame]);
   vi.advanceTimersByTime(6_000);
-  expect(sent).toEqual([first, second, second]);
-  subscription.acknowledged("2");
+  expect(sent).toEqual([first.frame, second.frame, second.frame]);
+  expect(pushes.hasFlushed(mark)).toBe(false);
+  pushes.acknowledged(second.id);
+  expect(pushes.hasFlushed(mark)).toBe(true);
   vi.advanceTimersByTime(60_000);
   expect(sent).toHaveLength(3);
 });

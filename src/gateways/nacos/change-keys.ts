@@ -1,15 +1,15 @@
 /** Read, decide and write on keys, as one atomic step. */
 
-import { submit } from "../../serving/submit.ts";
 import type { Operation } from "../../keyspace/model.ts";
 import { RollcallError } from "../../lib/errors.ts";
-import type { RegistryMember, WriteOptions } from "../../replica/registry-member.ts";
+import type { Caller, WriteLimits } from "../../serving/contract.ts";
 import { timeouts } from "../../serving/timeouts.ts";
 import { isUnchanged } from "./records.ts";
 
+/** A request. Only those of our own API have options. */
 export interface Writer {
-  readonly member: RegistryMember;
-  readonly options: WriteOptions;
+  readonly caller: Caller;
+  readonly options?: Pick<WriteLimits, "timeoutMs">;
 }
 
 export interface Decision<Result> {
@@ -22,28 +22,20 @@ export interface Decision<Result> {
  * again. A decision without operations goes through the log too, because this member's copy may be stale.
  */
 export async function changeKeys<const Result>(
-  { member, options }: Writer,
+  { caller, options }: Writer,
   keys: readonly string[],
   decide: () => Decision<Result>,
 ): Promise<Result> {
-  // With an idempotency key, every attempt would get the result of the first.
-  const writer = { member, options: { ...options, idempotencyKey: null } };
-  const endsAtMs = performance.now() + options.timeoutMs;
+  const timeoutMs = options?.timeoutMs ?? timeouts.writeMsDefault;
+  const endsAtMs = performance.now() + timeoutMs;
   do {
-    const { operations, result } = decide();
-    const compare = keys.map((name) => isUnchanged(member.registry, name));
-    const { succeeded } = await submit(writer, {
-      kind: "transaction",
-      compare,
-      success: operations,
-      failure: [],
-    });
+    const { operations: success, result } = decide();
+    const compare = keys.map((name) => isUnchanged(caller.registry, name));
+    const { succeeded } = await caller.write(
+      { kind: "transaction", compare, success, failure: [] },
+      { timeoutMs },
+    );
     if (succeeded) return result;
   } while (performance.now() < endsAtMs);
   throw new RollcallError("overloaded", "Too many clients change this at the same time. Try again.");
-}
-
-/** For writes that the member makes without a request. */
-export function ownWriter(member: RegistryMember): Writer {
-  return { member, options: { timeoutMs: timeouts.writeMsMax, idempotencyKey: null, by: null } };
 }

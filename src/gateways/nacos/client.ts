@@ -1,208 +1,157 @@
-/**
- * A client is its connection. What it has registered stays while the connection is open, without heartbeats, and leaves
- * at once when it breaks. When the member ends it, the client goes on at another one, and its instances stay for the
- * rest of their lease.
- */
+/** A gRPC client is its connection: its instances and its subscriptions last as long as that. */
 
-import type { GrpcCall } from "../grpc/method.ts";
 import { randomUUID } from "node:crypto";
-import type { RunningMember } from "../../ports/server-state.ts";
+import { configurationKeyName } from "../../keyspace/configuration-keys.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { joinNames } from "../../lib/names.ts";
-import type { Logger } from "../../observability/logger.ts";
 import { connectionSession, type Declaration } from "../../registry/model.ts";
+import type { Caller, Core, Subscription } from "../../serving/contract.ts";
+import { Presence, type PresentClient, type PresentInstance } from "../../serving/presence.ts";
 import { GrpcError } from "../grpc/errors.ts";
-import { ownWriter, type Writer } from "./change-keys.ts";
-import { ConfigurationChanges } from "./configuration-changes.ts";
-import type { GivenName } from "./configuration-fields.ts";
-import type { ProvidedAddress, ProvidedAddresses } from "./provided-address.ts";
-import type { ConfigurationName } from "../../keyspace/configuration-keys.ts";
-import type { Wanted } from "./service-info.ts";
+import { nameOf, type GivenName } from "./configuration-fields.ts";
+import { onKeyChange } from "./key-changes.ts";
 import { registryPlace, serviceOf, type Place } from "./names.ts";
 import { payloadOf, type PayloadStream } from "./payload.ts";
 import { ProvidedService } from "./provided-service.ts";
-import type { ServiceList, ServiceLists } from "./service-lists.ts";
-import { Subscription, type Followed } from "./subscription.ts";
+import { notificationOf, Pushes } from "./pushes.ts";
+import type { ServiceInfo, Wanted } from "./service-info.ts";
+import { gatherMs, ServiceLists, type ServiceList } from "./service-lists.ts";
 
-/** Clients send something every 5 s. One that is silent for longer than this is asked, and has until the next check. */
-const silentMsMax = 20_000;
-const checkEveryMs = 5_000;
+/** Clients send something every 5 s. After this much silence a client is probed, and has until the next check. */
+const probeAfterMs = 20_000;
+const probe = payloadOf("ClientDetectionRequest", { headers: {}, requestId: "0", module: "internal" });
 
 /** Long enough for a client to find another member. */
 export const leaseMs = 30_000;
-const renewEveryMs = 9_000;
 
-/** The most services that one client can provide. It can follow as many services and configurations together. */
+/** The most services that one client can provide. It can subscribe to as many services and configurations together. */
 const servicesMax = 10_000;
 
-export class Client {
-  readonly #running: RunningMember;
+export class Client implements PresentClient {
+  readonly checkEveryMs = 5_000;
+  readonly silenceMsMax = probeAfterMs + this.checkEveryMs;
+  readonly presence: Presence;
+  readonly pushes: Pushes;
+  readonly #core: Core;
+  readonly #connection: Subscription;
   readonly #stream: PayloadStream;
-  readonly #lists: ServiceLists;
-  readonly #logger: Logger;
   readonly #session = connectionSession + randomUUID();
-  readonly #addresses: ProvidedAddresses;
   readonly #provided = new Map<string, ProvidedService>();
-  readonly #subscriptions = new Map<string, Subscription>();
-  readonly #timer: NodeJS.Timeout;
-  #heardAtMs = performance.now();
-  #renewedAtMs = performance.now();
-  #isGone = false;
+  /** How to end each, by topic. */
+  readonly #subscriptions = new Map<string, () => void>();
 
-  constructor(
-    running: RunningMember,
-    stream: PayloadStream,
-    lists: ServiceLists,
-    addresses: ProvidedAddresses,
-    logger: Logger,
-  ) {
-    this.#addresses = addresses;
-    this.#running = running;
+  constructor(connection: Subscription, stream: PayloadStream) {
+    this.#core = connection.caller.core;
+    this.#connection = connection;
     this.#stream = stream;
-    this.#lists = lists;
-    this.#logger = logger;
-    this.#timer = setInterval(() => this.#check(), checkEveryMs);
-    stream.output.once("close", () => this.end("the connection broke"));
-  }
-
-  get isGone(): boolean {
-    return this.#isGone;
-  }
-
-  heard(): void {
-    this.#heardAtMs = performance.now();
+    this.pushes = new Pushes(stream);
+    connection.waitInDrains(this.pushes);
+    this.presence = new Presence(connection, this);
   }
 
   /** From now on the client has exactly these instances in the service. */
-  async provide(writer: Writer, at: Place, declared: readonly Declaration[]): Promise<void> {
-    this.#mustBeThere();
+  async provide(caller: Caller, at: Place, declared: readonly Declaration[]): Promise<void> {
     const place = registryPlace(at);
     const key = joinNames(place.namespace, place.service);
-    const provided = this.#provided.get(key) ?? new ProvidedService(this.#addresses, place, this.#session);
-    checkPlaceFor(key, this.#provided);
+    this.#admit(caller, key, this.#provided);
+    const provided = this.#provided.get(key) ?? new ProvidedService(this.#core, place, this.#session);
     this.#provided.set(key, provided);
     try {
-      await provided.replace(writer, declared);
+      await provided.replace(caller, declared);
     } finally {
       if (provided.isUnused) this.#provided.delete(key);
     }
   }
 
-  subscribe(wanted: Wanted): ServiceList {
-    const key = keyOf(wanted);
-    // This must come first: a list without subscribers would never be deleted.
-    this.#mustHavePlaceFor(key);
-    const list = this.#lists.of(this.#running, wanted);
-    this.#follow(key, list);
-    return list;
+  /** Returns the present list. */
+  subscribe(caller: Caller, wanted: Wanted): ServiceInfo {
+    const topic = topicOf(wanted);
+    this.#admit(caller, topic, this.#subscriptions);
+    const subscriber = {
+      changed: (list: ServiceList) => this.pushes.push(topic, list.notification),
+      lost: () => this.#end("a list could not be sent"),
+    };
+    const feed = this.#core.shared(ServiceLists).subscribe(caller, wanted, subscriber);
+    this.#unsubscribe(topic);
+    this.#subscriptions.set(topic, () => feed.unsubscribe(subscriber));
+    const list = feed.value;
+    list.renewTime();
+    // A client that has reconnected ignores the response, and waits for a push.
+    this.pushes.push(topic, list.notification, gatherMs);
+    return list.info;
   }
 
   unsubscribe(wanted: Wanted): void {
-    this.#ignore(keyOf(wanted));
+    this.#unsubscribe(topicOf(wanted));
   }
 
-  /** Clients repeat it from time to time, for all that they listen to. */
-  listen(name: ConfigurationName, given: GivenName): void {
-    const key = JSON.stringify(given);
-    if (this.#subscriptions.has(key)) return;
-    this.#mustHavePlaceFor(key);
-    this.#follow(
-      key,
-      new ConfigurationChanges((this.#running as GrpcCall).caller.core.own, name, given, this.#logger),
+  /** The caller has checked the right. Clients repeat this from time to time, for all their configurations. */
+  listen(caller: Caller, given: GivenName): void {
+    const topic = JSON.stringify(given);
+    this.#admit(caller, topic, this.#subscriptions);
+    if (this.#subscriptions.has(topic)) return;
+    const notify = (): void =>
+      this.pushes.push(topic, notificationOf("ConfigChangeNotifyRequest", { ...given, module: "config" }));
+    this.#subscriptions.set(
+      topic,
+      onKeyChange(this.#core, configurationKeyName(nameOf(caller, given)), notify),
     );
   }
 
   ignore(given: GivenName): void {
-    this.#ignore(JSON.stringify(given));
+    this.#unsubscribe(JSON.stringify(given));
   }
 
-  #mustHavePlaceFor(key: string): void {
-    this.#mustBeThere();
-    checkPlaceFor(key, this.#subscriptions);
+  #unsubscribe(topic: string): void {
+    this.#subscriptions.get(topic)?.();
+    this.#subscriptions.delete(topic);
+    this.pushes.cancel(topic);
   }
 
-  #follow(key: string, followed: Followed): void {
-    const before = this.#subscriptions.get(key);
-    this.#subscriptions.set(key, new Subscription(this.#stream, followed));
-    before?.close();
+  /** Whatever a token has opened on this connection ends with that token. */
+  #admit(caller: Caller, key: string, open: ReadonlyMap<string, unknown>): void {
+    if (this.presence.isOver) throw new RollcallError("unavailable", "The connection has ended.");
+    if (open.size >= servicesMax && !open.has(key))
+      throw new RollcallError(
+        "too_large",
+        `One connection can provide ${servicesMax} services, and have as many subscriptions.`,
+      );
+    this.#connection.bind(caller);
   }
 
-  #ignore(key: string): void {
-    this.#subscriptions.get(key)?.close();
-    this.#subscriptions.delete(key);
-  }
-
-  acknowledged(requestId: string): void {
-    for (const subscription of this.#subscriptions.values()) subscription.acknowledged(requestId);
-  }
-
-  end(reason: string): void {
-    if (this.#isGone) return;
-    this.#isGone = true;
-    clearInterval(this.#timer);
-    for (const subscription of this.#subscriptions.values()) subscription.close();
+  #end(reason: string): void {
     this.#stream.end(new GrpcError("unavailable", reason));
-    if (!this.#running.hub.isStopped) void this.#leave(reason);
-    else for (const service of this.#provided.values()) void service.abandon();
   }
 
-  #mustBeThere(): void {
-    if (this.#isGone) throw new RollcallError("unavailable", "The connection has ended.");
-  }
+  // What `Presence` calls.
 
-  async #leave(reason: string): Promise<void> {
-    const provided = [...this.#provided.values()];
-    const instances = provided.reduce((sum, { addresses }) => sum + addresses.size, 0);
-    try {
-      await Promise.all(provided.map((service) => service.leave(ownWriter(this.#running.member))));
-      if (instances > 0) this.#logger.info({ instances, reason }, "Nacos client disconnected");
-    } catch (error) {
-      this.#logger.warn(
-        { instances, reason, error: (error as Error).message },
-        "Nacos client disconnected, but its instances could not be removed: they expire after their TTL",
-      );
-    }
-  }
-
-  #check(): void {
-    const nowMs = performance.now();
-    if (nowMs - this.#heardAtMs > silentMsMax + checkEveryMs) {
-      // After a pause of this process, its timers run before it reads what has arrived.
-      const heardAtMs = this.#heardAtMs;
-      setImmediate(() => this.#heardAtMs === heardAtMs && this.end("silence"));
-    } else if (nowMs - this.#heardAtMs > silentMsMax)
-      this.#stream.send(
-        payloadOf("ClientDetectionRequest", { headers: {}, requestId: "0", module: "internal" }),
-      );
-    if (nowMs - this.#renewedAtMs < renewEveryMs) return;
-    this.#renewedAtMs = nowMs;
+  instances(): readonly PresentInstance[] {
+    const instances = [];
     for (const { addresses } of this.#provided.values())
-      for (const address of addresses.values()) renewTogether(this.#running, address);
+      for (const { renewed } of addresses.values()) if (renewed !== null) instances.push(renewed);
+    return instances;
+  }
+
+  lost({ namespace, service, id }: PresentInstance): void {
+    this.#provided.get(joinNames(namespace, service))?.addresses.get(id)?.restore();
+  }
+
+  checked(silentMs: number): void {
+    if (silentMs > probeAfterMs) this.#stream.send(probe);
+  }
+
+  disconnect(reason: string): void {
+    for (const topic of this.#subscriptions.keys()) this.#unsubscribe(topic);
+    for (const service of this.#provided.values()) void service.abandon();
+    this.#end(reason);
+  }
+
+  async leave(): Promise<number> {
+    const counts = await Promise.all(this.#provided.values().map((service) => service.leave()));
+    return counts.reduce((sum, count) => sum + count, 0);
   }
 }
 
-/** Of all clients: services whose instances are renewed together, within a second. */
-const renewedNext = new Map<ProvidedAddress, RunningMember>();
-
-/** Renewals of one turn share an entry of the log. With 1,500 idle clients this saves a quarter of processor time. */
-function renewTogether(running: RunningMember, address: ProvidedAddress): void {
-  if (renewedNext.size === 0)
-    setTimeout(() => {
-      for (const [one, { member }] of renewedNext)
-        void member.renew([{ key: one.key, incarnation: one.incarnation, status: null }], renewEveryMs).then(
-          () => one.restore(),
-          () => {},
-        );
-      renewedNext.clear();
-    }, 1_000).unref();
-  renewedNext.set(address, running);
-}
-
-function keyOf({ namespace, service, clusters }: Wanted): string {
+function topicOf({ namespace, service, clusters }: Wanted): string {
   return JSON.stringify([namespace, serviceOf(service), clusters]);
-}
-
-function checkPlaceFor(key: string, services: ReadonlyMap<string, unknown>): void {
-  if (services.size >= servicesMax && !services.has(key))
-    throw new RollcallError("too_large", `A client can have ${servicesMax} services.`);
 }

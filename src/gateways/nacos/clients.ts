@@ -3,49 +3,38 @@
 import type { Socket } from "node:net";
 import { z } from "zod";
 import { parseWith } from "../../serving/input/json.ts";
-import type { Logger } from "../../observability/logger.ts";
-import type { GrpcCall } from "../grpc/method.ts";
 import { GrpcError } from "../grpc/errors.ts";
+import type { GrpcCall } from "../grpc/method.ts";
 import { Client } from "./client.ts";
 import { fieldsOf, typeOf, type PayloadStream } from "./payload.ts";
-import { ProvidedAddresses } from "./provided-address.ts";
-import { ServiceLists } from "./service-lists.ts";
 
-/**
- * Clients send their first request shortly after they have announced themselves, without waiting for an answer. It may
- * be read first.
- */
-const announcedWithinMs = 2_000;
+/** Clients send their first request shortly after their setup, without waiting for a response. It may be read first. */
+const setUpWithinMs = 2_000;
 
 const acknowledgement = z.object({ requestId: z.string().nullish(), resultCode: z.number().nullish() });
 
 export class Clients {
-  readonly #logger: Logger;
-  readonly #lists: ServiceLists;
-  #addresses: ProvidedAddresses | null = null;
-  readonly #byConnection = new WeakMap<Socket, PromiseWithResolvers<Client>>();
-
-  constructor(logger: Logger) {
-    this.#logger = logger;
-    this.#lists = new ServiceLists((err) =>
-      logger.error({ err }, "a service could not be followed: this is a bug in Rollcall"),
-    );
-  }
+  readonly #byConnection = new WeakMap<Socket, Client>();
+  /** Connections with requests that wait for the setup. */
+  readonly #awaited = new WeakMap<Socket, PromiseWithResolvers<void>>();
 
   /** Null if the connection has none. Then the client connects again, and repeats everything. */
   async of(connection: Socket): Promise<Client | null> {
-    const announced = this.#announced(connection).promise;
-    const client = await new Promise<Client | null>((resolve) => {
-      const timer = setTimeout(() => resolve(null), announcedWithinMs);
-      void announced.then((one) => {
-        clearTimeout(timer);
-        resolve(one);
-      });
-    });
-    return client?.isGone === false ? client : null;
+    if (!this.#byConnection.has(connection)) await this.#setUp(connection);
+    const client = this.#byConnection.get(connection);
+    return client?.presence.isOver === false ? client : null;
   }
 
-  /** Answers the stream with which a client announces itself. It takes pushes and acknowledges them there. */
+  async #setUp(connection: Socket): Promise<void> {
+    const awaited = this.#awaited.get(connection) ?? Promise.withResolvers<void>();
+    this.#awaited.set(connection, awaited);
+    const timer = setTimeout(awaited.resolve, setUpWithinMs);
+    await awaited.promise;
+    clearTimeout(timer);
+    this.#awaited.delete(connection);
+  }
+
+  /** Serves the stream on which a client sets up its connection, receives pushes, and acknowledges them. */
   async serve(call: GrpcCall, stream: PayloadStream): Promise<void> {
     let client: Client | null = null;
     try {
@@ -53,28 +42,17 @@ export class Clients {
         if (client === null) {
           if (typeOf(message) !== "ConnectionSetupRequest")
             throw new GrpcError("failedPrecondition", "the first message must be a ConnectionSetupRequest");
-          client = new Client(
-            call,
-            stream,
-            this.#lists,
-            (this.#addresses ??= new ProvidedAddresses(call.member)),
-            this.#logger,
-          );
-          this.#announced(call.socket).resolve(client);
+          client = new Client(call.stayOpen(), stream);
+          this.#byConnection.set(call.socket, client);
+          this.#awaited.get(call.socket)?.resolve();
         } else {
-          client.heard();
+          client.presence.heard();
           const { requestId, resultCode } = parseWith(acknowledgement, fieldsOf(message));
-          if (resultCode === 200) client.acknowledged(requestId ?? "");
+          if (resultCode === 200) client.pushes.acknowledged(Number(requestId));
         }
       }
     } finally {
-      client?.end("the client ended the connection");
+      client?.presence.broke("the client ended the connection");
     }
-  }
-
-  #announced(connection: Socket): PromiseWithResolvers<Client> {
-    const known = this.#byConnection.get(connection) ?? Promise.withResolvers<Client>();
-    this.#byConnection.set(connection, known);
-    return known;
   }
 }

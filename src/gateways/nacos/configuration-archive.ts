@@ -9,7 +9,8 @@ import type { ConfigurationName } from "../../keyspace/configuration-keys.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import type { Answer } from "../../ports/answer.ts";
 import { readName, readPublication } from "./configuration-fields.ts";
-import type { Listed, Publication } from "./configurations.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { configurationResource, type Listed, type Publication } from "./configurations.ts";
 import { configurationIn } from "./stored-configuration.ts";
 import { unzipTexts, zipTexts } from "./zip.ts";
 
@@ -75,8 +76,8 @@ export interface Archive {
   readonly unrecognized: readonly string[];
 }
 
-/** Validates everything before anything is imported. Throws `invalid_argument` or `too_large`. */
-export async function readArchive(zip: Uint8Array, namespace: string): Promise<Archive> {
+/** Validates everything before anything is imported. Throws `invalid_argument`, `too_large` or `forbidden`. */
+export async function readArchive(caller: Caller, zip: Uint8Array, namespace: string): Promise<Archive> {
   const files = await unzipTexts(zip);
   const described = readMetadata(files.get(metadataFile));
   const appNames = readOldMetadata(files.get(oldMetadataFile) ?? "");
@@ -96,7 +97,7 @@ export async function readArchive(zip: Uint8Array, namespace: string): Promise<A
     };
     try {
       const publication = readPublication({ ...fields, config_tags: item?.configTags, content });
-      configurations.push({ name: readName({ ...name, tenant: namespace }), publication });
+      configurations.push({ name: readName({ namespace }, name), publication });
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error;
       throw new RollcallError(error.code, `${path} cannot be imported: ${error.message}`);
@@ -107,6 +108,7 @@ export async function readArchive(zip: Uint8Array, namespace: string): Promise<A
       "invalid_argument",
       "The ZIP has no configurations. Each is a file GROUP/DATA_ID.",
     );
+  for (const { name } of configurations) caller.must("write", configurationResource(name));
   return { configurations, unrecognized };
 }
 

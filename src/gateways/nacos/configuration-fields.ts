@@ -5,6 +5,7 @@ import { parseWith } from "../../serving/input/json.ts";
 import type { ConfigurationName } from "../../keyspace/configuration-keys.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { isName, isServiceName, nameRule } from "../../lib/names.ts";
+import type { Caller } from "../../serving/contract.ts";
 import type { Publication } from "./configurations.ts";
 import { defaultGroup, namespaceOf } from "./names.ts";
 import { optionalText as text } from "./payload.ts";
@@ -23,13 +24,16 @@ export const givenName = z.object({
 /** As the client wrote it. Clients match notifications by these exact strings. */
 export type GivenName = z.output<typeof givenName>;
 
-export function nameOf({ dataId, group, tenant }: GivenName): ConfigurationName {
-  return { namespace: namespaceOf(tenant), group: group || defaultGroup, dataId };
+export function nameOf(
+  token: Pick<Caller, "namespace">,
+  { dataId, group, tenant }: GivenName,
+): ConfigurationName {
+  return { namespace: namespaceOf(token, tenant), group: group || defaultGroup, dataId };
 }
 
 /** Throws `invalid_argument`. */
-export function readName(given: unknown): ConfigurationName {
-  return nameOf(parseWith(givenName, given));
+export function readName(token: Pick<Caller, "namespace">, given: unknown): ConfigurationName {
+  return nameOf(token, parseWith(givenName, given));
 }
 
 /** Nacos allows 128 characters in most of these, and 32,768 in `schema`. */

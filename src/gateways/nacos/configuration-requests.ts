@@ -4,15 +4,11 @@ import { z } from "zod";
 import { policies } from "../../serving/policy.ts";
 import { givenName, listenedMax, nameOf, readPublication } from "./configuration-fields.ts";
 import { always, findConfiguration, hasChanged, ifCasMd5, publish, remove } from "./configurations.ts";
-import { answerOf, optionalText as text, payloadOf } from "./payload.ts";
+import { answerOf, optionalText as text, failureOf } from "./payload.ts";
 import { requestType, type RequestType } from "./request-type.ts";
 
 /** Nacos' code for a configuration that does not exist. */
 const missing = 300;
-
-function failed(type: string, errorCode: number, message: string, fields: object = {}) {
-  return payloadOf(type, { resultCode: 500, errorCode, success: false, message, ...fields });
-}
 
 /** A tag names a variant of a configuration. There are none, because publishing one is refused. */
 const taggedName = givenName.extend({ tag: text });
@@ -20,14 +16,14 @@ const taggedName = givenName.extend({ tag: text });
 export const configurationRequests: readonly (readonly [name: string, type: RequestType])[] = [
   [
     "ConfigQueryRequest",
-    requestType(policies.readKeys, taggedName, ({ member }, given) => {
-      const found = findConfiguration(member.registry, nameOf(given));
-      // The Rust client cannot decode a response without these fields.
-      if (found === null || given.tag !== "")
-        return failed("ConfigQueryResponse", missing, "config data not exist", {
-          lastModified: 0,
-          beta: false,
-        });
+    requestType(policies.readConfigurations, taggedName, ({ caller }, given) => {
+      const found = findConfiguration(caller.registry, nameOf(caller, given));
+      if (found === null || given.tag !== "") {
+        caller.confirmAbsence();
+        // The Rust client cannot decode a response without these fields.
+        const required = { lastModified: 0, beta: false };
+        return failureOf("ConfigQueryResponse", 404, missing, "config data not exist", required);
+      }
       const { content, encryptedDataKey, type: contentType, md5, modifiedAt: lastModified } = found;
       const fields = { content, encryptedDataKey, contentType, md5, lastModified, beta: false };
       return answerOf("ConfigQueryResponse", fields);
@@ -36,7 +32,7 @@ export const configurationRequests: readonly (readonly [name: string, type: Requ
   [
     "ConfigPublishRequest",
     requestType(
-      policies.writeKeys,
+      policies.writeConfigurations,
       givenName.extend({
         content: z.string().nullish(),
         casMd5: text,
@@ -44,33 +40,37 @@ export const configurationRequests: readonly (readonly [name: string, type: Requ
       }),
       async (asked, { content, casMd5, additionMap, ...given }) => {
         const published = readPublication({ ...additionMap, content });
-        const isWritten = await publish(asked, nameOf(given), published, ifCasMd5(casMd5));
+        const isWritten = await publish(asked, nameOf(asked.caller, given), published, ifCasMd5(casMd5));
         if (isWritten) return answerOf("ConfigPublishResponse");
-        return failed("ConfigPublishResponse", 500, "Cas publish fail, server md5 may have changed.");
+        return failureOf("ConfigPublishResponse", 412, 500, "Cas publish fail, server md5 may have changed.");
       },
     ),
   ],
   [
     "ConfigRemoveRequest",
-    requestType(policies.writeKeys, taggedName, async (asked, given) => {
-      if (given.tag === "") await remove(asked, nameOf(given), always);
+    requestType(policies.writeConfigurations, taggedName, async (asked, given) => {
+      if (given.tag === "") await remove(asked, nameOf(asked.caller, given), always);
       return answerOf("ConfigRemoveResponse");
     }),
   ],
   [
     "ConfigBatchListenRequest",
     requestType(
-      policies.readKeys,
+      policies.readConfigurations,
       z.object({
         listen: z.boolean(),
         configListenContexts: z.array(givenName.extend({ md5: text })).max(listenedMax),
       }),
-      ({ client, member }, { listen, configListenContexts }) => {
+      ({ client, caller }, { listen, configListenContexts }) => {
         const changed = configListenContexts.filter(({ md5, ...given }) => {
-          const name = nameOf(given);
-          if (listen) client.listen(name, given);
-          else client.ignore(given);
-          return listen && hasChanged(member.registry, name, md5);
+          if (!listen) {
+            client.ignore(given);
+            return false;
+          }
+          // Throws unless the token covers the configuration.
+          const isChanged = hasChanged(caller.registry, nameOf(caller, given), md5);
+          client.listen(caller, given);
+          return isChanged;
         });
         const changedConfigs = changed.map(({ dataId, group, tenant }) => ({ dataId, group, tenant }));
         return answerOf("ConfigChangeBatchListenResponse", { changedConfigs });

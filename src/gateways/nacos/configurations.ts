@@ -14,6 +14,7 @@ import { keyspaceLimits } from "../../keyspace/limits.ts";
 import type { Key, Operation } from "../../keyspace/model.ts";
 import type { KeyspaceView } from "../../keyspace/view.ts";
 import { RollcallError } from "../../lib/errors.ts";
+import type { Resource } from "../../serving/rights.ts";
 import { isInForce } from "../../state/versions.ts";
 import { changeKeys, type Decision, type Writer } from "./change-keys.ts";
 import {
@@ -38,6 +39,10 @@ const deletedMax = { count: 500, bytes: 8 * 1024 * 1024 };
 
 function deletedKeyName({ namespace, group, dataId }: ConfigurationName): string {
   return nacosKeyName(deletedFolder, namespace, group, dataId);
+}
+
+export function configurationResource({ namespace, dataId }: ConfigurationName): Resource {
+  return { kind: "configurations", namespace, name: dataId };
 }
 
 export function findConfiguration(keyspace: KeyspaceView, name: ConfigurationName): Configuration | null {
@@ -98,7 +103,7 @@ export function publish(
   { details, ...published }: Publication,
   condition: Condition,
 ): Promise<boolean> {
-  const { registry } = writer.member;
+  const { registry } = writer.caller;
   return change(writer, name, () => {
     const present = findConfiguration(registry, name);
     if (!condition(present)) return { operations: [], result: false };
@@ -111,7 +116,7 @@ export function publish(
 
 /** Publishes the version that was deleted. */
 export function restore(writer: Writer, name: ConfigurationName): Promise<"restored" | "exists" | "unknown"> {
-  const { registry } = writer.member;
+  const { registry } = writer.caller;
   return change(writer, name, () => {
     if (findConfiguration(registry, name) !== null) return { operations: [], result: "exists" };
     const deleted = findDeleted(registry, name);
@@ -128,20 +133,20 @@ export async function remove(
   name: ConfigurationName,
   condition: Condition,
 ): Promise<boolean> {
-  const { registry } = writer.member;
+  const { registry } = writer.caller;
   try {
     const isRemoved = await change(writer, name, () => {
       const present = findConfiguration(registry, name);
       if (!condition(present)) return { operations: [], result: false };
       const operations: Operation[] = [{ kind: "delete", name: configurationKeyName(name) }];
       if (present === null) return { operations, result: true };
-      const deleted = { by: writer.options.by, at: Date.now() };
+      const deleted = { by: writer.caller.name, at: Date.now() };
       const value = encode(writer, { ...versionOf(present), deleted, earlier: [...present.earlier] });
       if (value.length <= keyspaceLimits.keyValueBytes)
         operations.push({ kind: "put", name: deletedKeyName(name), value, lease: "" });
       return { operations, result: true };
     });
-    await forgetOldest(writer, name.namespace);
+    await forgetOldest({ caller: writer.caller.core.own }, name.namespace);
     return isRemoved;
   } catch (error) {
     // Deleting is how a full cluster gets space again.
@@ -154,7 +159,7 @@ export async function remove(
 /** Removes a configuration together with its history. Resolves with false if the condition does not hold. */
 export function purge(writer: Writer, name: ConfigurationName, condition: Condition): Promise<boolean> {
   return change(writer, name, () => {
-    if (!condition(findConfiguration(writer.member.registry, name))) return { operations: [], result: false };
+    if (!condition(findConfiguration(writer.caller.registry, name))) return { operations: [], result: false };
     const operations = keysOf(name).map((key) => ({ kind: "delete", name: key }) as const);
     return { operations, result: true };
   });
@@ -169,6 +174,8 @@ function change<const Result>(
   name: ConfigurationName,
   decide: () => Decision<Result>,
 ): Promise<Result> {
+  // A decision without operations needs the right too.
+  writer.caller.must("write", configurationResource(name));
   return changeKeys(writer, keysOf(name), decide);
 }
 
@@ -176,11 +183,11 @@ type Fields = Details & Omit<Publication, "details">;
 
 /** The operations that put a new version on top of the history, whether the last one is published or deleted. */
 function supersede(writer: Writer, name: ConfigurationName, fields: Fields): readonly Operation[] {
-  const { registry } = writer.member;
+  const { registry } = writer.caller;
   const present = findConfiguration(registry, name);
   const last = present ?? findDeleted(registry, name);
   const earlier = last === null ? [] : [versionOf(last), ...last.earlier];
-  const value = encode(writer, { ...fields, by: writer.options.by, isFirst: present === null, earlier });
+  const value = encode(writer, { ...fields, by: writer.caller.name, isFirst: present === null, earlier });
   if (value.length > keyspaceLimits.keyValueBytes)
     throw new RollcallError(
       "too_large",
@@ -192,8 +199,8 @@ function supersede(writer: Writer, name: ConfigurationName, fields: Fields): rea
   ];
 }
 
-function encode({ member }: Writer, configuration: Stored): Buffer {
-  return encodeConfiguration(configuration, isInForce("unescapedConfigurations", member.registry));
+function encode({ caller }: Writer, configuration: Stored): Buffer {
+  return encodeConfiguration(configuration, isInForce("unescapedConfigurations", caller.registry));
 }
 
 function versionOf({ md5: _md5, earlier: _earlier, ...version }: Configuration): Version {
@@ -210,7 +217,7 @@ function hasFields(present: Configuration, fields: Fields): boolean {
 
 /** One transaction for each key, because a few large values exceed the limit of one. */
 async function forgetOldest(writer: Writer, namespace: string): Promise<void> {
-  const newestFirst = deletedKeys(writer.member.registry, namespace).toSorted(
+  const newestFirst = deletedKeys(writer.caller.registry, namespace).toSorted(
     (left, right) => right.modRevision - left.modRevision,
   );
   let bytes = 0;
@@ -222,7 +229,7 @@ async function forgetOldest(writer: Writer, namespace: string): Promise<void> {
   await Promise.allSettled(
     surplus.map(({ name, modRevision }) =>
       changeKeys(writer, [name], () => {
-        const isSame = writer.member.registry.key(name)?.modRevision === modRevision;
+        const isSame = writer.caller.registry.key(name)?.modRevision === modRevision;
         return { operations: isSame ? [{ kind: "delete", name }] : [], result: null };
       }),
     ),

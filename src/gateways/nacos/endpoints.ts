@@ -16,7 +16,8 @@ import { configurationIn } from "./stored-configuration.ts";
 
 const path = "/v1/configurations/{group}/{dataId}";
 const params = { group: serviceName, dataId: serviceName };
-const query = { namespace: name.default("default") };
+/** Default: that of the token. */
+const query = { namespace: name.optional() };
 const search = text(512, 0).default("");
 const flag = oneOf(["true", "false"])
   .default("false")
@@ -56,15 +57,15 @@ function written(
 export const configurationEndpoints: readonly Endpoint[] = [
   read({
     id: "listConfigurations",
-    policy: { ...policies.readKeys, priority: "list" },
+    policy: { ...policies.readConfigurations, priority: "list" },
     path: "/v1/configurations",
     summary:
       "The configurations of a namespace whose group and data id have all words of the search. With `deleted`, those that can be restored.",
     query: { ...query, search, limit: integerParameter(1, 1_000).default(200), deleted: flag },
     answers: [{ status: 200, description: "The first ones.", schema: null }],
-    handle: ({ member, query: { namespace, search, limit, deleted: areDeleted } }) => {
+    handle: ({ caller, query: { namespace = caller.namespace, search, limit, deleted: areDeleted } }) => {
       const list = areDeleted ? configurations.listDeleted : configurations.listConfigurations;
-      const found = matching(list(member.registry, namespace), search)
+      const found = matching(list(caller.registry, namespace), search)
         .slice(0, limit)
         .flatMap(({ group, dataId, key }) => {
           const configuration = configurationIn(key);
@@ -77,19 +78,19 @@ export const configurationEndpoints: readonly Endpoint[] = [
   }),
   read({
     id: "exportConfigurations",
-    policy: { ...policies.readKeys, priority: "list" },
+    policy: { ...policies.readConfigurations, priority: "list" },
     path: "/v1/configurations/export",
     summary: "The configurations of a namespace that match the search, as a ZIP in Nacos' format.",
     query: { ...query, search },
     answers: [{ status: 200, description: "The ZIP.", schema: null, mediaTypes: ["application/zip"] }],
-    handle: async ({ member, query: { namespace, search } }) => {
-      const listed = matching(configurations.listConfigurations(member.registry, namespace), search);
+    handle: async ({ caller, query: { namespace = caller.namespace, search } }) => {
+      const listed = matching(configurations.listConfigurations(caller.registry, namespace), search);
       return zipAnswer(await exportArchive(listed, "current"));
     },
   }),
   write({
     id: "importConfigurations",
-    policy: policies.writeKeys,
+    policy: policies.writeConfigurations,
     method: "POST",
     path: "/v1/configurations/import",
     summary:
@@ -100,17 +101,12 @@ export const configurationEndpoints: readonly Endpoint[] = [
     errors: ["conflict"],
     answers: [{ status: 200, description: "What was imported, skipped, and not recognized.", schema: null }],
     handle: async (call) => {
-      const { namespace, ifPresent } = call.query;
-      const { configurations: given, unrecognized } = await readArchive(call.body, namespace);
+      const { namespace = call.caller.namespace, ifPresent } = call.query;
+      const { configurations: given, unrecognized } = await readArchive(call.caller, call.body, namespace);
       if (ifPresent === "abort") {
-        await call.member.read({
-          consistency: "linearizable",
-          waitMs: call.options.timeoutMs,
-          minRevision: null,
-          maxStaleMs: null,
-        });
+        await call.caller.read({ consistency: "linearizable", waitMs: call.options.timeoutMs });
         const present = given.find(
-          (one) => configurations.findConfiguration(call.member.registry, one.name) !== null,
+          (one) => configurations.findConfiguration(call.caller.registry, one.name) !== null,
         );
         if (present !== undefined)
           throw new RollcallError(
@@ -129,17 +125,18 @@ export const configurationEndpoints: readonly Endpoint[] = [
   }),
   read({
     id: "getConfiguration",
-    policy: policies.readKeys,
+    policy: policies.readConfigurations,
     path,
     summary:
       "One configuration with its earlier versions, the newest first. With `deleted`, one that can be restored.",
     params,
     query: { ...query, deleted: flag },
     answers: [{ status: 200, description: "The configuration.", schema: null }],
-    handle: ({ member, params: { group, dataId }, query: { namespace, deleted } }) => {
+    handle: ({ caller, params: { group, dataId }, query: { namespace = caller.namespace, deleted } }) => {
       const find = deleted ? configurations.findDeleted : configurations.findConfiguration;
-      const found = find(member.registry, { namespace, group, dataId });
+      const found = find(caller.registry, { namespace, group, dataId });
       if (found !== null) return json(200, found);
+      caller.confirmAbsence();
       throw new RollcallError(
         "not_found",
         `There is no ${deleted ? "deleted " : ""}configuration ${group}/${dataId}.`,
@@ -148,7 +145,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
   }),
   write({
     id: "putConfiguration",
-    policy: policies.writeKeys,
+    policy: policies.writeConfigurations,
     method: "PUT",
     path,
     summary:
@@ -170,7 +167,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     answers: [{ status: 200, description: "It is published.", schema: null }],
     handle: async (call) => {
       const { ifMd5, ifAbsent, description: desc, ...given } = call.body;
-      const named = { namespace: call.query.namespace, ...call.params };
+      const named = { namespace: call.query.namespace ?? call.caller.namespace, ...call.params };
       const condition = ifAbsent ? configurations.ifAbsent : configurations.ifCasMd5(ifMd5);
       const isWritten = await configurations.publish(
         call,
@@ -179,12 +176,12 @@ export const configurationEndpoints: readonly Endpoint[] = [
         condition,
       );
       const exists = `The configuration ${named.group}/${named.dataId} exists already.`;
-      return written(call.member.registry, isWritten, ifAbsent ? exists : undefined);
+      return written(call.caller.registry, isWritten, ifAbsent ? exists : undefined);
     },
   }),
   write({
     id: "deleteConfiguration",
-    policy: policies.writeKeys,
+    policy: policies.writeConfigurations,
     method: "DELETE",
     path,
     summary:
@@ -195,17 +192,17 @@ export const configurationEndpoints: readonly Endpoint[] = [
     body: noBody,
     answers: [{ status: 200, description: "It is gone, or there was none.", schema: null }],
     handle: async (call) => {
-      const { namespace, ifMd5, purge } = call.query;
+      const { namespace = call.caller.namespace, ifMd5, purge } = call.query;
       const remove = purge ? configurations.purge : configurations.remove;
       const isRemoved = await remove(call, { namespace, ...call.params }, (present) =>
         ["", present?.md5].includes(ifMd5),
       );
-      return written(call.member.registry, isRemoved);
+      return written(call.caller.registry, isRemoved);
     },
   }),
   write({
     id: "restoreConfiguration",
-    policy: policies.writeKeys,
+    policy: policies.writeConfigurations,
     method: "POST",
     path: `${path}/restore`,
     summary: "Publish a deleted configuration again, as it was when it was deleted.",
@@ -217,8 +214,12 @@ export const configurationEndpoints: readonly Endpoint[] = [
     answers: [{ status: 200, description: "It is published.", schema: null }],
     handle: async (call) => {
       const { group, dataId } = call.params;
-      const outcome = await configurations.restore(call, { namespace: call.query.namespace, group, dataId });
-      if (outcome === "restored") return written(call.member.registry, true);
+      const outcome = await configurations.restore(call, {
+        namespace: call.query.namespace ?? call.caller.namespace,
+        group,
+        dataId,
+      });
+      if (outcome === "restored") return written(call.caller.registry, true);
       throw outcome === "exists"
         ? new RollcallError(
             "conflict",

@@ -4,11 +4,12 @@ import type { ErrorCode, RollcallError } from "../../lib/errors.ts";
 import { json, text, type Answer } from "../../ports/answer.ts";
 import { readBytes } from "../../ports/body.ts";
 import type { Method, Route } from "../../ports/endpoint.ts";
-import type { Exchange } from "../../ports/exchange.ts";
+import { arrivalOf, type Exchange } from "../../ports/exchange.ts";
 import { problemKinds } from "../../ports/problem.ts";
-import { arrivalLimits, runningMember, type ServerState } from "../../ports/server-state.ts";
+import { arrivalLimits, type ServerState } from "../../ports/server-state.ts";
+import { serviceResource } from "../../serving/rights.ts";
 import type { Policy } from "../../serving/policy.ts";
-import { answerOr, awaitLevel, gatewayRoute, openCall, useToken, type GatewayCall } from "../call.ts";
+import { answerOr, gatewayRoute, openCall, type GatewayCall } from "../call.ts";
 import { archiveBytesMax } from "./configuration-archive.ts";
 import { placeOf, registryPlace, type Place } from "./names.ts";
 import { Parameters } from "./parameters.ts";
@@ -30,20 +31,24 @@ export function nacosRoute(method: Method, path: string, policy: Policy, handle:
     answerOr(
       (error) => refusal(api, error),
       async () => {
-        const parameters = await parametersOf(server, exchange, policy);
-        const call = await openCall(server, exchange, { policy, names: {}, touched: {} });
-        await awaitLevel(call, "local");
-        return handle({ ...call, parameters, api });
+        const parameters = new Parameters(exchange.request.url ?? "");
+        const open = () =>
+          openCall(server, exchange, { policy, names: {}, token: tokenIn(exchange, parameters) });
+        const { token, certificateName } = arrivalOf(exchange, tokenIn(exchange, parameters)).credentials();
+        const call = !server.core.hasTokens || (token ?? certificateName) !== null ? await open() : null;
+        if (!exchange.isRead)
+          await readForm(server, exchange, parameters, { policy, isAdmitted: call !== null });
+        return handle({ ...(call ?? (await open())), parameters, api });
       },
     ),
   );
 }
 
-/** The service that a request names. Throws `forbidden` if the token does not cover it. */
-export function placeIn({ parameters, grant }: HttpCall): Place {
+/** The service that a request names. Throws `forbidden` unless the token may read it, or for a write, change it. */
+export function placeIn({ parameters, caller, exchange }: HttpCall): Place {
   const name = parameters.required("serviceName");
-  const place = placeOf(parameters.text("namespaceId"), name, parameters.text("groupName"));
-  grant.mustReach([registryPlace(place)]);
+  const place = placeOf(caller, parameters.text("namespaceId"), name, parameters.text("groupName"));
+  caller.must(exchange.isRead ? "read" : "write", serviceResource(registryPlace(place)));
   return place;
 }
 
@@ -99,38 +104,26 @@ export function refusal(api: HttpCall["api"], { code, message }: RollcallError):
   return failure({ api }, failureOf[code] ?? "other", message, status === 401 ? 403 : status);
 }
 
-/** Also finds the token. Throws if it is wrong. */
-export async function parametersOf(
-  server: ServerState,
-  exchange: Exchange,
-  policy: Policy,
-): Promise<Parameters> {
-  const { url = "", headers } = exchange.request;
-  const parameters = new Parameters(url);
-  // Nacos takes a token or a password on any request, as a parameter or as a header.
-  const findToken = (): void => {
-    const [inHeader] = [headers["accesstoken"], headers["password"]].filter(
-      (one) => typeof one === "string" && one !== "",
-    );
-    useToken(exchange, parameters.text("accessToken", "password") || String(inHeader ?? ""));
-  };
-  findToken();
-  if (exchange.isRead) return parameters;
-  const bytesMax =
-    policy.right !== "open" && isKnown(server, exchange, policy) ? archiveBytesMax : bodyBytesMaxWithoutToken;
-  const body = await readBytes(exchange, { bytesMax, ...arrivalLimits(runningMember(server), policy) });
-  await parameters.addBody(body, headers["content-type"]);
-  findToken();
-  return parameters;
+/** For "does not exist". Throws `unavailable` at a member that cannot tell yet. */
+export function absent(call: HttpCall, kind: Failure, detail: string, status?: number): Answer {
+  call.caller.confirmAbsence();
+  return failure(call, kind, detail, status);
 }
 
-/** Whether the request has shown a token before its body. Throws if that is wrong. */
-function isKnown({ access }: ServerState, { request }: Exchange, policy: Policy): boolean {
-  try {
-    access.grant(request, policy);
-    return true;
-  } catch (error) {
-    if (request.headers.authorization !== undefined) throw error;
-    return false;
-  }
+/** Nacos takes an access token or a password on any request, as a parameter or as a header. */
+function tokenIn({ request: { headers } }: Exchange, parameters: Parameters): string | null {
+  const valueOf = (name: string): string =>
+    parameters.text(name) || String(headers[name.toLowerCase()] ?? "");
+  return valueOf("accessToken") || (headers.authorization === undefined && valueOf("password")) || null;
+}
+
+export async function readForm(
+  server: ServerState,
+  exchange: Exchange,
+  parameters: Parameters,
+  { policy, isAdmitted }: { readonly policy: Policy; readonly isAdmitted: boolean },
+): Promise<void> {
+  const bytesMax = isAdmitted ? archiveBytesMax : bodyBytesMaxWithoutToken;
+  const body = await readBytes(exchange, { bytesMax, ...arrivalLimits(server, policy) });
+  await parameters.addBody(body, exchange.request.headers["content-type"]);
 }

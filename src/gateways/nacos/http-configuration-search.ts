@@ -43,16 +43,17 @@ function idOf({ key }: Pick<Listed, "key">): string {
 }
 
 function select(call: HttpCall, isBlur: boolean): readonly Listed[] {
-  const { parameters, member } = call;
+  const { parameters, caller } = call;
   const fits = isBlur ? matches : (wanted: string, value: string) => wanted === "" || wanted === value;
   const [dataId, group] = [parameters.text("dataId"), parameters.text("group", "groupName")];
   const [appName, content] = [parameters.text("appName"), parameters.text("config_detail")];
   const [ids, tags, types] = ["ids", "config_tags", "types"].map(
     (name) => new Set(listIn(parameters.text(name))),
   ) as [Set<string>, Set<string>, Set<string>];
-  const named = listConfigurations(member.registry, namespaceOf(tenantIn(call))).filter((one) =>
+  const named = listConfigurations(caller.registry, namespaceOf(call.caller, tenantIn(call))).filter((one) =>
     ids.size > 0 ? ids.has(idOf(one)) : fits(dataId, one.dataId) && fits(group, one.group),
   );
+  if (named.length === 0) caller.confirmAbsence();
   if (appName === "" && content === "" && tags.size === 0 && types.size === 0) return named;
   return named.filter(({ key }) => {
     const found = configurationIn(key);
@@ -66,7 +67,11 @@ function select(call: HttpCall, isBlur: boolean): readonly Listed[] {
   });
 }
 
-function itemOf(listed: Listed, { content, md5, encryptedDataKey, appName, type }: Configuration) {
+function itemOf(
+  call: HttpCall,
+  listed: Listed,
+  { content, md5, encryptedDataKey, appName, type }: Configuration,
+) {
   const { dataId, group, namespace } = listed;
   return {
     id: idOf(listed),
@@ -75,7 +80,7 @@ function itemOf(listed: Listed, { content, md5, encryptedDataKey, appName, type 
     content,
     md5,
     encryptedDataKey,
-    tenant: tenantOf(namespace),
+    tenant: tenantOf(call.caller, namespace),
     appName,
     type,
   };
@@ -101,7 +106,7 @@ export function search(call: HttpCall): Answer {
     throw new RollcallError("too_large", `A page can have ${pageBytesMax} bytes. Choose a smaller pageSize.`);
   const pageItems = page.pageItems.flatMap((listed) => {
     const found = configurationIn(listed.key);
-    return found === null ? [] : [itemOf(listed, found)];
+    return found === null ? [] : [itemOf(call, listed, found)];
   });
   return json(200, { ...page, pageItems });
 }
@@ -112,21 +117,30 @@ export function names(call: HttpCall): Answer {
     const { dataId, group, namespace, key } = listed;
     const { appName = "", type = "text" } = configurationIn(key) ?? {};
     const common = { id: idOf(listed), dataId, group, content: null, md5: null, encryptedDataKey: null };
-    return { ...common, tenant: tenantOf(namespace), appName, type, lastModified: key.modifiedAt };
+    return {
+      ...common,
+      tenant: tenantOf(call.caller, namespace),
+      appName,
+      type,
+      lastModified: key.modifiedAt,
+    };
   });
   return success(call, items);
 }
 
 /** `show=all`. Nacos responds with an empty body if there is no such configuration. */
 export function details(call: HttpCall): Answer {
-  const { registry } = call.member;
+  const { registry } = call.caller;
   const name = nameIn(call);
   const [key, found] = [registry.key(configurationKeyName(name)), findConfiguration(registry, name)];
-  if (key === null || found === null) return text(200, "");
+  if (key === null || found === null) {
+    call.caller.confirmAbsence();
+    return text(200, "");
+  }
   const { by: createUser, description: desc, tags: configTags, use, effect, schema } = found;
   const times = { createTime: key.createdAt, modifyTime: key.modifiedAt };
   return json(200, {
-    ...itemOf({ ...name, key }, found),
+    ...itemOf(call, { ...name, key }, found),
     ...times,
     createUser,
     createIp: null,
@@ -151,8 +165,8 @@ export async function importZip(call: HttpCall): Promise<Answer> {
     throw invalidParameter("policy", "must be ABORT, SKIP or OVERWRITE");
   if (parameters.file === null)
     throw invalidParameter("file", "is required: upload the ZIP as multipart/form-data");
-  const namespace = readNamespace(parameters.text("namespace", "tenant"));
-  const { configurations, unrecognized } = await readArchive(parameters.file, namespace);
+  const namespace = readNamespace(call.caller, parameters.text("namespace", "tenant"));
+  const { configurations, unrecognized } = await readArchive(call.caller, parameters.file, namespace);
   const failData: object[] = [];
   const skipData: object[] = [];
   for (const { name, publication } of configurations) {

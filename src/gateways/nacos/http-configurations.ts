@@ -4,10 +4,11 @@ import { unescape } from "node:querystring";
 import { configurationKeyName, type ConfigurationName } from "../../keyspace/configuration-keys.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { json, text, type Answer } from "../../ports/answer.ts";
+import type { Caller } from "../../serving/contract.ts";
 import { holdForKeys } from "../keys/hold-for-keys.ts";
 import { listenedMax, readName, readPublication } from "./configuration-fields.ts";
 import { always, findConfiguration, hasChanged, ifCasMd5, publish, remove } from "./configurations.ts";
-import { consoleSuccess, failure, success, type HttpCall } from "./http-call.ts";
+import { absent, consoleSuccess, failure, success, type HttpCall } from "./http-call.ts";
 import { invalidParameter } from "./parameters.ts";
 
 /** Version 1 calls it `tenant`, and later versions `namespaceId`. */
@@ -18,15 +19,15 @@ export function tenantIn({ parameters, api }: HttpCall): string {
 export function nameIn(call: HttpCall): ConfigurationName {
   const { parameters } = call;
   const group = parameters.text("group", "groupName");
-  return readName({ dataId: parameters.required("dataId"), group, tenant: tenantIn(call) });
+  return readName(call.caller, { dataId: parameters.required("dataId"), group, tenant: tenantIn(call) });
 }
 
 /** No configuration has a variant for a beta or a tag, because publishing one is refused. */
 export function read(call: HttpCall): Answer {
-  const found = findConfiguration(call.member.registry, nameIn(call));
+  const found = findConfiguration(call.caller.registry, nameIn(call));
   if (call.parameters.flag("beta") === true) return consoleSuccess(call, null);
   if (found === null || call.parameters.text("tag") !== "")
-    return failure(call, "notFound", "config data not exist", call.api === 3 ? 200 : 404);
+    return absent(call, "notFound", "config data not exist", call.api === 3 ? 200 : 404);
   const { content, md5, type: contentType, encryptedDataKey, modifiedAt: lastModified } = found;
   if (call.api === 3) {
     const fields = { content, encryptedDataKey, contentType, md5, lastModified, beta: false, tag: null };
@@ -88,15 +89,18 @@ const waitMsMax = 60_000;
 
 /** Responds with the configurations that have changed: at once, when one changes, or with none after the timeout. */
 export async function waitForChange(call: HttpCall): Promise<Answer> {
-  const { exchange, member, parameters } = call;
+  const { exchange, caller, parameters } = call;
   const { headers } = exchange.request;
-  const awaited = readAwaited(parameters.text("Listening-Configs"));
-  const changed = () => awaited.filter(({ name, md5 }) => hasChanged(member.registry, name, md5));
+  const awaited = readAwaited(caller, parameters.text("Listening-Configs"));
+  const changed = () => awaited.filter(({ name, md5 }) => hasChanged(caller.registry, name, md5));
   const waitMs = Math.min(Number(headers["long-pulling-timeout"]) || 0, waitMsMax) - earlierMs;
   const isPatient = headers["long-pulling-timeout-no-hangup"] !== "true" && waitMs > 0;
   if (isPatient && changed().length === 0) {
     const ranges = awaited.map(({ name }) => ({ name: configurationKeyName(name) }));
-    await holdForKeys(call, ranges, { after: member.registry.revision, waitMs });
+    const end = await holdForKeys(call, ranges, { after: caller.registry.revision, waitMs });
+    // After a 503, clients poll another member.
+    if (end === "sentAway")
+      throw new RollcallError("unavailable", "This member stops, or knows no leader. Ask another member.");
   }
   return text(
     200,
@@ -109,7 +113,7 @@ export async function waitForChange(call: HttpCall): Promise<Answer> {
 const [betweenFields, afterEach] = ["\u0002", "\u0001"];
 
 /** `shown`: the name in the response, which must be the client's own spelling. */
-function readAwaited(listening: string) {
+function readAwaited(caller: Caller, listening: string) {
   // Nacos decodes this parameter twice, and some clients encode it twice.
   const decoded = listening.includes(afterEach) ? listening : unescape(listening);
   const entries = decoded.split(afterEach).filter((entry) => entry !== "");
@@ -117,7 +121,7 @@ function readAwaited(listening: string) {
     throw new RollcallError("too_large", `A request can name ${listenedMax} configurations.`);
   return entries.map((entry) => {
     const [dataId, group, md5 = "", tenant = ""] = entry.split(betweenFields);
-    const name = readName({ dataId, group, tenant });
+    const name = readName(caller, { dataId, group, tenant });
     const fields = [dataId, group, ...(tenant === "" ? [] : [tenant])];
     return { name, md5, shown: fields.join(betweenFields) + afterEach };
   });

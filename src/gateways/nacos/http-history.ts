@@ -5,7 +5,7 @@
 
 import type { Answer } from "../../ports/answer.ts";
 import { findConfiguration, findDeleted } from "./configurations.ts";
-import { failure, success, type HttpCall } from "./http-call.ts";
+import { absent, success, type HttpCall } from "./http-call.ts";
 import { pageIn } from "./http-configuration-search.ts";
 import { nameIn } from "./http-configurations.ts";
 import { tenantOf } from "./names.ts";
@@ -13,7 +13,7 @@ import { md5Of, type Version } from "./stored-configuration.ts";
 
 /** The newest first. */
 function rowsOf(call: HttpCall) {
-  const { registry } = call.member;
+  const { registry } = call.caller;
   const name = nameIn(call);
   const last = findConfiguration(registry, name) ?? findDeleted(registry, name);
   const versions: readonly Version[] = last === null ? [] : [last, ...last.earlier];
@@ -23,7 +23,7 @@ function rowsOf(call: HttpCall) {
     lastId: -1,
     dataId: name.dataId,
     group: name.group,
-    tenant: tenantOf(name.namespace),
+    tenant: tenantOf(call.caller, name.namespace),
     appName: version.appName,
     md5: md5Of(version.content),
     content: version.content,
@@ -54,13 +54,13 @@ export function read(call: HttpCall): Answer {
   const id = call.parameters.required("nid");
   const row = rowsOf(call).find((one) => one.id === id);
   return row === undefined
-    ? failure(call, "notFound", "The history has no row with this nid.")
+    ? absent(call, "notFound", "The history has no row with this nid.")
     : success(call, row);
 }
 
 export function readNewest(call: HttpCall): Answer {
   const [row] = rowsOf(call);
   return row === undefined
-    ? failure(call, "notFound", "The configuration has no history.")
+    ? absent(call, "notFound", "The configuration has no history.")
     : success(call, row);
 }

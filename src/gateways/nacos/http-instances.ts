@@ -6,9 +6,7 @@ import { isCopy } from "../../lib/link-marks.ts";
 import { json, type Answer } from "../../ports/answer.ts";
 import { effective, type Instance, type InstanceKey } from "../../registry/model.ts";
 import { parseJson, parseWith } from "../../serving/input/json.ts";
-import { renew } from "../../serving/submit.ts";
-import { mayRunChecks } from "../consul/checks/runner.ts";
-import { failure, placeIn, success, type HttpCall } from "./http-call.ts";
+import { absent, failure, placeIn, success, type HttpCall } from "./http-call.ts";
 import type { Update } from "./instance-update.ts";
 import {
   declarationOf,
@@ -23,13 +21,12 @@ import {
   statusOf,
   type GivenInstance,
 } from "./instances.ts";
-import { listTime } from "./list-clock.ts";
 import { groupedName, registryPlace, type Place } from "./names.ts";
 import { invalidParameter, type Parameters } from "./parameters.ts";
 import * as registrations from "./registrations.ts";
-import { infoForHttp, selectHosts, serviceInfo } from "./service-info.ts";
+import { currentList, infoForHttp } from "./service-info.ts";
 import { serviceExists } from "./services.ts";
-import { pushByUdp } from "./udp-pushes.ts";
+import { UdpPushes } from "./udp-pushes.ts";
 
 /** A JSON object, or `a=b,c=d`. Undefined if the parameter is missing. */
 export function metadataIn(parameters: Parameters): Record<string, string> | undefined {
@@ -71,7 +68,7 @@ function addressIn(parameters: Parameters): Pick<GivenInstance, "ip" | "port"> {
 }
 
 export async function register(call: HttpCall): Promise<Answer> {
-  const { parameters, member } = call;
+  const { parameters, caller } = call;
   const given = instanceIn(parameters);
   const key = keyAt(placeIn(call), given);
   if (call.api === 3 && parameters.flag("heartBeat") === true) {
@@ -80,16 +77,14 @@ export async function register(call: HttpCall): Promise<Answer> {
       ? success(call, "ok")
       : json(200, { code: 21_003, message: "instance not found", data: null });
   }
-  if (parameters.flag("ephemeral") === false) {
-    mayRunChecks(call, member.registry.instance(key));
-    await registrations.registerPersistent(call, key, given);
-  } else await registrations.registerWithHeartbeats(call, key, given);
+  if (parameters.flag("ephemeral") === false) await registrations.registerPersistent(caller, key, given);
+  else await registrations.registerWithHeartbeats(caller, key, given);
   return success(call, "ok");
 }
 
 export async function deregister(call: HttpCall): Promise<Answer> {
   const key = keyAt(placeIn(call), addressIn(call.parameters));
-  await registrations.deregisterUnlessConnected(call, key);
+  await registrations.deregisterUnlessConnected(call.caller, key);
   return success(call, "ok");
 }
 
@@ -104,10 +99,10 @@ export async function replaceUpdate(call: HttpCall): Promise<Answer> {
     metadata: given.metadata ?? {},
   };
   const key = keyAt(place, given);
-  if (!(await registrations.update(call, key, () => update, { endsDrain: given.enabled === true }))) {
-    if (!serviceExists(call.member.registry, place))
+  if (!(await registrations.update(call.caller, key, () => update, { endsDrain: given.enabled === true }))) {
+    if (!serviceExists(call.caller.registry, place))
       return failure(call, "noService", `service not found: ${groupedName(place.service)}`);
-    await registrations.parkUpdate(call, key, update);
+    await registrations.parkUpdate(call.caller, key, update);
   }
   return success(call, "ok");
 }
@@ -121,7 +116,7 @@ export async function patchUpdate(call: HttpCall): Promise<Answer> {
   });
   const [enabled, metadata] = [parameters.flag("enabled"), metadataIn(parameters)];
   const isFound = await registrations.update(
-    call,
+    call.caller,
     key,
     (earlier) => ({
       weight: weight ?? earlier.weight,
@@ -152,21 +147,21 @@ async function updateMetadata(
   call: HttpCall,
   change: (earlier: Update["metadata"], given: Update["metadata"]) => Update["metadata"],
 ): Promise<Answer> {
-  const { parameters, member } = call;
+  const { parameters, caller } = call;
   const place = placeIn(call);
   parameters.required("metadata");
   const given = metadataIn(parameters) ?? {};
   const { instances } = parseWith(addresses, { instances: parseJson(parameters.text("instances") || "[]") });
   const ids = new Set(instances.map(idOf));
-  await registrations.awaitLatest(call);
+  await caller.read({ consistency: "linearizable" });
   const { namespace, service } = registryPlace(place);
   const updated: string[] = [];
-  for (const instance of member.registry.instances(namespace, service)) {
+  for (const instance of caller.registry.instances(namespace, service)) {
     const host = hostOf(instance, place.service);
     if (ids.size > 0 && !ids.has(idOf(host))) continue;
     const key = { namespace, service, id: instance.id };
     if (
-      await registrations.update(call, key, (earlier) => ({
+      await registrations.update(call.caller, key, (earlier) => ({
         ...earlier,
         metadata: change(earlier.metadata, given),
       }))
@@ -184,7 +179,7 @@ const beatInfo = z.object({ ...givenInstance.shape, cluster: givenInstance.shape
 const beatCodes = { ok: 10_200, notFound: 20_404 } as const;
 
 export async function beat(call: HttpCall): Promise<Answer> {
-  const { parameters, member } = call;
+  const { parameters, caller } = call;
   const info = parameters.text("beat");
   const given = info === "" ? null : parseWith(beatInfo, parseJson(info, numberAsWritten));
   const key = keyAt(placeIn(call), given ?? addressIn(parameters));
@@ -192,8 +187,8 @@ export async function beat(call: HttpCall): Promise<Answer> {
   // A full heartbeat is a registration too.
   if (instance === null && given !== null) {
     const clusterName = given.cluster || given.clusterName || parameters.text("clusterName");
-    await registrations.registerWithHeartbeats(call, key, { ...given, clusterName, healthy: true });
-    instance = member.registry.instance(key);
+    await registrations.registerWithHeartbeats(call.caller, key, { ...given, clusterName, healthy: true });
+    instance = caller.registry.instance(key);
   }
   const times = heartbeatTimes(instance === null ? {} : metadataOf(effective(instance)));
   return json(200, {
@@ -205,12 +200,12 @@ export async function beat(call: HttpCall): Promise<Answer> {
 
 /** A heartbeat makes an instance healthy, and never enables it. Resolves with null if it is not registered. */
 async function keepAlive(call: HttpCall, key: InstanceKey): Promise<Instance | null> {
-  const { registry } = call.member;
+  const { registry } = call.caller;
   const declared = registry.instance(key)?.declared;
   if (declared !== undefined && isCopy(declared.metadata)) return null;
   const status = declared?.status === "down" ? statusOf(isEnabled(declared), true) : null;
   try {
-    await renew(call, { key, incarnation: null, status });
+    await call.caller.renew({ key, incarnation: null, status });
     return registry.instance(key);
   } catch (error) {
     if (error instanceof RollcallError && error.code === "not_registered") return null;
@@ -219,27 +214,27 @@ async function keepAlive(call: HttpCall, key: InstanceKey): Promise<Instance | n
 }
 
 export function list(call: HttpCall): Answer {
-  const { parameters, member, api } = call;
+  const { parameters, caller, api } = call;
   const healthyOnly = parameters.flag("healthyOnly") === true;
   const wanted = {
     ...placeIn(call),
     clusters: parameters.text(api === 1 ? "clusters" : "clusterName"),
     healthyOnly,
   };
-  const selection = selectHosts(member.registry, wanted);
-  if (api === 3) return success(call, selection.hosts);
+  const info = currentList(caller, wanted);
+  if (api === 3) return success(call, info.hosts);
   const udpPort = api === 1 ? (parameters.number("udpPort") ?? 0) : 0;
-  if (udpPort !== 0 && !healthyOnly) pushByUdp(call, wanted, udpPort);
-  return success(call, infoForHttp(serviceInfo(wanted, selection, listTime(member))));
+  if (udpPort !== 0 && !healthyOnly) caller.core.shared(UdpPushes).subscribe(caller, wanted, udpPort);
+  return success(call, infoForHttp(info));
 }
 
 /** Also finds a disabled instance. */
 export function read(call: HttpCall): Answer {
-  const { parameters, member } = call;
+  const { parameters, caller } = call;
   const place = placeIn(call);
-  const instance = registrations.instanceAt(member.registry, keyAt(place, addressIn(parameters)));
+  const instance = registrations.instanceAt(caller.registry, keyAt(place, addressIn(parameters)));
   const host = instance === null ? null : hostOf(instance, place.service);
   if (host === null || !["", host.clusterName].includes(parameters.text("clusterName", "cluster")))
-    return failure(call, "notFound", "no matched ip found!");
+    return absent(call, "notFound", "no matched ip found!");
   return success(call, { ...host, service: host.serviceName });
 }

@@ -15,28 +15,49 @@ import { compareText } from "../../lib/names.ts";
 import type { Answer } from "../../ports/answer.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { text } from "../../serving/input/schema-parts.ts";
-import { changeKeys } from "./change-keys.ts";
+import { changeKeys, type Decision } from "./change-keys.ts";
 import { listConfigurations } from "./configurations.ts";
-import { consoleSuccess, failure, success, type HttpCall } from "./http-call.ts";
+import { absent, consoleSuccess, failure, success, type HttpCall } from "./http-call.ts";
 import { namespaceOf, readNamespace, tenantOf } from "./names.ts";
 import { putRecord, recordIn } from "./records.ts";
 
 const folder = ".namespaces";
 const namespaceRecord = z.object({ namespaceName: text(128), namespaceDesc: text(256, 0) });
 
-function recordOf({ member }: HttpCall, namespace: string) {
-  return recordIn(namespaceRecord, member.registry.key(nacosKeyName(folder, namespace)));
+/** Whether the token covers some services or configurations of the namespace. */
+function isVisible({ caller: { rights } }: HttpCall, namespace: string): boolean {
+  return (["services", "configurations"] as const).some(
+    (kind) => rights.prefixesWithin({ kind, namespace, name: "" }).length > 0,
+  );
+}
+
+/** The record belongs to whoever may write all configurations of the namespace. */
+function changeRecord(
+  call: HttpCall,
+  namespace: string,
+  decide: (keyName: string) => Decision<Answer>,
+): Promise<Answer> {
+  const { caller } = call;
+  caller.must("write", { kind: "configurations", namespace, name: "" });
+  const keyName = nacosKeyName(folder, namespace);
+  return changeKeys({ caller: caller.unrestricted }, [keyName], () => decide(keyName));
+}
+
+function recordOf(call: HttpCall, namespace: string) {
+  if (!isVisible(call, namespace)) return null;
+  return recordIn(namespaceRecord, call.caller.unrestricted.registry.key(nacosKeyName(folder, namespace)));
 }
 
 function exists(call: HttpCall, namespace: string): boolean {
-  const { registry } = call.member;
+  const { registry } = call.caller;
+  if (!isVisible(call, namespace)) return false;
   if (namespace === "default" || recordOf(call, namespace) !== null) return true;
   return registry.serviceCount(namespace) > 0 || listConfigurations(registry, namespace).length > 0;
 }
 
 function describe(call: HttpCall, namespace: string, configCount: number): object {
   const record = recordOf(call, namespace);
-  const id = tenantOf(namespace);
+  const id = tenantOf(call.caller, namespace);
   return {
     namespace: id,
     namespaceShowName: record?.namespaceName ?? (id || "public"),
@@ -55,13 +76,16 @@ export function readAny(call: HttpCall): Answer {
   if (parameters.flag("checkNamespaceIdExist") !== true) return list(call);
   const id = parameters.text("customNamespaceId");
   // Scripts ask this before they create a namespace, so it is true only if creating would fail.
-  return success(call, id !== "" && (namespaceOf(id) === "default" || recordOf(call, id) !== null));
+  return success(
+    call,
+    id !== "" && (namespaceOf(call.caller, id) === "default" || recordOf(call, id) !== null),
+  );
 }
 
 export function list(call: HttpCall): Answer {
-  const { registry } = call.member;
+  const { registry } = call.caller;
   const counts = configurationCounts(registry);
-  const created = (registry.keys(nacosKeysBelow(folder))?.keys ?? []).map(
+  const created = (call.caller.unrestricted.registry.keys(nacosKeysBelow(folder))?.keys ?? []).map(
     ({ name }) => namesInKey(name).at(-1) ?? "",
   );
   const withServices = registry.namespaces().map(({ name }) => name);
@@ -69,7 +93,9 @@ export function list(call: HttpCall): Answer {
   const others = [...counts.keys(), ...created, ...withServices].filter(
     (name) => !name.startsWith("rollcall."),
   );
-  const names = [...new Set(["default", ...others.sort(compareText)])];
+  const names = [...new Set(["default", ...others.sort(compareText)])].filter((name) =>
+    isVisible(call, name),
+  );
   return consoleSuccess(
     call,
     names.map((name) => describe(call, name, counts.get(name) ?? 0)),
@@ -77,9 +103,9 @@ export function list(call: HttpCall): Answer {
 }
 
 export function read(call: HttpCall): Answer {
-  const namespace = namespaceOf(call.parameters.text("namespaceId"));
-  if (!exists(call, namespace)) return failure(call, "noNamespace", `namespaceId [ ${namespace} ] not exist`);
-  return success(call, describe(call, namespace, listConfigurations(call.member.registry, namespace).length));
+  const namespace = namespaceOf(call.caller, call.parameters.text("namespaceId"));
+  if (!exists(call, namespace)) return absent(call, "noNamespace", `namespaceId [ ${namespace} ] not exist`);
+  return success(call, describe(call, namespace, listConfigurations(call.caller.registry, namespace).length));
 }
 
 function recordFrom({ parameters }: HttpCall): object {
@@ -91,10 +117,11 @@ function recordFrom({ parameters }: HttpCall): object {
 
 export function create(call: HttpCall): Promise<Answer> {
   const namespace = readNamespace(
+    call.caller,
     call.parameters.text("customNamespaceId", "namespaceId").trim() || randomUUID(),
   );
-  const [name, record] = [nacosKeyName(folder, namespace), recordFrom(call)];
-  return changeKeys(call, [name], () => {
+  const record = recordFrom(call);
+  return changeRecord(call, namespace, (name) => {
     if (namespace !== "default" && recordOf(call, namespace) === null)
       return { operations: [putRecord(name, record)], result: success(call, true) };
     const exists = failure(call, "illegalNamespace", `The namespace ${namespace} exists already.`);
@@ -103,9 +130,12 @@ export function create(call: HttpCall): Promise<Answer> {
 }
 
 export function update(call: HttpCall): Promise<Answer> {
-  const namespace = readNamespace(call.parameters.required(call.api === 1 ? "namespace" : "namespaceId"));
-  const [name, record] = [nacosKeyName(folder, namespace), recordFrom(call)];
-  return changeKeys(call, [name], () =>
+  const namespace = readNamespace(
+    call.caller,
+    call.parameters.required(call.api === 1 ? "namespace" : "namespaceId"),
+  );
+  const record = recordFrom(call);
+  return changeRecord(call, namespace, (name) =>
     exists(call, namespace)
       ? { operations: [putRecord(name, record)], result: success(call, true) }
       : { operations: [], result: failure(call, "noNamespace", `namespaceId [ ${namespace} ] not exist`) },
@@ -114,8 +144,8 @@ export function update(call: HttpCall): Promise<Answer> {
 
 /** As in Nacos, its services and configurations stay. */
 export function remove(call: HttpCall): Promise<Answer> {
-  const name = nacosKeyName(folder, readNamespace(call.parameters.required("namespaceId")));
-  return changeKeys(call, [], () => ({
+  const namespace = readNamespace(call.caller, call.parameters.required("namespaceId"));
+  return changeRecord(call, namespace, (name) => ({
     operations: [{ kind: "delete", name }],
     result: success(call, true),
   }));

@@ -1,29 +1,23 @@
 /** What clients ask before anything else, and what load balancers probe: the login and the health paths. */
 
-import { RollcallError } from "../../lib/errors.ts";
 import { json, text, type Answer } from "../../ports/answer.ts";
 import type { Route } from "../../ports/endpoint.ts";
-import type { Exchange } from "../../ports/exchange.ts";
+import { arrivalOf, type Exchange } from "../../ports/exchange.ts";
 import type { ServerState } from "../../ports/server-state.ts";
 import { policies } from "../../serving/policy.ts";
 import { answerOr, gatewayRoute } from "../call.ts";
-import { parametersOf, refusal, success } from "./http-call.ts";
+import { readForm, refusal, success } from "./http-call.ts";
+import { Parameters } from "./parameters.ts";
 
 /** Seconds until a client logs in again, as in Nacos. */
 const tokenTtl = 18_000;
 
 /** The password is one of our tokens, and the client gets it back as its access token. The user name is ignored. */
 async function logIn(server: ServerState, exchange: Exchange): Promise<Answer> {
-  const parameters = await parametersOf(server, exchange, policies.probe);
+  const parameters = new Parameters(exchange.request.url ?? "");
+  await readForm(server, exchange, parameters, { policy: policies.logIn, isAdmitted: false });
   const accessToken = parameters.text("password");
-  try {
-    const headers = { authorization: `Bearer ${accessToken}` };
-    server.access.grant({ headers, socket: exchange.request.socket }, policies.inspectMember);
-  } catch (error) {
-    if (!(error instanceof RollcallError)) throw error;
-    // Write-only tokens may log in.
-    if (error.code !== "forbidden") return text(403, error.message);
-  }
+  server.core.identify(arrivalOf(exchange, accessToken), policies.logIn);
   return json(200, { accessToken, tokenTtl, globalAdmin: false, username: parameters.text("username") });
 }
 

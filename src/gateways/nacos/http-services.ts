@@ -3,13 +3,12 @@
 import { z } from "zod";
 import type { Answer } from "../../ports/answer.ts";
 import { changeKeys, type Decision } from "./change-keys.ts";
-import { failure, placeIn, success, type HttpCall } from "./http-call.ts";
+import { absent, failure, placeIn, success, type HttpCall } from "./http-call.ts";
 import { metadataIn } from "./http-instances.ts";
 import type { Host } from "./instances.ts";
 import { checkPlace, defaultGroup, groupedName, namespaceOf, tenantOf, type Place } from "./names.ts";
 import { invalidParameter, pageOf, type Parameters } from "./parameters.ts";
 import { parseRecord, putRecord } from "./records.ts";
-import { awaitLatest } from "./registrations.ts";
 import { allHosts } from "./service-info.ts";
 import {
   findServiceRecord,
@@ -34,7 +33,7 @@ function recordFrom({ parameters, api }: HttpCall): ServiceRecord {
 }
 
 function notFound(call: HttpCall, { service }: Place, status?: number): Answer {
-  return failure(call, "noService", `service not found: ${groupedName(service)}`, status);
+  return absent(call, "noService", `service not found: ${groupedName(service)}`, status);
 }
 
 /** Whether a service has instances is not in its key, so this member must be up to date first. */
@@ -44,7 +43,7 @@ async function change(
 ): Promise<Answer> {
   const place = placeIn(call);
   checkPlace(place);
-  await awaitLatest(call);
+  await call.caller.read({ consistency: "linearizable" });
   const keyName = serviceKeyName(place);
   return changeKeys(call, [keyName], () => decide(place, keyName));
 }
@@ -52,7 +51,7 @@ async function change(
 export function create(call: HttpCall): Promise<Answer> {
   const record = recordFrom(call);
   return change(call, (place, keyName) => {
-    if (!serviceExists(call.member.registry, place))
+    if (!serviceExists(call.caller.registry, place))
       return { operations: [putRecord(keyName, record)], result: success(call, "ok") };
     const detail = `specified service ${groupedName(place.service)} already exists!`;
     return { operations: [], result: failure(call, "serviceExists", detail) };
@@ -60,7 +59,7 @@ export function create(call: HttpCall): Promise<Answer> {
 }
 
 export function update(call: HttpCall): Promise<Answer> {
-  const { registry } = call.member;
+  const { registry } = call.caller;
   const record = recordFrom(call);
   return change(call, (place, keyName) => {
     if (!serviceExists(registry, place)) return { operations: [], result: notFound(call, place) };
@@ -70,7 +69,7 @@ export function update(call: HttpCall): Promise<Answer> {
 }
 
 export function remove(call: HttpCall): Promise<Answer> {
-  const { registry } = call.member;
+  const { registry } = call.caller;
   return change(call, (place, name) => {
     if (!serviceExists(registry, place)) return { operations: [], result: notFound(call, place) };
     if (!hasInstances(registry, place))
@@ -84,7 +83,7 @@ function isEphemeral(record: ServiceRecord | null, hosts: readonly Host[]): bool
   return hosts[0]?.ephemeral ?? record?.ephemeral ?? true;
 }
 
-function describe({ member: { registry } }: HttpCall, place: Place) {
+function describe({ caller: { registry } }: HttpCall, place: Place) {
   const record = findServiceRecord(registry, place);
   const hosts = allHosts(registry, place);
   const { name, group: groupName } = place.service;
@@ -103,9 +102,9 @@ const clusterSettings = { healthChecker: { type: "TCP" }, metadata: {} };
 
 export function read(call: HttpCall): Answer {
   const place = placeIn(call);
-  if (!serviceExists(call.member.registry, place)) return notFound(call, place);
+  if (!serviceExists(call.caller.registry, place)) return notFound(call, place);
   const { name, groupName, clusters, ephemeral, settings } = describe(call, place);
-  const namespace = tenantOf(place.namespace) || "public";
+  const namespace = tenantOf(call.caller, place.namespace) || "public";
   if (call.api === 1) {
     const listed = clusters.map(([cluster]) => ({ name: cluster, ...clusterSettings }));
     return success(call, { namespaceId: namespace, groupName, name, ...settings, clusters: listed });
@@ -117,10 +116,11 @@ export function read(call: HttpCall): Answer {
 }
 
 /** The services that the token may read. */
-function placesIn({ parameters, member, grant }: HttpCall, group: string | null): readonly Place[] {
-  const namespace = namespaceOf(parameters.text("namespaceId"));
-  grant.mustReach([{ namespace, service: "", isPrefix: true }]);
-  return servicesOf(member.registry, namespace, group).map((service) => ({ namespace, service }));
+function placesIn({ parameters, caller }: HttpCall, group: string | null): readonly Place[] {
+  const namespace = namespaceOf(caller, parameters.text("namespaceId"));
+  const services = servicesOf(caller.registry, namespace, group);
+  if (services.length === 0) caller.confirmAbsence();
+  return services.map((service) => ({ namespace, service }));
 }
 
 function pageIn<Item>(parameters: Parameters, items: readonly Item[]): readonly Item[] {
@@ -135,12 +135,12 @@ export function list(call: HttpCall): Answer {
 }
 
 export function catalogServices(call: HttpCall): Answer {
-  const { parameters, member } = call;
+  const { parameters, caller } = call;
   const [name, group] = [parameters.text("serviceNameParam"), parameters.text("groupNameParam")];
   const needsInstances = parameters.flag("hasIpCount") === true;
   const places = placesIn(call, null)
     .filter(({ service }) => service.name.includes(name) && service.group.includes(group))
-    .filter((place) => !needsInstances || hasInstances(member.registry, place));
+    .filter((place) => !needsInstances || hasInstances(caller.registry, place));
   const page = pageIn(parameters, places).map((place) => describe(call, place));
   if (parameters.flag("withInstances") === true) return success(call, page.map(serviceWithInstances));
   return success(call, { count: places.length, serviceList: page.map(serviceSummary) });
@@ -178,7 +178,7 @@ function serviceWithInstances({ name: serviceName, groupName, clusters, settings
 
 export function catalogService(call: HttpCall): Answer {
   const place = placeIn(call);
-  if (!serviceExists(call.member.registry, place)) return notFound(call, place, 404);
+  if (!serviceExists(call.caller.registry, place)) return notFound(call, place, 404);
   const { name, groupName, clusters, settings } = describe(call, place);
   const common = {
     serviceName: groupedName(place.service),
@@ -193,11 +193,11 @@ export function catalogService(call: HttpCall): Answer {
 
 /** Includes disabled instances. */
 export function catalogInstances(call: HttpCall): Answer {
-  const { parameters, member } = call;
+  const { parameters, caller } = call;
   const place = placeIn(call);
-  if (!serviceExists(member.registry, place)) return notFound(call, place, 404);
+  if (!serviceExists(caller.registry, place)) return notFound(call, place, 404);
   const cluster = parameters.text("clusterName");
-  const hosts = allHosts(member.registry, place).filter(({ clusterName }) =>
+  const hosts = allHosts(caller.registry, place).filter(({ clusterName }) =>
     ["", clusterName].includes(cluster),
   );
   return success(call, { list: pageIn(parameters, hosts), count: hosts.length });

@@ -135,9 +135,9 @@ export function weightOf(declared: Declaration): number {
   return exact > 0 && Math.ceil(exact) === declared.weight ? exact : declared.weight;
 }
 
-/** Members check the port of a persistent instance, because it has no client that keeps it alive. */
-export function isPersistent(instance: Instance): boolean {
-  return Boolean(instance.health?.checks);
+/** A persistent instance has no client that keeps it alive. Before `typedChecks`, its probes renewed a lease. */
+export function isPersistent({ hasLease, health }: Instance): boolean {
+  return !hasLease || Boolean(health?.checks);
 }
 
 /** How often an instance sends heartbeats, and after how long without one it is unhealthy and gone. Milliseconds. */

@@ -6,43 +6,53 @@
 
 import { z } from "zod";
 import { nacosKeyName } from "../../keyspace/configuration-keys.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
-import { changeKeys, ownWriter } from "./change-keys.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
+import { changeKeys } from "./change-keys.ts";
 import { putRecord, recordIn } from "./records.ts";
 
 const keyName = nacosKeyName(".clock");
-const clock = z.object({ offsetMs: z.number() });
+const record = z.object({ offsetMs: z.number() });
 
 /** The offset runs this far ahead of the wall clock, so that drift rarely causes a write. */
 const aheadMs = 5_000;
 const raiseEveryMsMin = 5_000;
 
-const raisedAtMs = new WeakMap<RegistryMember, number>();
+/** A member without a leader gives its lists the time of its data, so that clients keep newer ones from elsewhere. */
+export function listTime(core: Core): number {
+  const { member } = core.own;
+  const ageMs = member.leader() === null ? Math.ceil(member.staleMs()) : 0;
+  return Math.max(core.shared(ListClock).now() - ageMs, 1);
+}
 
-/** Milliseconds since 1970, or later. */
-export function listTime(member: RegistryMember): number {
-  const replicated = Math.floor(member.clusterNow()) + offsetOf(member);
-  const wall = Date.now();
-  if (replicated >= wall) return replicated;
-  if (performance.now() - (raisedAtMs.get(member) ?? -Infinity) >= raiseEveryMsMin) {
-    raisedAtMs.set(member, performance.now());
-    // A later list tries again.
-    raise(member).catch(() => {});
+class ListClock {
+  readonly #own: Caller;
+  #raisedAtMs = -Infinity;
+
+  constructor(core: Core) {
+    this.#own = core.own;
   }
-  return wall;
-}
 
-function offsetOf({ registry }: RegistryMember): number {
-  return recordIn(clock, registry.key(keyName))?.offsetMs ?? 0;
-}
+  now(): number {
+    const replicated = Math.floor(this.#own.member.clusterNow()) + this.#offsetMs;
+    const wall = Date.now();
+    if (replicated >= wall) return replicated;
+    if (performance.now() - this.#raisedAtMs >= raiseEveryMsMin) {
+      this.#raisedAtMs = performance.now();
+      // After a failure, a later list tries again.
+      this.#raise().catch(() => {});
+    }
+    return wall;
+  }
 
-function raise(member: RegistryMember): Promise<null> {
-  return changeKeys(ownWriter(member), [keyName], () => {
-    const offsetMs = Math.ceil(Date.now() - member.clusterNow());
-    const isBehind = offsetMs > offsetOf(member);
-    return {
-      operations: isBehind ? [putRecord(keyName, { offsetMs: offsetMs + aheadMs })] : [],
-      result: null,
-    };
-  });
+  get #offsetMs(): number {
+    return recordIn(record, this.#own.registry.key(keyName))?.offsetMs ?? 0;
+  }
+
+  #raise(): Promise<null> {
+    return changeKeys({ caller: this.#own }, [keyName], () => {
+      const offsetMs = Math.ceil(Date.now() - this.#own.member.clusterNow());
+      const raised = putRecord(keyName, { offsetMs: offsetMs + aheadMs });
+      return { operations: offsetMs > this.#offsetMs ? [raised] : [], result: null };
+    });
+  }
 }

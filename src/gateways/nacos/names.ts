@@ -3,6 +3,7 @@
 import { RollcallError } from "../../lib/errors.ts";
 import { isName, isServiceName, nameRule, serviceNameRule } from "../../lib/names.ts";
 import type { InstanceKey } from "../../registry/model.ts";
+import type { Caller } from "../../serving/contract.ts";
 import { preview } from "../../serving/input/invalid.ts";
 
 /** The group of services that name none. */
@@ -22,25 +23,27 @@ export interface Place {
   readonly service: NacosService;
 }
 
-/** Clients call the default namespace `public`, or leave it out. */
-export function namespaceOf(given: string): string {
-  return ["", "public"].includes(given) ? "default" : given;
+type Token = Pick<Caller, "namespace">;
+
+/** Clients without a namespace send `public`, or nothing. They get the default namespace of their token. */
+export function namespaceOf(token: Token, given: string): string {
+  return given === "" || given === "public" ? token.namespace : given;
 }
 
 /** The same, for a namespace that is to be written to. Throws `invalid_argument`. */
-export function readNamespace(given: string): string {
-  const namespace = namespaceOf(given);
+export function readNamespace(token: Token, given: string): string {
+  const namespace = namespaceOf(token, given);
   if (isName(namespace)) return namespace;
   throw new RollcallError("invalid_argument", `The namespace ${preview(given)} must have ${nameRule}.`);
 }
 
 /** How the API for configurations writes a namespace. */
-export function tenantOf(namespace: string): string {
-  return namespace === "default" ? "" : namespace;
+export function tenantOf(token: Token, namespace: string): string {
+  return namespace === "default" && token.namespace === "default" ? "" : namespace;
 }
 
-export function placeOf(namespace: string, serviceName: string, groupName: string): Place {
-  return { namespace: namespaceOf(namespace), service: readService(serviceName, groupName) };
+export function placeOf(token: Token, namespace: string, serviceName: string, groupName: string): Place {
+  return { namespace: namespaceOf(token, namespace), service: readService(serviceName, groupName) };
 }
 
 export function registryPlace({ namespace, service }: Place): Pick<InstanceKey, "namespace" | "service"> {
@@ -49,7 +52,7 @@ export function registryPlace({ namespace, service }: Place): Pick<InstanceKey, 
 
 /** Throws `invalid_argument` unless the registry could have this service. */
 export function checkPlace({ namespace, service }: Place): void {
-  readNamespace(namespace);
+  readNamespace({ namespace }, namespace);
   if (!isServiceName(serviceOf(service)))
     throw new RollcallError("invalid_argument", `The service name must have ${serviceNameRule}.`);
 }

@@ -2,36 +2,36 @@
 
 import { z } from "zod";
 import { policies } from "../../serving/policy.ts";
-import { mayRunChecks } from "../consul/checks/runner.ts";
+import { serviceResource } from "../../serving/rights.ts";
 import { leaseMs } from "./client.ts";
 import { declarationOf, givenInstance, idOf } from "./instances.ts";
-import { listTime } from "./list-clock.ts";
 import { defaultGroup, namespaceOf, placeOf, registryPlace, type Place } from "./names.ts";
 import { pageOf } from "./parameters.ts";
 import { answerOf, optionalFlag as flag, optionalText as text } from "./payload.ts";
 import { deregisterUnlessConnected, registerPersistent } from "./registrations.ts";
 import { requestType, type Asked, type RequestType } from "./request-type.ts";
-import { selectHosts, serviceInfo, type Wanted } from "./service-info.ts";
-import { servicesOf } from "./services.ts";
+import { currentList } from "./service-info.ts";
+import { hasInstances, servicesOf } from "./services.ts";
 
-const service = { namespace: text, serviceName: text, groupName: text };
+const service = {
+  namespace: text,
+  serviceName: z.string({ error: "must be a name" }).min(1, { error: "must be a name" }),
+  groupName: text,
+};
 
-/** Throws `forbidden` if the token does not cover the service. */
+/** Throws `forbidden` unless the token has the right on the service. */
 function placeIn(
-  { grant }: Asked,
+  { caller }: Asked,
+  right: "read" | "write",
   given: { readonly namespace: string; readonly serviceName: string; readonly groupName: string },
 ): Place {
-  const place = placeOf(given.namespace, given.serviceName, given.groupName);
-  grant.mustReach([registryPlace(place)]);
+  const place = placeOf(caller, given.namespace, given.serviceName, given.groupName);
+  caller.must(right, serviceResource(registryPlace(place)));
   return place;
 }
 
-function listOf({ member }: Asked, wanted: Wanted): object {
-  return { serviceInfo: serviceInfo(wanted, selectHosts(member.registry, wanted), listTime(member)) };
-}
-
 /** Clients also register to keep their instances after a reconnect. So registrations have the priority of renewals. */
-const { keepInstances } = policies;
+const { keepInstance } = policies;
 
 const instanceRequest = z.object({
   ...service,
@@ -40,20 +40,19 @@ const instanceRequest = z.object({
 });
 
 export const namingRequests: readonly (readonly [name: string, type: RequestType])[] = [
-  ["HealthCheckRequest", requestType(policies.probe, z.unknown(), () => answerOf("HealthCheckResponse"))],
   [
     "InstanceRequest",
-    requestType(keepInstances, instanceRequest, async (asked, { type, instance, ...given }) => {
+    requestType(keepInstance, instanceRequest, async (asked, { type, instance, ...given }) => {
       // Whatever the client had in this service, it now has this instance, or none.
       const declared = type === "registerInstance" ? [declarationOf(instance, leaseMs)] : [];
-      await asked.client.provide(asked, placeIn(asked, given), declared);
+      await asked.client.provide(asked.caller, placeIn(asked, "write", given), declared);
       return answerOf("InstanceResponse", { type });
     }),
   ],
   [
     "BatchInstanceRequest",
     requestType(
-      keepInstances,
+      keepInstance,
       z.object({
         ...service,
         type: z.enum(["batchRegisterInstance"]),
@@ -61,19 +60,17 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
       }),
       async (asked, { type, instances, ...given }) => {
         const declared = instances.map((one) => declarationOf(one, leaseMs));
-        await asked.client.provide(asked, placeIn(asked, given), declared);
+        await asked.client.provide(asked.caller, placeIn(asked, "write", given), declared);
         return answerOf("BatchInstanceResponse", { type });
       },
     ),
   ],
   [
     "PersistentInstanceRequest",
-    requestType(keepInstances, instanceRequest, async (asked, { type, instance, ...given }) => {
-      const key = { ...registryPlace(placeIn(asked, given)), id: idOf(instance) };
-      if (type === "registerInstance") {
-        mayRunChecks(asked, asked.member.registry.instance(key));
-        await registerPersistent(asked, key, instance);
-      } else await deregisterUnlessConnected(asked, key);
+    requestType(keepInstance, instanceRequest, async (asked, { type, instance, ...given }) => {
+      const key = { ...registryPlace(placeIn(asked, "write", given)), id: idOf(instance) };
+      if (type === "registerInstance") await registerPersistent(asked.caller, key, instance);
+      else await deregisterUnlessConnected(asked.caller, key);
       return answerOf("InstanceResponse", { type });
     }),
   ],
@@ -83,10 +80,12 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
       policies.readService,
       z.object({ ...service, subscribe: flag, clusters: text }),
       (asked, { subscribe, clusters, ...given }) => {
-        const wanted = { ...placeIn(asked, given), clusters, healthyOnly: false };
-        if (subscribe) return asked.client.subscribe(wanted).messages.answer;
-        asked.client.unsubscribe(wanted);
-        return answerOf("SubscribeServiceResponse", listOf(asked, wanted));
+        const wanted = { ...placeIn(asked, "read", given), clusters, healthyOnly: false };
+        const { client, caller } = asked;
+        if (!subscribe) client.unsubscribe(wanted);
+        else if (!hasInstances(caller.registry, wanted)) caller.confirmAbsence();
+        const serviceInfo = subscribe ? client.subscribe(caller, wanted) : currentList(caller, wanted);
+        return answerOf("SubscribeServiceResponse", { serviceInfo });
       },
     ),
   ],
@@ -96,10 +95,13 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
       policies.readService,
       z.object({ ...service, cluster: text, healthyOnly: flag }),
       (asked, { cluster, healthyOnly, ...given }) =>
-        answerOf(
-          "QueryServiceResponse",
-          listOf(asked, { ...placeIn(asked, given), clusters: cluster, healthyOnly }),
-        ),
+        answerOf("QueryServiceResponse", {
+          serviceInfo: currentList(asked.caller, {
+            ...placeIn(asked, "read", given),
+            clusters: cluster,
+            healthyOnly,
+          }),
+        }),
     ),
   ],
   [
@@ -112,10 +114,10 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
         pageNo: z.int().default(0),
         pageSize: z.int().default(0),
       }),
-      ({ member, grant }, { pageNo, pageSize, ...given }) => {
-        const namespace = namespaceOf(given.namespace);
-        grant.mustReach([{ namespace, service: "", isPrefix: true }]);
-        const services = servicesOf(member.registry, namespace, given.groupName || defaultGroup);
+      ({ caller }, { pageNo, pageSize, ...given }) => {
+        const namespace = namespaceOf(caller, given.namespace);
+        const services = servicesOf(caller.registry, namespace, given.groupName || defaultGroup);
+        if (services.length === 0) caller.confirmAbsence();
         const serviceNames = pageOf(services, pageNo, pageSize).map(({ name }) => name);
         return answerOf("ServiceListResponse", { count: services.length, serviceNames });
       },

@@ -26,32 +26,41 @@ export function fieldsOf({ body: given }: Payload): unknown {
   return parseJson(Buffer.from(given?.value ?? []).toString());
 }
 
-/** Undefined if the client has not logged in. */
-export function tokenOf({ metadata: described }: Payload): string | undefined {
-  const token = described?.headers.find(({ key }) => key === "accessToken")?.value;
-  return token === "" ? undefined : token;
+/** Null if the client has not logged in. As over HTTP, it may send its password instead of an access token. */
+export function tokenOf({ metadata: described }: Payload): string | null {
+  const valueOf = (name: string) => described?.headers.find(({ key }) => key.toLowerCase() === name)?.value;
+  return valueOf("accesstoken") || valueOf("password") || null;
 }
+
+/** A response, with its outcome as an HTTP status for the metrics. */
+export type Reply = Sendable<Payload> & { readonly status: number };
 
 export function payloadOf(type: string, fields: object): Sendable<Payload> {
   return { metadata: { type }, body: { value: Buffer.from(JSON.stringify(fields)) } };
 }
 
 /** Java's clients look at `resultCode`, and those in Go at `success`. */
-export function answerOf(type: string, fields: object = {}): Sendable<Payload> {
-  return payloadOf(type, { resultCode: 200, errorCode: 0, success: true, ...fields });
+export function answerOf(type: string, fields: object = {}): Reply {
+  return { ...payloadOf(type, { resultCode: 200, errorCode: 0, success: true, ...fields }), status: 200 };
 }
 
-/** Clients treat it as an exception, in answer to any request. */
-export function errorOf(errorCode: number, reason: string): Sendable<Payload> {
-  return payloadOf("ErrorResponse", { resultCode: 500, errorCode, success: false, message: reason });
+/** A failure in a response of the expected type. */
+export function failureOf(
+  type: string,
+  status: number,
+  errorCode: number,
+  reason: string,
+  fields = {},
+): Reply {
+  return {
+    ...payloadOf(type, { resultCode: 500, errorCode, success: false, message: reason, ...fields }),
+    status,
+  };
 }
 
-let lastRequestId = 0;
-
-/** For a request of the server. Clients acknowledge it with this id. */
-export function nextRequestId(): string {
-  lastRequestId += 1;
-  return String(lastRequestId);
+/** Clients treat it as an exception, in response to any request. */
+export function errorOf(status: number, errorCode: number, reason: string): Reply {
+  return failureOf("ErrorResponse", status, errorCode, reason);
 }
 
 /** A field of the JSON. Empty if it is missing. */

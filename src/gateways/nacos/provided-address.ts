@@ -7,11 +7,12 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { isCopy } from "../../lib/link-marks.ts";
 import { joinNames } from "../../lib/names.ts";
 import type { RegistryEvent } from "../../machine/commands.ts";
 import type { Declaration, Instance, InstanceKey } from "../../registry/model.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
-import { ownWriter, type Writer } from "./change-keys.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
+import type { PresentInstance } from "../../serving/presence.ts";
 import { factOf, facts } from "./instances.ts";
 import { deregister, isOfConnection, register } from "./registrations.ts";
 
@@ -23,12 +24,12 @@ const [shared, leaving] = ["true", "leaving"];
 
 /** The addresses of all connections at one member, so that a change of an instance finds its providers. */
 export class ProvidedAddresses {
-  readonly member: RegistryMember;
+  readonly own: Caller;
   readonly #byKey = new Map<string, readonly ProvidedAddress[]>();
 
-  constructor(member: RegistryMember) {
-    this.member = member;
-    member.onEvents((events) => {
+  constructor(core: Core) {
+    this.own = core.own;
+    core.onEvents((events) => {
       if (this.#byKey.size > 0) for (const event of events) this.#tell(event);
     });
   }
@@ -63,7 +64,6 @@ export class ProvidedAddress {
   readonly #session: string;
   /** Null unless the connection provides the address. */
   #declared: Declaration | null = null;
-  #incarnation = 0;
   /** The registration that `restore` has under way. It never rejects. */
   #restoring: Promise<unknown> | null = null;
 
@@ -73,22 +73,24 @@ export class ProvidedAddress {
     this.#session = session;
   }
 
-  /** The registration to renew: that of whichever connection owns the instance. */
-  get incarnation(): number {
+  /** The registration to renew: that of whichever connection owns the instance. Null if the address was withdrawn. */
+  get renewed(): PresentInstance | null {
+    if (this.#declared === null) return null;
     const present = this.#present;
-    return present !== null && isOfConnection(present) ? present.incarnation : this.#incarnation;
+    // No registration has the incarnation 0, so its renewal reports the loss.
+    return present !== null && isOfConnection(present) ? present : { ...this.key, incarnation: 0 };
   }
 
   get #present(): Instance | null {
-    return this.#all.member.registry.instance(this.key);
+    return this.#all.own.registry.instance(this.key);
   }
 
   /** Calls of `provide` and `withdraw` must not overlap. */
-  async provide(writer: Writer, declared: Declaration): Promise<void> {
+  async provide(caller: Caller, declared: Declaration): Promise<void> {
     const before = this.#declared;
     await this.#pause();
     try {
-      await this.#register(writer, declared, () => true);
+      await this.#register(caller, declared, () => true);
       this.#resume(declared);
     } catch (error) {
       if (before !== null) this.#resume(before);
@@ -97,7 +99,7 @@ export class ProvidedAddress {
   }
 
   /** If this fails, the instance is no longer renewed, and expires. */
-  async withdraw(writer: Writer, isDisconnect: boolean): Promise<void> {
+  async withdraw(caller: Caller, isDisconnect: boolean): Promise<void> {
     await this.#pause();
     const present = this.#present;
     if (present?.session !== this.#session) return;
@@ -105,9 +107,9 @@ export class ProvidedAddress {
     if (factOf(present.declared, facts.shared) !== undefined) {
       const changes = { metadata: [[facts.shared, leaving]] } as const;
       const notice = { kind: "patch", ...this.key, changes, incarnation, ifRevision: null } as const;
-      if ((await writer.member.submit(notice, writer.options)).ok) await sleep(handOverMs);
+      if ((await caller.attempt(notice)).ok) await sleep(handOverMs);
     }
-    await deregister(writer, this.key, { incarnation, ...(isDisconnect && { isDisconnect }) });
+    await deregister(caller, this.key, { incarnation, ...(isDisconnect && { isDisconnect }) });
   }
 
   /** Leaves the instance to its lease, for a client that moves to another member. */
@@ -119,31 +121,34 @@ export class ProvidedAddress {
   /** Registers again if the address is missing or about to leave. After a failure, the next renewal calls it again. */
   restore(): void {
     const declared = this.#declared;
-    if (declared === null || this.#restoring !== null) return;
+    const isNeeded = (present: Instance | null): boolean => this.#needsRegistration(present);
+    if (declared === null || this.#restoring !== null || !isNeeded(this.#present)) return;
     // The member may still be applying entries.
     this.#restoring = Promise.resolve()
-      .then(() =>
-        this.#register(ownWriter(this.#all.member), declared, (present) => this.#needsRegistration(present)),
-      )
-      .catch(() => {})
-      .finally(() => (this.#restoring = null));
+      .then(() => this.#register(this.#all.own, declared, isNeeded))
+      .finally(() => (this.#restoring = null))
+      // It may have changed again meanwhile.
+      .then(
+        () => this.restore(),
+        () => {},
+      );
   }
 
   #needsRegistration(present: Instance | null): boolean {
     if (this.#declared === null) return false;
-    if (present === null) return true;
+    if (present === null || isCopy(present.declared.metadata)) return true;
     if (present.session === this.#session) return false;
     // Another protocol keeps the instance for as long as it renews it.
     return isOfConnection(present) ? factOf(present.declared, facts.shared) !== shared : present.suspect;
   }
 
   async #register(
-    writer: Writer,
+    caller: Caller,
     declared: Declaration,
     isNeeded: (present: Instance | null) => boolean,
   ): Promise<void> {
     const session = this.#session;
-    const instance = await register(writer, this.key, (present, updated) => {
+    await register(caller, this.key, (present, updated) => {
       if (!isNeeded(present)) return null;
       const isShared =
         present !== null &&
@@ -152,7 +157,6 @@ export class ProvidedAddress {
       const metadata = isShared ? [...declared.metadata, [facts.shared, shared] as const] : declared.metadata;
       return { declared: updated({ ...declared, metadata }), session };
     });
-    this.#incarnation = instance?.incarnation ?? this.#incarnation;
   }
 
   async #pause(): Promise<void> {
@@ -163,5 +167,6 @@ export class ProvidedAddress {
   #resume(declared: Declaration): void {
     this.#declared = declared;
     this.#all.add(this);
+    this.restore();
   }
 }

@@ -2,8 +2,8 @@
 
 import { hostAndPort } from "../../lib/host-and-port.ts";
 import type { Declaration, InstanceKey } from "../../registry/model.ts";
-import type { Writer } from "./change-keys.ts";
-import { ProvidedAddress, type ProvidedAddresses } from "./provided-address.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
+import { ProvidedAddress, ProvidedAddresses } from "./provided-address.ts";
 
 export class ProvidedService {
   readonly #all: ProvidedAddresses;
@@ -15,8 +15,8 @@ export class ProvidedService {
   #done: Promise<unknown> = Promise.resolve();
   #pendingChanges = 0;
 
-  constructor(all: ProvidedAddresses, place: Pick<InstanceKey, "namespace" | "service">, session: string) {
-    this.#all = all;
+  constructor(core: Core, place: Pick<InstanceKey, "namespace" | "service">, session: string) {
+    this.#all = core.shared(ProvidedAddresses);
     this.#place = place;
     this.#session = session;
   }
@@ -27,35 +27,37 @@ export class ProvidedService {
   }
 
   /** The new addresses are registered before the old ones are removed. */
-  replace(writer: Writer, declared: readonly Declaration[]): Promise<void> {
+  replace(caller: Caller, declared: readonly Declaration[]): Promise<void> {
     return this.#next(async () => {
       const wanted = new Map(declared.map((one) => [hostAndPort(one), one]));
       await all([...wanted], async ([id, one]) => {
         const address =
           this.addresses.get(id) ?? new ProvidedAddress(this.#all, { ...this.#place, id }, this.#session);
-        await address.provide(writer, one);
+        await address.provide(caller, one);
         this.addresses.set(id, address);
       });
-      await this.#withdraw(writer, (id) => !wanted.has(id), false);
+      await this.#withdraw(caller, (id) => !wanted.has(id), false);
     });
   }
 
-  /** The connection has broken. */
-  leave(writer: Writer): Promise<void> {
-    return this.#next(() => this.#withdraw(writer, () => true, true));
+  /** The client is gone. Resolves with the number of its addresses. */
+  async leave(): Promise<number> {
+    const { size } = this.addresses;
+    await this.#next(() => this.#withdraw(this.#all.own, () => true, true));
+    return size;
   }
 
-  /** The client moves to another member. */
+  /** The connection has ended. Unless `leave` follows, the instances keep their leases. */
   abandon(): Promise<void> {
     return this.#next(async () => {
       for (const address of this.addresses.values()) address.abandon();
     });
   }
 
-  #withdraw(writer: Writer, isOld: (id: string) => boolean, isDisconnect: boolean): Promise<void> {
+  #withdraw(caller: Caller, isOld: (id: string) => boolean, isDisconnect: boolean): Promise<void> {
     const old = [...this.addresses].filter(([id]) => isOld(id));
     return all(old, async ([id, address]) => {
-      await address.withdraw(writer, isDisconnect);
+      await address.withdraw(caller, isDisconnect);
       this.addresses.delete(id);
     });
   }

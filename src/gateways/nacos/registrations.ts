@@ -10,16 +10,17 @@ import { registryLimits } from "../../registry/limits.ts";
 import {
   connectionSession,
   type Declaration,
-  type HealthRules,
   type Instance,
   type InstanceKey,
 } from "../../registry/model.ts";
 import { isInForce } from "../../state/versions.ts";
 import { hostAndPort } from "../../lib/host-and-port.ts";
 import type { RegistryView } from "../../registry/view.ts";
-import { submit } from "../../serving/submit.ts";
-import type { ChecksToRun } from "../consul/checks/definitions.ts";
-import type { Writer } from "./change-keys.ts";
+import { inVersionInForce } from "../../health/any-version.ts";
+import { probeDefaults } from "../../registry/checks.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { serviceResource } from "../../serving/rights.ts";
+import { timeouts } from "../../serving/timeouts.ts";
 import { instanceUpdate, noUpdate, updateOf, withUpdate, type Update } from "./instance-update.ts";
 import { declarationOf, heartbeatTimes, isPersistent, metadataOf, type GivenInstance } from "./instances.ts";
 import { putRecord, recordIn } from "./records.ts";
@@ -32,19 +33,19 @@ export function isOfConnection({ session }: Instance): boolean {
   return session?.startsWith(connectionSession) === true;
 }
 
-type Registration = Pick<Register, "declared" | "session" | "health">;
+type Registration = Pick<Register, "declared" | "session" | "health" | "monitoring">;
 
 /**
  * `make` gets the instance that the registration replaces, and a function that lays its update over a declaration. If
  * it returns null, nothing is registered.
  */
 export function register(
-  writer: Writer,
+  caller: Caller,
   key: InstanceKey,
   make: (present: Instance | null, updated: (declared: Declaration) => Declaration) => Registration | null,
-): Promise<Instance | null> {
-  const { registry } = writer.member;
-  return untilUncontested(writer, async () => {
+): Promise<void> {
+  const { registry } = caller;
+  return untilUncontested(async () => {
     const found = registry.instance(key);
     // Nothing is taken over from the copy that a link keeps.
     const present = found === null || isCopy(found.declared.metadata) ? null : found;
@@ -55,19 +56,20 @@ export function register(
     const registration = make(present, (declared) =>
       update === null ? declared : withUpdate(declared, update),
     );
-    if (registration === null) return null;
+    if (registration === null) return;
     const condition = { ifAbsent: found === null, ifRevision: found?.revision ?? null };
-    return (await submit(writer, { kind: "register", ...key, ...registration, ...condition })).instance;
+    const command = inVersionInForce(registry, { kind: "register", ...key, ...registration, ...condition });
+    await caller.write(command);
   });
 }
 
 /** Without heartbeats, the instance becomes unhealthy first, and is removed later. */
 export async function registerWithHeartbeats(
-  writer: Writer,
+  caller: Caller,
   key: InstanceKey,
   given: GivenInstance,
 ): Promise<void> {
-  await register(writer, key, (_, updated) => {
+  await register(caller, key, (_, updated) => {
     const declared = updated(declarationOf(given, registryLimits.ttlMsDefault));
     const { ttlMs, keepDownMs } = heartbeatLease(declared);
     return { declared: { ...declared, ttlMs }, session: null, health: { keepDownMs, checks: "" } };
@@ -81,18 +83,21 @@ function heartbeatLease(declared: Declaration): { readonly ttlMs: number; readon
   return { ttlMs, keepDownMs: Math.min(Math.max(ipDeleteTimeout - ttlMs, 0), ttlMsMax) };
 }
 
-/** A persistent instance has no heartbeats. Its lease is renewed each time that its port accepts a connection. */
+/** As in Nacos, a refused connection counts at once. */
+const portCheck = { kind: "tcp", ...probeDefaults, id: "tcp", intervalMs: 2_000, timeoutMs: 1_000 } as const;
+
+/** A persistent instance stays until it is deregistered, and is healthy while its port accepts connections. */
 export async function registerPersistent(
-  writer: Writer,
+  caller: Caller,
   key: InstanceKey,
   given: GivenInstance,
 ): Promise<void> {
-  // One check may fail, and a new leader needs time to begin.
-  const declared = declarationOf(given, 10_000);
-  const targets = [{ kind: "tcp", host: declared.host, port: declared.port }] as const;
-  const checks = JSON.stringify({ intervalMs: 2_000, timeoutMs: 1_000, targets } satisfies ChecksToRun);
-  const health: HealthRules = { keepDownMs: registryLimits.ttlMsMax, checks };
-  await register(writer, key, (_, updated) => ({ declared: updated(declared), session: null, health }));
+  caller.must("check", serviceResource(key));
+  const declared = declarationOf({ ...given, healthy: true }, registryLimits.ttlMsDefault);
+  // `healthy` is only the result until the first probe.
+  const initial = { status: given.healthy === false ? "critical" : "passing", output: "" } as const;
+  const monitoring = { checks: [{ definition: portCheck, initial }], hasLease: false, node: null };
+  await register(caller, key, (_, updated) => ({ declared: updated(declared), session: null, monitoring }));
 }
 
 /** Also finds an instance of another protocol, which has another id than its address. */
@@ -103,15 +108,14 @@ export function instanceAt(registry: RegistryView, key: InstanceKey): Instance |
 
 /** Keeps the owner, the lease and the rest of the registration. Resolves with false if there is no such instance. */
 export function update(
-  writer: Writer,
+  caller: Caller,
   key: InstanceKey,
   change: (earlier: Update) => Update,
   { endsDrain = false } = {},
 ): Promise<boolean> {
-  const { member, options } = writer;
-  return untilUncontested(writer, async () => {
-    if (member.registry.instance(key) === null) await awaitLatest(writer);
-    const instance = instanceAt(member.registry, key);
+  return untilUncontested(async () => {
+    if (caller.registry.instance(key) === null) await caller.read({ consistency: "linearizable" });
+    const instance = instanceAt(caller.registry, key);
     if (instance === null) return false;
     const before = instance.declared;
     const after = withUpdate(before, change(updateOf(before) ?? noUpdate));
@@ -130,65 +134,52 @@ export function update(
       ...(endsDrain && instance.drain !== null && { drained: false }),
     };
     const condition = { incarnation: null, ifRevision: instance.revision };
-    await submit(
-      { member, options },
-      { kind: "patch", ...key, id: instance.id, changes, ...condition, reason: "Nacos update" },
-    );
+    await caller.write({
+      kind: "patch",
+      ...key,
+      id: instance.id,
+      changes,
+      ...condition,
+      reason: "Nacos update",
+    });
     return true;
-  });
-}
-
-/** Resolves when this member has applied every write that was acknowledged before the call. */
-export function awaitLatest({ member, options }: Writer): Promise<void> {
-  return member.read({
-    consistency: "linearizable",
-    waitMs: options.timeoutMs,
-    minRevision: null,
-    maxStaleMs: null,
   });
 }
 
 /** Succeeds too if the instance is gone, or has another incarnation. */
 export async function deregister(
-  writer: Writer,
+  caller: Caller,
   key: InstanceKey,
   which: Pick<Deregister, "incarnation" | "isDisconnect">,
 ): Promise<void> {
   const { incarnation } = which;
-  const instance = writer.member.registry.instance(key);
+  const instance = caller.registry.instance(key);
   const isMeant = instance !== null && (incarnation === null || incarnation === instance.incarnation);
   const kept = isMeant ? updateOf(instance.declared) : null;
   // A full keyspace must not keep a dead instance listed.
-  if (kept !== null) await parkUpdate(writer, key, kept).catch(() => {});
-  const result = await writer.member.submit(
-    {
-      kind: "deregister",
-      ...key,
-      incarnation,
-      ...(isInForce("lastingDrains", writer.member.registry) && which),
-    },
-    writer.options,
-  );
+  if (kept !== null) await parkUpdate(caller, key, kept).catch(() => {});
+  const condition = isInForce("lastingDrains", caller.registry) ? which : { incarnation };
+  const result = await caller.attempt({ kind: "deregister", ...key, ...condition });
   if (!result.ok && result.code !== "not_registered" && result.code !== "superseded")
     throw new RollcallError(result.code, result.detail);
 }
 
 /** As in Nacos, only its own connection can remove an instance that a gRPC connection provides. */
-export async function deregisterUnlessConnected(writer: Writer, key: InstanceKey): Promise<void> {
+export async function deregisterUnlessConnected(caller: Caller, key: InstanceKey): Promise<void> {
   const isConnected = (): boolean => {
-    const instance = writer.member.registry.instance(key);
+    const instance = caller.registry.instance(key);
     return instance !== null && isOfConnection(instance);
   };
-  if (isConnected()) await awaitLatest(writer);
-  if (!isConnected()) await deregister(writer, key, { incarnation: null });
+  if (isConnected()) await caller.read({ consistency: "linearizable" });
+  if (!isConnected()) await deregister(caller, key, { incarnation: null });
 }
 
 /** Applies to the instance if it registers within a minute. */
-export async function parkUpdate(writer: Writer, key: InstanceKey, parked: Update): Promise<void> {
+export async function parkUpdate(caller: Caller, key: InstanceKey, parked: Update): Promise<void> {
   const id = `${keyRoots.nacos}update/${randomUUID()}`;
-  await submit(writer, { kind: "grantLease", id, ttlMs: parkedMs, atEnd: "delete", data: new Uint8Array() });
+  await caller.write({ kind: "grantLease", id, ttlMs: parkedMs, atEnd: "delete", data: new Uint8Array() });
   const success = [putRecord(parkedKeyName(key), parked, id)];
-  await submit(writer, { kind: "transaction", compare: [], success, failure: [] });
+  await caller.write({ kind: "transaction", compare: [], success, failure: [] });
 }
 
 function parkedKeyName({ namespace, service, id }: InstanceKey): string {
@@ -198,8 +189,8 @@ function parkedKeyName({ namespace, service, id }: InstanceKey): string {
 const contested: readonly ErrorCode[] = ["precondition_failed", "not_registered"];
 
 /** Repeats a conditional write that has met another change. This member has applied that change by then. */
-async function untilUncontested<Result>({ options }: Writer, write: () => Promise<Result>): Promise<Result> {
-  const endsAtMs = performance.now() + options.timeoutMs;
+async function untilUncontested<Result>(write: () => Promise<Result>): Promise<Result> {
+  const endsAtMs = performance.now() + timeouts.writeMsDefault;
   for (;;) {
     try {
       return await write();

@@ -11,25 +11,20 @@ import * as namespaces from "./http-namespaces.ts";
 import { serverInfoRoutes } from "./http-server-info.ts";
 import * as services from "./http-services.ts";
 
-const {
-  readKeys,
-  writeKeys,
-  readCluster: listEverything,
-  writeInstances: write,
-  keepInstances: keep,
-} = policies;
-const read = { ...policies.readService, scope: "services in body" } as const;
-const list = { ...policies.listServices, scope: "services in body" } as const;
+const { readService: read, listServices: list, writeInstance: write, keepInstance: keep } = policies;
+const { readConfigurations: readConfiguration, writeConfigurations: writeConfiguration } = policies;
+/** A namespace is listed for a token that may read some of its services or configurations. */
+const readNamespaces = { ...list, scope: "nothing" } as const;
 
 /** Version 1 tells the operations at one path apart by their parameters. */
-const readConfigurations: Handler = (call) => {
+const readVersion1: Handler = (call) => {
   const { parameters } = call;
   if (parameters.flag("export") === true || parameters.flag("exportV2") === true)
     return search.exportZip(call);
   if (parameters.text("search") !== "") return search.search(call);
   return parameters.text("show") === "all" ? search.details(call) : configurations.read(call);
 };
-const writeConfigurations: Handler = (call) =>
+const writeVersion1: Handler = (call) =>
   call.parameters.flag("import") === true ? search.importZip(call) : configurations.write(call);
 const readHistory: Handler = (call) =>
   call.parameters.text("search") === "" ? history.read(call) : history.list(call);
@@ -55,32 +50,32 @@ export const nacosRoutes: readonly Route[] = [
     route("PUT", `${version}/ns/service`, write, services.update),
     route("DELETE", `${version}/ns/service`, write, services.remove),
     route("GET", `${version}/ns/service/list`, list, services.list),
-    route("GET", `${version}/cs/history/previous`, readKeys, history.readNewest),
-    route("GET", `${version}/cs/history/configs`, readKeys, search.names),
+    route("GET", `${version}/cs/history/previous`, readConfiguration, history.readNewest),
+    route("GET", `${version}/cs/history/configs`, readConfiguration, search.names),
   ]),
   route("GET", "v1/ns/catalog/services", list, services.catalogServices),
   route("GET", "v1/ns/catalog/service", read, services.catalogService),
   route("GET", "v1/ns/catalog/instances", read, services.catalogInstances),
 
-  route("GET", "v1/cs/configs", readKeys, readConfigurations),
-  route("POST", "v1/cs/configs", writeKeys, writeConfigurations),
-  route("DELETE", "v1/cs/configs", writeKeys, configurations.erase),
-  route("POST", "v1/cs/configs/listener", readKeys, configurations.waitForChange),
-  route("GET", "v1/cs/history", readKeys, readHistory),
-  route("GET", "v2/cs/config", readKeys, configurations.read),
-  route("POST", "v2/cs/config", writeKeys, configurations.write),
-  route("DELETE", "v2/cs/config", writeKeys, configurations.erase),
-  route("GET", "v2/cs/config/searchDetail", readKeys, search.search),
-  route("GET", "v2/cs/history", readKeys, history.read),
-  route("GET", "v2/cs/history/list", readKeys, history.list),
-  route("GET", "v3/client/cs/config", readKeys, configurations.read),
+  route("GET", "v1/cs/configs", readConfiguration, readVersion1),
+  route("POST", "v1/cs/configs", writeConfiguration, writeVersion1),
+  route("DELETE", "v1/cs/configs", writeConfiguration, configurations.erase),
+  route("POST", "v1/cs/configs/listener", readConfiguration, configurations.waitForChange),
+  route("GET", "v1/cs/history", readConfiguration, readHistory),
+  route("GET", "v2/cs/config", readConfiguration, configurations.read),
+  route("POST", "v2/cs/config", writeConfiguration, configurations.write),
+  route("DELETE", "v2/cs/config", writeConfiguration, configurations.erase),
+  route("GET", "v2/cs/config/searchDetail", readConfiguration, search.search),
+  route("GET", "v2/cs/history", readConfiguration, history.read),
+  route("GET", "v2/cs/history/list", readConfiguration, history.list),
+  route("GET", "v3/client/cs/config", readConfiguration, configurations.read),
 
-  route("GET", "v1/console/namespaces", listEverything, namespaces.readAny),
-  route("GET", "v2/console/namespace", listEverything, namespaces.read),
-  route("GET", "v2/console/namespace/list", listEverything, namespaces.list),
+  route("GET", "v1/console/namespaces", readNamespaces, namespaces.readAny),
+  route("GET", "v2/console/namespace", readNamespaces, namespaces.read),
+  route("GET", "v2/console/namespace/list", readNamespaces, namespaces.list),
   ...["v1/console/namespaces", "v2/console/namespace"].flatMap((path) => [
-    route("POST", path, writeKeys, namespaces.create),
-    route("PUT", path, writeKeys, namespaces.update),
-    route("DELETE", path, writeKeys, namespaces.remove),
+    route("POST", path, writeConfiguration, namespaces.create),
+    route("PUT", path, writeConfiguration, namespaces.update),
+    route("DELETE", path, writeConfiguration, namespaces.remove),
   ]),
 ];

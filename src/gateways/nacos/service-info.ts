@@ -2,6 +2,8 @@
 
 import type { MachineView } from "../../machine/view.ts";
 import { hostOf, type Host } from "./instances.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { listTime } from "./list-clock.ts";
 import { groupedName, serviceOf, type Place } from "./names.ts";
 import { findServiceRecord } from "./services.ts";
 
@@ -51,6 +53,13 @@ export function serviceInfo({ service, clusters }: Wanted, selection: Selection,
 }
 
 export type ServiceInfo = ReturnType<typeof serviceInfo>;
+
+/** For a query. Throws `unavailable` instead of an empty list that may be wrong. */
+export function currentList(caller: Caller, wanted: Wanted): ServiceInfo {
+  const selection = selectHosts(caller.registry, wanted);
+  if (selection.hosts.length === 0) caller.confirmAbsence();
+  return serviceInfo(wanted, selection, listTime(caller.core));
+}
 
 /** How often Nacos 1 clients poll. It is half of Nacos' interval, because not all of them receive UDP pushes. */
 const cacheMillis = 5_000;

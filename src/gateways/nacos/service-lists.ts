@@ -1,146 +1,77 @@
-/** The lists of services that clients have subscribed to. Each is made once for all its subscribers. */
+/** The lists of services that clients have subscribed to. Each is built and encoded once for all its subscribers. */
 
-import { EventEmitter } from "node:events";
-import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import type { RunningMember } from "../../ports/server-state.ts";
+import { isDeepStrictEqual } from "node:util";
+import type { MachineView } from "../../machine/view.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
+import { Feeds, type Feed, type FeedSubscriber } from "../../serving/feeds.ts";
+import { onKeyChange } from "./key-changes.ts";
 import { listTime } from "./list-clock.ts";
-import { selectHosts, serviceInfo, type Selection, type ServiceInfo, type Wanted } from "./service-info.ts";
-import { serviceOf } from "./names.ts";
-import { answerOf, nextRequestId, payloadOf } from "./payload.ts";
-import type { Followed, Subscriber } from "./subscription.ts";
+import { registryPlace } from "./names.ts";
+import { notificationOf, type Notification } from "./pushes.ts";
+import { selectHosts, serviceInfo, type ServiceInfo, type Wanted } from "./service-info.ts";
+import { serviceKeyName } from "./services.ts";
 
-/** Changes within this time are sent together. */
-const gatherMs = 500;
+/** As in Nacos, changes within this time are sent together. */
+export const gatherMs = 500;
 
-/** A list is also checked this often without a change, which costs nothing. */
-const waitMs = 600_000;
-
-/** Other work gets its turn after this many messages. */
-const messagesPerTurn = 500;
-
-/** Clients that have connected again ignore the answer to their subscription, and wait for the first push. */
-const firstPushMs = 500;
-
-export class ServiceLists {
-  readonly #lists = new Map<string, ServiceList>();
-  readonly #reportBug: (error: unknown) => void;
-
-  constructor(reportBug: (error: unknown) => void) {
-    this.#reportBug = reportBug;
-  }
-
-  /** The caller subscribes at once, or the list is never updated. */
-  of(running: Pick<RunningMember, "member" | "hub">, wanted: Wanted): ServiceList {
-    const key = JSON.stringify([
-      wanted.namespace,
-      wanted.service.group,
-      wanted.service.name,
-      wanted.clusters,
-    ]);
-    const known = this.#lists.get(key);
-    if (known !== undefined) return known;
-    const list = new ServiceList(running, wanted, {
-      forget: () => this.#lists.delete(key),
-      reportBug: this.#reportBug,
-    });
-    this.#lists.set(key, list);
-    return list;
-  }
-}
-
-interface Owner {
-  forget(): void;
-  reportBug(error: unknown): void;
-}
-
-export class ServiceList implements Followed {
-  readonly #running: Pick<RunningMember, "member" | "hub">;
-  readonly #wanted: Wanted;
-  readonly #owner: Owner;
-  readonly #subscribers = new Set<Subscriber>();
-  /** Emits `close` when nobody is subscribed any more. */
-  readonly #life = new EventEmitter();
-  /** As JSON, to see whether it has changed. */
-  #hosts = "";
+/** One state of a list. */
+export class ServiceList {
+  readonly #core: Core;
   #info: ServiceInfo;
-  #messages = { requestId: "", notification: payloadOf("", {}), answer: payloadOf("", {}) };
+  #notification: Notification | null = null;
 
-  constructor(running: Pick<RunningMember, "member" | "hub">, wanted: Wanted, owner: Owner) {
-    this.#running = running;
-    this.#wanted = wanted;
-    this.#owner = owner;
-    this.#info = serviceInfo(wanted, { hosts: [], reachProtectionThreshold: false }, 0);
-    this.#update();
+  constructor(core: Core, info: ServiceInfo) {
+    this.#core = core;
+    this.#info = info;
   }
 
-  /** Another object after each change. */
   get info(): ServiceInfo {
     return this.#info;
   }
 
-  /** `answer`: to a subscription. */
-  get messages() {
-    return this.#messages;
+  get notification(): Notification {
+    this.#notification ??= notificationOf("NotifySubscriberRequest", {
+      serviceInfo: this.#info,
+      module: "naming",
+    });
+    return this.#notification;
   }
 
-  subscribe(subscriber: Subscriber): void {
-    // A client that comes from another member only takes what is newer than the list that it has from there.
-    if (listTime(this.#running.member) - this.#info.lastRefTime > firstPushMs) this.#make(this.#info);
-    this.#subscribers.add(subscriber);
-    subscriber.pushLater(firstPushMs);
-    if (this.#subscribers.size === 1) void this.#follow();
+  /** For a client that comes from another member: it takes only a list that is newer than the one from there. */
+  renewTime(): void {
+    const lastRefTime = listTime(this.#core);
+    if (lastRefTime <= this.#info.lastRefTime) return;
+    this.#info = { ...this.#info, lastRefTime };
+    this.#notification = null;
+  }
+}
+
+export class ServiceLists {
+  readonly #core: Core;
+  readonly #feeds: Feeds<ServiceList>;
+
+  constructor(core: Core) {
+    this.#core = core;
+    this.#feeds = new Feeds(core);
   }
 
-  unsubscribe(subscriber: Subscriber): void {
-    if (!this.#subscribers.delete(subscriber) || this.#subscribers.size > 0) return;
-    this.#owner.forget();
-    this.#life.emit("close");
-  }
-
-  async #follow(): Promise<void> {
-    const { hub } = this.#running;
-    const { namespace, service } = this.#wanted;
-    while (this.#subscribers.size > 0 && !hub.isStopped) {
-      const changed = hub.nextChange([{ namespace, service: serviceOf(service) }], waitMs, this.#life);
-      try {
-        if (this.#update()) await this.#push();
-      } catch (error) {
-        // The subscribers keep the list that they have until the next change.
-        this.#owner.reportBug(error);
+  /** Throws `forbidden` unless the token covers the service. */
+  subscribe(caller: Caller, wanted: Wanted, subscriber: FeedSubscriber<ServiceList>): Feed<ServiceList> {
+    let stopListening: (() => void) | undefined;
+    const read = (registry: MachineView, before: ServiceList | null): ServiceList => {
+      const selection = selectHosts(registry, wanted);
+      if (before === null) {
+        // The protection threshold is in this key.
+        stopListening = onKeyChange(this.#core, serviceKeyName(wanted), () => feed.refresh());
+      } else {
+        const { hosts, reachProtectionThreshold } = before.info;
+        if (isDeepStrictEqual(selection, { hosts, reachProtectionThreshold })) return before;
       }
-      await Promise.all([changed, sleep(gatherMs, null, { ref: false })]);
-    }
-  }
-
-  async #push(): Promise<void> {
-    let pushed = 0;
-    for (const subscriber of this.#subscribers) {
-      subscriber.push();
-      pushed += 1;
-      if (pushed % messagesPerTurn === 0) await nextTurn();
-    }
-  }
-
-  /** Returns whether it has changed. */
-  #update(): boolean {
-    const hosts = selectHosts(this.#running.member.registry, this.#wanted);
-    const text = JSON.stringify(hosts);
-    if (text === this.#hosts) return false;
-    this.#hosts = text;
-    this.#make(hosts);
-    return true;
-  }
-
-  #make({ hosts, reachProtectionThreshold }: Selection): void {
-    const madeAt = Math.max(listTime(this.#running.member), this.#info.lastRefTime + 1);
-    const info = serviceInfo(this.#wanted, { hosts, reachProtectionThreshold }, madeAt);
-    const requestId = nextRequestId();
-    const pushed = { headers: {}, requestId, serviceInfo: info, module: "naming" };
-    this.#info = info;
-    this.#messages = {
-      requestId,
-      notification: payloadOf("NotifySubscriberRequest", pushed),
-      answer: answerOf("SubscribeServiceResponse", { serviceInfo: info }),
+      const time = Math.max(listTime(this.#core), (before?.info.lastRefTime ?? 0) + 1);
+      return new ServiceList(this.#core, serviceInfo(wanted, selection, time));
     };
+    const topic = { ...registryPlace(wanted), variant: wanted.clusters, gatherMs, read };
+    const feed = this.#feeds.subscribe(caller, { ...topic, close: () => stopListening?.() }, subscriber);
+    return feed;
   }
 }

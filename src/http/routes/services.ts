@@ -1,6 +1,7 @@
 /** Lists of services and namespaces, in pages; and the removal of a service. */
 
-import { isServiceName, serviceNameChars } from "../../lib/names.ts";
+import { configurationCounts } from "../../keyspace/configuration-keys.ts";
+import { compareText, isServiceName, serviceNameChars } from "../../lib/names.ts";
 import { json } from "../../ports/answer.ts";
 import { read, write, type Endpoint } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
@@ -68,12 +69,17 @@ export const listNamespaces: Endpoint = read({
   id: "listNamespaces",
   policy: policies.listServices,
   path: "/v1/namespaces",
-  summary: "The namespaces, sorted by name.",
+  summary: "The namespaces that have services or configurations, sorted by name.",
   query: pageParameters,
   answers: [{ status: 200, description: "One page.", schema: answers.namespaces }],
   handle: ({ caller, query: { limit, cursor } }) => {
     const after = nameIn(cursor);
-    const rows = caller.registry.namespaces().filter(({ name }) => after === null || name > after);
+    const withServices = caller.registry.namespaces();
+    const others = new Set(configurationCounts(caller.registry).keys());
+    for (const { name } of withServices) others.delete(name);
+    const rows = [...withServices, ...[...others].map((name) => ({ name, services: 0, instances: 0 }))]
+      .filter(({ name }) => after === null || name > after)
+      .sort((left, right) => compareText(left.name, right.name));
     return json(200, pageOf("namespaces", rows, limit));
   },
 });
