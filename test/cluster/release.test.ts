@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type * as Client from "../../src/client/registry.ts";
 import { mustStillWork, readAll, storeOneOfEach, type Addresses } from "../release/contents.ts";
-import { unpackFirstRelease, type Release } from "../release/first-release.ts";
+import { releases, unpackRelease, type Release } from "../release/releases.ts";
 import { Load } from "../release/load.ts";
 import { steadyLeader, TestCluster, type Answer, type ClusterSettings } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";
@@ -22,7 +22,7 @@ const today = {
 
 let first: Release;
 beforeAll(async () => {
-  first = await unpackFirstRelease();
+  first = await unpackRelease(releases.first);
 }, 300_000);
 afterAll(() => first.remove());
 

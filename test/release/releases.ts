@@ -1,5 +1,5 @@
 /**
- * The first release, from the history of the repository, with the dependencies of its own lock file. So its
+ * An earlier release, from the history of the repository, with the dependencies of its own lock file. So its
  * members, its command line and its client library run beside those of today.
  */
 
@@ -10,7 +10,10 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-const firstRelease = "4a5cbc3710f4899692347c624acd9b4326123066";
+export const releases = {
+  first: "4a5cbc3710f4899692347c624acd9b4326123066",
+  last: "e047a1e8361c1fa1f2841d5362660d441202cd72",
+} as const;
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -23,19 +26,19 @@ export interface Release {
 }
 
 /** Needs git and npm, and takes some seconds. */
-export async function unpackFirstRelease(): Promise<Release> {
-  const folder = mkdtempSync(join(tmpdir(), "rollcall-first-release-"));
+export async function unpackRelease(commit: string): Promise<Release> {
+  const folder = mkdtempSync(join(tmpdir(), "rollcall-release-"));
   const run = (command: string, cwd: string): Promise<unknown> =>
     promisify(execFile)("bash", ["-c", `set -o pipefail; ${command}`], { cwd });
   // In a container the checkout may belong to another user.
   const git = "git -c safe.directory='*'";
-  await run(`${git} cat-file -e ${firstRelease}`, root).catch(() => {
+  await run(`${git} cat-file -e ${commit}`, root).catch(() => {
     throw new Error(
-      `the history of this clone ends before the first release; run \`git fetch --unshallow\` (${firstRelease})`,
+      `the history of this clone ends before this release; run \`git fetch --unshallow\` (${commit})`,
     );
   });
   await run(
-    `${git} archive ${firstRelease} package.json package-lock.json scripts/node src | tar x -C ${folder}`,
+    `${git} archive ${commit} package.json package-lock.json scripts/node src | tar x -C ${folder}`,
     root,
   );
   await run(
