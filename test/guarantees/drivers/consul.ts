@@ -1,0 +1,62 @@
+import { onTestFinished } from "vitest";
+import { host, type Driver, type Endpoint, type Provider, type Subscriber } from "../driver.ts";
+
+/** Only a key may be missing. */
+async function ask({ ports, token }: Endpoint, path: string, init: RequestInit = {}): Promise<Response> {
+  const headers = { "X-Consul-Token": token };
+  const response = await fetch(`http://127.0.0.1:${ports[0]}/v1/${path}`, { headers, ...init });
+  if (response.ok || (response.status === 404 && path.startsWith("kv/"))) return response;
+  throw new Error(await response.text());
+}
+
+async function portsIn(response: Response): Promise<number[]> {
+  const entries = (await response.json()) as readonly { readonly Service: { readonly Port: number } }[];
+  return entries.map(({ Service }) => Service.Port);
+}
+
+async function provide(at: Endpoint, Name: string, Port: number): Promise<Provider> {
+  const service = { ID: `${Name}-p${Port}`, Name, Address: host, Port, Check: { TTL: "10m" } };
+  const register = async (): Promise<void> => {
+    await ask(at, "agent/service/register", { method: "PUT", body: JSON.stringify(service) });
+    await ask(at, `agent/check/pass/service:${service.ID}`, { method: "PUT" });
+  };
+  await register();
+  return { reconnect: register };
+}
+
+async function subscribe(at: Endpoint, service: string): Promise<Subscriber> {
+  const stop = new AbortController();
+  onTestFinished(() => stop.abort());
+  const state = { index: "0", notices: 0, ports: [] as number[] };
+  const poll = async (): Promise<void> => {
+    const response = await ask(at, `health/service/${service}?passing&index=${state.index}`, {
+      signal: stop.signal,
+    });
+    state.notices += 1;
+    state.index = response.headers.get("X-Consul-Index") ?? "0";
+    state.ports = await portsIn(response);
+  };
+  await poll();
+  const follow = async (): Promise<never> => {
+    for (;;) await poll();
+  };
+  return { notices: () => state.notices, ports: () => state.ports, ended: follow().catch(() => {}) };
+}
+
+export const drivers: readonly Driver[] = [
+  {
+    title: "Consul",
+    // Without `stale` a read needs a leader, as in Consul.
+    list: async (at, service) => portsIn(await ask(at, `health/service/${service}?passing&stale`)),
+    provide,
+    subscribe,
+    store: {
+      put: async (at, name, body) => void (await ask(at, `kv/${name}`, { method: "PUT", body })),
+      get: async (at, name) => {
+        const response = await ask(at, `kv/${name}?raw&stale`);
+        return response.ok ? response.text() : null;
+      },
+    },
+    exceptions: {},
+  },
+];
