@@ -12,7 +12,7 @@ import { keyspaceLimits } from "../../src/keyspace/limits.ts";
 import { serve, serveNothing, type Served, type ServeOptions } from "../http/harness.ts";
 import { transaction } from "../keyspace/keys.ts";
 import { aKey } from "../support/commands.ts";
-import { LocalMember } from "../support/local-member.ts";
+import { localCore } from "../support/local-core.ts";
 import { restart, restLong } from "../support/long-rest.ts";
 import { flags, writeCreate, ZooKeeperClient } from "../support/zookeeper-client.ts";
 
@@ -95,20 +95,20 @@ test("a session that is continued at another member writes nothing more over its
 });
 
 test("sessions that are continued together are one event, and each connection has a number of its own", async () => {
-  const member = new LocalMember();
+  const { core, member } = localCore();
   const sessions = Array.from({ length: 100 }, (_, i) => sessionName(BigInt(i)));
   for (const id of sessions.slice(1))
     member.commit({ kind: "grantLease", id, ttlMs: 9_000, atEnd: "delete", data: new Uint8Array() });
   const { revision } = member.registry;
   const connections = [...sessions.slice(1), ...sessions.slice(1, 3)];
-  const numbers = await Promise.all(connections.map((session) => continueSession(member, session)));
+  const numbers = await Promise.all(connections.map((session) => continueSession(core, session)));
   expect([numbers.slice(0, 3), numbers.slice(-2)]).toEqual([
     [1, 1, 1],
     [2, 2],
   ]);
   expect(member.registry.revision).toBeLessThan(revision + 5);
   // One that has ended does not harm the others.
-  const mixed = sessions.slice(0, 4).map((session) => continueSession(member, session));
+  const mixed = sessions.slice(0, 4).map((session) => continueSession(core, session));
   expect((await Promise.allSettled(mixed)).map(({ status }) => status)).toEqual([
     "rejected",
     "fulfilled",
@@ -150,22 +150,22 @@ test("a session and its watches that were idle for longer than any time limit co
 });
 
 test("a container goes after its last child, and not before its first", async () => {
-  const { client, member } = await serveZooKeeper();
+  const { client, core } = await serveZooKeeper();
   await client.create("/locks", "", flags.container);
   await client.create("/locks/a", "", flags.container);
-  await removeEmptyContainers(member);
+  await removeEmptyContainers(core.own);
   await client.create("/locks/a/1");
-  await removeEmptyContainers(member);
+  await removeEmptyContainers(core.own);
   expect(await client.children("/locks/a")).toEqual(["1"]);
   await client.delete("/locks/a/1");
-  await removeEmptyContainers(member);
+  await removeEmptyContainers(core.own);
   expect(await client.children("/locks")).toEqual([]);
-  await removeEmptyContainers(member);
+  await removeEmptyContainers(core.own);
   expect(await client.children("/")).toEqual(["zookeeper"]);
   // What has the same name later is no container.
   for (const path of ["/locks", "/locks/a"]) await client.create(path);
   await client.delete("/locks/a");
-  await removeEmptyContainers(member);
+  await removeEmptyContainers(core.own);
   expect(await client.children("/")).toEqual(["locks", "zookeeper"]);
 });
 
@@ -368,16 +368,17 @@ test("a drained provider is no child for consumers, and its own session still fi
 test("with tokens, a client names one as its password", async () => {
   const sha256 = createHash("sha256").update("secret").digest();
   const reader = { name: "reader", sha256, rights: ["read"], namespace: null, servicePrefix: null } as const;
-  const { client } = await serveZooKeeper({ tokens: [reader] });
+  const { client, zooKeeperPort } = await serveZooKeeper({ tokens: [reader] });
   await expect(client.children("/")).rejects.toThrow("noAuth");
   await client.ask("ping");
-  const authenticate = (token: string) =>
-    client.ask("auth", (request) => request.int(0).text("digest").text(`me:${token}`));
+  const authenticate = (token: string, one = client) =>
+    one.ask("auth", (request) => request.int(0).text("digest").text(`me:${token}`));
   await authenticate("secret");
   expect(await client.children("/")).toEqual(["zookeeper"]);
   await expect(client.create("/a")).rejects.toThrow("noAuth");
-  await expect(authenticate("wrong")).rejects.toThrow("authFailed");
-  await client.closed();
+  const other = await new ZooKeeperClient(zooKeeperPort).start();
+  await expect(authenticate("wrong", other)).rejects.toThrow("authFailed");
+  await other.closed();
 });
 
 test("a request that makes no sense ends its connection, and harms nobody else", async () => {

@@ -1,6 +1,5 @@
 /** A client of ZooKeeper that sends one request at a time, for tests. */
 
-import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { zooKeeperErrors } from "../../src/gateways/zookeeper/errors.ts";
 import { JuteReader, JuteWriter } from "../../src/lib/jute.ts";
@@ -48,7 +47,7 @@ export class ZooKeeperClient {
       this.#arrived = Buffer.concat([this.#arrived, chunk]);
       while (this.#arrived.length >= 4 && this.#arrived.length >= 4 + this.#arrived.readInt32BE()) {
         const end = 4 + this.#arrived.readInt32BE();
-        this.#frames.push(this.#arrived.subarray(4, end));
+        this.#take(this.#arrived.subarray(4, end));
         this.#arrived = this.#arrived.subarray(end);
       }
       this.#socket.emit("frame");
@@ -75,18 +74,22 @@ export class ZooKeeperClient {
     this.#number += 1;
     const head = new JuteWriter().int(this.#number).int(operations[operation]);
     this.#socket.write(write(head).frame());
-    for (;;) {
-      const answer = new JuteReader(await this.#next());
-      const [number, revision, error] = [answer.int(), answer.long(), answer.int()];
-      if (number === -1) {
-        const [event] = [answer.int(), answer.int()];
-        this.events.push(`${eventNames[event]} ${answer.text()}`);
-        continue;
-      }
-      this.seen = revision;
-      if (error !== 0) throw new Error(errorNames.get(error) ?? `error ${error}`);
-      return answer;
-    }
+    const answer = new JuteReader(await this.#next());
+    const [, revision, error] = [answer.int(), answer.long(), answer.int()];
+    this.seen = revision;
+    if (error !== 0) throw new Error(errorNames.get(error) ?? `error ${error}`);
+    return answer;
+  }
+
+  /** `credentials`: `USER:PASSWORD`. */
+  async authenticate(credentials: string): Promise<this> {
+    await this.ask("auth", (request) => request.int(0).text("digest").text(credentials));
+    return this;
+  }
+
+  /** Resolves when there have been this many events. Rejects if the connection ends first. */
+  untilEvents(count: number): Promise<void> {
+    return this.#until(() => this.events.length >= count);
   }
 
   async create(path: string, data = "", flag: number = flags.persistent): Promise<string> {
@@ -119,15 +122,26 @@ export class ZooKeeperClient {
   }
 
   async closed(): Promise<void> {
-    if (!this.#socket.destroyed) await once(this.#socket, "close");
+    if (!this.#socket.destroyed) await new Promise((resolve) => this.#socket.once("close", resolve));
+  }
+
+  #take(frame: Buffer): void {
+    const reader = new JuteReader(frame);
+    if (reader.int() !== -1) return void this.#frames.push(frame);
+    const [, , event] = [reader.long(), reader.int(), reader.int(), reader.int()];
+    this.events.push(`${eventNames[event]} ${reader.text()}`);
   }
 
   async #next(): Promise<Buffer> {
-    while (this.#frames.length === 0) {
-      if (this.#socket.destroyed) throw new Error("disconnected");
-      await Promise.race([once(this.#socket, "frame"), this.closed()]);
-    }
+    await this.#until(() => this.#frames.length > 0);
     return this.#frames.shift()!;
+  }
+
+  async #until(isMet: () => boolean): Promise<void> {
+    while (!isMet()) {
+      if (this.#socket.destroyed) throw new Error("disconnected");
+      await Promise.race([new Promise((resolve) => this.#socket.once("frame", resolve)), this.closed()]);
+    }
   }
 }
 

@@ -140,7 +140,11 @@ export class Responder {
 
   constructor(stream: ServerHttp2Stream) {
     this.stream = stream;
-    stream.once("wantTrailers", () => stream.sendTrailers(this.#trailers));
+    stream.once("wantTrailers", () => {
+      stream.sendTrailers(this.#trailers);
+      // The call is over, even if the client would send more. Node sends the trailers in the next turn.
+      if (!stream.readableEnded) setImmediate(() => stream.close(constants.NGHTTP2_NO_ERROR));
+    });
   }
 
   /** Does nothing if the call has ended. */
@@ -165,7 +169,6 @@ export class Responder {
     };
     this.#respond();
     stream.end();
-    // The stream closes when the client has ended its side too.
     stream.setTimeout(lastReadMs, () => stream.close(constants.NGHTTP2_CANCEL));
   }
 

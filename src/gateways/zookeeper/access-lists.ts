@@ -1,14 +1,14 @@
 /**
- * ZooKeeper's access lists: who may do what with a node.
+ * ZooKeeper's ACLs: who may do what with a node.
  * https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#sc_ZooKeeperAccessControl
  *
- * Where clients need a token, the token decides. Then every node is open to all of them, whatever its list says.
- * So a token can be replaced without locking anybody out.
+ * With tokens, a request needs both: the grant of its token, and the permission in the ACL.
  */
 
 import { createHash } from "node:crypto";
 import { BlockList, isIP } from "node:net";
 import type { MachineView } from "../../machine/view.ts";
+import { lastingName } from "../../serving/lease-owners.ts";
 import { ZooKeeperError } from "./errors.ts";
 import { JuteReader, type JuteWriter } from "../../lib/jute.ts";
 import { accessListName, nodeName } from "./tree.ts";
@@ -26,10 +26,18 @@ export interface Entry extends Identity {
   readonly permissions: number;
 }
 
-/** The identities of a client. Null: it has a token of the cluster. */
-export type Identities = readonly Identity[] | null;
+/** Who a client is. */
+export interface Identities {
+  readonly all: readonly Identity[];
+  /** Those that the scheme `auth` stands for. */
+  readonly creator: readonly Identity[];
+  /** Like ZooKeeper's super user, an operator passes every ACL. */
+  readonly isSuper: boolean;
+}
 
-const open: readonly Entry[] = [{ permissions: permissions.all, scheme: "world", id: "anyone" }];
+export const anyone: Identity = { scheme: "world", id: "anyone" };
+
+const open: readonly Entry[] = [{ permissions: permissions.all, ...anyone }];
 
 /** `credentials`: `USER:PASSWORD`. */
 export function digestIdentity(credentials: string): Identity {
@@ -45,25 +53,37 @@ export function writeAccessList(writer: JuteWriter, list: readonly Entry[]): Jut
   return writer.list(list, (entry) => writer.int(entry.permissions).text(entry.scheme).text(entry.id));
 }
 
-/** The list that a node gets if a client asks for this one. Throws `invalidAcl`. */
-export function resolved(list: readonly Entry[], identities: Identities): readonly Entry[] {
-  const known = identities ?? [digestIdentity("")];
-  const entries = list.flatMap((entry) => {
-    // `auth` stands for the client's own identities.
-    if (entry.scheme !== "auth") return isValid(entry) ? [entry] : [];
-    return known.filter(({ scheme }) => scheme === "digest").map((identity) => ({ ...entry, ...identity }));
-  });
-  if (entries.length < Math.max(1, list.length)) throw new ZooKeeperError("invalidAcl");
-  return identities === null || isOpen(entries) ? open : entries;
+/** The identity of a token. Unlike the digest of its secret, it stays when the token is rotated. */
+export function tokenIdentity(name: string): Identity {
+  return { scheme: "token", id: lastingName(name) };
 }
 
-export function isOpen([first]: readonly Entry[]): boolean {
-  return first?.scheme === "world" && first.permissions === permissions.all;
+/**
+ * As soon as it has a password, Dubbo gives all its nodes the ACL `auth`, also those that all applications share. Each
+ * application has its own token, so the grants alone decide there.
+ */
+const sharedByDubbo = /^\/(dubbo|services)(\/|$)/;
+
+/** The list that a node gets if a client asks for this one. Throws `invalidAcl`. */
+export function resolved(list: readonly Entry[], path: string, { creator }: Identities): readonly Entry[] {
+  const entries = list.flatMap((entry) => {
+    if (entry.scheme !== "auth") return isValid(entry) ? [entry] : [];
+    const isShared = creator[0]?.scheme === "token" && sharedByDubbo.test(path);
+    return (isShared ? [anyone] : creator).map((identity) => ({ ...entry, ...identity }));
+  });
+  if (entries.length < Math.max(1, list.length)) throw new ZooKeeperError("invalidAcl");
+  return entries;
+}
+
+/** The list of a node that has none stored. */
+export function isOpen([first, ...others]: readonly Entry[]): boolean {
+  return others.length === 0 && first?.scheme === "world" && first.permissions === permissions.all;
 }
 
 function isValid({ scheme, id }: Entry): boolean {
   if (scheme === "world") return id === "anyone";
   if (scheme === "digest") return id.split(":").length === 2;
+  if (scheme === "token") return id !== "";
   return scheme === "ip" && networkOf(id) !== null;
 }
 
@@ -81,25 +101,24 @@ function networkOf(id: string): BlockList | null {
 
 function accessListOf(registry: MachineView, path: string): readonly Entry[] {
   const stored = registry.key(accessListName(path));
-  const node = registry.key(nodeName(path));
+  if (stored === null) return open;
   // A list that is older than the node belonged to an earlier node at this path.
-  if (stored === null || stored.modRevision < (node?.createRevision ?? 0)) return open;
+  if (stored.modRevision < (registry.key(nodeName(path))?.createRevision ?? 0)) return open;
   return readAccessList(new JuteReader(Buffer.from(stored.value)));
 }
 
-/** Throws `noAuth` unless the client has one of these permissions. */
-export function checkPermission(
+/** Whether the client has one of these permissions. */
+export function hasPermission(
   registry: MachineView,
   path: string,
   wanted: number,
   identities: Identities,
-): void {
-  if (!isPermitted(accessListOf(registry, path), wanted, identities)) throw new ZooKeeperError("noAuth");
+): boolean {
+  return isPermitted(accessListOf(registry, path), wanted, identities);
 }
 
-function isPermitted(list: readonly Entry[], wanted: number, identities: Identities): boolean {
-  if (identities === null) return true;
-  return list.some((entry) => (entry.permissions & wanted) !== 0 && isFor(entry, identities));
+function isPermitted(list: readonly Entry[], wanted: number, { all, isSuper }: Identities): boolean {
+  return isSuper || list.some((entry) => (entry.permissions & wanted) !== 0 && isFor(entry, all));
 }
 
 /** The list as the client may see it: hashes of passwords are for those who may change it. */

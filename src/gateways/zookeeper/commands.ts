@@ -1,12 +1,12 @@
 /**
- * ZooKeeper's commands of four letters, which monitors send instead of a request.
+ * ZooKeeper's four-letter commands, which monitors send instead of a request.
  * https://zookeeper.apache.org/doc/current/zookeeperAdmin.html#sc_4lw
  */
 
 import { hostname } from "node:os";
 import { keyRoots } from "../../keyspace/model.ts";
 import type { MachineView } from "../../machine/view.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
+import type { MemberFacts } from "../../serving/member.ts";
 import { descendantCount, ephemeralsOf, sessionLimits } from "./tree.ts";
 
 /** The release of ZooKeeper whose protocol this is. Clients look at it before they use newer requests. */
@@ -33,7 +33,8 @@ export class Figures {
 }
 
 export interface ServerFacts {
-  readonly member: RegistryMember;
+  readonly member: MemberFacts;
+  readonly registry: MachineView;
   readonly figures: Figures;
   readonly connections: number;
   readonly watches: number;
@@ -68,7 +69,7 @@ export async function answerCommand(command: string, asked: ServerFacts): Promis
 
 const notServing = "This ZooKeeper instance is not currently serving requests\n";
 
-async function stateOf({ member, figures, connections }: ServerFacts) {
+async function stateOf({ member, registry, figures, connections }: ServerFacts) {
   const { received, sent, minMs, averageMs, maxMs } = figures;
   return {
     "Zookeeper version": version,
@@ -77,14 +78,13 @@ async function stateOf({ member, figures, connections }: ServerFacts) {
     Sent: sent,
     Connections: connections,
     Outstanding: received - sent,
-    Zxid: `0x${member.registry.revision.toString(16)}`,
+    Zxid: `0x${registry.revision.toString(16)}`,
     Mode: await modeOf(member),
-    "Node count": nodeCount(member.registry),
+    "Node count": nodeCount(registry),
   };
 }
 
-async function measurementsOf({ member, figures, connections, watches }: ServerFacts) {
-  const { registry } = member;
+async function measurementsOf({ member, registry, figures, connections, watches }: ServerFacts) {
   const sessions = registry.leases(keyRoots.zookeeper);
   return {
     zk_version: version,
@@ -104,7 +104,7 @@ async function measurementsOf({ member, figures, connections, watches }: ServerF
   };
 }
 
-async function modeOf(member: RegistryMember): Promise<string> {
+async function modeOf(member: MemberFacts): Promise<string> {
   const { voters } = (await member.cluster()).raft.membership;
   if (!voters.includes(member.id)) return "observer";
   if (voters.length === 1) return "standalone";

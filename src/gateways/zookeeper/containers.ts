@@ -4,19 +4,16 @@
  */
 
 import type { Comparison, KeyRange } from "../../keyspace/model.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
+import type { Caller } from "../../serving/contract.ts";
 import { childrenOf, containerName, createdName, pathOf, removalOf } from "./tree.ts";
 
 const containers: KeyRange = { name: containerName("/"), end: containerName("0") };
 
-const options = { timeoutMs: 5_000, idempotencyKey: null, by: null };
-
 /**
- * Removes containers that have had children, and have none left. Any member may do this, even several at the same
- * time.
+ * Removes containers that have had children, and have none left. Several members may do this at the same time.
  */
-export async function removeEmptyContainers(member: RegistryMember): Promise<void> {
-  const { registry } = member;
+export async function removeEmptyContainers(own: Caller): Promise<void> {
+  const { registry } = own;
   for (const { name } of registry.keys(containers)?.keys ?? []) {
     const path = pathOf(name);
     const hadChildren = registry.key(createdName(path)) !== null;
@@ -25,6 +22,6 @@ export async function removeEmptyContainers(member: RegistryMember): Promise<voi
       { name: createdName(path), target: "version", is: ">", value: 0 },
       { ...childrenOf(path), target: "version", is: "=", value: 0 },
     ];
-    await member.submit({ kind: "transaction", compare, success: removalOf(path), failure: [] }, options);
+    await own.write({ kind: "transaction", compare, success: removalOf(path), failure: [] });
   }
 }

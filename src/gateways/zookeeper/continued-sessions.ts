@@ -4,38 +4,30 @@
  * continue.
  */
 
-import { timeouts } from "../../serving/timeouts.ts";
-import { submit } from "../../serving/submit.ts";
-import type { RegistryMember } from "../../replica/registry-member.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
 import { resumedName } from "./tree.ts";
 
 /** The most sessions of one write. */
 const togetherMax = 1_000;
 
-const options = { timeoutMs: timeouts.writeMsDefault, idempotencyKey: null, by: null };
-
-const ofMembers = new WeakMap<RegistryMember, ContinuedSessions>();
-
 /**
  * Resolves with how often the session has been continued, which is another number for each connection. Rejects with a
  * RollcallError.
  */
-export function continueSession(member: RegistryMember, session: string): Promise<number> {
-  const known = ofMembers.get(member) ?? new ContinuedSessions(member);
-  ofMembers.set(member, known);
-  return known.add(session);
+export function continueSession(core: Core, session: string): Promise<number> {
+  return core.shared(ContinuedSessions).add(session);
 }
 
 type Continued = readonly [session: string, number: PromiseWithResolvers<number>];
 
 class ContinuedSessions {
-  readonly #member: RegistryMember;
+  readonly #own: Caller;
   /** For the next write. One is under way. */
   readonly #waiting = new Map<string, PromiseWithResolvers<number>>();
   #isWriting = false;
 
-  constructor(member: RegistryMember) {
-    this.#member = member;
+  constructor(core: Core) {
+    this.#own = core.own;
   }
 
   async add(session: string): Promise<number> {
@@ -64,7 +56,7 @@ class ContinuedSessions {
     );
     const command = { kind: "transaction", compare: [], success, failure: [] } as const;
     try {
-      const { results } = await submit({ member: this.#member, options }, command);
+      const { results } = await this.#own.write(command);
       for (const [i, result] of results.entries())
         together[i]?.[1].resolve(result.kind === "put" ? result.key.version : 0);
     } catch (error) {

@@ -4,6 +4,8 @@
  */
 
 import { RollcallError, type ErrorCode } from "../../lib/errors.ts";
+import { JuteError } from "../../lib/jute.ts";
+import { problemKinds } from "../../ports/problem.ts";
 
 export const zooKeeperErrors = {
   runtimeInconsistency: -2,
@@ -53,4 +55,25 @@ export function toZooKeeperError(thrown: unknown): ZooKeeperError | null {
   if (thrown instanceof ZooKeeperError) return thrown;
   const name = thrown instanceof RollcallError ? names[thrown.code] : undefined;
   return name === undefined ? null : new ZooKeeperError(name);
+}
+
+const httpStatuses: Partial<Record<ZooKeeperErrorName, number>> = {
+  authFailed: 401,
+  noAuth: 403,
+  noNode: 404,
+  noWatcher: 404,
+  badVersion: 409,
+  nodeExists: 409,
+  notEmpty: 409,
+  sessionExpired: 410,
+  unimplemented: 501,
+  quotaExceeded: 507,
+};
+
+/** The nearest HTTP status, for metrics. */
+export function httpStatusOf(thrown: unknown): number {
+  const known = toZooKeeperError(thrown);
+  if (known !== null) return httpStatuses[known.name] ?? 400;
+  if (thrown instanceof RollcallError) return problemKinds[thrown.code].status;
+  return thrown instanceof JuteError ? 400 : 500;
 }

@@ -1,27 +1,23 @@
 /** Several requests in one: either writes, all of which take effect or none, or reads, each with its own result. */
 
 import type { OperationResult } from "../../keyspace/model.ts";
-import type { RegistryMember, WriteOptions } from "../../replica/registry-member.ts";
-import { ZooKeeperError, zooKeeperErrors } from "./errors.ts";
+import type { Client } from "./client.ts";
+import { toZooKeeperError, zooKeeperErrors } from "./errors.ts";
 import { JuteWriter, type JuteReader } from "../../lib/jute.ts";
 import { operations } from "./operations.ts";
 import { answerRead, type Reader } from "./reads.ts";
-import { carryOut, readWrite, WriteFailed, type Write, type Writer } from "./writes.ts";
+import { carryOut, readWrite, WriteFailed, type Write } from "./writes.ts";
 
-export async function writeTogether(
-  call: { readonly member: RegistryMember; readonly options: WriteOptions },
-  request: JuteReader,
-  by: Writer,
-  answer: JuteWriter,
-): Promise<void> {
+export async function writeTogether(by: Client, request: JuteReader, answer: JuteWriter): Promise<void> {
   const writes: Write[] = [];
   let count = 0;
   let failed: WriteFailed | null = null;
   for (const operation of operationsIn(request)) {
     try {
       writes.push(readWrite(operation, request, by));
-    } catch (error) {
-      if (!(error instanceof ZooKeeperError) || error.code === zooKeeperErrors.unimplemented) throw error;
+    } catch (thrown) {
+      const error = toZooKeeperError(thrown);
+      if (error === null || error.code === zooKeeperErrors.unimplemented) throw thrown;
       failed ??= new WriteFailed(error.name, count);
     }
     count += 1;
@@ -29,7 +25,7 @@ export async function writeTogether(
   if (failed !== null) return writeFailures(answer, count, failed);
   let results: readonly (readonly OperationResult[])[];
   try {
-    results = await carryOut(call, writes, by);
+    results = await carryOut(by, writes);
   } catch (error) {
     if (!(error instanceof WriteFailed)) throw error;
     return writeFailures(answer, count, error);
@@ -37,7 +33,7 @@ export async function writeTogether(
   for (const [i, write] of writes.entries()) {
     const { createContainer, create2 } = operations;
     writeHeader(answer, write.operation === createContainer ? create2 : write.operation, 0);
-    write.answer(answer, results[i] ?? [], call.member.registry);
+    write.answer(answer, results[i] ?? [], by.caller.core.own.registry);
   }
   writeEnd(answer);
 }
@@ -48,8 +44,9 @@ export function readTogether(reader: Reader, request: JuteReader, answer: JuteWr
     try {
       answerRead(reader, operation, request, result);
       writeHeader(answer, operation, 0).append(result);
-    } catch (error) {
-      if (!(error instanceof ZooKeeperError)) throw error;
+    } catch (thrown) {
+      const error = toZooKeeperError(thrown);
+      if (error === null) throw thrown;
       writeError(answer, error.code);
     }
   }

@@ -3,16 +3,11 @@
 import { isWithin } from "../../keyspace/keys-before.ts";
 import type { MachineView } from "../../machine/view.ts";
 import { changesForConsumers } from "../keys/consumer-keys.ts";
-import {
-  checkPermission,
-  permissions,
-  shownAccessList,
-  writeAccessList,
-  type Identities,
-  type Identity,
-} from "./access-lists.ts";
+import { hasPermission, permissions, shownAccessList, writeAccessList } from "./access-lists.ts";
+import type { Client } from "./client.ts";
 import { ZooKeeperError } from "./errors.ts";
 import type { JuteReader, JuteWriter } from "../../lib/jute.ts";
+import { mustReadData, mustSee, seesNode } from "./node-rights.ts";
 import { operations } from "./operations.ts";
 import {
   allNodes,
@@ -28,15 +23,9 @@ import {
 } from "./tree.ts";
 import { watched, watchEvents, type Watcher, type Watches } from "./watches.ts";
 
-export interface Reader {
-  readonly registry: MachineView;
+export interface Reader extends Client {
   readonly watches: Watches;
   readonly watcher: Watcher;
-  /** The name of the session's lease. */
-  readonly session: string;
-  /** The client's identities, as `whoAmI` returns them. */
-  readonly known: readonly Identity[];
-  readonly identities: Identities;
 }
 
 /** More would take more memory than a client should have. */
@@ -44,7 +33,7 @@ const watchesMax = 100_000;
 
 /** Nothing may happen between reading a node and watching it, so this does not wait. */
 export function answerRead(reader: Reader, operation: number, request: JuteReader, writer: JuteWriter): void {
-  const { registry, session, known } = reader;
+  const { registry, session, identities } = reader;
   switch (operation) {
     case operations.exists:
     case operations.getData:
@@ -55,7 +44,7 @@ export function answerRead(reader: Reader, operation: number, request: JuteReade
       return readNode(reader, operation, request, writer);
     case operations.getEphemerals: {
       const prefix = request.text().trim();
-      const lease = registry.lease(session);
+      const lease = registry.lease(session.name);
       const paths = lease === null ? [] : ephemeralsOf(lease);
       const found = paths.filter((path) => path.startsWith(prefix));
       return void writer.list(found, (path) => writer.text(path));
@@ -63,7 +52,7 @@ export function answerRead(reader: Reader, operation: number, request: JuteReade
     case operations.sync:
       return void writer.text(request.text());
     case operations.whoAmI:
-      return void writer.list(known, ({ scheme, id }) =>
+      return void writer.list(identities.all, ({ scheme, id }) =>
         writer.text(scheme).text(scheme === "digest" ? id.replace(/:.*/s, "") : id),
       );
     case operations.setWatches:
@@ -79,14 +68,16 @@ export function answerRead(reader: Reader, operation: number, request: JuteReade
 }
 
 function readNode(reader: Reader, operation: number, request: JuteReader, writer: JuteWriter): void {
-  const { registry, identities } = reader;
+  const { caller, registry, identities } = reader;
   const path = request.text();
   const what = watchedBy.get(operation);
   const isWatched = what !== undefined && request.boolean();
   const node = nodeAt(registry, path);
   const { read, admin } = permissions;
   const needed = operation === operations.getAcl ? read | admin : read;
-  if (node !== null) checkPermission(registry, path, needed, identities);
+  if (node !== null && !hasPermission(registry, path, needed, identities)) throw new ZooKeeperError("noAuth");
+  if (operation === operations.getAcl || operation === operations.getAllChildrenNumber) mustSee(caller, path);
+  if (operation === operations.getData && node !== null) mustReadData(caller, node);
   // A missing node can be watched too, until it is created.
   if (isWatched && (node !== null || operation === operations.exists)) watch(reader, path, what);
   if (node === null) throw new ZooKeeperError("noNode");
@@ -96,7 +87,10 @@ function readNode(reader: Reader, operation: number, request: JuteReader, writer
       break;
     case operations.getChildren:
     case operations.getChildren2:
-      writer.list(childNames(registry, path), (name) => writer.text(name));
+      writer.list(
+        childNames(registry, path, (child) => seesNode(caller, child)),
+        (name) => writer.text(name),
+      );
       if (operation === operations.getChildren) return;
       break;
     case operations.getAcl:
@@ -149,8 +143,11 @@ const ofType = new Map<number, number>([
  * A client has connected again and names its watches. It now gets the changes since the last revision that it has
  * seen.
  */
-function watchAgain({ registry, watches, watcher }: Reader, operation: number, request: JuteReader): void {
-  const seen = Number(request.long());
+function watchAgain(reader: Reader, operation: number, request: JuteReader): void {
+  const { registry, watcher } = reader;
+  const given = Number(request.long());
+  // A zxid from another cluster says nothing about these nodes.
+  const seen = given > registry.revision ? -1 : given;
   const readPaths = (): readonly string[] => request.list(() => request.text());
   const [ofData, ofExistence, ofChildren] = [readPaths(), readPaths(), readPaths()];
   const [ofBoth, ofTree] = operation === operations.setWatches2 ? [readPaths(), readPaths()] : [[], []];
@@ -160,19 +157,19 @@ function watchAgain({ registry, watches, watcher }: Reader, operation: number, r
     const node = nodeAt(registry, path);
     if (node === null) watcher.notify(watchEvents.deleted, path, registry.revision);
     else if (node.modRevision > seen) watcher.notify(watchEvents.dataChanged, path, registry.revision);
-    else watches.add(watcher, path, watched.data);
+    else watch(reader, path, watched.data);
   }
   for (const path of ofExistence) {
     if (nodeAt(registry, path) !== null) watcher.notify(watchEvents.created, path, registry.revision);
-    else watches.add(watcher, path, watched.data);
+    else watch(reader, path, watched.data);
   }
   for (const path of ofChildren) {
     if (nodeAt(registry, path) === null) watcher.notify(watchEvents.deleted, path, registry.revision);
     else if (haveChildrenChanged(path)) watcher.notify(watchEvents.childrenChanged, path, registry.revision);
-    else watches.add(watcher, path, watched.children);
+    else watch(reader, path, watched.children);
   }
-  for (const path of ofBoth) watches.add(watcher, path, watched.both);
-  for (const path of ofTree) watches.add(watcher, path, watched.tree);
+  for (const path of ofBoth) watch(reader, path, watched.both);
+  for (const path of ofTree) watch(reader, path, watched.tree);
 }
 
 /** Whether a node has gained or lost children since that revision. True if the revision is too old to tell. */

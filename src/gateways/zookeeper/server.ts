@@ -7,19 +7,13 @@ import { RollcallError } from "../../lib/errors.ts";
 import { Figures } from "./commands.ts";
 import { removeEmptyContainers } from "./containers.ts";
 import { Connection, type ZooKeeperPort } from "./connection.ts";
-import { Watches } from "./watches.ts";
 
 /** How often empty containers are removed, milliseconds. As in ZooKeeper. */
 const containersEveryMs = 60_000;
 
 export function zooKeeperServer(shared: SharedServer): ProtocolServer {
-  const { tls, state } = shared;
-  const port: ZooKeeperPort = {
-    ...shared,
-    sessions: new Map(),
-    figures: new Figures(),
-    watchesOf: () => shared.core.shared(Watches),
-  };
+  const { tls, core } = shared;
+  const port: ZooKeeperPort = { ...shared, sessions: new Map(), figures: new Figures() };
   const connections = new Map<Socket, Connection>();
   const accept = (socket: Socket): void => {
     // The client has gone. `close` follows, and ends everything that belongs to it.
@@ -29,24 +23,16 @@ export function zooKeeperServer(shared: SharedServer): ProtocolServer {
     if (connection === null) return void socket.destroy();
     connections.set(socket, connection);
     socket.once("close", () => connections.delete(socket));
-    connection
-      .serve()
-      .catch((err: unknown) =>
-        shared.logger.error({ err }, "a ZooKeeper request failed: this is a bug in Rollcall"),
-      );
+    connection.serve().catch((error: unknown) => core.reportBug("a ZooKeeper request failed", error));
   };
   const server = tls === null ? createServer(accept) : createTlsServer(tlsOptions(tls), accept);
-  const timer = setInterval(() => {
-    // If it fails, the next turn tries again.
-    if (state.running !== null) removeEmptyContainers(state.running.member).catch(() => {});
-  }, containersEveryMs);
+  core.whileLeader("remove empty ZooKeeper containers", containersEveryMs, removeEmptyContainers);
   return {
     listener: server,
     setTls: (changed) => {
       if (server instanceof TlsServer) server.setSecureContext(tlsOptions(changed));
     },
     stop: async (deadlineMs) => {
-      clearInterval(timer);
       const closed = new Promise((resolve) => server.close(resolve));
       for (const connection of connections.values()) connection.end();
       const deadline = setTimeout(() => {

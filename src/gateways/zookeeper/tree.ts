@@ -116,6 +116,10 @@ export function checkPath(path: string): string {
 
 /** ZooKeeper's own nodes. They are empty, as those of a server that runs alone. */
 const ownNodes = ["/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
+const ownChildren = new Map([
+  ["/", ["zookeeper"]],
+  ["/zookeeper", ["config", "quota"]],
+]);
 
 /** The node, or null. The root always exists, and so does a service of rpcx that has instances. */
 export function nodeAt(registry: MachineView, path: string): Key | null {
@@ -133,12 +137,17 @@ export function dataOf(registry: MachineView, { name, value, modRevision }: Key)
   return isNull ? null : value;
 }
 
-/** The names of the children, without their paths. Those of drained providers are left out. */
-export function childNames(registry: MachineView, path: string): readonly string[] {
-  const nodes = readKeys(registry, childrenOf(path))?.keys ?? [];
-  const paths = [...nodes, ...rpcxChildren(registry, path)].map(({ name }) => pathOf(name));
-  const children = [...paths, ...ownNodes.filter((own) => parentOf(own) === path)];
-  return [...new Set(children.map((child) => child.slice(child.lastIndexOf("/") + 1)))];
+/** The names of the visible children, without their paths. Those of drained providers are left out. */
+export function childNames(
+  registry: MachineView,
+  path: string,
+  isVisible: (node: Key) => boolean,
+): readonly string[] {
+  const namesOf = (nodes: readonly Key[]): string[] =>
+    nodes.filter(isVisible).map(({ name }) => fromBytes(name.slice(name.lastIndexOf("/") + 1)));
+  const stored = namesOf(readKeys(registry, childrenOf(path))?.keys ?? []);
+  const others = [...namesOf(rpcxChildren(registry, path)), ...(ownChildren.get(path) ?? [])];
+  return others.length === 0 ? stored : [...new Set([...stored, ...others])];
 }
 
 /** The number of all nodes below this one. */
@@ -170,6 +179,10 @@ function rpcxKeys(registry: MachineView, range: KeyRange): readonly Key[] {
   return range.name.startsWith(rpcxName("/rpcx")) ? (readKeys(registry, range)?.keys ?? []) : [];
 }
 
+export function isMadeFromInstance({ name }: Key): boolean {
+  return name.startsWith(rpcxName("/"));
+}
+
 /** No node has such a key, so only instances are found. */
 function rpcxName(path: string): string {
   return root + bytes(path);
@@ -196,7 +209,7 @@ export function writeStat(
     .int(accessListVersion(registry, node))
     .long(sessionOf(node.lease))
     .int(dataBytes)
-    .int(children + ownNodes.filter((own) => parentOf(own) === path).length)
+    .int(children + (ownChildren.get(path)?.length ?? 0))
     .long(created?.modRevision ?? node.createRevision);
 }
 

@@ -4,6 +4,7 @@
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Key } from "../../keyspace/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import type { ListChange } from "../keys/drained-providers.ts";
 import { KeyWatch } from "../keys/key-watch.ts";
@@ -18,6 +19,8 @@ export const watched = { data: 1, children: 2, both: 4, tree: 8 } as const;
 export interface Watcher {
   /** `revision`: of the change. */
   notify(event: WatchEvent, path: string, revision: number): void;
+  /** Whether the client may learn the path of this node from a recursive watch. */
+  sees(node: Key): boolean;
   /** Some changes are unknown. The client must connect again, and name the last revision that it has seen. */
   lost(): void;
 }
@@ -111,7 +114,7 @@ export class Watches {
     const { created, deleted, dataChanged, childrenChanged } = watchEvents;
     const event = after === null ? deleted : isNew ? created : dataChanged;
     if (isOnlyInLists !== true) await this.#tell(event, path, revision);
-    await this.#tellAbove(event, path, revision);
+    await this.#tellAbove(event, (after ?? before)!, revision);
     if (event !== dataChanged) await this.#tell(childrenChanged, parentOf(path), revision);
   }
 
@@ -124,11 +127,13 @@ export class Watches {
   }
 
   /** For watches of whole trees. */
-  async #tellAbove(event: WatchEvent, path: string, revision: number): Promise<void> {
+  async #tellAbove(event: WatchEvent, node: Key, revision: number): Promise<void> {
+    const path = pathOf(node.name);
     for (let above = path; above !== "/";) {
       above = parentOf(above);
       for (const [watcher, what] of this.#byPath.get(above) ?? [])
-        if ((what & watched.tree) !== 0) await this.#notify(watcher, event, path, revision);
+        if ((what & watched.tree) !== 0 && watcher.sees(node))
+          await this.#notify(watcher, event, path, revision);
     }
   }
 

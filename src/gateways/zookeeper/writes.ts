@@ -2,24 +2,24 @@
 
 import type { Comparison, KeyFacts, Operation, OperationResult, Put } from "../../keyspace/model.ts";
 import type { MachineView } from "../../machine/view.ts";
-import { submit } from "../../serving/submit.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { linkSessionsPath } from "../../lib/link-marks.ts";
-import type { RegistryMember, WriteOptions } from "../../replica/registry-member.ts";
+import { writerLimitsOf } from "../../serving/lease-owners.ts";
 import { describedInstance } from "../keys/described-instance.ts";
 import { stillDrained } from "../keys/drained-providers.ts";
 import {
-  checkPermission,
+  hasPermission,
   isOpen,
   permissions,
   readAccessList,
   resolved,
   writeAccessList,
   type Entry,
-  type Identities,
 } from "./access-lists.ts";
+import type { Client } from "./client.ts";
 import { ZooKeeperError, type ZooKeeperErrorName } from "./errors.ts";
 import { JuteWriter, type JuteReader } from "../../lib/jute.ts";
+import { leadsToGrant, mustSee, mustWrite } from "./node-rights.ts";
 import { operations } from "./operations.ts";
 import {
   accessListName,
@@ -43,24 +43,16 @@ export interface Write {
   readonly operation: number;
   /** `error`: the error of the request if the step is a check that does not hold. */
   readonly steps: readonly { readonly step: Operation; readonly error?: ZooKeeperErrorName }[];
+  /** Holds while the ACL that has permitted the write is unchanged. */
+  readonly permit: Comparison;
   /** Writes the answer from the results of the steps. */
   answer(writer: JuteWriter, results: readonly OperationResult[], registry: MachineView): void;
 }
 
 type Step = Write["steps"][number];
 
-/** The client that requests a write. */
-export interface Writer {
-  readonly registry: MachineView;
-  /** The name of the lease of its session. */
-  readonly session: string;
-  /** How often the session had been continued when this connection began. */
-  readonly resumed: number;
-  readonly identities: Identities;
-}
-
-/** Throws a ZooKeeperError for a request that cannot be carried out, when it has read all of it. */
-export function readWrite(operation: number, request: JuteReader, by: Writer): Write {
+/** Throws for a request that cannot be carried out, after it has read all of it. */
+export function readWrite(operation: number, request: JuteReader, by: Client): Write {
   switch (operation) {
     case operations.create:
     case operations.create2:
@@ -89,28 +81,42 @@ export class WriteFailed extends ZooKeeperError {
   }
 }
 
+/** This member did not have the newest ACL when it checked a write. Now it has, so the request can be read again. */
+export class AclChanged extends RollcallError {
+  constructor() {
+    super("conflict", "The ACL was changed concurrently.");
+  }
+}
+
 /**
  * Carries out all writes, or none. Resolves with the results of each; throws WriteFailed or a RollcallError. Nothing
  * is written for a session that has ended or is continued elsewhere, not even a write that was already on its way.
  */
 export async function carryOut(
-  call: { readonly member: RegistryMember; readonly options: WriteOptions },
+  { caller, registry, session }: Client,
   writes: readonly Write[],
-  { session, resumed }: Pick<Writer, "session" | "resumed">,
 ): Promise<readonly (readonly OperationResult[])[]> {
+  const resumed = resumedName(session.name);
+  const compare: Comparison[] = [{ name: resumed, target: "version", is: "=", value: session.resumed }];
   const success: Operation[] = [];
-  for (const { steps } of writes) for (const { step } of steps) success.push(step);
-  const done = await submit(call, {
+  for (const { permit, steps } of writes) {
+    if (compare.at(-1)?.name !== permit.name) compare.push(permit);
+    for (const { step } of steps) success.push(step);
+  }
+  const done = await caller.unrestricted.write({
     kind: "transaction",
-    compare: [{ name: resumedName(session), target: "version", is: "=", value: resumed }],
+    compare,
     success,
     failure: [],
     // Older members do not know it, and writes must not wait for their upgrade.
-    ...(isInForce("transactionSessions", call.member.registry) ? { session } : {}),
+    session: isInForce("transactionSessions", registry) ? session.name : undefined,
+    limits: writerLimitsOf(caller),
   });
-  // Like ZooKeeper, which ends the connection without an answer.
-  if (!done.succeeded && done.failedCheck === null)
+  if (!done.succeeded && done.failedCheck === null) {
+    if ((caller.core.own.registry.key(resumed)?.version ?? 0) === session.resumed) throw new AclChanged();
+    // Like ZooKeeper, which ends the connection without an answer.
     throw new RollcallError("conflict", "The client has continued its session on another connection.");
+  }
   let end = 0;
   return writes.map(({ steps }, position) => {
     const start = end;
@@ -118,6 +124,13 @@ export async function carryOut(
     if (done.failedCheck === null || done.failedCheck >= end) return done.results.slice(start, end);
     throw new WriteFailed(steps[done.failedCheck - start]?.error ?? "runtimeInconsistency", position);
   });
+}
+
+/** Throws `noAuth` unless the ACL of the node gives the client this permission. */
+function permitOf({ registry, identities }: Client, path: string, wanted: number): Comparison {
+  if (!hasPermission(registry, path, wanted, identities)) throw new ZooKeeperError("noAuth");
+  const name = accessListName(path);
+  return { name, target: "modRevision", is: "=", value: registry.key(name)?.modRevision ?? 0 };
 }
 
 function check(comparison: Comparison, error: ZooKeeperErrorName): Step {
@@ -144,7 +157,7 @@ const withTtl: readonly number[] = [5, 6];
 
 const noData = new Uint8Array();
 
-function readCreate(operation: number, request: JuteReader, by: Writer): Write {
+function readCreate(operation: number, request: JuteReader, by: Client): Write {
   const path = request.text();
   const data = request.bufferOrNull();
   const wishedList = readAccessList(request);
@@ -159,14 +172,17 @@ function readCreate(operation: number, request: JuteReader, by: Writer): Write {
   if (/[\p{Cc}\ufffd]/u.test(path)) throw new ZooKeeperError("badArguments");
   if (path === "/") throw new ZooKeeperError("nodeExists");
   const parent = parentOf(path);
-  checkPermission(by.registry, parent, permissions.create, by.identities);
-  const accessList = resolved(wishedList, by.identities);
+  const permit = permitOf(by, parent, permissions.create);
+  const accessList = resolved(wishedList, path, by.identities);
   const numberedBy = isSequential ? createdName(parent) : undefined;
-  const lease = (kind & kinds.ephemeral) !== 0 ? by.session : "";
+  const lease = (kind & kinds.ephemeral) !== 0 ? by.session.name : "";
   const name = nodeName(path);
   const value = data ?? noData;
   // Only a node that ends with its session announces an instance.
   const instance = lease === "" ? undefined : describedInstance(path.slice(1), value);
+  // Other teams may need the same parent, so it must stay, and be open.
+  const isSharedParent = !isSequential && lease === "" && isOpen(accessList) && leadsToGrant(by.caller, path);
+  if (!isSharedParent) mustWrite(by.caller, isSequential ? `${path}0` : path, instance);
   const steps: Step[] = [...mustExist(parent)];
   if (!isSequential)
     steps.push(...replaceCopy(path, by), check({ name, target: "version", is: "=", value: 0 }, "nodeExists"));
@@ -181,6 +197,7 @@ function readCreate(operation: number, request: JuteReader, by: Writer): Write {
     steps.push({ step: { kind: "put", name: containerName(path), value: noData } });
   return {
     operation,
+    permit,
     steps,
     answer: (writer, results, registry) => {
       const node = writtenBy(results);
@@ -194,10 +211,10 @@ function readCreate(operation: number, request: JuteReader, by: Writer): Write {
  * A link may hold a copy of the node that the provider has in its old ZooKeeper. When the provider moves here, its own
  * node replaces the copy. After `NodeExists` it would rely on a node that the link is about to delete.
  */
-function replaceCopy(path: string, { registry, session }: Writer): readonly Step[] {
+function replaceCopy(path: string, { registry, session }: Client): readonly Step[] {
   const name = nodeName(path);
   const lease = registry.key(name)?.lease ?? "";
-  if (lease === "" || lease === session) return [];
+  if (lease === "" || lease === session.name) return [];
   if (registry.keys(childrenOf(linkSessionsPath))?.keys.some((key) => key.lease === lease) !== true)
     return [];
   const compare = [{ name, target: "lease", is: "=", value: lease }] as const;
@@ -215,12 +232,14 @@ function writtenBy(results: readonly OperationResult[]): KeyFacts {
   return put.key;
 }
 
-function readDelete(request: JuteReader, by: Writer): Write {
+function readDelete(request: JuteReader, by: Client): Write {
   const [path, version] = [request.text(), request.int()];
   if (checkPath(path) === "/") throw new ZooKeeperError("badArguments");
-  checkPermission(by.registry, parentOf(path), permissions.delete, by.identities);
+  mustWrite(by.caller, path);
+  const permit = permitOf(by, parentOf(path), permissions.delete);
   return {
     operation: operations.delete,
+    permit,
     steps: [
       ...mustExist(path),
       ...mustHaveVersion(path, version),
@@ -231,13 +250,17 @@ function readDelete(request: JuteReader, by: Writer): Write {
   };
 }
 
-function readSetData(request: JuteReader, by: Writer): Write {
+function readSetData(request: JuteReader, by: Client): Write {
   const [path, data, version] = [request.text(), request.bufferOrNull(), request.int()];
-  checkPermission(by.registry, checkPath(path), permissions.write, by.identities);
-  const described = describedInstance(path.slice(1), data ?? noData);
+  const permit = permitOf(by, checkPath(path), permissions.write);
+  // A node that this member has not seen yet may be ephemeral.
+  const isPersistent = by.registry.key(nodeName(path))?.lease === "";
+  const described = isPersistent ? undefined : describedInstance(path.slice(1), data ?? noData);
+  mustWrite(by.caller, path, described);
   const instance = stillDrained(by.registry, nodeName(path), described);
   return {
     operation: operations.setData,
+    permit,
     steps: [
       ...mustExist(path),
       ...mustHaveVersion(path, version),
@@ -248,10 +271,11 @@ function readSetData(request: JuteReader, by: Writer): Write {
   };
 }
 
-function readSetAcl(request: JuteReader, by: Writer): Write {
+function readSetAcl(request: JuteReader, by: Client): Write {
   const [path, wishedList, version] = [request.text(), readAccessList(request), request.int()];
-  checkPermission(by.registry, checkPath(path), permissions.admin, by.identities);
-  const put = putAccessList(path, resolved(wishedList, by.identities));
+  const permit = permitOf(by, checkPath(path), permissions.admin);
+  mustWrite(by.caller, path);
+  const put = putAccessList(path, resolved(wishedList, path, by.identities));
   const { name } = put;
   // An open node has none, which counts as the first one.
   const isFirst = { name, target: "version", is: "=", value: 0 } as const;
@@ -261,6 +285,7 @@ function readSetAcl(request: JuteReader, by: Writer): Write {
       : ({ name, target: "version", is: "=", value: version + 1 } as const);
   return {
     operation: operations.setAcl,
+    permit,
     steps: [
       ...mustExist(path),
       ...(version === -1 ? [] : [check(isVersion, "badVersion")]),
@@ -274,11 +299,13 @@ function readSetAcl(request: JuteReader, by: Writer): Write {
   };
 }
 
-function readCheck(request: JuteReader, by: Writer): Write {
+function readCheck(request: JuteReader, by: Client): Write {
   const [path, version] = [request.text(), request.int()];
-  checkPermission(by.registry, checkPath(path), permissions.read, by.identities);
+  const permit = permitOf(by, checkPath(path), permissions.read);
+  mustSee(by.caller, path);
   return {
     operation: operations.check,
+    permit,
     steps: [...mustExist(path), ...mustHaveVersion(path, version)],
     answer: () => {},
   };
