@@ -8,8 +8,9 @@ import type { ErrorCode, Outcome } from "../lib/errors.ts";
 import type { Command, CommandResult } from "../machine/commands.ts";
 import type { InstanceKey, InstanceStatus } from "../registry/model.ts";
 import type { MachineView } from "../machine/view.ts";
-import type { MemberReport, PeerView } from "./ports.ts";
+import type { ClientsQuery, MemberReport, PeerView } from "./ports.ts";
 import type { EventListener } from "./driver/applier.ts";
+import type { ClientsByMember, LocalClients } from "./cluster/clients.ts";
 import type { WatchProgress } from "./cluster/watch-progress.ts";
 import type { Origin } from "../state/shared-state.ts";
 
@@ -124,6 +125,11 @@ export interface RegistryMember {
   setWatchProgress(progress: WatchProgress): void;
   /** Resolves with the members where some watch was not sent `revision` within `budgetMs`. */
   awaitWatches(revision: number, budgetMs: number): Promise<readonly NodeId[]>;
+
+  /** `local` tells the clients that this member has seen. */
+  setLocalClients(local: LocalClients): void;
+  /** Asks every member. */
+  clients(query: ClientsQuery): Promise<ClientsByMember>;
 
   cluster(): Promise<ClusterPicture>;
   transferLeadership(to: NodeId | null, timeoutMs: number): Promise<void>;

@@ -10,12 +10,14 @@ import { needsOf, type Need } from "./command-rights.ts";
 import {
   renewalError,
   unknownStaleMs,
-  type ReadOptions,
-  type Renewed,
+  type ClientsByMember,
+  type ClientsQuery,
   type ClusterOperations,
   type MemberFacts,
+  type ReadOptions,
   type Renewal,
   type RenewalResult,
+  type Renewed,
 } from "./member.ts";
 import type { RecentPause } from "../runtime/recent-pause.ts";
 import type {
@@ -100,6 +102,11 @@ export class AdmittedCaller implements Caller {
       { ...this.identity, rights: Rights.all },
       this.#policy,
     );
+  }
+
+  clients(query: ClientsQuery): Promise<ClientsByMember> {
+    this.must("read", query === null ? clusterResource : serviceResource(query));
+    return this.#host.running().member.clients(query);
   }
 
   operateCluster(): ClusterOperations {

@@ -10,8 +10,11 @@ import type { Metrics } from "../observability/metrics.ts";
 import type { Register } from "../registry/commands.ts";
 import type { Arrival } from "./arrival.ts";
 import type { Changing } from "./changes.ts";
+import type { Clients } from "./clients.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
 import type {
+  ClientsByMember,
+  ClientsQuery,
   ClusterOperations,
   MemberFacts,
   ReadOptions,
@@ -34,6 +37,8 @@ export interface Core {
   readonly random: () => number;
   readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
   readonly overload: Overload;
+  /** A protocol tells it which services a client discovers. */
+  readonly clients: Clients;
   /** False if everybody may do everything. */
   readonly hasTokens: boolean;
   /** Those of --auth-tokens-file. The others are in the replicated state. */
@@ -122,6 +127,8 @@ export interface Caller {
   readonly unrestricted: Caller;
   /** Throws `forbidden` unless the token may operate the cluster. */
   operateCluster(): ClusterOperations;
+  /** Asks every member. Throws `forbidden` unless the token covers the service, or for all clients, the cluster. */
+  clients(query: ClientsQuery): Promise<ClientsByMember>;
 
   /** The applied state of this member, as far as the token covers it. */
   readonly registry: MachineView;

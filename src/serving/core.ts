@@ -9,6 +9,7 @@ import type { RegistryMember } from "../replica/registry-member.ts";
 import { RecentPause } from "../runtime/recent-pause.ts";
 import type { Arrival } from "./arrival.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
+import { Clients } from "./clients.ts";
 import type { Caller, Core } from "./contract.ts";
 import type { Changing } from "./changes.ts";
 import {
@@ -53,6 +54,7 @@ export class MemberCore implements Core {
   readonly random: () => number;
   readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
   readonly overload: Overload;
+  readonly clients = new Clients();
   readonly #tokens = new Tokens(() => this.#running?.member ?? null);
   readonly #pause = new RecentPause();
   readonly own: Caller;
@@ -100,7 +102,9 @@ export class MemberCore implements Core {
   identify(arrival: Arrival, policy: Policy): Caller {
     const identity = this.#tokens.isOpen ? unlimited : this.#identityOf(arrival, policy);
     this.overload.rateLimits.count(arrival, policy, identity.token?.name ?? null);
-    return new AdmittedCaller(this.#host, arrival, identity, policy);
+    const caller = new AdmittedCaller(this.#host, arrival, identity, policy);
+    if (policy.right !== "open") this.clients.requested(caller);
+    return caller;
   }
 
   turnsAway(address: string): boolean {

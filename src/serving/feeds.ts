@@ -52,7 +52,8 @@ export class Feeds<Value> {
     const reader = isOfAll ? caller : caller.core.own;
     const feed = this.#byKey.get(key) ?? new Feed(reader, topic, this.#behind, () => this.#byKey.delete(key));
     this.#byKey.set(key, feed);
-    feed.add(subscriber);
+    const { namespace, service } = topic;
+    feed.add(subscriber, isOfAll ? null : caller.core.clients.subscribes(caller, { namespace, service }));
     return feed;
   }
 }
@@ -61,7 +62,8 @@ export class Feed<Value> {
   readonly #reader: Caller;
   readonly #topic: Topic<Value>;
   readonly #behind: Map<Feed<Value>, number>;
-  readonly #subscribers = new Set<FeedSubscriber<Value>>();
+  /** Each with what to call when it leaves. */
+  readonly #subscribers = new Map<FeedSubscriber<Value>, (() => void) | null>();
   readonly #close: () => void;
   #value: Value;
   /** Whether some subscribers may have an earlier value. */
@@ -98,11 +100,13 @@ export class Feed<Value> {
     this.#isUnpushed ||= this.#value !== before;
   }
 
-  add(subscriber: FeedSubscriber<Value>): void {
-    this.#subscribers.add(subscriber);
+  add(subscriber: FeedSubscriber<Value>, left: (() => void) | null): void {
+    this.#subscribers.get(subscriber)?.();
+    this.#subscribers.set(subscriber, left);
   }
 
   unsubscribe(subscriber: FeedSubscriber<Value>): void {
+    this.#subscribers.get(subscriber)?.();
     if (this.#subscribers.delete(subscriber) && this.#subscribers.size === 0) this.#close();
   }
 
@@ -128,7 +132,7 @@ export class Feed<Value> {
         await sleep(this.#topic.gatherMs, null, { ref: false });
       }
     } catch (error) {
-      this.#lose([...this.#subscribers], error);
+      this.#lose([...this.#subscribers.keys()], error);
     }
     this.#isPushing = false;
   }
@@ -138,7 +142,7 @@ export class Feed<Value> {
     if (!this.#isUnpushed) return;
     this.#isUnpushed = false;
     let count = 0;
-    for (const subscriber of this.#subscribers) {
+    for (const subscriber of this.#subscribers.keys()) {
       try {
         subscriber.changed(this.#value);
       } catch (error) {

@@ -3,6 +3,8 @@
 import { RollcallError } from "../lib/errors.ts";
 import type { RegistryMember, RenewalResult } from "../replica/registry-member.ts";
 
+export type { ClientsByMember } from "../replica/cluster/clients.ts";
+export type { ClientsQuery, SeenClient } from "../replica/ports.ts";
 export {
   unknownStaleMs,
   type ClusterPicture,

@@ -31,6 +31,7 @@ export class RunningMember {
     publishers.add({ hasTold: (revision) => this.changes.revision >= revision });
     const open = { publishers, streams: () => this.subscriptions.tracked() };
     member.setWatchProgress((revision, budgetMs, done) => whenSent(open, { revision, budgetMs }, done));
+    member.setLocalClients((query) => core.clients.list(query));
     const { withoutLeaderMsMax } = core.limits.watch;
     this.#sendAwayAtMs = performance.now() + withoutLeaderMsMax;
     this.#timer = setInterval(() => this.#check(), Math.min(checkEveryMs, withoutLeaderMsMax)).unref();

@@ -25,6 +25,8 @@ export async function waitFor(caller: Caller, wait: Wait, isMet: () => boolean):
     else resolve(end.cause === "closed" ? "clientGone" : "sentAway");
   });
   const stopListening = caller.core.onChange(awaited, look);
+  const named = awaited.filter((one) => one !== "others").filter(({ service }) => service !== "");
+  const uses = named.map((service) => caller.core.clients.subscribes(caller, service));
   const timeout = setTimeout(() => resolve("timeout"), waitMs);
   const looking = lookEveryMs === undefined ? undefined : setInterval(look, lookEveryMs);
   signal?.addEventListener("abort", met);
@@ -32,6 +34,7 @@ export async function waitFor(caller: Caller, wait: Wait, isMet: () => boolean):
     return await promise;
   } finally {
     stopListening();
+    for (const end of uses) end();
     clearTimeout(timeout);
     clearInterval(looking);
     signal?.removeEventListener("abort", met);

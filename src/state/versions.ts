@@ -73,6 +73,8 @@ export const ruleVersions = {
   // Version 7: the cluster.
   /** Members tell each other how much memory they have left. */
   memoryReports: 7,
+  /** Members ask each other for their clients. */
+  clientReports: 7,
   /** Instances and keys name the token that stored them. */
   owners: 7,
   /** The commands on stored tokens and quotas, and the audit trail. */

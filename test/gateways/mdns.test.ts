@@ -14,9 +14,10 @@ test("a query for rpcx's servers is answered with the instances of one service, 
     register("长".repeat(70), { host: "fe80::1%eth0", metadata: [["text", "x".repeat(300)]] }, "Arith"),
   );
   member.commit(register("other"));
+  const asked = { service: "Arith", address: "10.0.0.9" };
   const ask = (name: string, answers: Answer[] = []): readonly (readonly Answer[])[] => {
     const query = encode({ type: "query", questions: [{ type: "PTR", name }], answers });
-    return respond(core, query, "Arith").map((response) => decode(response).answers ?? []);
+    return respond(core, query, asked).map((response) => decode(response).answers ?? []);
   };
   const textOf = (answers: readonly Answer[]): unknown => {
     const [text] = answers.flatMap((answer) => (answer.type === "TXT" ? [answer.data].flat() : []));
@@ -35,5 +36,5 @@ test("a query for rpcx's servers is answered with the instances of one service, 
     ),
   ).toEqual([]);
   expect(ask("_http._tcp.local")).toEqual([]);
-  expect(respond(core, Buffer.from("garbage"), "Arith")).toEqual([]);
+  expect(respond(core, Buffer.from("garbage"), asked)).toEqual([]);
 });

@@ -17,6 +17,8 @@ import type {
   RenewalResult,
   WriteOptions,
 } from "../../src/replica/registry-member.ts";
+import type { ClientsByMember, LocalClients } from "../../src/replica/cluster/clients.ts";
+import type { ClientsQuery } from "../../src/replica/ports.ts";
 import type { WatchProgress } from "../../src/replica/cluster/watch-progress.ts";
 import { commandVersion } from "../../src/state/versions.ts";
 import { originFor } from "../../src/machine/command-facts.ts";
@@ -49,6 +51,7 @@ export class LocalMember implements RegistryMember {
   checks: ReadinessCheck[] = [{ name: "leader", ok: true, detail: "" }];
   /** Members that do not answer questions about their watches. */
   unreachable: string[] = [];
+  #localClients: LocalClients = () => [];
   #watchProgress: WatchProgress = (_revision, _budgetMs, end) => end(true);
   /** Everything that was applied. */
   readonly #log: { readonly payload: Uint8Array; readonly clusterTime: number }[] = [];
@@ -176,6 +179,16 @@ export class LocalMember implements RegistryMember {
   async awaitWatches(revision: number, budgetMs: number): Promise<readonly string[]> {
     const reached = await new Promise<boolean>((resolve) => this.#watchProgress(revision, budgetMs, resolve));
     return [...(reached ? [] : [this.id]), ...this.unreachable];
+  }
+
+  setLocalClients(local: LocalClients): void {
+    this.#localClients = local;
+  }
+
+  clients(query: ClientsQuery): Promise<ClientsByMember> {
+    return Promise.resolve(
+      new Map([[this.id, this.#localClients(query)], ...this.unreachable.map((id) => [id, null] as const)]),
+    );
   }
 
   async cluster(): Promise<ClusterPicture> {

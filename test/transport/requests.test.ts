@@ -39,6 +39,8 @@ const requests: readonly PeerRequest[] = [
   { kind: "transfer", to: null },
   { kind: "clusterStatus" },
   { kind: "awaitWatches", revision: 2 ** 50, budgetMs: 10 },
+  { kind: "clients", query: null },
+  { kind: "clients", query: { namespace: "default", service: "web" } },
   { kind: "report", report: { writeMs: 0.25, isSpaceShort: true, lagMs: 12.5, checkpoints: [] } },
 ];
 
@@ -48,6 +50,12 @@ const replies: readonly PeerReply[] = [
   { kind: "rejected", reason: "expired", leader: null },
   { kind: "unknown" },
   { kind: "done", index: 12 },
+  {
+    kind: "clients",
+    clients: [
+      { protocol: "dns", address: "::1", token: null, idleMs: 1.5, isSubscribed: false, isByName: true },
+    ],
+  },
   {
     kind: "clusterStatus",
     members: [

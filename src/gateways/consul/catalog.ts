@@ -188,7 +188,10 @@ function serviceIn({ names }: ConsulCall): string {
 function instancesFor(call: ConsulCall): readonly Instance[] {
   const tags = call.query.getAll("tag").map((tag) => tag.toLowerCase());
   const isMeant = isMeantNode(call);
-  const instances = instancesNamed(call.caller.registry, call.namespace, serviceIn(call)).filter(
+  const { caller, namespace } = call;
+  const named = instancesNamed(caller.registry, namespace, serviceIn(call));
+  caller.core.clients.found(caller, named.length > 0 ? named : [{ namespace, service: serviceIn(call) }]);
+  const instances = named.filter(
     (instance) =>
       tags.every((tag) => tagsOf(instance).some((own) => own.toLowerCase() === tag)) &&
       isMeant(factsOf(instance).node),

@@ -61,8 +61,10 @@ export async function polls(call: GatewayCall): Promise<Reply> {
   return { code: 0, data: Object.fromEntries(lists) };
 }
 
-function servicesIn({ query }: GatewayCall): string[] {
-  return [...new Set(query.getAll("appid"))];
+function servicesIn({ query, caller }: GatewayCall): string[] {
+  const services = [...new Set(query.getAll("appid"))];
+  for (const service of services) caller.core.clients.reads(caller, { namespace: caller.namespace, service });
+  return services;
 }
 
 /** Clients take 0 for an error. */

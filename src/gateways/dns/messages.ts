@@ -24,6 +24,11 @@ export interface DnsOptions {
   readonly datacenter: string;
 }
 
+export interface Origin {
+  readonly transport: "udp" | "tcp";
+  readonly address: string;
+}
+
 /** RFC 1035, 4.1.1. */
 const codes = { done: 0, malformed: 1, failed: 2, unknownName: 3, notImplemented: 4, refused: 5 } as const;
 
@@ -69,11 +74,7 @@ const staleMsMax = 3_600_000;
 const waitMs = 2_000;
 
 /** Null: no response, because the message is not a query. */
-export async function respond(
-  message: Buffer,
-  transport: "udp" | "tcp",
-  options: DnsOptions,
-): Promise<Buffer | null> {
+export async function respond(message: Buffer, from: Origin, options: DnsOptions): Promise<Buffer | null> {
   // A response to a response could go back and forth forever.
   if (message.length < headerBytes || message.readUInt16BE(2) >= 0x8000) return null;
   const { overload, metrics } = options.core;
@@ -81,14 +82,14 @@ export async function respond(
   const leave = overload.admission.enter("read");
   let status = 500;
   try {
-    const response = await responseFor(message, transport, options, leave !== null);
+    const response = await responseFor(message, from, options, leave !== null);
     status = httpStatuses[response.readUInt16BE(2) & codeBits] ?? 400;
     return response;
   } finally {
     leave?.();
     metrics.httpRequest({
       protocol: "dns",
-      route: transport,
+      route: from.transport,
       method: "QUERY",
       status,
       ms: performance.now() - startedAtMs,
@@ -98,7 +99,7 @@ export async function respond(
 
 async function responseFor(
   message: Buffer,
-  transport: "udp" | "tcp",
+  from: Origin,
   { core, domains, datacenter }: DnsOptions,
   isAdmitted: boolean,
 ): Promise<Buffer> {
@@ -116,13 +117,14 @@ async function responseFor(
   const edns = query.additionals?.find((record) => record.type === "OPT");
   // HAProxy never retries over TCP, and removes every server that a response lacks. So the whole offered size is used.
   const offered = Math.min(Math.max(edns?.udpPayloadSize ?? 0, udpBytes.min), udpBytes.max);
-  const bytesMax = transport === "udp" ? offered : tcpBytesMax;
+  const bytesMax = from.transport === "udp" ? offered : tcpBytesMax;
   const records = await recordsFor({
     question,
     domain,
     datacenter,
     // DNS has no tokens.
     caller: core.own,
+    address: from.address,
     instancesMax: Math.min(instancesMax, Math.ceil(bytesMax / recordBytesMin)),
   });
   const head = encode({

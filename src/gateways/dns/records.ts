@@ -33,6 +33,8 @@ interface RecordQuery {
   readonly domain: string;
   readonly datacenter: string;
   readonly caller: Caller;
+  /** Of the client. */
+  readonly address: string;
   /** In one answer. A larger service has others in each, so that every question costs the same. */
   readonly instancesMax: number;
 }
@@ -65,6 +67,8 @@ export async function recordsFor(query: RecordQuery): Promise<Records> {
     case "service": {
       const found = findInstances(registry, meaning);
       if (found.length === 0 && !isOfServers(meaning)) return unknownName;
+      const arrival = { protocol: "dns", address: query.address };
+      caller.core.clients.found({ arrival, name: null, rights: caller.rights }, found);
       const some = part(found, instancesMax, random);
       const order = { order: "weighted", random, nearZone: "", turn: () => 0 } as const;
       const declared = found.length === 0 ? await consulServers(member) : ordered(some, order).map(effective);

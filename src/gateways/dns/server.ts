@@ -5,7 +5,8 @@ import { once } from "node:events";
 import { createServer, isIPv6, type AddressInfo, type Server, type Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { Connections } from "../../net/connections.ts";
-import { respond, type DnsOptions } from "./messages.ts";
+import { remoteIp } from "../../net/ip-address.ts";
+import { respond, type DnsOptions, type Origin } from "./messages.ts";
 
 interface DnsServerOptions extends DnsOptions {
   readonly listen: { readonly host: string; readonly port: number };
@@ -60,7 +61,11 @@ export class DnsServer {
       socket.once("close", () => this.#connections.delete(socket));
       socket.setTimeout(idleMs, () => socket.destroy());
       // A connection that breaks concerns only its client.
-      pipeline(socket, (chunks: AsyncIterable<Buffer>) => this.#answerStream(chunks), socket).catch(() => {});
+      pipeline(
+        socket,
+        (chunks: AsyncIterable<Buffer>) => this.#answerStream(chunks, remoteIp(socket)),
+        socket,
+      ).catch(() => {});
     });
   }
 
@@ -77,14 +82,20 @@ export class DnsServer {
     client: { readonly address: string; readonly port: number },
   ): Promise<void> {
     // Nothing can be sent to port 0, which only forged queries have.
-    const response = client.port === 0 ? null : await this.#respond(message, "udp");
+    const response =
+      client.port === 0
+        ? null
+        : await this.#respond(message, {
+            transport: "udp",
+            address: remoteIp({ remoteAddress: client.address }),
+          });
     if (response === null) return;
     // A client that gets no response asks again.
     this.#udp.send(response, client.port, client.address, () => {});
   }
 
   /** Over TCP, the length comes before each message, in two bytes. */
-  async *#answerStream(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  async *#answerStream(chunks: AsyncIterable<Buffer>, address: string): AsyncGenerator<Buffer> {
     let received: Buffer = Buffer.alloc(0);
     for await (const chunk of chunks) {
       received = Buffer.concat([received, chunk]);
@@ -92,7 +103,7 @@ export class DnsServer {
         const length = received.readUInt16BE();
         if (length > queryBytesMax) return;
         if (received.length < 2 + length) break;
-        const response = await this.#respond(received.subarray(2, 2 + length), "tcp");
+        const response = await this.#respond(received.subarray(2, 2 + length), { transport: "tcp", address });
         if (response === null) return;
         const prefix = Buffer.alloc(2);
         prefix.writeUInt16BE(response.length);
@@ -102,9 +113,9 @@ export class DnsServer {
     }
   }
 
-  async #respond(message: Buffer, transport: "udp" | "tcp"): Promise<Buffer | null> {
+  async #respond(message: Buffer, from: Origin): Promise<Buffer | null> {
     try {
-      return await respond(message, transport, this.#options);
+      return await respond(message, from, this.#options);
     } catch (err) {
       this.#options.core.reportBug("DNS query failed", err);
       return null;

@@ -4,7 +4,7 @@ import { holdsForAll } from "../../keyspace/comparison.ts";
 import type { Caller } from "../../serving/contract.ts";
 import type { GrpcCall } from "../grpc/method.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
-import { readKeys } from "../keys/consumer-keys.ts";
+import { readKeys, recordConsumer } from "../keys/consumer-keys.ts";
 import { firstReadable } from "./compaction.ts";
 import { etcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
@@ -39,6 +39,7 @@ export function readRange(caller: Caller, request: RangeRequest, budget: ReadBud
   const at = revision > 0 ? revision : undefined;
   const found = readKeys(registry, asked, { limit: readLimitOf(request), at });
   if (found === null) throw etcdError("compacted");
+  recordConsumer(caller, asked, found.keys[0]);
   if (found.count === 0) {
     // A range is filtered, but "no such key" would be wrong.
     if (asked.end === undefined) mustSeeRange(caller, asked);

@@ -48,7 +48,8 @@ function hashcodeFor({ core, registry, namespace, rights }: Caller): string {
 
 /** Every client asks every 30 s, so a response is encoded once for each revision. */
 function answerEncodedOnce(call: GatewayCall, what: string, list: () => object): Answer {
-  const { namespace, registry } = call.caller;
+  const { core, namespace, registry } = call.caller;
+  core.clients.reads(call.caller, { namespace, prefix: "" });
   const isJson = wantsJson(call);
   const { body, headers } = encodedOnce(
     call,
@@ -62,6 +63,7 @@ function answerEncodedOnce(call: GatewayCall, what: string, list: () => object):
 export function oneApplication(call: GatewayCall): Answer {
   const { registry, namespace } = call.caller;
   const instances = instancesNamed(registry, namespace, serviceOf(call.names));
+  call.caller.core.clients.found(call.caller, instances);
   const [application] = applicationsJson(instances.map((instance) => instanceJson(instance)));
   return answer(call, "application", application ?? notFound(call));
 }
@@ -90,7 +92,9 @@ export function bySecureVip(call: GatewayCall): Answer {
 
 /** An address without instances has an empty list. After a 404, Java's client would keep its old list. */
 function withAddress(call: GatewayCall, lookup: Lookup): Answer {
-  return answer(call, "applications", listOf(call.caller, find(call.caller, lookup, call.names["vip"])));
+  const instances = find(call.caller, lookup, call.names["vip"]);
+  call.caller.core.clients.found(call.caller, instances);
+  return answer(call, "applications", listOf(call.caller, instances));
 }
 
 function find({ core, namespace, rights }: Caller, lookup: Lookup, value = ""): readonly Instance[] {

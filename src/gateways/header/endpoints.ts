@@ -43,6 +43,7 @@ function list(path: string, header: string): Endpoint {
     handle: async ({ caller, params: { service }, query: { namespace = caller.namespace } }) => {
       const { addressesOf } = await import("./addresses.ts");
       const addresses = addressesOf(caller.registry, namespace, service);
+      caller.core.clients.reads(caller, { namespace, service });
       if (addresses.length === 0) caller.confirmAbsence();
       return { kind: "whole", status: 200, headers: { [header]: addresses.join(",") }, content: null };
     },

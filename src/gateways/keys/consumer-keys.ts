@@ -13,6 +13,7 @@ import { declarationDefaults } from "../../registry/declaration.ts";
 import { effective, type Instance, type InstanceKey } from "../../registry/model.ts";
 import type { KeyQuery, KeysFound } from "../../keyspace/view.ts";
 import type { MachineView } from "../../machine/view.ts";
+import type { Caller } from "../../serving/contract.ts";
 import { describedByKey } from "./described-instance.ts";
 import { isDrained, listChange, type ListChange } from "./drained-providers.ts";
 import { areApart, environmentIn, environmentName } from "./environments.ts";
@@ -72,6 +73,19 @@ export function readKeys(registry: MachineView, range: KeyRange, query: KeyQuery
   for (const key of registry.keys(range, { except })?.keys ?? []) keys.set(key.name, key);
   const sorted = [...keys.values()].sort((left, right) => compareText(left.name, right.name));
   return { keys: sorted.slice(0, limit), count: sorted.length };
+}
+
+/** Records a client that lists the keys of one service as its consumer. `first`: the first key that it has found. */
+export function recordConsumer(caller: Caller, range: KeyRange, first: Key | undefined): void {
+  if (range.end === undefined) return;
+  const { clients } = caller.core;
+  const listing = listingOf(range);
+  const announced = first === undefined ? null : caller.registry.instanceOf(first);
+  // A range that does not name the service is a dump, such as a backup.
+  if (announced !== null && Buffer.from(range.name, "latin1").includes(announced.service))
+    clients.reads(caller, announced);
+  else if (listing?.isPrefix === true) clients.reads(caller, { namespace, prefix: listing.service });
+  else if (listing !== null) clients.reads(caller, { namespace, service: listing.service });
 }
 
 /** Only those that the token covers. */

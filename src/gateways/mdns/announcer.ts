@@ -41,8 +41,8 @@ export class MdnsAnnouncer {
     await once(socket, "listening");
     socket.addMembership(multicast.host);
     socket.on("error", (err) => core.logger.warn({ err }, "mDNS failed"));
-    socket.on("message", (message) => {
-      for (const response of respond(core, message, service))
+    socket.on("message", (message, { address }) => {
+      for (const response of respond(core, message, { service, address }))
         socket.send(response, multicast.port, multicast.host, () => {});
     });
     return new MdnsAnnouncer(socket);
@@ -58,7 +58,11 @@ export class MdnsAnnouncer {
 }
 
 /** One datagram for each instance, because clients need all its records together. Never throws. */
-export function respond(core: Core, message: Buffer, service: string): readonly Buffer[] {
+export function respond(
+  core: Core,
+  message: Buffer,
+  { service, address }: { readonly service: string; readonly address: string },
+): readonly Buffer[] {
   const query = decoded(message);
   const isAsked = query?.questions?.some(({ name, type }) => name.toLowerCase() === kind && type === "PTR");
   if (query?.type !== "query" || isAsked !== true || core.member === null) return [];
@@ -67,6 +71,8 @@ export function respond(core: Core, message: Buffer, service: string): readonly 
   try {
     // Clients add up all responses, so a member that may have outdated instances stays silent.
     core.own.confirmAbsence();
+    const arrival = { protocol: "mdns", address };
+    core.clients.reads({ arrival, name: null, rights: core.own.rights }, { namespace: "default", service });
     return responsesTo(query, core.own.registry, service);
   } catch (error) {
     status = error instanceof RollcallError ? 503 : 500;

@@ -57,6 +57,7 @@ export type ServiceInfo = ReturnType<typeof serviceInfo>;
 /** For a query. Throws `unavailable` instead of an empty list that may be wrong. */
 export function currentList(caller: Caller, wanted: Wanted): ServiceInfo {
   const selection = selectHosts(caller.registry, wanted);
+  caller.core.clients.reads(caller, { namespace: wanted.namespace, service: serviceOf(wanted.service) });
   if (selection.hosts.length === 0) caller.confirmAbsence();
   return serviceInfo(wanted, selection, listTime(caller.core));
 }

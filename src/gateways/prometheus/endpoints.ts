@@ -20,7 +20,9 @@ export const prometheusEndpoints: readonly Endpoint[] = [
     query,
     answers,
     handle: ({ caller, query }) => {
-      const services = caller.registry.services(query.namespace ?? caller.namespace);
+      const { namespace = caller.namespace } = query;
+      caller.core.clients.reads(caller, { namespace, prefix: "" });
+      const services = caller.registry.services(namespace);
       return listTargets(
         caller,
         query,
@@ -36,7 +38,10 @@ export const prometheusEndpoints: readonly Endpoint[] = [
     params: { service: serviceName },
     query,
     answers,
-    handle: ({ caller, params: { service }, query }) => listTargets(caller, query, [service]),
+    handle: ({ caller, params: { service }, query }) => {
+      caller.core.clients.reads(caller, { namespace: query.namespace ?? caller.namespace, service });
+      return listTargets(caller, query, [service]);
+    },
   }),
 ];
 

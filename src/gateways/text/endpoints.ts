@@ -23,11 +23,9 @@ export const textEndpoints: readonly Endpoint[] = [
     answers: [{ status: 200, description: "The lines.", schema: null, mediaTypes: ["text/plain"] }],
     handle: async ({ caller, params: { service }, query }) => {
       const { linesOf } = await import("./lines.ts");
-      const instances = caller.registry.instances(
-        query.namespace ?? caller.namespace,
-        service,
-        toFilter(query),
-      );
+      const { namespace = caller.namespace } = query;
+      caller.core.clients.reads(caller, { namespace, service });
+      const instances = caller.registry.instances(namespace, service, toFilter(query));
       if (instances.length === 0) caller.confirmAbsence();
       return text(200, linesOf(instances.slice(0, query.limit), query.column ?? null));
     },

@@ -70,6 +70,7 @@ export const discover: Endpoint = read({
       filter: toFilter(query),
       limit: query.limit ?? null,
     };
+    caller.core.clients.reads(caller, list);
     const afterRevision = revisionIn(caller.member.clusterId, query.afterRevision);
     const summary = (): ServiceSummary => caller.registry.service(namespace, params.service);
     if (afterRevision !== null)

@@ -56,6 +56,14 @@ export const watchServices: Endpoint = watch({
     const filter = coveredBy(caller, { namespace, services, prefixes });
     // Each `sync` event tells the client how old its data is.
     const subscription = caller.subscribe({ staysWithoutLeader: true });
+    const followed = [
+      ...filter.services.map((service) => ({ namespace, service })),
+      ...(filter.services.length + filter.prefixes.length === 0 ? [""] : filter.prefixes).map((prefix) => ({
+        namespace,
+        prefix,
+      })),
+    ];
+    for (const one of followed) subscription.onEnd(core.clients.subscribes(caller, one));
     // The client may come from a member that was further ahead. It must not get anything older than it has.
     await caller.read({ minRevision: afterRevision, waitMs: core.limits.watch.behindWaitMs });
     return {

@@ -11,7 +11,9 @@ export const drivers: readonly Driver[] = [
     title: "mDNS",
     // Without a socket, because a multicast would reach the whole network, and both members.
     list: ({ core }, service) => {
-      const answers = respond(core, query, service).flatMap((response) => decode(response).answers ?? []);
+      const answers = respond(core, query, { service, address: "127.0.0.1" }).flatMap(
+        (response) => decode(response).answers ?? [],
+      );
       const ports = answers.flatMap((answer) => (answer.type === "SRV" ? [answer.data.port] : []));
       return ports.length > 0 ? Promise.resolve(ports) : Promise.reject(new Error("no response"));
     },

@@ -7,7 +7,7 @@ import type { RegistryEvent } from "../../../machine/commands.ts";
 import { isWithin } from "../../../keyspace/keys-before.ts";
 import { keyRoots, type Key, type KeyRange } from "../../../keyspace/model.ts";
 import type { MachineView } from "../../../machine/view.ts";
-import { changesForConsumers } from "../../keys/consumer-keys.ts";
+import { changesForConsumers, recordConsumer } from "../../keys/consumer-keys.ts";
 import { holdForKeys } from "../../keys/hold-for-keys.ts";
 import { queryHeaders, reaches, seenRevision, waitMsOf } from "../blocking.ts";
 import { hasFlag, type ConsulCall } from "../call.ts";
@@ -25,6 +25,7 @@ export async function readKeys(call: ConsulCall): Promise<Answer> {
     isList || hasFlag(call, "recurse") ? treeOf(name) : { name: keyRoots.consul + name };
   const headers = queryHeaders(call, await revisionAfter(call, range));
   const keys = keysIn(call.caller.registry, range);
+  recordConsumer(call.caller, range, keys[0]);
   if (keys.length === 0) call.caller.confirmAbsence();
   if (keys.length === 0 && isList && name === "") return json(200, [], headers);
   if (keys.length === 0) return { kind: "whole", status: 404, headers, content: null };

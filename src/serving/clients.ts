@@ -1,0 +1,178 @@
+/**
+ * Who uses this member, and which services they read. It is kept in memory only, so a member forgets it at a restart.
+ */
+
+import { AgedMap } from "../lib/aged-map.ts";
+import { joinNames, serviceNameChars } from "../lib/names.ts";
+import type { InstanceKey } from "../registry/model.ts";
+import type { ClientsQuery, SeenClient } from "../replica/ports.ts";
+import type { Arrival } from "./arrival.ts";
+import { serviceResource, type Rights } from "./rights.ts";
+
+/** A `Caller`, or what a protocol without tokens knows of its client. */
+export interface Who {
+  readonly arrival: Pick<Arrival, "protocol" | "address">;
+  /** Of the token. */
+  readonly name: string | null;
+  readonly rights: Rights;
+}
+
+/** A service, or all services whose names begin with a prefix. */
+export type Consumed = { readonly namespace: string } & (
+  | { readonly service: string }
+  | { readonly prefix: string }
+);
+
+export const clientLimits = {
+  /** Estimated. Beyond it, the client that has been silent for longest is forgotten. */
+  bytes: 32 * 1024 * 1024,
+  /** A client that reads more counts as a consumer of its whole namespace. */
+  servicesPerClient: 1_000,
+} as const;
+
+const overheadBytes = { client: 500, use: 150 } as const;
+
+/** Reordering the clients at each request would cost more than recording it. */
+const reorderEveryMs = 10_000;
+
+/** How many subscribed clients are passed over before one of them is forgotten. */
+const sparedMax = 8;
+
+interface Use {
+  /** Monotonic clock. */
+  atMs: number;
+  subscriptions: number;
+}
+
+interface Client extends Use, Pick<SeenClient, "protocol" | "address" | "token"> {
+  readonly key: string;
+  orderedAtMs: number;
+  bytes: number;
+  /** Both by `joinNames` of the namespace and the name. */
+  services: Map<string, Use> | null;
+  prefixes: Map<string, Use> | null;
+}
+
+export class Clients {
+  readonly #clients = new AgedMap<string, Client>();
+  #bytes = 0;
+
+  /** The core calls it for every request. */
+  requested(who: Who): void {
+    this.#clientOf(who);
+  }
+
+  /** Call it when a client discovers a service, or lists the instances of many. */
+  reads(who: Who, consumed: Consumed): void {
+    this.#usesOf(this.#clientOf(who), who.rights, consumed);
+  }
+
+  /** `reads` for a protocol that learns the services only from what it has found, such as by a key or in any case. */
+  found(who: Who, instances: Iterable<Pick<InstanceKey, "namespace" | "service">>): void {
+    let last = { namespace: "", service: "" };
+    for (const { namespace, service } of instances) {
+      if (last.namespace === namespace && last.service === service) continue;
+      last = { namespace, service };
+      this.reads(who, last);
+    }
+  }
+
+  /** `reads` for a subscription. Returns how to end it. Feeds and long polls call it themselves. */
+  subscribes(who: Who, consumed: Consumed): () => void {
+    const client = this.#clientOf(who);
+    const uses = [client, ...this.#usesOf(client, who.rights, consumed)];
+    for (const use of uses) use.subscriptions += 1;
+    return () => {
+      const atMs = performance.now();
+      for (const use of uses.splice(0)) Object.assign(use, { atMs, subscriptions: use.subscriptions - 1 });
+    };
+  }
+
+  /** All clients, or the consumers of one service. */
+  list(query: ClientsQuery): readonly SeenClient[] {
+    const nowMs = performance.now();
+    const key = query === null ? null : joinNames(query.namespace, query.service);
+    return [...this.#clients.values()].flatMap((client) => {
+      const named = key === null ? client : client.services?.get(key);
+      const wide = [...(client.prefixes ?? [])].filter(([prefix]) => key?.startsWith(prefix));
+      const uses = [...(named === undefined ? [] : [named]), ...wide.map(([, use]) => use)];
+      if (uses.length === 0) return [];
+      const { protocol, address, token } = client;
+      const idleMs = nowMs - Math.max(...uses.map(({ atMs }) => atMs));
+      const isSubscribed = uses.some(({ subscriptions }) => subscriptions > 0);
+      return [{ protocol, address, token, idleMs, isSubscribed, isByName: named !== undefined }];
+    });
+  }
+
+  #clientOf({ arrival: { protocol, address }, name: token }: Who): Client {
+    const key = `${protocol} ${address} ${token ?? ""}`;
+    const atMs = performance.now();
+    const known = this.#clients.get(key);
+    if (known !== null) {
+      known.atMs = atMs;
+      if (atMs - known.orderedAtMs < reorderEveryMs) return known;
+      known.orderedAtMs = atMs;
+      this.#clients.set(key, known);
+      return known;
+    }
+    this.#makeRoom();
+    const empty = { subscriptions: 0, bytes: 0, services: null, prefixes: null };
+    const client: Client = { key, protocol, address, token, atMs, orderedAtMs: atMs, ...empty };
+    this.#clients.set(key, client);
+    this.#grow(client, overheadBytes.client);
+    return client;
+  }
+
+  #usesOf(client: Client, rights: Rights, consumed: Consumed): readonly Use[] {
+    const { namespace } = consumed;
+    const isNamed = "service" in consumed;
+    const name = isNamed ? consumed.service : consumed.prefix;
+    // No service has such a name.
+    if (namespace.length + name.length > 2 * serviceNameChars) return [];
+    const own =
+      isNamed && rights.sees(serviceResource(consumed))
+        ? this.#use(client, "services", namespace, name)
+        : null;
+    if (own !== null) return [own];
+    if (isNamed && !rights.sees(serviceResource(consumed))) return [];
+    // A list has only what the token covers.
+    const prefixes = rights.prefixesWithin(serviceResource({ namespace, service: isNamed ? "" : name }));
+    return prefixes.flatMap((prefix) => this.#use(client, "prefixes", namespace, prefix) ?? []);
+  }
+
+  /** Null if the client has too many. */
+  #use(client: Client, kind: "services" | "prefixes", namespace: string, name: string): Use | null {
+    const uses = (client[kind] ??= new Map());
+    const key = joinNames(namespace, name);
+    const known = uses.get(key);
+    if (known === undefined && uses.size >= clientLimits.servicesPerClient) return null;
+    const use = known ?? { atMs: 0, subscriptions: 0 };
+    use.atMs = client.atMs;
+    if (known !== undefined) return use;
+    uses.set(key, use);
+    this.#grow(client, overheadBytes.use + 2 * key.length);
+    this.#makeRoom();
+    return use;
+  }
+
+  #grow(client: Client, bytes: number): void {
+    // It may just have been forgotten.
+    if (this.#clients.get(client.key) !== client) return;
+    client.bytes += bytes;
+    this.#bytes += bytes;
+  }
+
+  #makeRoom(): void {
+    let spared = 0;
+    while (this.#bytes > clientLimits.bytes) {
+      const oldest = this.#clients.oldest()!;
+      if (oldest.subscriptions > 0 && spared < sparedMax) {
+        spared += 1;
+        this.#clients.set(oldest.key, oldest);
+        continue;
+      }
+      this.#clients.deleteOldest();
+      this.#bytes -= oldest.bytes;
+    }
+  }
+}
