@@ -79,7 +79,8 @@ export class JuteWriter {
     return start;
   }
 
-  #raw(value: Uint8Array): this {
+  /** Fields that are encoded already. */
+  raw(value: Uint8Array): this {
     const start = this.#grow(value.length);
     this.#bytes.set(value, start);
     return this;
@@ -105,7 +106,7 @@ export class JuteWriter {
   }
 
   buffer(value: Uint8Array | null): this {
-    return value === null ? this.int(-1) : this.int(value.length).#raw(value);
+    return value === null ? this.int(-1) : this.int(value.length).raw(value);
   }
 
   text(value: string): this {
@@ -122,7 +123,7 @@ export class JuteWriter {
   }
 
   append(other: JuteWriter): this {
-    return this.#raw(other.bytes());
+    return this.raw(other.bytes());
   }
 
   bytes(): Buffer {

@@ -1,6 +1,7 @@
 /** etcd's API. test/compatibility/etcd compares it with etcd itself, and runs real clients. */
 
 import { createHash } from "node:crypto";
+import { constants } from "node:http2";
 import { connect } from "node:net";
 import { expect, test, vi } from "vitest";
 import { etcdServer } from "../../src/gateways/etcd/server.ts";
@@ -462,3 +463,68 @@ function status(client: EtcdClient, path: string, sent: Buffer): Promise<unknown
     stream.resume().end(sent);
   });
 }
+
+test("a watch with the revision of another cluster is told to start over, and one just ahead waits", async () => {
+  const { client } = await serveEtcd();
+  await client.ask("put", { key: bytes("a/1") });
+  const watch = client.watch();
+  watch.send({ create: { ...below, startRevision: 5_000 } });
+  expect(await watch.next()).toMatchObject({ created: true, canceled: false });
+  expect(await watch.next()).toMatchObject({ canceled: true, compactRevision: 1 });
+  watch.send({ create: { ...below, startRevision: 4 } });
+  await watch.next();
+  for (const key of ["a/2", "a/3"]) await client.ask("put", { key: bytes(key) });
+  expect((await watch.next()).events).toMatchObject([{ kv: { modRevision: 4 } }]);
+});
+
+test("a client can cancel thousands of calls without losing its connection", async () => {
+  const { client } = await serveEtcd();
+  const watch = client.watch();
+  watch.send({ create: below });
+  await watch.next();
+  for (let round = 0; round < 15; round += 1) {
+    const calls = Array.from({ length: 100 }, () => client.open("Watch/Watch").on("error", () => {}));
+    await client.ask("range", below);
+    for (const call of calls) call.close(constants.NGHTTP2_CANCEL);
+  }
+  await client.ask("put", { key: bytes("a/1") });
+  expect((await watch.next()).events).toHaveLength(1);
+});
+
+test("JSON has the older prefixes, and base64 may have line breaks", async () => {
+  const { post } = await serveEtcd();
+  const key = base64("k".repeat(100));
+  await post("/v3alpha/kv/put", { key: `${key.slice(0, 76)}\n${key.slice(76)}\n` });
+  expect((await post("/v3beta/kv/range", { key })).json).toMatchObject({ count: "1" });
+});
+
+test("in JSON one body can open several watches", async () => {
+  const { etcdPort } = await serveEtcd();
+  const requests = ["a", "b"].map((key) =>
+    JSON.stringify({ create_request: { key: base64(key) }, note: '"}' }),
+  );
+  const { body } = await fetch(`http://127.0.0.1:${etcdPort}/v3/watch`, {
+    method: "POST",
+    body: requests.join("\n"),
+  });
+  let text = "";
+  for await (const part of body!.pipeThrough(new TextDecoderStream())) {
+    text += part;
+    if (text.split("\n").length > 2) break;
+  }
+  expect(text).toMatch(/"created":true.*\n.*"watch_id":"1","created":true/);
+});
+
+test("a comparison that etcd does not know is refused", async () => {
+  const { client } = await serveEtcd();
+  const asked = client.ask("txn", { compare: [{ key: bytes("a"), result: 9 }] });
+  await expect(asked).rejects.toMatchObject({ code: 3, message: expect.stringMatching(/invalid compare/) });
+});
+
+test("the alarm NOSPACE is on while the keyspace is full", async () => {
+  const { member, post } = await serveEtcd();
+  expect((await post("/v3/maintenance/alarm", {})).json.alarms).toBeUndefined();
+  const use = member.registry.keyspaceUse;
+  vi.spyOn(member.registry, "keyspaceUse", "get").mockReturnValue({ ...use, bytes: use.bytesMax });
+  expect((await post("/v3/maintenance/alarm", {})).json.alarms).toMatchObject([{ alarm: "NOSPACE" }]);
+});

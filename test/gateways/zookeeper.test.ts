@@ -9,6 +9,7 @@ import { operations } from "../../src/gateways/zookeeper/operations.ts";
 import { zooKeeperServer } from "../../src/gateways/zookeeper/server.ts";
 import { sessionLimits, sessionName } from "../../src/gateways/zookeeper/tree.ts";
 import { keyspaceLimits } from "../../src/keyspace/limits.ts";
+import { linkSessionsPath } from "../../src/lib/link-marks.ts";
 import { serve, serveNothing, type Served, type ServeOptions } from "../http/harness.ts";
 import { transaction } from "../keyspace/keys.ts";
 import { aKey } from "../support/commands.ts";
@@ -389,4 +390,51 @@ test("a request that makes no sense ends its connection, and harms nobody else",
     await broken.closed();
   }
   expect(await client.children("/")).toEqual(["zookeeper"]);
+});
+
+test("a client with the session and the zxid of another cluster is told that its session has expired", async () => {
+  const { client, zooKeeperPort } = await serveZooKeeper();
+  client.seen = 0x3_0000_0042n;
+  client.session = { ...client.session, id: 0x1_0000_0abc_0001n };
+  expect((await new ZooKeeperClient(zooKeeperPort).start(4_000, client)).session.timeoutMs).toBe(0);
+  client.session = { ...client.session, id: 0n };
+  const anew = await new ZooKeeperClient(zooKeeperPort).start(4_000, client);
+  await anew.create("/a");
+  await anew.ask("setWatches", (request) => request.long(client.seen).int(1).text("/a").int(0).int(0));
+  expect(anew.events).toEqual(["data changed /a"]);
+});
+
+test("removing one kind of watch leaves the others, and an unknown kind is refused", async () => {
+  const { client } = await serveZooKeeper();
+  const ask = (operation: "addWatch" | "removeWatches", kind: number) =>
+    client.ask(operation, (request) => request.text("/").int(kind));
+  await client.children("/", true);
+  await ask("addWatch", 1);
+  await expect(ask("removeWatches", 4)).rejects.toThrow("noWatcher");
+  await ask("removeWatches", 5);
+  await expect(ask("addWatch", 2)).rejects.toThrow("badArguments");
+  await client.create("/a");
+  expect(client.events).toEqual(["children changed /"]);
+});
+
+test("a path that is not UTF-8 is refused", async () => {
+  const { client } = await serveZooKeeper();
+  const path = Buffer.from("/\xc4\xe3", "latin1");
+  const created = client.ask("create", (request) =>
+    request.buffer(path).text("").int(1).int(31).text("world").text("anyone").int(0),
+  );
+  await expect(created).rejects.toThrow("badArguments");
+});
+
+test("a provider's node replaces the copy that a link holds, and no node of another client", async () => {
+  const { client: link, zooKeeperPort } = await serveZooKeeper();
+  const provider = await new ZooKeeperClient(zooKeeperPort).start();
+  await link.create("/a", "copy", flags.ephemeral);
+  await expect(provider.create("/a", "own", flags.ephemeral)).rejects.toThrow("nodeExists");
+  await link.create(linkSessionsPath);
+  await link.create(`${linkSessionsPath}/old`, "", flags.ephemeral);
+  await provider.create("/a", "own", flags.ephemeral);
+  await expect(link.create("/a", "copy", flags.ephemeral)).rejects.toThrow("nodeExists");
+  await link.ask("closeSession");
+  expect(await provider.data("/a")).toBe("own");
 });

@@ -96,6 +96,19 @@ export class ZooKeeperClient {
     return (await this.ask("create", (request) => writeCreate(request, path, data, flag))).text();
   }
 
+  /** With all permissions for this identity alone. */
+  async createWith(path: string, scheme: string, id: string): Promise<void> {
+    await this.ask("create", (request) =>
+      request.text(path).text("").int(1).int(31).text(scheme).text(id).int(0),
+    );
+  }
+
+  /** Such as "31 world:anyone". */
+  async acl(path: string): Promise<readonly string[]> {
+    const answer = await this.ask("getAcl", (request) => request.text(path));
+    return answer.list(() => `${answer.int()} ${answer.text()}:${answer.text()}`);
+  }
+
   async children(path: string, watch = false): Promise<readonly string[]> {
     const answer = await this.ask("getChildren", (request) => request.text(path).boolean(watch));
     return answer.list(() => answer.text());
