@@ -1,5 +1,6 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import { gunzipSync } from "node:zlib";
 import { onTestFinished } from "vitest";
 import { NacosClient, type Fields } from "../../support/nacos-client.ts";
 import { host, type Driver, type Endpoint, type Subscriber } from "../driver.ts";
@@ -112,7 +113,9 @@ async function subscribeByUdp(at: Endpoint, service: string): Promise<Subscriber
   let last = await poll(at, service, port);
   let notices = 0;
   socket.on("message", (packet) => {
-    last = JSON.parse((JSON.parse(packet.toString()) as Fields).data as string);
+    // Large lists are compressed.
+    const plain = packet[0] === 0x1f ? gunzipSync(packet) : packet;
+    last = JSON.parse((JSON.parse(plain.toString()) as Fields).data as string);
     notices += 1;
   });
   const { promise: ended, resolve } = Promise.withResolvers<unknown>();
