@@ -14,6 +14,7 @@ import { bytesOf, ServiceChange } from "../registry/state/service-change.ts";
 import { type ChangedRecords, numberKey, Recorded } from "../state/records.ts";
 import type { EventsSince } from "./view.ts";
 import { isInForce } from "../state/versions.ts";
+import { labelBytes } from "../registry/size.ts";
 
 /** Part of the state machine: changing one raises commandVersion. */
 export const eventLimits = {
@@ -64,6 +65,7 @@ export class EventWindow {
   #newest = 0;
   #keyBytes = 0;
   #instanceBytes = 0;
+  #labelBytes = 0;
 
   constructor(changed: ChangedRecords) {
     this.#changed = changed;
@@ -79,7 +81,9 @@ export class EventWindow {
     this.#add(kept);
     if (kept instanceof KeptEvent) this.#changed.put(kept);
     const countsInstances = isInForce("eventsOfAnyAge", { commandVersion });
-    const bytes = (): number => this.#keyBytes + (countsInstances ? this.#instanceBytes : 0);
+    const countsLabels = isInForce("labelsCountInEvents", { commandVersion });
+    const bytes = (): number =>
+      this.#keyBytes + (countsInstances ? this.#instanceBytes : 0) + (countsLabels ? this.#labelBytes : 0);
     while (this.size > eventLimits.kept || bytes() > eventLimits.bytes) this.#dropOldest();
   }
 
@@ -157,5 +161,6 @@ export class EventWindow {
   #count(kept: KeptEvent | ServiceChange, sign: 1 | -1): void {
     if (kept.event.type === "keys") this.#keyBytes += sign * kept.bytes;
     else this.#instanceBytes += sign * kept.bytes;
+    if (kept.event.type === "put") this.#labelBytes += sign * labelBytes(kept.event.instance.declared);
   }
 }

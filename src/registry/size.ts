@@ -14,10 +14,15 @@ export function bytesOfInstance({
   readonly declared: Pick<Declaration, "tags" | "metadata">;
   readonly checks?: readonly Pick<DeclaredCheck, "definition">[] | undefined;
 }): number {
-  let bytes = 1024 + 32 * declared.tags.length + 96 * declared.metadata.length + textLength(declared);
+  let bytes = 1024 + labelBytes(declared) + textLength(declared);
   for (const { definition } of checks)
     if (definition.id !== serviceCheckId) bytes += 512 + definitionLength(definition);
   return bytes;
+}
+
+/** What V8 needs to hold the tags and the pairs of metadata, besides their text. */
+export function labelBytes({ tags, metadata }: Pick<Declaration, "tags" | "metadata">): number {
+  return 32 * tags.length + 96 * metadata.length;
 }
 
 /** Of the instance that the command makes. */

@@ -77,6 +77,8 @@ export const ruleVersions = {
   clientReports: 7,
   /** Instances and keys name the token that stored them. */
   owners: 7,
+  /** The window of events counts the memory of each tag and each pair of metadata, and not only their text. */
+  labelsCountInEvents: 7,
   /** The commands on stored tokens and quotas, and the audit trail. */
   administration: 7,
 } as const satisfies Record<string, number>;

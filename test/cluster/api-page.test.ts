@@ -31,6 +31,8 @@ const one = "/v1/services/{service}/instances/{id}";
 /** What is done before an example, after `web-1` was registered. */
 const before: Readonly<Record<string, string>> = {
   [`DELETE ${one}/override`]: `PUT ${one}/override`,
+  "POST /v1/tokens/{name}/rotate": "POST /v1/tokens",
+  "GET /v1/quotas": "PUT /v1/quotas/{scope}/{name}",
   "DELETE /v1/services/{service}": `DELETE ${one}`,
 };
 

@@ -19,14 +19,13 @@ test("a runaway program is refused before the smallest voter runs out of memory,
   let sent = 0;
   const flood = async (): Promise<number> => {
     sent += 1;
-    const metadata = Object.fromEntries(
-      Array.from({ length: 7 }, (_, i) => [i, `${sent} `.padEnd(16_000, "x")]),
-    );
+    // Small on the wire, and about 50 KB in the heap.
+    const metadata = Object.fromEntries(Array.from({ length: 500 }, (_, i) => [`k${i}`, `${sent}.${i}`]));
     return ask("PUT", `runaway/instances/i${sent}`, { ...instance, metadata });
   };
-  // 3,000 of them would be more than the heap of n3.
+  // 6,000 of them would be more than the heap of n3.
   while ((await Promise.all([flood(), flood(), flood(), flood()])).every((status) => status !== 507))
-    expect(sent).toBeLessThan(3_000);
+    expect(sent).toBeLessThan(6_000);
 
   expect(await ask("POST", "pay/instances/a/renew", {})).toBe(200);
   const doctor = await rollcall(["doctor", "--server", n1.clientUrl]);

@@ -4,6 +4,7 @@ import { registryLimits } from "../../src/registry/limits.ts";
 import { numberKey } from "../../src/state/records.ts";
 import { aKey, register, renewOne } from "../support/commands.ts";
 import { anEnvelope, Harness } from "./harness.ts";
+import { commandVersion } from "../../src/state/versions.ts";
 
 const { ttlMsMax, textChars, tagChars } = registryLimits;
 const { kept: eventsKept, keptMsBefore4: eventsKeptMs } = eventLimits;
@@ -63,13 +64,25 @@ test("events of instances with much text are fewer, so that they fit into memory
   const harness = new Harness();
   const tags = (i: number): string[] =>
     Array.from({ length: textChars / tagChars }, (_, tag) => `${tag} ${i}`.padEnd(tagChars));
-  const most = Math.floor(eventLimits.bytes / (textChars + 512));
+  const most = Math.floor(eventLimits.bytes / (textChars + 512 + 32 * tags(0).length));
   for (let i = 0; i < most + 2; i += 1) harness.ok(register("a", { tags: tags(i) }));
   const check = (): void => expect(harness.registry.compactedRevision).toBe(2);
   check();
   harness.restart();
   harness.ok(register("a"));
   check();
+});
+
+test("events of instances with many short pairs of metadata are fewer too, from the upgrade on", () => {
+  const harness = new Harness(6);
+  const metadata = Array.from({ length: 500 }, (_, i) => [`k${100 + i}`, ""] as const);
+  const write = (i: number): unknown => harness.ok(register("a", { metadata, weight: i }));
+  for (let i = 0; i < 1_400; i += 1) write(i);
+  expect(harness.registry.compactedRevision).toBe(0);
+  harness.version = commandVersion;
+  write(0);
+  const kept = Math.floor(eventLimits.bytes / (512 + 500 * (4 + 96)));
+  expect(harness.registry.eventsSince(harness.registry.compactedRevision)).toHaveLength(kept);
 });
 
 test("before version 4 events are kept for ten minutes, and an older cursor needs a snapshot", () => {

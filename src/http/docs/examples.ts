@@ -240,11 +240,11 @@ export const examples: Readonly<Record<string, Example>> = {
   getUsage: {
     answer: {
       instanceBytes: 2_400,
-      keyBytes: 9_000,
+      keyBytes: 0,
       namespaces: [{ name: "default", instances: 2, bytes: 2_400 }],
-      tokens: [{ name: "shop", instances: 2, bytes: 11_400 }],
+      tokens: [],
       services: [{ namespace: "default", name: "web", instances: 2, bytes: 2_400 }],
-      keys: [{ store: "etcd", prefix: "/shop/", keys: 12, bytes: 9_000 }],
+      keys: [],
     },
   },
   getActivity: {
