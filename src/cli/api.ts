@@ -78,11 +78,16 @@ export class Api {
   }
 
   /**
-   * Changes the cluster itself. These requests have no idempotency key, so another member is asked only if
+   * For writes that take no idempotency key, such as changes of the cluster itself. Another member is asked only if
    * the change was certainly not made.
    */
-  async writeOnce<T>(method: "POST" | "DELETE", path: string, body?: unknown): Promise<T> {
-    const answer = await this.#ask({ method, path, body }, (call, retries) =>
+  async writeOnce<T>(
+    method: "PUT" | "POST" | "DELETE",
+    path: string,
+    body?: unknown,
+    headers?: Call["headers"],
+  ): Promise<T> {
+    const answer = await this.#ask({ method, path, body, headers }, (call, retries) =>
       this.#cluster.call<T>(call, { ...retries, isOnce: true }),
     );
     return answer.body;

@@ -79,6 +79,16 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: () => import("./commands/settings.ts"),
     },
   },
+  "Keys and configurations:": {
+    keys: {
+      summary: "lists, reads and changes the keys of etcd, ZooKeeper and Consul clients",
+      load: () => import("./commands/keys.ts"),
+    },
+    configurations: {
+      summary: "lists, publishes, imports and exports the configurations of Nacos clients",
+      load: () => import("./commands/configurations.ts"),
+    },
+  },
   "The cluster:": {
     members: { summary: "lists the members", load: () => import("./commands/members.ts") },
     member: {
@@ -159,7 +169,8 @@ const otherNames = new Map(
     info: "status",
     health: "doctor",
     apply: "register -f FILE",
-    put: "register",
+    put: "register, or keys put",
+    kv: "keys",
     delete: "deregister",
     del: "deregister",
     cordon: "drain",
@@ -169,7 +180,7 @@ const otherNames = new Map(
     snapshot: "backup FILE",
     start: "serve, or dev",
     agent: "serve",
-    config: "settings SERVICE, or options",
+    config: "configurations, settings SERVICE, or options",
     version: "--version",
     ps: "instances",
     find: "instances",

@@ -28,6 +28,7 @@ export interface Call {
   /** Empty, or with its question mark. */
   readonly query?: string | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** Sent as JSON, unless it is bytes. */
   readonly body?: unknown;
   readonly idempotencyKey?: string | undefined;
   /** Bounds the call with all its attempts. */
@@ -264,7 +265,7 @@ function exchangeOf(call: Call, server: string, timeoutMs: number): MemberReques
       ...call.headers,
       ...(idempotencyKey === undefined ? {} : { "idempotency-key": idempotencyKey }),
     },
-    body: call.body === undefined ? undefined : JSON.stringify(call.body),
+    body: call.body === undefined || call.body instanceof Uint8Array ? call.body : JSON.stringify(call.body),
     timeoutMs,
     signal: call.signal,
   };

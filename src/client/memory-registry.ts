@@ -85,7 +85,8 @@ export class MemoryRegistry implements Transport {
     const stream = new PassThrough();
     signal?.addEventListener("abort", () => stream.destroy(signal.reason as Error));
     const url = new URL(path, "http://memory");
-    if (url.pathname === "/v1/presence") this.#present(stream, JSON.parse(body ?? "{}") as Json, signal);
+    if (url.pathname === "/v1/presence")
+      this.#present(stream, JSON.parse(String(body ?? "{}")) as Json, signal);
     else this.#watch(stream, url.searchParams, exchange.server);
     return { status: 200, headers: this.#headers(exchange), body: stream };
   }
@@ -117,7 +118,7 @@ export class MemoryRegistry implements Transport {
 
   async #answer({ method, path, headers, body, signal }: MemberRequest): Promise<Outcome> {
     const url = new URL(path, "http://memory");
-    const given = JSON.parse(body ?? "{}") as Json;
+    const given = JSON.parse(String(body ?? "{}")) as Json;
     if (url.pathname === "/v1/renewals") return this.#renewals(given);
     const pattern = /^\/v1(?:\/namespaces\/([^/]+))?\/services\/([^/]+)\/instances(?:\/([^/]+)(\/drain)?)?$/;
     const [, namespace = "default", service, id, drain] =
@@ -162,7 +163,7 @@ export class MemoryRegistry implements Transport {
   }
 
   #renewals(body: Json): Outcome {
-    const renewals = body["renewals"] as readonly Instance[];
+    const renewals = body["renewals"] as readonly (Omit<Instance, "namespace"> & { namespace?: string })[];
     const results = renewals.map(({ namespace = "default", service, id, incarnation }) => {
       const held = this.#instances.get(instancePath({ namespace, service, id }))?.instance;
       if (held === undefined || held.incarnation < incarnation) return { ok: false, code: "not_registered" };

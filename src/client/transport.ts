@@ -26,7 +26,7 @@ export interface MemberRequest {
   /** Path and query. Starts with a slash. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
-  readonly body?: string | undefined;
+  readonly body?: string | Uint8Array | undefined;
   /** Until the whole answer is here. For a stream: until its headers are. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;

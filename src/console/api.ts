@@ -14,7 +14,7 @@ export class ApiError extends Error {
   readonly outcome: "none" | "not_applied" | "unknown";
 
   constructor(status: number, problem: { code?: string; detail?: string; outcome?: ApiError["outcome"] }) {
-    super(problem.detail ?? `The member answered with status ${status}.`);
+    super(problem.detail ?? `The member responded with status ${status}.`);
     this.status = status;
     this.code = problem.code ?? "internal";
     this.outcome = problem.outcome ?? "unknown";
@@ -32,6 +32,7 @@ export const token = {
 
 export interface Request {
   readonly method?: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
+  /** Sent as JSON, unless it is a Blob. */
   readonly body?: unknown;
   readonly accept?: string;
   readonly signal?: AbortSignal;
@@ -43,13 +44,13 @@ export async function send(path: string, request: Request = {}): Promise<Respons
   const headers = new Headers({ accept });
   const known = token.get();
   if (known !== null) headers.set("authorization", `Bearer ${known}`);
-  if (body !== undefined) headers.set("content-type", "application/json");
+  if (body !== undefined) headers.set("content-type", body instanceof Blob ? body.type : "application/json");
   let response: Response;
   try {
     response = await fetch(memberUrl + path, {
       method,
       headers,
-      ...(body !== undefined && { body: JSON.stringify(body) }),
+      ...(body !== undefined && { body: body instanceof Blob ? body : JSON.stringify(body) }),
       ...(signal !== undefined && { signal }),
       cache: "no-store",
       credentials: "omit",

@@ -1,6 +1,6 @@
 /** The state of the page, and when it is drawn. */
 
-import type { AccessRight } from "../lib/access-token.ts";
+import type { AccessRight, ResourceKind } from "../lib/access-token.ts";
 import { Live } from "./live.ts";
 import { isOfCluster, readRoute, writeRoute, type Route } from "./route.ts";
 
@@ -46,9 +46,9 @@ export class App {
     this.live = this.#connect();
   }
 
-  /** Whether the token has this right. */
-  may(right: AccessRight): boolean {
-    return this.live.access?.rights.includes(right) === true;
+  /** Whether the token has this right on some resource of the kind. */
+  may(right: AccessRight, kind: ResourceKind = "services"): boolean {
+    return this.live.may(right, kind);
   }
 
   draw(): void {

@@ -1,154 +1,194 @@
-/** Shows a configuration, compares it with its earlier versions, and publishes a new one. */
+/** Dialogs for configurations: one with its earlier versions, a new one, and an import. */
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
+import {
+  configurationPath,
+  typeOfName,
+  type Configuration,
+  type ConfigurationName,
+  type ConfigurationVersion,
+  type ImportResult,
+} from "../lib/configurations.ts";
+import { counted } from "../lib/in-words.ts";
 import { ApiError, ask } from "./api.ts";
 import type { App } from "./app.ts";
-import { asTyped, withLineBreaksOf } from "./line-breaks.ts";
-import { changedLines } from "./line-diff.ts";
+import { FormDialog, TextField, useRequests } from "./form-dialog.tsx";
+import { Differences, TextEditor } from "./text-editor.tsx";
 
-interface Version {
-  readonly content: string;
-  readonly type: string;
-  readonly encryptedDataKey: string;
-  readonly by: string | null;
-  readonly modifiedAt: number;
-}
-
-interface Configuration extends Version {
-  readonly md5: string;
-  readonly earlier: readonly Version[];
-}
-
-export function ConfigurationDialog(props: {
+interface Props {
   readonly app: App;
-  readonly namespace: string;
-  readonly group: string;
-  readonly dataId: string;
   readonly onClose: () => void;
-}) {
-  const { app, namespace, group, dataId, onClose } = props;
-  const path = `/v1/configurations/${encodeURIComponent(group)}/${encodeURIComponent(dataId)}?namespace=${encodeURIComponent(namespace)}`;
-  const dialog = useRef<HTMLDialogElement>(null);
+}
+
+const queryOf = ({ route }: App): string => `?namespace=${encodeURIComponent(route.namespace)}`;
+
+export function ConfigurationDialog({ app, name, onClose }: Props & { readonly name: ConfigurationName }) {
+  const path = configurationPath(name) + queryOf(app);
+  const requests = useRequests();
   const [known, setKnown] = useState<Configuration | null>(null);
-  const [draft, setDraft] = useState<Version | null>(null);
+  const [draft, setDraft] = useState<ConfigurationVersion | null>(null);
   /** The position of the version that is compared with the draft; -1 is the published one. */
   const [compared, setCompared] = useState(-1);
-  const [status, setStatus] = useState("");
-  const mayWrite = app.may("write");
+  const mayWrite = app.may("write", "configurations") && known !== null;
+  const isDeleted = known?.deleted !== undefined;
 
   const load = async (): Promise<void> => {
-    const found = await ask<Configuration>(path);
+    const found = await ask<Configuration>(path).catch((error: unknown) => {
+      if (!(error instanceof ApiError) || error.code !== "not_found") throw error;
+      return ask<Configuration>(`${path}&deleted=true`).catch(() => Promise.reject(error));
+    });
     setKnown(found);
     setDraft(found);
     setCompared(-1);
   };
-  const tell = (error: unknown): void => {
-    if (!(error instanceof ApiError)) throw error;
-    setStatus(error.message);
-  };
-  useEffect(() => {
-    dialog.current?.showModal();
-    load().catch(tell);
-  }, []);
+  useEffect(() => requests.run(load), []);
 
-  const publish = async (event: Event): Promise<void> => {
-    event.preventDefault();
-    if (known === null || draft === null) return;
+  const publish = async (): Promise<string> => {
+    if (known === null || draft === null) return "";
     const { content, type, encryptedDataKey } = draft;
-    try {
-      await ask(path, { method: "PUT", body: { content, type, encryptedDataKey, ifMd5: known.md5 } });
-      await load();
-      setStatus("Published. Clients that listen to it are told.");
-    } catch (error) {
-      tell(error);
-    }
+    await ask(path, { method: "PUT", body: { content, type, encryptedDataKey, ifMd5: known.md5 } });
+    await load();
+    return "Published. Its subscribers are notified.";
   };
-
   const remove = async (): Promise<void> => {
-    if (known === null || !confirm(`Remove ${dataId} and its earlier versions?`)) return;
-    try {
-      await ask(`${path}&ifMd5=${known.md5}`, { method: "DELETE" });
-      dialog.current?.close();
-    } catch (error) {
-      tell(error);
-    }
+    if (!confirm(`Delete ${name.dataId}? You can restore it later.`)) return;
+    await ask(`${path}&ifMd5=${known?.md5}`, { method: "DELETE" });
+    onClose();
+  };
+  const restore = async (): Promise<string> => {
+    await ask(`${configurationPath(name)}/restore${queryOf(app)}`, { method: "POST" });
+    await load();
+    return "Restored. Its subscribers are notified.";
   };
 
   const before = known?.earlier[compared] ?? known;
-  const lines = before === null || draft === null ? [] : changedLines(before.content, draft.content);
+  const buttons = isDeleted ? (
+    <button type="button" class="primary" onClick={() => requests.run(restore)}>
+      Restore
+    </button>
+  ) : (
+    <>
+      <button type="button" onClick={() => requests.run(remove)}>
+        Delete
+      </button>
+      {compared >= 0 && (
+        <button type="button" onClick={() => (setDraft(before), setCompared(-1))}>
+          Take this version
+        </button>
+      )}
+      {draft?.content !== known?.content && <button class="primary">Publish</button>}
+    </>
+  );
   return (
-    <dialog ref={dialog} class="configuration" onClose={onClose} aria-labelledby="configuration">
-      <form onSubmit={(event) => void publish(event)}>
-        <h2 id="configuration">{dataId}</h2>
-        <p class="state quiet">
-          {group}
-          {known !== null && ` · ${known.type} · ${describe(known)}`}
-        </p>
-        {draft !== null && (
-          <label class="field">
-            Content
-            <textarea
-              class="mono"
-              rows={14}
-              spellcheck={false}
-              readOnly={!mayWrite}
-              value={asTyped(draft.content)}
-              onInput={({ currentTarget: { value } }) =>
-                setDraft({ ...draft, content: withLineBreaksOf(known?.content ?? "", value) })
-              }
-            />
-          </label>
-        )}
-        {known !== null && known.earlier.length > 0 && (
-          <label class="field">
-            Compare with
-            <select onChange={({ currentTarget }) => setCompared(currentTarget.selectedIndex - 1)}>
-              {[known, ...known.earlier].map((version, i) => (
-                <option key={version.modifiedAt} selected={i === compared + 1}>
-                  {i === 0 ? "the published version" : `the version ${describe(version)}`}
-                </option>
-              ))}
-            </select>
-          </label>
-        )}
-        {lines.length > 0 && (
-          <pre class="diff" tabIndex={0} aria-label="Differences">
-            {lines.map(({ sign, text }, i) => (
-              <span key={i} class={signs[sign]}>
-                {`${sign} ${text.replace(/\r$/, "")}\n`}
-              </span>
+    <FormDialog
+      title={name.dataId}
+      isWide
+      requests={requests}
+      onSubmit={publish}
+      onClose={onClose}
+      buttons={mayWrite && buttons}
+    >
+      <p class="state quiet">
+        {name.group}
+        {known !== null && ` · ${known.type} · published ${timeAndToken(known.modifiedAt, known.by)}`}
+        {known?.deleted !== undefined && ` · deleted ${timeAndToken(known.deleted.at, known.deleted.by)}`}
+      </p>
+      {known !== null && draft !== null && (
+        <TextEditor
+          label="Content"
+          text={draft.content}
+          original={known.content}
+          onInput={mayWrite && !isDeleted ? (content) => setDraft({ ...draft, content }) : null}
+        />
+      )}
+      {known !== null && known.earlier.length > 0 && (
+        <label class="field">
+          Compare with
+          <select onChange={({ currentTarget }) => setCompared(currentTarget.selectedIndex - 1)}>
+            {[known, ...known.earlier].map(({ modifiedAt, by }, i) => (
+              <option key={i} selected={i === compared + 1}>
+                {i === 0 ? "the latest version" : `the version of ${timeAndToken(modifiedAt, by)}`}
+              </option>
             ))}
-          </pre>
-        )}
-        <p role="status" class="progress">
-          {status}
-        </p>
-        <div class="buttons">
-          <button type="button" onClick={() => dialog.current?.close()}>
-            Close
-          </button>
-          {mayWrite && known !== null && (
-            <button type="button" onClick={() => void remove()}>
-              Remove
-            </button>
-          )}
-          {mayWrite && before !== null && compared >= 0 && (
-            <button type="button" onClick={() => (setDraft(before), setCompared(-1))}>
-              Take this version
-            </button>
-          )}
-          {mayWrite && draft !== null && draft.content !== known?.content && (
-            <button class="primary">Publish</button>
-          )}
-        </div>
-      </form>
-    </dialog>
+          </select>
+        </label>
+      )}
+      {before !== null && draft !== null && <Differences before={before.content} after={draft.content} />}
+    </FormDialog>
   );
 }
 
-const signs = { "+": "added", "-": "removed", " ": "" } as const;
+function timeAndToken(atMs: number, by: string | null): string {
+  const at = new Date(atMs).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
+  return by === null ? at : `${at} by ${by}`;
+}
 
-function describe({ modifiedAt, by }: Version): string {
-  const at = new Date(modifiedAt).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
-  return `of ${at}${by === null ? "" : ` by ${by}`}`;
+export function NewConfigurationDialog({ app, onClose }: Props) {
+  const requests = useRequests();
+  const [group, setGroup] = useState("DEFAULT_GROUP");
+  const [dataId, setDataId] = useState("");
+  const [content, setContent] = useState("");
+  const publish = async (): Promise<void> => {
+    const body = { content, type: typeOfName(dataId), ifAbsent: true };
+    await ask(configurationPath({ group, dataId }) + queryOf(app), { method: "PUT", body });
+    onClose();
+  };
+  return (
+    <FormDialog
+      title={`New configuration in ${app.route.namespace}`}
+      isWide
+      requests={requests}
+      onSubmit={publish}
+      onClose={onClose}
+      buttons={<button class="primary">Publish</button>}
+    >
+      <TextField label="Data id" placeholder="shop.yaml" value={dataId} onInput={setDataId} />
+      <TextField label="Group" value={group} onInput={setGroup} />
+      <TextEditor label="Content" text={content} original="" onInput={setContent} />
+    </FormDialog>
+  );
+}
+
+const ifPresentInWords = { abort: "import nothing", skip: "skip it", overwrite: "overwrite it" };
+
+export function ImportDialog({ app, onClose }: Props) {
+  const requests = useRequests();
+  const [file, setFile] = useState<File | null>(null);
+  const [ifPresent, setIfPresent] = useState("abort");
+  const send = async (): Promise<string> => {
+    const body = new Blob([file ?? ""], { type: "application/zip" });
+    const path = `/v1/configurations/import${queryOf(app)}&ifPresent=${ifPresent}`;
+    const { imported, skipped, unrecognized } = await ask<ImportResult>(path, { method: "POST", body });
+    const others = unrecognized.length === 0 ? "" : ` Not recognized: ${unrecognized.join(", ")}.`;
+    return `${counted(imported.length, "configuration")} imported, ${skipped.length} skipped.${others}`;
+  };
+  return (
+    <FormDialog
+      title={`Import into ${app.route.namespace}`}
+      requests={requests}
+      onSubmit={send}
+      onClose={onClose}
+      buttons={<button class="primary">Import</button>}
+    >
+      <label class="field">
+        A ZIP that Rollcall or Nacos has exported
+        <input
+          type="file"
+          accept=".zip"
+          required
+          onChange={({ currentTarget }) => setFile(currentTarget.files?.[0] ?? null)}
+        />
+      </label>
+      <label class="field">
+        If a configuration exists
+        <select value={ifPresent} onChange={({ currentTarget }) => setIfPresent(currentTarget.value)}>
+          {Object.entries(ifPresentInWords).map(([choice, words]) => (
+            <option key={choice} value={choice}>
+              {words}
+            </option>
+          ))}
+        </select>
+      </label>
+    </FormDialog>
+  );
 }

@@ -8,7 +8,7 @@
  */
 
 import { servicesPath } from "../client/paths.ts";
-import type { AccessRight } from "../lib/access-token.ts";
+import { parseGrants, type Grant, type GrantsJson } from "../lib/access-token.ts";
 import type { Cluster } from "../diagnosis/cluster.ts";
 import type { Service } from "../diagnosis/service.ts";
 import { ApiError, ask, send } from "./api.ts";
@@ -23,7 +23,9 @@ const clusterEveryMs = 2_000;
 const reconnectMs = { first: 300, max: 3_000 };
 
 export interface Access {
-  readonly rights: readonly AccessRight[];
+  /** The name of the token; null without tokens. */
+  readonly name: string | null;
+  readonly grants: readonly Grant[];
   /** The only namespace; null for all. */
   readonly namespace: string | null;
   /** The prefix of the services; null for all. */
@@ -69,6 +71,11 @@ export class Live {
     while (this.registry.revision < revision && !this.#isOver) await pause(30);
   }
 
+  /** Whether the token has this right on some resource of the kind. */
+  may(right: Grant["right"], kind: Grant["on"]): boolean {
+    return this.access?.grants.some((grant) => grant.right === right && grant.on === kind) === true;
+  }
+
   get #isOver(): boolean {
     return this.#end.signal.aborted;
   }
@@ -78,7 +85,8 @@ export class Live {
     while (!this.#isOver) {
       await becomesVisible();
       try {
-        this.access ??= await ask<Access>("/v1/whoami");
+        this.access ??= await whoAmI();
+        if (!this.may("read", "services")) return this.#onChange();
         await this.#readStream(() => (waitMs = reconnectMs.first));
       } catch (error) {
         this.#failed(error);
@@ -177,6 +185,11 @@ export class Live {
     this.trouble = { sinceMs: this.trouble?.sinceMs ?? Date.now(), error };
     this.#onChange();
   }
+}
+
+async function whoAmI(): Promise<Access> {
+  const access = await ask<Omit<Access, "grants"> & { readonly grants: GrantsJson }>("/v1/whoami");
+  return { ...access, grants: parseGrants(access.grants) ?? [] };
 }
 
 interface ServicePage {

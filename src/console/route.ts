@@ -8,13 +8,15 @@
  *   #/services/team-a/pay    one service
  *   #/history/team-a         the history of all its services
  *   #/configurations/team-a  its configurations
+ *   #/configurations/team-a/GROUP/DATA-ID
+ *   #/keys/etcd/KEY          one key
  *   #/cluster                the members
  *   #/manual/security/tls    a section of the manual
  * ```
  */
 
 const pagesOfNamespace = ["history", "configurations"] as const;
-const pagesOfCluster = ["cluster", "manual"] as const;
+const pagesOfCluster = ["keys", "cluster", "manual"] as const;
 
 export interface Route {
   readonly page: "services" | "service" | (typeof pagesOfNamespace)[number] | (typeof pagesOfCluster)[number];

@@ -8,9 +8,10 @@ import { Banner } from "./banner.tsx";
 import { isForBanner, problemsOfCluster } from "./cluster-state.ts";
 import { keysInWords, listenToKeys } from "./keys.ts";
 import { Mark } from "./marks.tsx";
-import { ConfigurationsPage, useConfigurations } from "./pages/configurations.tsx";
+import { ConfigurationsPage } from "./pages/configurations.tsx";
 import { ClusterPage } from "./pages/cluster.tsx";
 import { LoginPage } from "./pages/login.tsx";
+import { KeysPage } from "./pages/keys.tsx";
 import { HistoryPage } from "./pages/history.tsx";
 import { ManualPage } from "./pages/manual.tsx";
 import { ServicePage } from "./pages/service.tsx";
@@ -25,12 +26,12 @@ export function Shell({ app }: { readonly app: App }) {
   const titles = {
     services: "Services",
     history: "History",
+    keys: "Keys",
     configurations: "Configurations",
     cluster: "Cluster",
     manual: "Manual",
   };
   const title = page === "service" ? service : titles[page];
-  const hasConfigurations = (useConfigurations(app, { search: "", limit: 1 })?.length ?? 0) > 0;
   useEffect(() => void (document.title = `${title} · Rollcall`), [title]);
   useEffect(() => leaveForeignNamespace(app));
   return (
@@ -50,7 +51,12 @@ export function Shell({ app }: { readonly app: App }) {
           <a href={writeRoute({ page: "history", namespace })} aria-current={isAt("history")}>
             History
           </a>
-          {(hasConfigurations || page === "configurations") && (
+          {app.may("read", "keys") && (
+            <a href={writeRoute({ page: "keys" })} aria-current={isAt("keys")}>
+              Keys
+            </a>
+          )}
+          {app.may("read", "configurations") && (
             <a href={writeRoute({ page: "configurations", namespace })} aria-current={isAt("configurations")}>
               Configurations
             </a>
@@ -69,8 +75,8 @@ export function Shell({ app }: { readonly app: App }) {
       <main id="main" tabIndex={-1}>
         <Page app={app} />
       </main>
-      <dialog ref={help} aria-labelledby="keys">
-        <h2 id="keys">Keyboard shortcuts</h2>
+      <dialog ref={help} aria-labelledby="shortcuts">
+        <h2 id="shortcuts">Keyboard shortcuts</h2>
         <dl class="keys">
           {keysInWords.map(([key, meaning]) => (
             <div key={key}>
@@ -93,7 +99,9 @@ export function Shell({ app }: { readonly app: App }) {
 function leaveForeignNamespace({ route, live }: App): void {
   const only = live.access?.namespace ?? null;
   if (only !== null && only !== live.namespace && !isOfCluster(route.page))
-    location.replace(writeRoute({ namespace: only }));
+    location.replace(
+      writeRoute({ page: route.page === "service" ? "services" : route.page, namespace: only }),
+    );
 }
 
 function Page({ app }: { readonly app: App }) {
@@ -102,6 +110,8 @@ function Page({ app }: { readonly app: App }) {
   if (live.trouble?.error.code === "unauthenticated") return <LoginPage app={app} />;
   if (live.trouble !== null && !live.registry.isLoaded)
     return <p class="quiet">This page loads as soon as the member is ready.</p>;
+  if (live.access !== null && !app.may("read") && ["services", "service", "history"].includes(route.page))
+    return <h1>The token {live.access.name} may not read services</h1>;
   switch (route.page) {
     case "services":
       return <ServicesPage app={app} />;
@@ -109,6 +119,8 @@ function Page({ app }: { readonly app: App }) {
       return <ServicePage key={`${route.namespace}/${route.service}`} app={app} />;
     case "history":
       return <HistoryPage key={route.namespace} app={app} />;
+    case "keys":
+      return <KeysPage key={route.item[0]} app={app} />;
     case "configurations":
       return <ConfigurationsPage key={route.namespace} app={app} />;
     case "cluster":
@@ -129,8 +141,8 @@ function LogOut({ app }: { readonly app: App }) {
     app.draw();
   };
   return (
-    <button class="link" onClick={leave}>
-      Log out
+    <button class="link log-out" onClick={leave}>
+      Log out {app.live.access?.name}
     </button>
   );
 }

@@ -10,6 +10,7 @@ import { readSecret } from "../config/read-file.ts";
 import { folderError, openPort, StartError } from "../config/start-error.ts";
 import { ownVersion } from "../config/version.ts";
 import { runHealthChecks } from "../health/health-checks.ts";
+import { storeEndpoints } from "../gateways/own-endpoints.ts";
 import { openApiDocument } from "../http/docs/openapi.ts";
 import { nativeRoutes } from "../http/endpoints.ts";
 import type { Route } from "../ports/endpoint.ts";
@@ -73,6 +74,8 @@ export class Member {
   readonly #stopCertificateWarnings: () => void;
   #bootstrap: Bootstrap | null = null;
   #replica: Replica | null = null;
+  /** Made for the first request. It never changes. */
+  #openApi: ReturnType<typeof openApiDocument> | null = null;
   #backups: ScheduledBackups | null = null;
   #stopTicks: () => void = () => {};
   /** Entering the cluster, which may take until other members are up. Never rejects. */
@@ -88,7 +91,7 @@ export class Member {
     if (id === null) throw new StartError("--id is missing.");
     const secret = config.peerSecretFile === null ? null : readSecret(config.peerSecretFile);
     const credentials = readCredentials(config, logger);
-    const routes = [...nativeRoutes, ...(await gatewayRoutes(config))];
+    const routes = [...nativeRoutes, ...storeEndpoints, ...(await gatewayRoutes(config))];
     const storage = await openStorage({ ...config, id });
     return new Member({ ...config, id }, logger, storage, { secret, ...credentials }, routes);
   }
@@ -149,7 +152,7 @@ export class Member {
     this.#http = createHttpServer(this.#core, {
       listen: config.listen,
       routes,
-      openapi: openApiDocument,
+      openapi: () => (this.#openApi ??= openApiDocument(storeEndpoints)),
       tls: access.tls,
       hostNames: knownHostNames(config),
       allowedHosts: config.allowedHosts,

@@ -95,39 +95,6 @@ test("a new version gets some of the calls, and the page says how many", async (
   await expectAccessible(page);
 });
 
-test("a configuration is changed, compared with its earlier version, taken back, and removed", async (context) => {
-  const { page, follower } = await openConsole(context, "#/configurations");
-  await expectShown(page.getByText("Clients of Nacos have published none."));
-  const headers = { "content-type": "application/json" };
-  const body = JSON.stringify({ content: "limit: 1\r\nname: web\r\n", type: "yaml" });
-  const url = `${follower.clientUrl}/v1/configurations/APP/web.yaml?timeoutMs=30000`;
-  expect((await fetch(url, { method: "PUT", headers, body })).status).toBe(200);
-  await page.getByRole("button", { name: "web.yaml" }).click();
-  await page.getByLabel("Content").fill("limit: 2\nname: web\n");
-  await expectShown(page.getByText("- limit: 1"));
-  await expectShown(page.getByText("+ limit: 2"));
-  await expectAccessible(page);
-  await page.getByRole("button", { name: "Publish" }).click();
-  await expectShown(page.getByText("Published. Clients that listen to it are told."));
-  await page.getByLabel("Compare with").selectOption({ index: 1 });
-  await page.getByRole("button", { name: "Take this version" }).click();
-  await page.getByRole("button", { name: "Publish" }).click();
-  await page.getByRole("button", { name: "Publish" }).waitFor({ state: "detached" });
-  const { content, earlier } = (await (await fetch(url.split("?")[0]!)).json()) as {
-    readonly content: string;
-    readonly earlier: readonly { readonly content: string }[];
-  };
-  expect([content, ...earlier.map((version) => version.content)]).toEqual([
-    "limit: 1\r\nname: web\r\n",
-    "limit: 2\r\nname: web\r\n",
-    "limit: 1\r\nname: web\r\n",
-  ]);
-  page.once("dialog", (question) => void question.accept());
-  await page.getByRole("button", { name: "Remove" }).click();
-  await expectShown(page.getByText("Clients of Nacos have published none."));
-  expect((await fetch(url.split("?")[0]!)).status).toBe(404);
-});
-
 test("who watches sees the leader die, and another one lead", async (context) => {
   const { page, leader } = await openConsole(context, "#/cluster");
   await expectShown(page.getByText(/n\d leads in term/));

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { z } from "zod";
 import { commandNames } from "../../src/cli/program.ts";
 import { usage } from "../../src/http/routes/usage.ts";
+import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
 import * as answers from "../../src/http/schema/answer-schemas.ts";
 import { must } from "../../src/raft/assert.ts";
 import { backupBytes, backupFormat } from "../../src/replica/snapshots/backup.ts";
@@ -53,6 +54,14 @@ const splitJson = z.strictObject({
       callsPercent: z.number(),
     }),
   ),
+});
+const written = z.strictObject({ revision: z.int() });
+const listedKey = z.strictObject({
+  key: z.string(),
+  bytes: z.int(),
+  revision: z.int(),
+  modifiedAt: z.string(),
+  hasLease: z.boolean(),
 });
 const ok = z.strictObject({ ok: z.literal(true) });
 
@@ -194,6 +203,24 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
   ],
   audit: [[[], z.array(auditEntry).min(1)]],
   usage: [[[], usage]],
+  keys: [
+    [["put", "etcd", "a", "1"], written],
+    [["get", "etcd", "a"], listedKey.extend({ value: z.string() })],
+    [["list", "etcd"], z.array(listedKey).length(1)],
+    [["delete", "etcd", "a"], written],
+  ],
+  configurations: [
+    [["put", "a.yaml", "a: 1"], written],
+    [["get", "a.yaml"], z.object({ content: z.string(), type: z.literal("yaml"), md5: z.string() })],
+    [["list"], z.array(z.object({ group: z.string(), dataId: z.string() })).length(1)],
+    [["export", at("all.zip")], z.strictObject({ file: z.string(), bytes: z.int() })],
+    [["delete", "a.yaml"], written],
+    [["restore", "a.yaml"], written],
+    [
+      ["import", at("all.zip"), "--if-present", "skip"],
+      z.object({ skipped: z.array(z.unknown()).length(1) }),
+    ],
+  ],
   completion: [[["bash"], z.strictObject({ script: z.string() })]],
 };
 
@@ -205,7 +232,7 @@ test("every command has a schema", () => {
 });
 
 test("every command prints JSON as its schema says", async () => {
-  const { url, member } = await servedMember();
+  const { url, member } = await servedMember({ gateways: storeEndpoints });
   member.backup = backupOfNothing;
   for (const [name, calls] of Object.entries(cases)) {
     for (const [args, schema] of calls) {

@@ -21,7 +21,7 @@ const sections = [...page.matchAll(/^### (.*?)\n(.*?)(?=^### |$(?![^]))/gms)];
 const examples = sections.map(([, call = "", text = ""]): Example => {
   const [, command = ""] = /^```sh\n(.*?)\n```$/ms.exec(text) ?? [];
   // A long answer is shown where it comes first.
-  const [, first = call] = /^The answer is that of \[`(.*?)`\]/m.exec(text) ?? [];
+  const [, first = call] = /^The response is like that of \[`(.*?)`\]/m.exec(text) ?? [];
   const shown = sections.find(([, other]) => other === first)?.[2] ?? "";
   const [, output = ""] = /^```(?:json|text)\n(.*?)\n```$/ms.exec(shown) ?? [];
   return { call, command, output };
@@ -34,6 +34,8 @@ const before: Readonly<Record<string, string>> = {
   "POST /v1/tokens/{name}/rotate": "POST /v1/tokens",
   "GET /v1/quotas": "PUT /v1/quotas/{scope}/{name}",
   "DELETE /v1/services/{service}": `DELETE ${one}`,
+  "GET /v1/keys/{store}": "PUT /v1/keys/{store}/value",
+  "GET /v1/configurations": "PUT /v1/configurations/{group}/{dataId}",
 };
 
 test("every example in http-api.md prints what the page shows", async () => {

@@ -2,6 +2,7 @@
 // npm run unit -- api-page --update
 
 import { expect, test } from "vitest";
+import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
 import { callsOf, type DocumentedCall } from "../../src/http/docs/calls.ts";
 import { guide } from "../../src/http/docs/guide.ts";
 import { openApiDocument } from "../../src/http/docs/openapi.ts";
@@ -11,7 +12,9 @@ import { readParameters, writeParameters } from "../../src/ports/parameters.ts";
 const general = new Set([...Object.keys(readParameters), ...Object.keys(writeParameters), "Idempotency-Key"]);
 
 test("src/manual/http-api.md is what the endpoints and the guide say", async () => {
-  const calls = callsOf(openApiDocument()).filter(({ path }) => !/^\/(?:console|docs\/)/.test(path));
+  const calls = callsOf(openApiDocument(storeEndpoints)).filter(
+    ({ path }) => !/^\/(?:console|docs\/)/.test(path),
+  );
   const page = [
     introduction,
     table(
@@ -45,7 +48,7 @@ function section(call: DocumentedCall, all: readonly DocumentedCall[]): string {
         .map(([name, , meaning = ""]) => [`\`${name}\``, meaning]),
     ),
     table(
-      ["Field of the body", "Meaning"],
+      ["Body field", "Meaning"],
       call.fields.map(([name, meaning = ""]) => [`\`${name}\``, meaning]),
     ),
     `\`\`\`sh\n${call.command}\n\`\`\``,
@@ -55,13 +58,13 @@ function section(call: DocumentedCall, all: readonly DocumentedCall[]): string {
     .join("\n\n");
 }
 
-/** Long answers are on the page once. */
+/** Long responses are on the page once. */
 function answerOf(call: DocumentedCall, all: readonly DocumentedCall[]): string {
   const { output } = call;
   if (output === "") return "";
   const first = all.find((call) => call.output === output);
   const isShown = first !== undefined && first !== call && output.length > 200;
-  if (isShown) return `The answer is that of [\`${titleOf(first)}\`](#${anchorOf(first)}).`;
+  if (isShown) return `The response is like that of [\`${titleOf(first)}\`](#${anchorOf(first)}).`;
   return `\`\`\`${output.startsWith("{") ? "json" : "text"}\n${output}\n\`\`\``;
 }
 

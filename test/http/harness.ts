@@ -6,6 +6,7 @@
 import { request, type IncomingHttpHeaders, type IncomingMessage, type RequestOptions } from "node:http";
 import { connect } from "node:net";
 import { onTestFinished } from "vitest";
+import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
 import { problem as problemSchema } from "../../src/http/schema/answer-schemas.ts";
 import { endpoints, nativeRoutes, pathsOf } from "../../src/http/endpoints.ts";
 import { createHttpServer, type HttpServer, type HttpServerOptions } from "../../src/ports/http-server.ts";
@@ -142,7 +143,7 @@ function checkShape(method: string, target: string, { status, headers, json, tex
     return;
   }
   const path = (target.split("?")[0] ?? "").replace(/(?<=.)\/$/, "");
-  const endpoint = endpoints.find(
+  const endpoint = [...endpoints, ...storeEndpoints].find(
     (each) => each.method === method && pathsOf(each).some((template) => asPattern(template).test(path)),
   );
   const answer = endpoint?.answers.find((possible) => possible.status === status);

@@ -8,12 +8,13 @@ import { Command } from "commander";
 import { addGlobalOptions } from "../../src/cli/global-options.ts";
 import { commandNames } from "../../src/cli/program.ts";
 import { flagOf, optionNames, variableOf } from "../../src/config/options.ts";
+import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
 import { openApiDocument } from "../../src/http/docs/openapi.ts";
 import { Metrics } from "../../src/observability/metrics.ts";
 
 export async function offered(): Promise<readonly string[]> {
   const lines = [
-    ...httpApi(openApiDocument() as unknown as Document),
+    ...httpApi(openApiDocument(storeEndpoints) as unknown as Document),
     ...optionNames.map((name) => `option --${flagOf(name)}, ${variableOf(name)}, "${name}" in a config file`),
     ...(await commands()),
     ...(await metrics()),

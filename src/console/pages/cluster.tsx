@@ -56,7 +56,7 @@ export function ClusterPage({ app }: { readonly app: App }) {
             cluster={cluster}
             problem={problems.find((one) => one.member === member.id)}
             isCurrent={!isLost}
-            onLead={app.may("operate") && !isLost ? () => setNext(member.id) : null}
+            onLead={app.may("operate", "cluster") && !isLost ? () => setNext(member.id) : null}
           />
         ))}
       </section>

@@ -1,85 +1,104 @@
-/** The configurations that clients of Nacos keep in this cluster. */
+/** The configurations that Nacos clients read. */
 
-import { useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
+import type { ListedConfiguration } from "../../lib/configurations.ts";
 import { timeInWords } from "../../lib/in-words.ts";
+import { send } from "../api.ts";
 import type { App } from "../app.ts";
-import { ConfigurationDialog } from "../configuration-dialog.tsx";
-import { useAnswer } from "../use-answer.ts";
+import { ConfigurationDialog, ImportDialog, NewConfigurationDialog } from "../configuration-dialog.tsx";
+import { Status, useRequests } from "../form-dialog.tsx";
+import { writeRoute } from "../route.ts";
+import { useList } from "../use-answer.ts";
 import { NamespaceChoice } from "./namespace-choice.tsx";
 import { Search } from "./search.tsx";
 
-interface Row {
-  readonly group: string;
-  readonly dataId: string;
-  readonly type: string;
-  readonly by: string | null;
-  readonly modifiedAt: number;
-}
-
-const askEveryMs = 5_000;
 const shownMax = 200;
 
-/** Null while unknown, and for a token that is limited to some services. */
-export function useConfigurations(
-  { live, route }: App,
-  { search, limit }: { readonly search: string; readonly limit: number },
-): readonly Row[] | null {
-  const { access } = live;
-  const mayRead = access !== null && access.namespace === null && access.servicePrefix === null;
-  const query = new URLSearchParams({ namespace: route.namespace, search, limit: String(limit) });
-  const path = mayRead && access.rights.includes("read") ? `/v1/configurations?${query}` : null;
-  const answer = useAnswer<{ readonly configurations: readonly Row[] }>(
-    path,
-    Math.floor(Date.now() / askEveryMs),
-  );
-  return answer?.configurations ?? null;
-}
-
 export function ConfigurationsPage({ app }: { readonly app: App }) {
-  const { namespace, search } = app.route;
-  const found = useConfigurations(app, { search, limit: shownMax });
-  // The old list stays until the new one is there.
-  const last = useRef<readonly Row[] | null>(null);
-  if (found !== null) last.current = found;
-  const rows = last.current;
-  const [chosen, setChosen] = useState<Row | null>(null);
+  const { namespace, search, item } = app.route;
+  const [group, dataId] = item;
+  const [areDeleted, setDeleted] = useState(false);
+  const [opened, open] = useState<"new" | "import" | null>(null);
+  const requests = useRequests();
+  const query = new URLSearchParams({ namespace, search });
+  const { answer, error, refresh } = useList<{ readonly configurations: readonly ListedConfiguration[] }>(
+    `/v1/configurations?${query}&limit=${shownMax}&deleted=${areDeleted}`,
+  );
+  const rows = answer?.configurations;
+  const close = (): void => {
+    open(null);
+    app.replaceRoute({ item: [] });
+    refresh();
+  };
   return (
     <>
       <NamespaceChoice app={app} />
       <h1>Configurations</h1>
-      <div class="choose">
-        <Search app={app} label="Search the configurations" placeholder="Search by group and name" />
+      <div class="tools">
+        <Search app={app} label="Search the configurations" placeholder="Search by group and data id" />
+        <select
+          aria-label="Which configurations"
+          onChange={({ currentTarget }) => setDeleted(currentTarget.selectedIndex === 1)}
+        >
+          <option>Published</option>
+          <option>Deleted</option>
+        </select>
+        {!areDeleted && (rows?.length ?? 0) > 0 && (
+          <button
+            onClick={() =>
+              requests.run(() => download(`/v1/configurations/export?${query}`, `${namespace}.zip`))
+            }
+          >
+            Export
+          </button>
+        )}
+        {app.may("write", "configurations") && (
+          <>
+            <button onClick={() => open("import")}>Import</button>
+            <button class="primary" onClick={() => open("new")}>
+              New configuration
+            </button>
+          </>
+        )}
       </div>
+      {requests.status.text !== "" && <Status requests={requests} />}
+      {error !== null && <p class="progress failed">{error.message}</p>}
       {rows?.length === 0 && (
         <p class="more quiet">
-          {search === "" ? "Clients of Nacos have published none." : "None has such a name."}
+          {search === ""
+            ? `This namespace has no ${areDeleted ? "deleted " : ""}configurations.`
+            : "No configuration matches."}
         </p>
       )}
-      <ul class="plain configurations">
+      <ul class="plain entries">
         {rows?.map((row) => (
           <li key={`${row.group}/${row.dataId}`}>
-            <button class="link" onClick={() => setChosen(row)}>
-              {row.dataId}
-            </button>
-            <span class="quiet">
-              {row.group} · {row.type} · changed {timeInWords(Math.max(0, Date.now() - row.modifiedAt))} ago
-              {row.by !== null && ` by ${row.by}`}
-            </span>
+            <a href={writeRoute({ ...app.route, item: [row.group, row.dataId] })}>{row.dataId}</a>
+            <span class="quiet">{factsOf(row)}</span>
           </li>
         ))}
       </ul>
       {rows?.length === shownMax && (
         <p class="more quiet">These are the first {shownMax}. Search for the others.</p>
       )}
-      {chosen !== null && (
-        <ConfigurationDialog
-          app={app}
-          namespace={namespace}
-          group={chosen.group}
-          dataId={chosen.dataId}
-          onClose={() => setChosen(null)}
-        />
+      {group !== undefined && dataId !== undefined && (
+        <ConfigurationDialog key={item.join("/")} app={app} name={{ group, dataId }} onClose={close} />
       )}
+      {opened === "new" && <NewConfigurationDialog app={app} onClose={close} />}
+      {opened === "import" && <ImportDialog app={app} onClose={close} />}
     </>
   );
+}
+
+function factsOf({ group, type, modifiedAt, by, deleted }: ListedConfiguration): string {
+  const last = deleted ?? { at: modifiedAt, by };
+  const age = timeInWords(Math.max(0, Date.now() - last.at));
+  return `${group} · ${type} · ${deleted === undefined ? "changed" : "deleted"} ${age} ago${last.by === null ? "" : ` by ${last.by}`}`;
+}
+
+/** A plain link could not send the token. */
+async function download(path: string, name: string): Promise<void> {
+  const href = URL.createObjectURL(await (await send(path, { accept: "application/zip" })).blob());
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+  URL.revokeObjectURL(href);
 }

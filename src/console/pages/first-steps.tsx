@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { instancePath } from "../../client/paths.ts";
 import { manualAddress } from "../../lib/manual.ts";
 import { rollcall } from "../../lib/own-command.ts";
-import { memberUrl } from "../api.ts";
+import { memberUrl, token } from "../api.ts";
 import { Code } from "../code.tsx";
 import { Mark } from "../marks.tsx";
 
@@ -27,6 +27,11 @@ export function FirstSteps({ namespace }: { readonly namespace: string }) {
       <div role="tabpanel" aria-label={way}>
         <Code text={ways[way](memberUrl, namespace)} />
       </div>
+      {token.get() !== null && (
+        <p class="quiet">
+          First put a token that may write into the environment: <code>export ROLLCALL_TOKEN=…</code>
+        </p>
+      )}
       <p class="waiting" role="status">
         <Mark sign="starting" /> Waiting for it. This page shows it at once.
       </p>
@@ -37,7 +42,7 @@ export function FirstSteps({ namespace }: { readonly namespace: string }) {
 const ways = {
   curl: (origin: string, namespace: string) =>
     `curl -X PUT ${origin}${instancePath({ namespace, service: "web", id: "a1" })} \\
-  -d '{"host": "127.0.0.1", "port": 3000, "ttlMs": 600000}'`,
+  ${token.get() === null ? "" : `-H "Authorization: Bearer $ROLLCALL_TOKEN" `}-d '{"host": "127.0.0.1", "port": 3000, "ttlMs": 600000}'`,
   Node: (origin: string, namespace: string) =>
     `import { createServer } from "node:http";
 import { Registry } from "@rollcall/client";

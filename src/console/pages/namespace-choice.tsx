@@ -12,7 +12,10 @@ const askEveryMs = 30_000;
 export function NamespaceChoice({ app }: { readonly app: App }) {
   const { page, namespace } = app.route;
   const answer = useAnswer<Namespaces>("/v1/namespaces", Math.floor(Date.now() / askEveryMs));
-  const names = [...new Set(["default", namespace, ...(answer?.namespaces.map(({ name }) => name) ?? [])])];
+  // Gateways keep their own records in namespaces such as rollcall.consul.
+  const listed =
+    answer?.namespaces.map(({ name }) => name).filter((name) => !name.startsWith("rollcall.")) ?? [];
+  const names = [...new Set(["default", namespace, ...listed])];
   if (names.length === 1) return null;
   return (
     <label class="namespace">

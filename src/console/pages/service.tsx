@@ -17,7 +17,7 @@ import { Problems } from "../problems.tsx";
 import type { Instance } from "../registry.ts";
 import { writeRoute } from "../route.ts";
 import { findsInstance, parseQuery } from "../search.ts";
-import { useAnswer } from "../use-answer.ts";
+import { useAnswer, useAsked } from "../use-answer.ts";
 import { VirtualList } from "../virtual-list.tsx";
 import { TrafficSplit } from "../traffic-split.tsx";
 import { Search } from "./search.tsx";
@@ -36,10 +36,20 @@ export function ServicePage({ app }: { readonly app: App }) {
   const path = servicePath(namespace, name);
   const leases = useMemo(() => new Leases(namespace, name, () => app.draw()), [namespace, name]);
   const version = service?.revision ?? 0;
-  const history = useAnswer<{ events: readonly HistoryEvent[] }>(`${path}/history?limit=200`, version);
+  const { answer: history, error } = useAsked<{ events: readonly HistoryEvent[] }>(
+    `${path}/history?limit=200`,
+    version,
+  );
   const isAllUp = service === undefined || service.counts.up === service.counts.total;
   const explanation = useAnswer<Explanation>(isAllUp ? null : `${path}/explain`, version);
   const [opened, setOpened] = useState<Instance | null>(null);
+  if (error?.code === "forbidden")
+    return (
+      <>
+        <h1>{name}</h1>
+        <p class="state">{error.message}</p>
+      </>
+    );
   if (!app.live.registry.isLoaded) return <p class="quiet">Loading the service …</p>;
 
   const query = parseQuery(search);
@@ -60,7 +70,8 @@ export function ServicePage({ app }: { readonly app: App }) {
       </p>
       <h1>{name}</h1>
       <p class="state">
-        {state === null ? "Nothing is registered under this name." : <Mark sign={state.sign} />} {state?.word}
+        {state !== null && <Mark sign={state.sign} />} {state?.word}
+        {state === null && (history ?? error) !== null && "Nothing is registered under this name."}
       </p>
       {service !== undefined && <Problems problems={service.problems} />}
       {search !== "" && found.length === 0 && <WhereIsIt search={search} events={events} />}

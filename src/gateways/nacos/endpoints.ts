@@ -19,9 +19,9 @@ const params = { group: serviceName, dataId: serviceName };
 /** Default: that of the token. */
 const query = { namespace: name.optional() };
 const search = text(512, 0).default("");
-const flag = oneOf(["true", "false"])
-  .default("false")
-  .transform((value) => value === "true");
+const flag = z
+  .stringbool({ truthy: ["true"], falsy: ["false"], error: "must be true or false" })
+  .default(false);
 const md5 = text(32, 0).default("");
 
 /** The largest configuration has 1.5 MiB, and JSON escapes make it longer. */

@@ -1,10 +1,8 @@
 /** The gateway for Nacos clients: HTTP at one port, and gRPC at another. */
 
 import type { Gateway } from "../gateway.ts";
-import { configurationEndpoints } from "./endpoints.ts";
 
 export const gateway: Gateway = {
-  routes: () => configurationEndpoints,
   start: async ({ listen, serveHttp, serveTcp }) => {
     const { nacosRoutes } = await import("./routes.ts");
     const { grpcPortOffset, nacosServer } = await import("./server.ts");

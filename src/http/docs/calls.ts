@@ -1,7 +1,8 @@
 /** Every call of /openapi.json as the pages show it: text and rows of text. Text between backticks is code. */
 
 import type { Policy } from "../../serving/policy.ts";
-import { exampleNames, examples } from "./examples.ts";
+import { exampleNames } from "./examples.ts";
+import { allExamples } from "./store-examples.ts";
 
 export interface DocumentedCall {
   readonly id: string;
@@ -38,7 +39,7 @@ interface Operation {
     readonly schema: Schema;
   }[];
   readonly requestBody?: {
-    readonly content: Readonly<Record<string, { readonly schema: { readonly $ref: string } }>>;
+    readonly content: Readonly<Record<string, { readonly schema: Schema & { readonly $ref?: string } }>>;
   };
   readonly responses: Readonly<Record<string, { readonly description: string }>>;
   readonly "x-rollcall-policy": Policy;
@@ -103,7 +104,8 @@ function callOf(method: string, path: string, operation: Operation, schemas: Sch
 
 function bodyFields({ requestBody }: Operation, schemas: Schemas): readonly Row[] {
   const [content] = Object.values(requestBody?.content ?? {});
-  const { properties = {}, required = [] } = schemas[content?.schema.$ref.split("/").at(-1) ?? ""] ?? {};
+  const { properties = {}, required = [] } =
+    schemas[content?.schema.$ref?.split("/").at(-1) ?? ""] ?? content?.schema ?? {};
   return Object.entries(properties).map(([name, schema]) => [
     `${name}${required.includes(name) ? " (required)" : ""}`,
     meaningOf(schema),
@@ -131,7 +133,7 @@ function meaningOf(schema: Schema): string {
 }
 
 function exampleOf(method: string, path: string, id: string): Pick<DocumentedCall, "command" | "output"> {
-  const example = examples[id] ?? { answer: "" };
+  const example = allExamples[id] ?? { answer: "" };
   const { headers = {}, body, answer } = example;
   const target = path.replaceAll(
     /\{(\w+)\}/g,
@@ -144,6 +146,7 @@ function exampleOf(method: string, path: string, id: string): Pick<DocumentedCal
     `'http://127.0.0.1:7401${target}${query}'`,
     ...Object.entries(headers).map(([name, value]) => `-H '${name}: ${value}'`),
     ...(example.saveAs === undefined ? [] : [`-o ${example.saveAs}`]),
+    ...(example.upload === undefined ? [] : [`--data-binary @${example.upload}`]),
     ...(example.staysOpen === true ? ["-N"] : []),
   ].join(" ");
   const data = `'${JSON.stringify(body)}'`;

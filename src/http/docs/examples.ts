@@ -18,6 +18,8 @@ export interface Example {
   readonly staysOpen?: true;
   /** The answer is not for a terminal. */
   readonly saveAs?: string;
+  /** The file that is the body. */
+  readonly upload?: string;
   /** The first answer that the endpoint lists. A text if it has no schema; empty for a document. */
   readonly answer: unknown;
   /** The second one, if it has a body. */

@@ -13,8 +13,8 @@ import { asksToWait, statusOf } from "../../ports/problem.ts";
 import { name } from "../../serving/input/schema-parts.ts";
 import type { Endpoint } from "../../ports/endpoint.ts";
 import { endpoints, pathsOf } from "../endpoints.ts";
-import { examples } from "./examples.ts";
 import { answerHeaders, guide } from "./guide.ts";
+import { allExamples } from "./store-examples.ts";
 
 type Json = Record<string, unknown>;
 
@@ -42,17 +42,11 @@ const errorsOf: Readonly<Record<Endpoint["kind"], readonly ErrorCode[]>> = {
 const accessErrors: readonly ErrorCode[] = ["unauthenticated", "forbidden", "rate_limited"];
 const bodyErrors: readonly ErrorCode[] = ["unsupported_media_type", "too_large"];
 
-let document: Json | null = null;
-
-/** Made for the first request. It never changes. */
-export function openApiDocument(): Json {
-  return (document ??= makeDocument());
-}
-
-function makeDocument(): Json {
+/** `more`: endpoints of our API that are written outside of `http/`. Takes some milliseconds. */
+export function openApiDocument(more: readonly Endpoint[] = []): Json {
   const components = new Components();
   const paths: Record<string, Json> = {};
-  for (const endpoint of endpoints) {
+  for (const endpoint of [...endpoints, ...more]) {
     for (const [i, path] of pathsOf(endpoint).entries()) {
       const id = i === 0 ? endpoint.id : `${endpoint.id}InNamespace`;
       paths[path] = {
@@ -220,7 +214,7 @@ function requestBody(
   { schema, mediaTypes, isRequired }: BodyRule<unknown>,
   components: Components,
 ): Json {
-  const content = { schema: components.schemaOf(schema, "input"), ...exampleOf(examples[id]?.body) };
+  const content = { schema: components.schemaOf(schema, "input"), ...exampleOf(allExamples[id]?.body) };
   return {
     required: isRequired,
     content: Object.fromEntries(mediaTypes.map((type) => [type, content])),
@@ -235,7 +229,7 @@ function answersOf({ id, answers }: Endpoint, components: Components): Readonly<
   const responses = answers.map(({ status, description, schema, isTagged, mediaTypes = [json] }, i) => {
     const about = { description, ...(isTagged === true ? { headers: referencesTo(["ETag"]) } : {}) };
     if (schema === null && mediaTypes.includes(json) && status === 304) return [String(status), about];
-    const example = exampleOf([examples[id]?.answer, examples[id]?.otherAnswer][i]);
+    const example = exampleOf([allExamples[id]?.answer, allExamples[id]?.otherAnswer][i]);
     const content = schema === null ? {} : { schema: components.schemaOf(schema, "output"), ...example };
     return [
       String(status),

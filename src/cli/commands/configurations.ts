@@ -1,0 +1,208 @@
+import { isUtf8 } from "node:buffer";
+import { writeFile } from "node:fs/promises";
+import { buffer } from "node:stream/consumers";
+import { Option, type Command } from "commander";
+import { namedNamespace, queryString } from "../../client/paths.ts";
+import {
+  configurationPath,
+  typeOfName,
+  type Configuration,
+  type ConfigurationName,
+  type ImportResult,
+  type ListedConfiguration,
+} from "../../lib/configurations.ts";
+import { counted } from "../../lib/in-words.ts";
+import { rollcall } from "../../lib/own-command.ts";
+import { bytesOfFile, fileOption, givenValue, printValue } from "../contents.ts";
+import { contextOf, type Context } from "../context.ts";
+import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import { note } from "../output.ts";
+
+interface Options {
+  readonly group: string;
+  readonly file?: string;
+  readonly type?: string;
+  readonly deleted?: true;
+  readonly purge?: true;
+  readonly ifMd5?: string;
+  readonly ifPresent: string;
+}
+
+/** The most that the API lists. */
+const listedMax = 1_000;
+
+export function define(configurations: Command): void {
+  configurations.addHelpText("after", help);
+  const onOne = (name: string, description: string): Command =>
+    configurations
+      .command(name)
+      .description(description)
+      .argument("<data-id>")
+      .option("-g, --group <group>", "its group", "DEFAULT_GROUP");
+
+  configurations
+    .command("list")
+    .description("lists configurations")
+    .argument("[search]", "only those with these words in their group or data id")
+    .option("--deleted", "lists the deleted configurations that can be restored")
+    .action((search: string | undefined, options: Options, command: Command) =>
+      list(contextOf(command), search, options),
+    );
+
+  onOne("get", "prints the content of a configuration").action(
+    async (dataId: string, { group }: Options, command: Command) => {
+      const context = contextOf(command);
+      const found = await context.api.get<Configuration>(
+        pathOf(context, { group, dataId }, { consistency: "linearizable" }),
+      );
+      if (context.isJson) context.printDone("", found);
+      else printValue(Buffer.from(found.content));
+    },
+  );
+
+  onOne("put", "publishes a configuration")
+    .argument("[content]")
+    .option(...fileOption)
+    .option(
+      "--type <type>",
+      "such as yaml or properties (default: its present type, or that of the data id's extension)",
+    )
+    .option("--if-md5 <md5>", "only if its present content has this MD5")
+    .action(async (dataId: string, text: string | undefined, options: Options, command: Command) =>
+      publish(contextOf(command), dataId, await givenValue(command, text, options.file), options),
+    );
+
+  onOne("delete", "deletes a configuration; it can be restored")
+    .option("--purge", "also erases its history, so that it cannot be restored")
+    .action(async (dataId: string, { group, purge }: Options, command: Command) => {
+      const context = contextOf(command);
+      // The API accepts the deletion of what does not exist, which would hide a typing error.
+      if (purge !== true)
+        await context.api.get(pathOf(context, { group, dataId }, { consistency: "linearizable" }));
+      const written = await context.api.writeOnce(
+        "DELETE",
+        pathOf(context, { group, dataId }, { purge: purge && "true" }),
+      );
+      context.printDone(`${group}/${dataId} was ${purge === true ? "erased" : "deleted"}.`, written, [
+        dataId,
+      ]);
+    });
+
+  onOne("restore", "publishes a deleted configuration again").action(
+    async (dataId: string, { group }: Options, command: Command) => {
+      const context = contextOf(command);
+      const path = `${configurationPath({ group, dataId })}/restore${queryOf(context)}`;
+      context.printDone(`${group}/${dataId} was restored.`, await context.api.writeOnce("POST", path), [
+        dataId,
+      ]);
+    },
+  );
+
+  configurations
+    .command("export")
+    .description("saves the configurations of a namespace as a ZIP in Nacos' format")
+    .argument("<file>", "the file to create; - writes to standard output")
+    .action((file: string, _options: unknown, command: Command) => exportAll(contextOf(command), file));
+
+  configurations
+    .command("import")
+    .description("publishes the configurations of a ZIP that Rollcall or Nacos has exported")
+    .argument("<file>", "- reads standard input")
+    .addOption(
+      new Option("--if-present <choice>", "what to do if one of them exists")
+        .choices(["abort", "skip", "overwrite"])
+        .default("abort"),
+    )
+    .action((file: string, { ifPresent }: Options, command: Command) =>
+      importAll(contextOf(command), file, ifPresent),
+    );
+}
+
+type Query = Parameters<typeof queryString>[0];
+
+function queryOf({ namespace }: Context, query: Query = {}): string {
+  return queryString({ namespace: namedNamespace(namespace), ...query });
+}
+
+function pathOf(context: Context, name: ConfigurationName, query?: Query): string {
+  return configurationPath(name) + queryOf(context, query);
+}
+
+async function list(context: Context, search: string | undefined, { deleted }: Options): Promise<void> {
+  const query = queryOf(context, { search, limit: listedMax, deleted: deleted && "true" });
+  const { configurations: rows } = await context.api.get<{
+    readonly configurations: readonly ListedConfiguration[];
+  }>(`/v1/configurations${query}`);
+  context.printTable({
+    rows,
+    columns: [
+      { title: "GROUP", of: ({ group }) => group },
+      { title: "DATA ID", of: ({ dataId }) => dataId, isName: true },
+      { title: "TYPE", of: ({ type }) => type },
+      {
+        title: deleted ? "DELETED" : "MODIFIED",
+        of: (row) => new Date(row.deleted?.at ?? row.modifiedAt).toISOString(),
+      },
+      { title: "BY", of: (row) => (row.deleted ?? row).by },
+    ],
+    json: rows,
+  });
+  if (rows.length === listedMax) note(`These are the first ${listedMax}. Search for the others.`);
+}
+
+async function publish(
+  context: Context,
+  dataId: string,
+  bytes: Buffer,
+  { group, type, ifMd5 }: Options,
+): Promise<void> {
+  if (!isUtf8(bytes)) throw new CommandFailure(exitCodes.invalid, "A configuration must be text in UTF-8.");
+  const path = pathOf(context, { group, dataId });
+  const present = await context.api.get<Configuration>(path).catch((error: unknown) => {
+    if (error instanceof CommandFailure && error.exitCode === exitCodes.notFound) return null;
+    throw error;
+  });
+  const body = { content: bytes.toString(), type: type ?? present?.type ?? typeOfName(dataId), ifMd5 };
+  context.printDone(`${group}/${dataId} was published.`, await context.api.writeOnce("PUT", path, body), [
+    dataId,
+  ]);
+}
+
+async function exportAll(context: Context, file: string): Promise<void> {
+  const zip = await buffer(
+    await context.api.download(
+      `/v1/configurations/export${queryOf(context, { consistency: "linearizable" })}`,
+    ),
+  );
+  if (file === "-") return printValue(zip);
+  // Configurations often hold passwords.
+  await writeFile(file, zip, { flag: "wx", mode: 0o600 }).catch((error: NodeJS.ErrnoException) => {
+    throw error.code === "EEXIST"
+      ? new CommandFailure(exitCodes.conflict, `${file} exists already.`)
+      : new CommandFailure(exitCodes.failed, `${file} cannot be written: ${error.message}.`);
+  });
+  context.printDone(`The configurations were saved in ${file}.`, { file, bytes: zip.length }, [file]);
+}
+
+async function importAll(context: Context, file: string, ifPresent: string): Promise<void> {
+  const path = `/v1/configurations/import${queryOf(context, { ifPresent })}`;
+  const result = await context.api.writeOnce<ImportResult>("POST", path, await bytesOfFile(file), {
+    "content-type": "application/zip",
+  });
+  const { imported, skipped, unrecognized } = result;
+  context.printDone(
+    `${counted(imported.length, "configuration")} imported, ${skipped.length} skipped.`,
+    result,
+    imported.map(({ dataId }) => dataId),
+  );
+  if (unrecognized.length > 0)
+    throw new CommandFailure(
+      exitCodes.failed,
+      `These files of the ZIP were not recognized: ${unrecognized.join(", ")}`,
+    );
+}
+
+const help = `
+These are the configurations that Nacos clients read. -n chooses the namespace.
+  ${rollcall} configurations put shop.yaml --file shop.yaml
+  ${rollcall} configurations import nacos_config_export.zip -n staging`;

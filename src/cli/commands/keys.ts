@@ -1,0 +1,174 @@
+import { Argument, type Command } from "commander";
+import { queryString } from "../../client/paths.ts";
+import { counted } from "../../lib/in-words.ts";
+import {
+  keyPath,
+  keyStoreNames,
+  type KeyPage,
+  type KeyStoreName,
+  type KeyWithValue,
+  type ListedKey,
+} from "../../lib/key-stores.ts";
+import { rollcall } from "../../lib/own-command.ts";
+import type { Api } from "../api.ts";
+import { wholeNumber } from "../arguments.ts";
+import { fileOption, givenValue, printValue } from "../contents.ts";
+import { contextOf, type Context } from "../context.ts";
+import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import { changeEach, mustAgree, mustHaveWorked, type Outcome } from "../many.ts";
+import { note } from "../output.ts";
+
+interface Options {
+  readonly file?: string;
+  readonly ifRevision?: number;
+  readonly prefix?: true;
+  readonly yes?: true;
+}
+
+interface Written {
+  readonly revision: number;
+}
+
+export function define(keys: Command): void {
+  keys.addHelpText("after", help);
+  const subcommand = (name: string, description: string): Command =>
+    keys
+      .command(name)
+      .description(description)
+      .addArgument(new Argument("<store>", "whose keys").choices(keyStoreNames));
+
+  subcommand("list", "lists keys, without their values")
+    .argument("[prefix]", "only keys that begin like this")
+    .action(async (store: KeyStoreName, prefix: string | undefined, _options: unknown, command: Command) => {
+      const { api, printTable } = contextOf(command);
+      const rows = await keysWith(api, store, prefix);
+      printTable({
+        rows,
+        columns: [
+          { title: "KEY", of: ({ key }) => key },
+          { title: "BYTES", of: ({ bytes }) => bytes },
+          { title: "REVISION", of: ({ revision }) => revision },
+          { title: "LEASE", of: ({ hasLease }) => hasLease },
+          { title: "MODIFIED", of: ({ modifiedAt }) => modifiedAt, isWide: true },
+        ],
+        json: rows,
+      });
+    });
+
+  subcommand("get", "prints the value of a key")
+    .argument("<key>")
+    .action(async (store: KeyStoreName, key: string, _options: unknown, command: Command) => {
+      const { api, isJson, printDone } = contextOf(command);
+      const found = await api.get<KeyWithValue>(`${keyPath(store, key)}&consistency=linearizable`);
+      if (isJson) printDone("", found);
+      else printValue("value" in found ? Buffer.from(found.value) : Buffer.from(found.valueBase64, "base64"));
+    });
+
+  subcommand("put", "creates or changes a key")
+    .argument("<key>")
+    .argument("[value]")
+    .option(...fileOption)
+    .option(
+      "--if-revision <n>",
+      "only if the key has this revision; 0: only if it does not exist",
+      wholeNumber,
+    )
+    .action(
+      async (
+        store: KeyStoreName,
+        key: string,
+        text: string | undefined,
+        { file, ifRevision }: Options,
+        command: Command,
+      ) => {
+        const { api, printDone } = contextOf(command);
+        const valueBase64 = (await givenValue(command, text, file)).toString("base64");
+        const written = await api.writeOnce<Written>("PUT", keyPath(store, key), { valueBase64, ifRevision });
+        printDone(`${key} was written (revision ${written.revision}).`, written, [key]);
+      },
+    );
+
+  subcommand("delete", "deletes a key, or all keys with a prefix")
+    .argument("<key>")
+    .option("--if-revision <n>", "only if the key has this revision", wholeNumber)
+    .option("--prefix", "all keys that begin like <key>; lists them and asks for confirmation")
+    .option("-y, --yes", "does not ask for confirmation")
+    .action(
+      async (store: KeyStoreName, key: string, { ifRevision, prefix, yes }: Options, command: Command) => {
+        const context = contextOf(command);
+        if (prefix === true && ifRevision !== undefined)
+          command.error("error: give --prefix or --if-revision, not both");
+        if (prefix === true) return deleteAll(context, store, key, yes === true);
+        const written = await remove(context.api, store, key, ifRevision);
+        context.printDone(`${key} was deleted (revision ${written.revision}).`, written, [key]);
+      },
+    );
+}
+
+async function keysWith(
+  api: Api,
+  store: KeyStoreName,
+  prefix: string | undefined,
+): Promise<readonly ListedKey[]> {
+  const keys: ListedKey[] = [];
+  let cursor: string | undefined;
+  do {
+    const page: KeyPage = await api.get<KeyPage>(`/v1/keys/${store}${queryString({ prefix, cursor })}`);
+    keys.push(...page.keys);
+    cursor = page.next;
+  } while (cursor !== undefined);
+  return keys;
+}
+
+function remove(
+  api: Api,
+  store: KeyStoreName,
+  key: string,
+  ifRevision: number | undefined,
+): Promise<Written> {
+  const condition = ifRevision === undefined ? "" : `&ifRevision=${ifRevision}`;
+  return api.writeOnce("DELETE", keyPath(store, key) + condition);
+}
+
+const shownMax = 20;
+
+/** Deletes only what was listed: a key that has changed since then stays. */
+async function deleteAll(
+  { api, printDone }: Context,
+  store: KeyStoreName,
+  prefix: string,
+  isAgreed: boolean,
+): Promise<void> {
+  const keys = await keysWith(api, store, prefix);
+  if (keys.length === 0) throw new CommandFailure(exitCodes.notFound, `No key begins with ${prefix}.`);
+  const more = keys.length > shownMax ? [`and ${keys.length - shownMax} more`] : [];
+  note(
+    [
+      `${counted(keys.length, "key")} will be deleted:`,
+      ...keys.slice(0, shownMax).map(({ key }) => key),
+      ...more,
+    ].join("\n  "),
+  );
+  if (!isAgreed) await mustAgree();
+  // ZooKeeper's nodes must go before their parents.
+  const levels = Map.groupBy(keys.toReversed(), ({ key }) =>
+    store === "zookeeper" ? key.split("/").length : 0,
+  );
+  let outcomes: readonly Outcome<ListedKey, Written>[] = [];
+  for (const level of levels.values())
+    outcomes = outcomes.concat(
+      await changeEach(level, ({ key, revision }) => remove(api, store, key, revision)),
+    );
+  const deleted = outcomes.filter(({ failure }) => failure === undefined).map(({ item }) => item.key);
+  printDone(`${deleted.length} of ${counted(keys.length, "key")} deleted.`, { deleted }, deleted);
+  mustHaveWorked(
+    [],
+    outcomes.flatMap(({ item, failure }) => (failure === undefined ? [] : `${item.key}: ${failure}`)),
+  );
+}
+
+const help = `
+Each protocol has its own keys. In a key, \\xNN stands for a byte.
+  ${rollcall} keys list zookeeper /dubbo
+  ${rollcall} keys put consul shop/limit 20
+  ${rollcall} keys get etcd /shop/tls.crt > tls.crt`;
