@@ -246,8 +246,7 @@ export class Metrics {
   }
 
   httpRequest(request: {
-    /** LEGACY: becomes required. */
-    readonly protocol?: string;
+    readonly protocol: string;
     /** A template such as /v1/services/{service}/instances, the type of a request, or "other". */
     readonly route: string;
     readonly method: string;
@@ -256,7 +255,7 @@ export class Metrics {
     /** Until it was answered, or began to wait for a change. */
     readonly ms: number;
   }): void {
-    const { protocol = "other", route, method, status, ms } = request;
+    const { protocol, route, method, status, ms } = request;
     this.activity.count("requests");
     this.activity.took("requestMs", ms);
     this.#httpRequests.observe({ protocol, route, method, status }, ms / 1000);

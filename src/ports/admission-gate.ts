@@ -16,11 +16,6 @@ import type { Backpressure } from "./backpressure.ts";
 
 type Handler = (request: IncomingMessage, response: ServerResponse) => void;
 
-/** LEGACY */
-export type Overload = Pick<ServerState["core"]["overload"], "admission" | "turns"> & {
-  readonly connections: Connections;
-};
-
 interface Gate {
   readonly connections: Connections;
   readonly backpressure: Backpressure;

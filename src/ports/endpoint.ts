@@ -10,16 +10,12 @@ import { z } from "zod";
 import type { ErrorCode, FieldError } from "../lib/errors.ts";
 import { memoize } from "../lib/memoize.ts";
 import type { InstanceKey } from "../registry/model.ts";
-import type { WriteOptions } from "../replica/registry-member.ts";
-import { wasCallerGone } from "../net/caller-gone.ts";
-import { checkScope, grantOf, type Grant } from "../serving/access.ts";
 import type { Caller, SuccessOf, WriteLimits } from "../serving/contract.ts";
-import type { MemberCore } from "../serving/core.ts";
 import type { Command } from "../machine/commands.ts";
 import type { Answer } from "./answer.ts";
-import { arrivalOf, ClientGone, type Exchange } from "./exchange.ts";
+import { arrivalOf, type Exchange } from "./exchange.ts";
 import type { Policy } from "../serving/policy.ts";
-import type { BodyRule } from "./body.ts";
+import type { ArrivalLimits, BodyRule } from "./body.ts";
 import { invalidArgument } from "../serving/input/invalid.ts";
 import {
   parseNamed,
@@ -33,7 +29,7 @@ import {
 } from "./parameters.ts";
 import { idempotencyKey, type RequestHeader } from "./preconditions.ts";
 import { name } from "../serving/input/schema-parts.ts";
-import { arrivalLimits, runningMember, type RunningMember, type ServerState } from "./server-state.ts";
+import { arrivalLimits, type ServerState } from "./server-state.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE" | "OPTIONS";
 
@@ -91,8 +87,6 @@ export type PathNames = Readonly<Record<string, string>>;
 /** What the request itself says, checked against the endpoint's schemas. */
 interface CheckedParameters<Params extends ParameterShape, Query extends ParameterShape> {
   readonly caller: Caller;
-  /** @deprecated LEGACY */
-  readonly grant: Grant;
   /** That of the token where the path names none. */
   readonly namespace: string;
   readonly params: Parameters<Params>;
@@ -103,8 +97,7 @@ interface CheckedParameters<Params extends ParameterShape, Query extends Paramet
 export interface EndpointCall<
   Params extends ParameterShape = ParameterShape,
   Query extends ParameterShape = ParameterShape,
->
-  extends RunningMember, CheckedParameters<Params, Query> {
+> extends CheckedParameters<Params, Query> {
   readonly exchange: Exchange;
 }
 
@@ -121,8 +114,10 @@ export interface WriteCall<
   Body,
 > extends EndpointCall<Params, Query> {
   readonly body: Body;
-  /** From the request. LEGACY: becomes `Required<WriteLimits>`. */
-  readonly options: WriteOptions & WriteLimits;
+  /** From the request. */
+  readonly options: Required<WriteLimits>;
+  /** For an endpoint that reads its body itself. */
+  readonly arrival: ArrivalLimits;
   /** `caller.write` with these options. */
   readonly write: <Kind extends Command["kind"]>(
     command: Extract<Command, { readonly kind: Kind }>,
@@ -156,9 +151,9 @@ export function read<Params extends ParameterShape = None, Query extends Paramet
     keepsResult: false,
     answer: async (server, exchange, names) => {
       const [checked, level] = check(server, exchange, names);
-      const running = runningMember(server);
+      server.core.mustBeRunning();
       if (kind === "read" || isLevelAsked(level)) await awaitLevel(checked.caller, level);
-      return endpoint.handle({ ...running, ...checked, exchange, level });
+      return endpoint.handle({ ...checked, exchange, level });
     },
   };
 }
@@ -179,7 +174,8 @@ export function watch<Query extends ParameterShape>(
     keepsResult: false,
     answer: async (server, exchange, names) => {
       const [checked] = check(server, exchange, names);
-      return endpoint.handle({ ...runningMember(server), ...checked, exchange });
+      server.core.mustBeRunning();
+      return endpoint.handle({ ...checked, exchange });
     },
   };
 }
@@ -203,28 +199,21 @@ export function write<Body, Params extends ParameterShape = None, Query extends 
     keepsResult: endpoint.keepsResult ?? true,
     answer: async (server, exchange, names) => {
       const [checked, { timeoutMs }] = check(server, exchange, names);
-      const running = runningMember(server);
-      const body = await endpoint.body.read(exchange, arrivalLimits(server, endpoint.policy));
+      server.core.mustBeRunning();
+      const arrival = arrivalLimits(server, endpoint.policy);
+      const body = await endpoint.body.read(exchange, arrival);
       const key = idempotencyKey(exchange.request);
-      const options = { timeoutMs, idempotencyKey: key, by: checked.grant.by };
+      const options = { timeoutMs, idempotencyKey: key };
       return endpoint.handle({
-        ...running,
         ...checked,
         exchange,
         body,
         options,
+        arrival,
         write: (command) => checked.caller.write(command, options),
       });
     },
   };
-}
-
-/**
- * @deprecated LEGACY: `Caller` does it. To be called before a write. A client that gave up during a pause of this process may have written elsewhere
- * meanwhile. Its old request must not undo that.
- */
-export async function checkCallerWaits({ core }: ServerState, exchange: Exchange): Promise<void> {
-  if ((core as MemberCore).legacy.pause.isRecent && (await wasCallerGone(exchange))) throw new ClientGone();
 }
 
 /** Answered by the process, whether or not a member runs in it yet. */
@@ -294,11 +283,7 @@ function checkerOf<
     const asked = parseQuery(queryOf(exchange.request.url ?? ""), errors);
     if (!place || !params || !asked) throw invalidArgument(errors);
     const { query, sharedQuery } = asked;
-    // LEGACY
-    const grant = grantOf(caller);
-    if (grant.isLimited && exchange.protocol !== "native" && exchange.protocol !== "prometheus")
-      checkScope(grant, policy.scope, { namespace: place.namespace, ...params, ...query });
-    return [{ caller, grant, namespace: place.namespace, params, query }, sharedQuery];
+    return [{ caller, namespace: place.namespace, params, query }, sharedQuery];
   };
 }
 

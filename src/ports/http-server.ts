@@ -14,13 +14,12 @@ import { Connections } from "../net/connections.ts";
 import { hostAndPort } from "../lib/host-and-port.ts";
 import type { Core } from "../serving/contract.ts";
 import type { MemberCore } from "../serving/core.ts";
-import { withLegacy } from "./legacy.ts";
 import { createApp } from "./app.ts";
 import { listenAtOnePort, listenersDefault } from "./connections/listeners.ts";
 import { Pipelining } from "./connections/pipelining.ts";
 import { refuseUnreadable, type UnreadableError } from "./connections/unreadable.ts";
 import type { Route } from "./endpoint.ts";
-import { admissionGate, type Overload } from "./admission-gate.ts";
+import { admissionGate } from "./admission-gate.ts";
 import { Backpressure, defaultBackpressureLimits, type BackpressureLimits } from "./backpressure.ts";
 import { routing } from "./routing.ts";
 import type { ServerState } from "./server-state.ts";
@@ -65,12 +64,6 @@ export interface SharedServer {
   readonly protocol: string;
   /** Tell it of each request, so that connections in use are not closed as idle. */
   readonly connections: Connections;
-  /** @deprecated LEGACY: use `core`. */
-  readonly state: ServerState;
-  /** @deprecated LEGACY: use `core.overload` and `connections`. */
-  readonly overload: Overload;
-  /** @deprecated LEGACY: use `core.logger`. */
-  readonly logger: MemberCore["logger"];
   readonly tls: TlsCredentials | null;
   /** How long a request may take to arrive, milliseconds. */
   readonly bodyMs: number;
@@ -131,13 +124,13 @@ export function createHttpServer(core: MemberCore, options: HttpServerOptions): 
   const { tls = null, connectionsMax = connectionLimits.connectionsMax } = options;
   const timeouts = { ...defaultHttpTimeouts, ...options.timeouts };
   const { bodyMs } = timeouts;
-  const state: ServerState = withLegacy({
+  const state: ServerState = {
     core,
     hostNames: new Set(options.hostNames?.map((name) => name.toLowerCase())),
     allowedHosts: new Set(options.allowedHosts),
     openapi: options.openapi,
     bodyMs,
-  });
+  };
   const connections = new Connections(connectionsMax, () => core.metrics.connectionRefused());
   const backpressure = new Backpressure(options.backpressureLimits ?? defaultBackpressureLimits, core.random);
   const pipelining = new Pipelining();
@@ -172,8 +165,6 @@ export function createHttpServer(core: MemberCore, options: HttpServerOptions): 
     },
     open: async (listen, endpoints, protocol = "other") => (await open(listen, endpoints, protocol)).port,
     openProtocol: async (listen, create, protocol = "other") => {
-      const { admission, turns } = core.overload;
-      const legacy = { state, overload: { admission, turns, connections }, logger: core.logger };
       const server = create({
         core,
         protocol,
@@ -181,7 +172,6 @@ export function createHttpServer(core: MemberCore, options: HttpServerOptions): 
         tls,
         bodyMs,
         serverFor: (endpoints, names) => serverFor(protocol, endpoints, names),
-        ...legacy,
       });
       protocols.push(server);
       server.listener.on("connection", (socket) => connections.opened(socket));

@@ -3,11 +3,8 @@
 import type { Core } from "../serving/contract.ts";
 import type { Policy } from "../serving/policy.ts";
 import type { ArrivalLimits } from "./body.ts";
-import type { LegacyState, RunningMember } from "./legacy.ts";
 
-export type { RunningMember };
-
-export interface ServerState extends LegacyState {
+export interface ServerState {
   readonly core: Core;
   /** Host names with a dot that lead to this member, in lower case. */
   readonly hostNames: ReadonlySet<string>;
@@ -21,17 +18,8 @@ export interface ServerState extends LegacyState {
 
 /** How long the body of a request may take to arrive, and what memory it may use. */
 export function arrivalLimits(
-  server: Pick<ServerState, "core" | "bodyMs"> | Pick<RunningMember, "bodyMemory" | "bodyMs">,
+  server: Pick<ServerState, "core" | "bodyMs">,
   { priority }: Pick<Policy, "priority">,
 ): ArrivalLimits {
-  // LEGACY
-  if ("bodyMemory" in server)
-    return { timeoutMs: server.bodyMs, memory: server.bodyMemory[priority === "high" ? "high" : "others"] };
   return { timeoutMs: server.bodyMs, memory: server.core.overload.bodyMemory(priority) };
-}
-
-/** @deprecated LEGACY: use `Caller`. */
-export function runningMember({ running, core }: ServerState): RunningMember {
-  void core.own.member;
-  return running!;
 }

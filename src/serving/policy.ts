@@ -45,9 +45,6 @@ export const policies = {
   listServices: { right: "read", scope: "services", priority: "list" },
   writeInstance: { right: "write", scope: "services", priority: "registration" },
   keepInstance: { right: "write", scope: "services", priority: "high" },
-  // LEGACY: the same as the two above.
-  writeInstances: { right: "write", scope: "services in body", priority: "registration" },
-  keepInstances: { right: "write", scope: "services in body", priority: "high" },
   operateService: { right: "operate", scope: "services", priority: "registration" },
   readKeys: { right: "read", scope: "keys", priority: "read" },
   writeKeys: { right: "write", scope: "keys", priority: "registration" },

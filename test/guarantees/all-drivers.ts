@@ -1,14 +1,10 @@
 /** The drivers of our API and of every gateway. Loading fails if a gateway has none. */
 
-import { existsSync } from "node:fs";
 import { gateways } from "../../src/config/gateways.ts";
 import type { Driver } from "./driver.ts";
 import type { Protocol } from "./world.ts";
 
-// LEGACY: the filter goes when all drivers are there.
-const protocols: readonly Protocol[] = (["native", ...gateways.map(({ name }) => name)] as const).filter(
-  (name) => existsSync(new URL(`drivers/${name}.ts`, import.meta.url)),
-);
+const protocols: readonly Protocol[] = ["native", ...gateways.map(({ name }) => name)];
 
 async function driversOf(protocol: Protocol): Promise<readonly { protocol: Protocol; driver: Driver }[]> {
   const { drivers } = (await import(`./drivers/${protocol}.ts`)) as { readonly drivers: readonly Driver[] };

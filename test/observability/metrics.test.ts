@@ -68,7 +68,7 @@ test("counters start at 0", async () => {
 test("events are counted and measured", async () => {
   const measured = metrics();
   const route = "/v1/services/{service}/instances";
-  measured.httpRequest({ route, method: "GET", status: 200, ms: 2 });
+  measured.httpRequest({ protocol: "native", route, method: "GET", status: 200, ms: 2 });
   measured.writeEnded("committed", 3);
   measured.writeEnded("unknown", 5000);
   measured.renewals("renewed", 10);

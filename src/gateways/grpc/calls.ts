@@ -4,11 +4,9 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import type { SharedServer } from "../../ports/http-server.ts";
-import { runningMember } from "../../ports/server-state.ts";
 import type { Arrival } from "../../serving/arrival.ts";
 import type { Caller, Core, Subscription } from "../../serving/contract.ts";
 import type { Policy, Priority } from "../../serving/policy.ts";
-import { timeouts } from "../../serving/timeouts.ts";
 import { toGrpcError, type GrpcError } from "./errors.ts";
 import type { GrpcCall, Method } from "./method.ts";
 import type { GrpcProtocol } from "./protocol.ts";
@@ -52,12 +50,6 @@ export class Calls {
     const caller = await this.core.admit(incoming.arrival(given), method.policy);
     let subscription: Subscription | undefined;
     return {
-      // LEGACY
-      ...runningMember(this.#shared.state),
-      access: this.#shared.state.access,
-      logger: this.core.logger,
-      options: { timeoutMs: timeouts.writeMsDefault, idempotencyKey: null, by: caller.name },
-
       caller,
       headers,
       socket,

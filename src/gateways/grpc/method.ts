@@ -3,24 +3,13 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
-import type { RunningMember } from "../../ports/server-state.ts";
-import type { Access } from "../../serving/access.ts";
 import type { Caller, Subscription, SubscriptionOptions } from "../../serving/contract.ts";
 import type { Policy } from "../../serving/policy.ts";
-import type { Logger } from "../../observability/logger.ts";
-import type { WriteOptions } from "../../replica/registry-member.ts";
 import type { GrpcError } from "./errors.ts";
 import type { Message, Sendable } from "./protobuf.ts";
 
-/** @deprecated LEGACY: use `caller`. */
-export interface LegacyCall extends RunningMember {
-  readonly access: Access;
-  readonly logger: Logger;
-  readonly options: WriteOptions;
-}
-
 /** A call that has passed admission. */
-export interface GrpcCall extends LegacyCall {
+export interface GrpcCall {
   /** Admitted under the policy of the method. */
   readonly caller: Caller;
   readonly headers: IncomingHttpHeaders;

@@ -6,7 +6,7 @@
 
 import { nameRule, serviceNameRule } from "../../lib/names.ts";
 import { registryLimits } from "../../registry/limits.ts";
-import { unknownStaleMs } from "../../replica/registry-member.ts";
+import { unknownStaleMs } from "../../serving/member.ts";
 import { priorities } from "../../serving/policy.ts";
 import { defaultPresenceLimits, defaultWatchLimits } from "../../serving/limits.ts";
 import { bodyLimits } from "../../ports/body.ts";

@@ -39,12 +39,12 @@ export const attachPresence: Endpoint = write({
     },
   ],
   errors: ["unsupported_media_type", "too_large"],
-  handle: async ({ caller, exchange, options, bodyMs }) => {
+  handle: async ({ caller, exchange, options, arrival }) => {
     checkMediaType(exchange);
     const subscription = caller.subscribe({ kind: "presence" });
-    const lines = linesOf(exchange, bodyLimits.bulkBytesMax, caller.core.overload.bodyMemory("high"));
+    const lines = linesOf(exchange, bodyLimits.bulkBytesMax, arrival.memory);
     exchange.response.once("finish", () => void dropRest(exchange, lines));
-    const first = parseWith(presence, parseJson(await firstOf(lines, bodyMs)));
+    const first = parseWith(presence, parseJson(await firstOf(lines, arrival.timeoutMs)));
     const { lingerMs, renewedBy } = first;
     const instances = first.instances.map((key) => inNamespace(caller, key));
     const { connection, attached } = await caller.write(
