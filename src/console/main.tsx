@@ -4,8 +4,9 @@ import { App } from "./app.ts";
 import { Shell } from "./shell.tsx";
 
 // Any text may come from a client, and a character such as U+202E would reverse the rest of its row.
-options.vnode = ({ props }) => {
-  if ("children" in props) props.children = shown(props.children);
+options.vnode = ({ type, props }) => {
+  // A text node has no type, and its text as props. Its parent has passed here already.
+  if (type !== null && "children" in props) props.children = shown(props.children);
 };
 
 function shown(children: ComponentChildren): ComponentChildren {
