@@ -101,8 +101,19 @@ export const layers: Readonly<Record<string, Layer>> = {
   config: { imports: ["lib"], outside: "node and packages" },
   observability: { imports: ["diagnosis", "lib"], outside: "node and packages" },
   client: { imports: ["lib"], outside: "node only" },
+  links: { imports: ["client", "diagnosis", "observability", "lib"], outside: "node and packages" },
   cli: {
-    imports: ["client", "config", "diagnosis", "lib", "main.ts", "runtime", "storage"],
+    imports: [
+      "client",
+      "config",
+      "diagnosis",
+      "lib",
+      "links",
+      "main.ts",
+      "observability",
+      "runtime",
+      "storage",
+    ],
     outside: "node and packages",
   },
   console: {

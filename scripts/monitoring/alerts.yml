@@ -23,6 +23,22 @@ groups:
           summary: "{{ $labels.service }} (namespace {{ $labels.namespace }}) has instances, but none is up."
           action: "See why: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/service_not_up"
+      - alert: RollcallLinkStopped
+        expr: max by (job, service) (rollcall_service_problem{job="rollcall", code="link_stopped"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The link {{ $labels.service }} has no running process, so its copies are not updated and will expire."
+          action: "Start it again, or remove it: rollcall link remove {{ $labels.service }}"
+          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/link_stopped"
+      - alert: RollcallLinkStale
+        expr: max by (job, service) (rollcall_service_problem{job="rollcall", code="link_stale"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The link {{ $labels.service }} cannot read or write one of its sides, so its copies may be out of date."
+          action: "See why: rollcall link status {{ $labels.service }}"
+          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/link_stale"
       - alert: RollcallMassExpiry
         expr: max by (job) (rollcall_problems{job="rollcall", code="service_protected"}) > 0
         for: 1m

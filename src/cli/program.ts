@@ -120,6 +120,12 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: () => import("./commands/audit.ts"),
     },
   },
+  "Other registries and regions:": {
+    link: {
+      summary: "links this cluster to another registry, Kubernetes or a region",
+      load: () => import("./commands/link.ts"),
+    },
+  },
   "Run members:": {
     dev: {
       summary: "runs a cluster on this machine, to try things out",

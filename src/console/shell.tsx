@@ -10,6 +10,7 @@ import { keysInWords, listenToKeys } from "./keys.ts";
 import { Mark } from "./marks.tsx";
 import { ConfigurationsPage } from "./pages/configurations.tsx";
 import { ClusterPage } from "./pages/cluster.tsx";
+import { LinksPage, useLinkNames } from "./pages/links.tsx";
 import { LoginPage } from "./pages/login.tsx";
 import { KeysPage } from "./pages/keys.tsx";
 import { HistoryPage } from "./pages/history.tsx";
@@ -29,9 +30,11 @@ export function Shell({ app }: { readonly app: App }) {
     keys: "Keys",
     configurations: "Configurations",
     cluster: "Cluster",
+    links: "Links",
     manual: "Manual",
   };
   const title = page === "service" ? service : titles[page];
+  const hasLinks = (useLinkNames(app, 10_000)?.length ?? 0) > 0;
   useEffect(() => void (document.title = `${title} · Rollcall`), [title]);
   useEffect(() => leaveForeignNamespace(app));
   return (
@@ -64,6 +67,11 @@ export function Shell({ app }: { readonly app: App }) {
           <a href={writeRoute({ page: "cluster" })} aria-current={isAt("cluster")}>
             Cluster
           </a>
+          {(hasLinks || page === "links") && (
+            <a href={writeRoute({ page: "links" })} aria-current={isAt("links")}>
+              Links
+            </a>
+          )}
           <a href={writeRoute({ page: "manual" })} aria-current={isAt("manual")}>
             Manual
           </a>
@@ -123,6 +131,8 @@ function Page({ app }: { readonly app: App }) {
       return <KeysPage key={route.item[0]} app={app} />;
     case "configurations":
       return <ConfigurationsPage key={route.namespace} app={app} />;
+    case "links":
+      return <LinksPage app={app} />;
     case "cluster":
       return <ClusterPage app={app} />;
   }

@@ -4,8 +4,10 @@ import type { CheckState } from "../lib/check-state.ts";
 import { remarksOnChecks } from "./checks.ts";
 import { rollcall } from "../lib/own-command.ts";
 import { timeInWords } from "../lib/in-words.ts";
+import { linksNamespace } from "../lib/link-marks.ts";
 import { permanentMark } from "../lib/permanent.ts";
 import { writeInstance, writeName } from "../lib/written-names.ts";
+import { problemsOfLink } from "./links.ts";
 import { verdict, type Verdict } from "./verdict.ts";
 
 export interface Service {
@@ -80,6 +82,7 @@ export function isStopped({ instances, lastInstance }: Pick<Service, "instances"
 
 /** `nowMs`: milliseconds since 1970. */
 export function problemsOfService(service: Service, nowMs: number): readonly Verdict[] {
+  if (service.namespace === linksNamespace) return problemsOfLink(service);
   const { namespace, name, protected: isProtected, instances, lastInstance } = service;
   const { total, starting, draining, down, suspect } = instances;
   const flag = flagFor(namespace);

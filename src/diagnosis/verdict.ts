@@ -48,6 +48,9 @@ export const codes = {
   service_protected: "warning",
   version_left_out: "warning",
   instance_overridden: "info",
+  // a link
+  link_stopped: "critical",
+  link_stale: "warning",
 } as const satisfies Record<string, Severity>;
 export type Code = keyof typeof codes;
 

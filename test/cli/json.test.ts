@@ -92,6 +92,7 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     [[], answers.discovered.pick({ instances: true })],
   ],
   namespaces: [[[], answers.namespaces.shape.namespaces]],
+  link: [[["status"], z.strictObject({ links: z.array(z.looseObject({})) })]],
   bootstrap: [
     [["10.0.0.1:7443"], z.strictObject({ xds_servers: z.array(z.looseObject({})), node: z.looseObject({}) })],
     [

@@ -16,6 +16,9 @@ gateways: []
 # The port of each gateway, in the pods and in the services. Nacos also uses its port + 1000.
 ports: { consul: 8500, dns: 8600, etcd: 2379, nacos: 8848, xds: 7443, zookeeper: 2181 }
 
+# Links to Kubernetes Services, other registries or other regions: src/manual/kubernetes-link.md.
+links: []
+
 # More options of each member, such as { ROLLCALL_LOG_LEVEL: debug }.
 environment: {}
 

@@ -1,0 +1,137 @@
+import { InvalidArgumentError, Option, type Command } from "commander";
+import { parseHostAndPort, type HostAndPort } from "../../lib/host-and-port.ts";
+import { rollcall } from "../../lib/own-command.ts";
+import { defaultSettings } from "../../links/settings.ts";
+import { collect, duration, numberBetween } from "../arguments.ts";
+import { contextOf } from "../context.ts";
+import type { RemoveOptions, RunOptions } from "../link-process.ts";
+import { showLink, showLinks } from "../link-status.ts";
+
+/** Loads the adapters, which `link status` does not need. */
+const processes = () => import("../link-process.ts");
+
+export function define(link: Command): void {
+  link.helpCommand(false);
+  const run = link
+    .command("run")
+    .argument("<name>", "of the link")
+    .argument("<url>", "the other registry, such as consul://10.0.0.5:8500")
+    .description("copies instances and keys between this cluster and another registry, until it is stopped")
+    .option("--dry-run", "lists what would be copied or skipped, and writes nothing")
+    .addOption(
+      new Option("--direction <way>", "for instances; in is into this cluster")
+        .choices(["both", "in", "out"])
+        .default("both"),
+    )
+    .option("--service <pattern>", "copies only these services; * stands for any text; repeatable", collect)
+    .option("--exclude <pattern>", "leaves these services out; repeatable", collect)
+    .option("--gateway <url>", "this cluster's port for the same protocol, through which keys are copied")
+    .option(
+      "--prefix <prefix>",
+      "etcd, ZooKeeper: where providers' keys are; repeatable (default: everywhere)",
+      collect,
+    )
+    .option(
+      "--keys <prefix>",
+      "also copies the lasting keys or configurations with this prefix; repeatable",
+      collect,
+    )
+    .option("--selector <labels>", "Kubernetes: the Services to import", defaultSettings.selector)
+    .option("--export <service[=name]>", "Kubernetes: makes this service a Service; repeatable", collect)
+    .option("--region <name>", "region: its name, if that is not the name of the link")
+    .option(
+      "--failover <service=count>",
+      "region: used while fewer local instances are up; repeatable",
+      collectMinimum,
+    )
+    .option(
+      "--rank <number>",
+      "region: failover prefers lower ranks",
+      numberBetween(1, 100),
+      defaultSettings.rank,
+    )
+    .addOption(
+      new Option("--hold <time>", "how long copies stay after a doubtful list lacks their originals")
+        .argParser(duration)
+        .default(defaultSettings.holdMs, "5m"),
+    )
+    .addOption(
+      new Option("--poll <time>", "Eureka, Nacos: the pause between two lists")
+        .argParser((text) => Math.max(duration(text), 50))
+        .default(defaultSettings.pollMs, "2s"),
+    )
+    .option("--metrics-listen <host:port>", "serves /metrics for Prometheus there", listenAddress)
+    .addHelpText("after", runHelp)
+    .action(async (name: string, url: string, options: RunOptions) =>
+      (await processes()).run(contextOf(run), name, url, options),
+    );
+  addCredentials(run);
+
+  const status = link
+    .command("status")
+    .argument("[name]")
+    .description("lists the links, or says what is left at the old registry of one")
+    .addHelpText(
+      "after",
+      "\nWith a name, the exit status is 0 if the link is in sync and nothing is left at the old registry.",
+    )
+    .action((name: string | undefined) =>
+      name === undefined ? showLinks(contextOf(status)) : showLink(contextOf(status), name),
+    );
+
+  const reverse = link
+    .command("reverse")
+    .argument("<name>")
+    .description("reverses the direction in which lasting keys are copied, once both sides are equal")
+    .option("--force", "reverses although the sides differ, or the link cannot tell")
+    .action(async (name: string, options: { readonly force?: true }) =>
+      (await processes()).reverse(contextOf(reverse), name, options),
+    );
+
+  const remove = link
+    .command("remove")
+    .argument("<name>")
+    .description("removes a stopped link and its copies of instances; lasting keys stay")
+    .option("--here-only", "does not ask the other registry, for one that is switched off")
+    .action(async (name: string, options: RemoveOptions) =>
+      (await processes()).remove(contextOf(remove), name, options),
+    );
+  addCredentials(remove);
+}
+
+function addCredentials(command: Command): void {
+  const options = {
+    "remote-user <name>": "the user at the other registry",
+    "remote-secret-file <file>": "holds its token or password; or set ROLLCALL_REMOTE_SECRET",
+    "remote-ca-file <file>": "the certificate authority of the other registry, in PEM",
+    "remote-cert-file <file>": "a client certificate for the other registry, in PEM",
+    "remote-key-file <file>": "the key of that certificate",
+  };
+  for (const [flag, help] of Object.entries(options)) {
+    const variable = `ROLLCALL_${flag.split(" ", 1)[0]?.toUpperCase().replaceAll("-", "_")}`;
+    command.addOption(new Option(`--${flag}`, help).env(variable));
+  }
+}
+
+function collectMinimum(
+  text: string,
+  previous: Readonly<Record<string, number>> = {},
+): Readonly<Record<string, number>> {
+  const [, service, count] = /^(.+)=([1-9]\d{0,5})$/.exec(text) ?? [];
+  if (service === undefined) throw new InvalidArgumentError("It must be SERVICE=COUNT, such as web=2.");
+  return { ...previous, [service]: Number(count) };
+}
+
+function listenAddress(text: string): HostAndPort {
+  const address = parseHostAndPort(text);
+  if (address === null) throw new InvalidArgumentError("It must be HOST:PORT, such as 127.0.0.1:7601.");
+  return address;
+}
+
+const runHelp = `
+The URL begins with consul, eureka, nacos, etcd, zookeeper, kubernetes or rollcall. Add +tls to the scheme for TLS,
+and separate several hosts by commas. Run the same command twice: one process works, and one stands by.
+
+  ${rollcall} link run old consul://10.0.0.5:8500
+  ${rollcall} link run old etcd://10.0.0.5:2379 --gateway etcd://127.0.0.1:2379
+  ${rollcall} link run west rollcall+tls://west1:7401,west2:7401,west3:7401 --failover web=2`;

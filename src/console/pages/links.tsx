@@ -1,0 +1,129 @@
+/** The links to other registries and regions, and what is left at an old registry: `rollcall link status`. */
+
+import {
+  linkOf,
+  readersUnknown,
+  remainsOf,
+  troublesOf,
+  type Link,
+  type Sample,
+} from "../../diagnosis/links.ts";
+import { linksNamespace } from "../../lib/link-marks.ts";
+import type { App } from "../app.ts";
+import { Mark } from "../marks.tsx";
+import { writeRoute } from "../route.ts";
+import { useAnswer } from "../use-answer.ts";
+
+const servicesPath = `/v1/namespaces/${linksNamespace}/services`;
+const askEveryMs = 2_000;
+
+const signs = { "in sync": "up", copying: "starting", stale: "suspect", stopped: "gone" } as const;
+
+/** Null while unknown, and for a token that cannot read them. */
+export function useLinkNames(app: App, everyMs = askEveryMs): readonly string[] | null {
+  const { access } = app.live;
+  const mayRead = access !== null && access.namespace === null && app.may("read");
+  const answer = useAnswer<{
+    readonly services: readonly { readonly name: string; readonly instances: { readonly total: number } }[];
+  }>(mayRead ? servicesPath : null, Math.floor(Date.now() / everyMs));
+  const links = answer?.services.filter(({ name, instances }) => !name.includes(":") && instances.total > 0);
+  return links?.map(({ name }) => name) ?? null;
+}
+
+export function LinksPage({ app }: { readonly app: App }) {
+  const names = useLinkNames(app);
+  return (
+    <>
+      <h1>Links</h1>
+      {names?.length === 0 && (
+        <p class="quiet">
+          This cluster has no <a href={writeRoute({ page: "manual", item: ["links"] })}>link</a> to another
+          registry or region.
+        </p>
+      )}
+      {names?.map((name) => (
+        <LinkSection key={name} name={name} />
+      ))}
+    </>
+  );
+}
+
+function LinkSection({ name }: { readonly name: string }) {
+  const answer = useAnswer<{ readonly instances: Parameters<typeof linkOf>[1] }>(
+    `${servicesPath}/${encodeURIComponent(name)}/instances?status=any`,
+    Math.floor(Date.now() / askEveryMs),
+  );
+  const link = answer && linkOf(name, answer.instances);
+  if (link === null) return null;
+  const { url, state, standbys, report } = link;
+  const open = [...troublesOf(link, Date.now()), ...remainsOf(link)];
+  return (
+    <section class="link-status" aria-label={`Link ${name}`}>
+      <h2>{name}</h2>
+      <p class="state quiet">
+        <Mark sign={signs[state]} /> {state} · {url} ·{" "}
+        {standbys === 0 ? "no standby" : `${standbys} standing by`}
+      </p>
+      {open.map((sentence) => (
+        <div class="problem" key={sentence}>
+          <Mark sign="suspect" />
+          <p>{sentence}</p>
+        </div>
+      ))}
+      {open.length === 0 && report?.left && (
+        <p>No provider is left at the old registry, so it can be switched off. {readersUnknown}</p>
+      )}
+      {report && <Details report={report} />}
+    </section>
+  );
+}
+
+function Details({ report: { flows, notes, left } }: { readonly report: NonNullable<Link["report"]> }) {
+  return (
+    <>
+      {left && <Table titles={["Service", "Providers left"]} sample={left.services} cells={(row) => row} />}
+      {left && <Table titles={["Held by a client"]} sample={left.leased} cells={(key) => [key]} />}
+      <Table titles={["Not copied as it is", "Why"]} sample={notes} cells={({ id, why }) => [id, why]} />
+      <Table
+        titles={["Flow", "Copies", "Pending", "Held", "Skipped"]}
+        sample={{ total: flows.length, items: flows }}
+        cells={({ name, copies, pending, held, skipped }) => [name, copies, pending ?? "-", held, skipped]}
+      />
+    </>
+  );
+}
+
+function Table<Row>({
+  titles,
+  sample: { total, items },
+  cells,
+}: {
+  readonly titles: readonly string[];
+  readonly sample: Sample<Row>;
+  readonly cells: (row: Row) => readonly (string | number)[];
+}) {
+  if (total === 0) return null;
+  return (
+    <>
+      <table>
+        <thead>
+          <tr>
+            {titles.map((title) => (
+              <th key={title}>{title}</th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {items.map((row, i) => (
+            <tr key={i}>
+              {cells(row).map((cell, j) => (
+                <td key={j}>{cell}</td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {total > items.length && <p class="quiet">And {total - items.length} more.</p>}
+    </>
+  );
+}

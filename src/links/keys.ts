@@ -1,0 +1,116 @@
+/**
+ * A key between two registries of the same protocol, and the rules by which keys are copied. Values are copied byte for
+ * byte: Rollcall's gateways turn the keys of providers into instances by themselves.
+ */
+
+import { hash } from "node:crypto";
+import type { Ledger } from "./ledger.ts";
+import type { Listing } from "./listing.ts";
+import { providerOf, type Provider } from "./provider-keys.ts";
+import { remembered, type Rules } from "./reconciler.ts";
+import { digestOf, type Copy, type Entry, type Owner, type Unfit } from "./side.ts";
+
+/** A key of etcd or Consul, a znode, or a Nacos configuration, named `GROUP/DATA_ID`. */
+export interface Key {
+  readonly name: string;
+  readonly bytes: Buffer;
+  /** What else the registry stores with the value: Consul's flags, the type of a Nacos configuration. */
+  readonly facts: string;
+  /** The provider that it announces. */
+  readonly provider: Provider | null;
+  /** Whether it ends with a lease or a session. If it announces no provider, it may be a lock. */
+  readonly isLeased: boolean;
+  /** A znode without data, which may have been created only as a parent. */
+  readonly isBareNode?: boolean | undefined;
+  /** Why it cannot be copied. */
+  readonly unfit?: string | undefined;
+}
+
+export type KeyEntry = Entry<Key>;
+
+/** `mayAnnounce`: false for a registry in which no key announces a provider. */
+export function keyEntry(
+  given: Omit<Key, "provider">,
+  { version, owner = "original", mayAnnounce }: { version: string; owner?: Owner; mayAnnounce: boolean },
+): KeyEntry {
+  const value = { ...given, provider: mayAnnounce ? providerOf(given) : null };
+  return { id: value.name, value, owner, digest: digestOfKey(value), version };
+}
+
+export function copyOfKey(key: Key): Copy<Key> | Unfit {
+  return key.unfit === undefined
+    ? { id: key.name, value: key, digest: digestOfKey(key) }
+    : { unfit: key.unfit };
+}
+
+function digestOfKey({ name, facts, bytes }: Key): string {
+  return digestOf(name, facts, hash("sha256", bytes));
+}
+
+/** Providers' keys are copied under the link's lease or session, which also marks them. */
+export function providerRules(isSelected: (key: Key, provider: Provider) => boolean): Rules<Key> {
+  return {
+    copyOf: remembered(({ value, owner }) =>
+      owner === "original" && value.provider !== null && isSelected(value, value.provider)
+        ? copyOfKey(value)
+        : null,
+    ),
+    owns: ({ owner }) => owner === "this link",
+    placeOf: ({ provider }) => provider && `${provider.service} ${provider.address}`,
+  };
+}
+
+export function isLasting({ provider, isLeased }: Key): boolean {
+  return provider === null && !isLeased;
+}
+
+/** A lasting key has no room for a mark. It is a copy as long as its content is one that the ledger knows. */
+export function lastingRules(
+  isSelected: (key: Key) => boolean,
+  source: Listing<Key>,
+  ledger: Pick<Ledger, "has">,
+): Rules<Key> {
+  const isMine = (key: Key): boolean => isLasting(key) && isSelected(key);
+  return {
+    copyOf: remembered(({ value }) => (isMine(value) ? copyOfKey(value) : null)),
+    owns: ({ id, value, digest }) =>
+      isMine(value) &&
+      (ledger.has(digest) || (value.isBareNode === true && source.entries?.has(id) === true)),
+    placeOf: () => null,
+    onTaken: ({ digest }, present) =>
+      present.digest === digest
+        ? null
+        : { unfit: "the two sides have different values, and the link wrote neither" },
+    keepsMassLoss: true,
+  };
+}
+
+/**
+ * Dubbo 3 providers write two kinds of lasting keys on whichever side they are: the list of applications that provide
+ * an interface, and their metadata. Consumers on both sides need them all.
+ */
+const dubboMapping = /^(?:\/dubbo\/)?mapping\/[^/]+$/;
+const dubboMetadata = /^\/dubbo\/metadata\//;
+
+export function isShared(key: Key): boolean {
+  return isLasting(key) && (dubboMapping.test(key.name) || dubboMetadata.test(key.name));
+}
+
+/** Copies what is missing, unites the lists, and removes nothing. */
+export function sharedRules(): Rules<Key> {
+  const applicationsIn = ({ bytes }: Key): string[] => bytes.toString().split(",").filter(Boolean);
+  return {
+    copyOf: remembered(({ value }) =>
+      isShared(value) && value.isBareNode !== true ? copyOfKey(value) : null,
+    ),
+    owns: () => false,
+    placeOf: () => null,
+    onTaken: ({ id, value }, present) => {
+      if (!dubboMapping.test(id)) return null;
+      const known = applicationsIn(present.value);
+      const missing = applicationsIn(value).filter((application) => !known.includes(application));
+      if (missing.length === 0) return null;
+      return copyOfKey({ ...present.value, bytes: Buffer.from([...known, ...missing].join(",")) });
+    },
+  };
+}

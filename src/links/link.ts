@@ -1,0 +1,193 @@
+/**
+ * One process of a link. Every process follows both sides, so a standby knows what has been removed when it takes over.
+ * Only the elected one writes.
+ */
+
+import { randomUUID } from "node:crypto";
+import { clock, sleep } from "../client/clock.ts";
+import { RegistryError } from "../client/errors.ts";
+import type { Leadership, Registration } from "../client/registry.ts";
+import { staleMs, stateOf, type KeysDirection, type LinkReport } from "../diagnosis/links.ts";
+import { linksNamespace } from "../lib/link-marks.ts";
+import type { LinkSample } from "../observability/link-metrics.ts";
+import { LinkError, reasonOf } from "./link-error.ts";
+import { createRecord, readRecord, recordFor, storeSettings, type LinkRecord } from "./record.ts";
+import { reportOf } from "./report.ts";
+import type { LinkSettings } from "./settings.ts";
+import { untilFirstEnds } from "./tasks.ts";
+import { Wiring, type LinkContext } from "./wiring.ts";
+
+/** A standby takes over within this time after the working process has died. */
+export const takeoverMs = 5_000;
+const reportMs = 500;
+const progressMs = 2_000;
+
+export class LinkProcess {
+  readonly #context: LinkContext;
+  readonly #settings: LinkSettings;
+  #wiring: Wiring | null = null;
+  #leadership: Leadership | null = null;
+  #keysDirection: KeysDirection = "in";
+  readonly #epochAtZero = Date.now() - clock.now();
+
+  constructor(context: LinkContext, settings: LinkSettings) {
+    this.#context = context;
+    this.#settings = settings;
+  }
+
+  /** Resolves after the signal has aborted, and leaves the copies. Rejects if the link cannot run as it is set up. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { name, registry } = this.#context;
+    let registration: Registration | undefined;
+    try {
+      const record = await this.#patiently(signal, async () => {
+        await createRecord(registry, name, await recordFor(registry, name, this.#settings, signal), signal);
+        // Another process may have created it first.
+        return recordFor(registry, name, this.#settings, signal);
+      });
+      const wiring = (this.#wiring = new Wiring(this.#context, record));
+      const id = `process-${randomUUID().slice(0, 8)}`;
+      const own = await registry.register({
+        namespace: linksNamespace,
+        service: name,
+        id,
+        ttlMs: 10_000,
+      });
+      registration = own;
+      await untilFirstEnds(signal, [
+        ...wiring.sides.map((side) => (over: AbortSignal) => side.follow(over)),
+        (over) => this.#takeTurns(wiring, record, over),
+        (over) => this.#report(wiring, own, over),
+      ]);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      this.#wiring?.close();
+      await Promise.all([registration?.close(), this.#leadership?.close()]);
+    }
+  }
+
+  sample(): LinkSample {
+    const now = clock.now();
+    const sinceInMs = (failure: { readonly since: number } | null): number => now - (failure?.since ?? now);
+    const wiring = this.#wiring;
+    const report = wiring === null || this.#leadership === null ? null : this.#reportOf(wiring);
+    return {
+      isWorking: report !== null,
+      sides: (wiring?.sides ?? []).map(({ side, listing }) => ({
+        name: side.name,
+        silentMs: sinceInMs(listing.outage),
+      })),
+      flows: (report?.flows ?? []).map((counts, i) => {
+        const { written, failure } = wiring!.flows(this.#keysDirection)[i]!;
+        return { ...counts, written, failingMs: sinceInMs(failure) };
+      }),
+      providersLeft: report?.left?.providers ?? null,
+    };
+  }
+
+  async #takeTurns(wiring: Wiring, record: LinkRecord, signal: AbortSignal): Promise<void> {
+    const { name, registry, logger } = this.#context;
+    const isHomeSilent = (): boolean =>
+      wiring.sides.some(({ side, listing }) => side.isHome && listing.outage !== null);
+    for (let hasWorked = false; ; hasWorked = true) {
+      logger.info({}, "standing by");
+      const elect = async (over: AbortSignal): Promise<void> => {
+        this.#leadership = await registry.elect(name, {
+          namespace: linksNamespace,
+          ttlMs: takeoverMs,
+          signal: over,
+        });
+      };
+      // Without a majority here nobody is elected, and the copies in the other registry must not expire meanwhile.
+      const renewals = hasWorked ? wiring.markedFlows(({ isHome }) => !isHome) : [];
+      await untilFirstEnds(signal, [
+        elect,
+        ...renewals.map((flow) => (over: AbortSignal) => flow.keepAlive(over, isHomeSilent)),
+      ]);
+      const leadership = this.#leadership!;
+      logger.info({ url: this.#settings.url }, "working");
+      try {
+        await this.#work(wiring, record, AbortSignal.any([signal, leadership.signal]));
+      } catch (error) {
+        if (signal.aborted || !leadership.signal.aborted) throw error;
+      }
+      this.#leadership = null;
+    }
+  }
+
+  async #work(wiring: Wiring, record: LinkRecord, signal: AbortSignal): Promise<void> {
+    const { name, registry, logger } = this.#context;
+    const storedDirection = async (over: AbortSignal): Promise<KeysDirection> => {
+      const stored = await this.#patiently(over, () => readRecord(registry, name, over));
+      if (stored?.mark !== record.mark) throw new LinkError(`The link ${name} was removed.`);
+      return stored.keysDirection;
+    };
+    const untilReversed = async (over: AbortSignal): Promise<void> => {
+      do await sleep(clock, 1_000, over);
+      while ((await storedDirection(over)) === this.#keysDirection);
+      logger.info({}, "lasting keys were reversed");
+    };
+    await storedDirection(signal);
+    await this.#patiently(signal, () => storeSettings(registry, name, record, signal));
+    for (;;) {
+      this.#keysDirection = await storedDirection(signal);
+      const flows = wiring.flows(this.#keysDirection);
+      await untilFirstEnds(signal, [
+        untilReversed,
+        ...flows.map((flow) => (over: AbortSignal) => flow.run(over)),
+      ]);
+    }
+  }
+
+  async #report(wiring: Wiring, registration: Registration, signal: AbortSignal): Promise<void> {
+    const { logger } = this.#context;
+    let registered = "";
+    let [hasBeenInSync, loggedAt] = [false, clock.now()];
+    for (; ; await sleep(clock, reportMs, signal)) {
+      const report = this.#leadership && this.#reportOf(wiring);
+      const isStale =
+        report?.failures.some(({ since }) => this.#epochAtZero + clock.now() - since > staleMs) === true;
+      const metadata = {
+        report: report ? JSON.stringify(report) : "",
+        term: String(this.#leadership?.token ?? 0),
+      };
+      const change = { status: isStale ? "down" : "up", metadata } as const;
+      if (JSON.stringify(change) === registered) continue;
+      if (report !== null && !hasBeenInSync) {
+        const sum = (field: "copies" | "pending" | "skipped"): number =>
+          report.flows.reduce((all, flow) => all + (flow[field] ?? 0), 0);
+        const counts = { copies: sum("copies"), pending: sum("pending"), skipped: sum("skipped") };
+        hasBeenInSync = stateOf(report) === "in sync";
+        if (hasBeenInSync) logger.info(counts, "in sync");
+        else if (counts.pending > 0 && clock.now() - loggedAt >= progressMs) {
+          logger.info(counts, "copying");
+          loggedAt = clock.now();
+        }
+      }
+      try {
+        await registration.update(change, { signal });
+        registered = JSON.stringify(change);
+      } catch (error) {
+        logger.debug({ reason: reasonOf(error) }, "report was not registered");
+      }
+    }
+  }
+
+  #reportOf(wiring: Wiring): LinkReport {
+    return reportOf(wiring, this.#keysDirection, (time) => Math.round(this.#epochAtZero + time));
+  }
+
+  /** Repeats a call to this cluster until it responds. */
+  async #patiently<Result>(signal: AbortSignal, call: () => Promise<Result>): Promise<Result> {
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await call();
+      } catch (error) {
+        if (!(error instanceof RegistryError) || !error.retryable) throw error;
+        if (attempt === 1) this.#context.logger.warn({ reason: error.message }, "waiting for the cluster");
+        await sleep(clock, 1_000, signal);
+      }
+    }
+  }
+}

@@ -1,0 +1,87 @@
+/** What a link knows of one side: its last complete list, and how far that list can be trusted. No I/O. */
+
+import type { Entry } from "./side.ts";
+
+export interface ListingRules {
+  /** How long the absence of an entry proves nothing after a doubtful list. */
+  readonly holdMs: number;
+  readonly isHome: boolean;
+}
+
+/** A witnessed removal is remembered this long, so that it applies even if the target is down for a while. */
+const removalsKeptMs = 600_000;
+const removalsKeptMax = 100_000;
+
+export class Listing<Value> {
+  /** Null until the first complete list. */
+  entries: ReadonlyMap<string, Entry<Value>> | null = null;
+  /** Null while the list is current. */
+  outage: { readonly since: number; readonly reason: string } | null;
+  readonly #rules: ListingRules;
+  #entries = new Map<string, Entry<Value>>();
+  #doubtedUntil = Number.NEGATIVE_INFINITY;
+  /** Oldest first. */
+  readonly #removals = new Map<string, { readonly entry: Entry<Value>; readonly at: number }>();
+
+  constructor(rules: ListingRules, now: number) {
+    this.#rules = rules;
+    this.outage = { since: now, reason: "not read yet" };
+  }
+
+  /**
+   * A registry that has just restarted lists only the clients that have come back, and Consul lists nothing to a token
+   * without rights. So two lists are doubted: the first after an outage, and one that has lost over half.
+   */
+  listed(entries: readonly Entry<Value>[], now: number): void {
+    const before = this.#entries;
+    this.#entries = new Map();
+    for (const entry of entries) this.#add(entry, before.get(entry.id));
+    const lost = [...before.values()].filter(({ id }) => !this.#entries.has(id));
+    const isMassLoss = lost.length > before.size / 2 && lost.some(({ owner }) => owner === "original");
+    const mayHaveRestarted = this.outage !== null && !this.#rules.isHome;
+    if (isMassLoss || mayHaveRestarted) this.#doubtedUntil = now + this.#rules.holdMs;
+    else for (const entry of lost) this.#removed(entry, now);
+    this.entries = this.#entries;
+    this.outage = null;
+  }
+
+  changed(entries: readonly Entry<Value>[], removedIds: readonly string[], now: number): void {
+    if (this.entries === null) return;
+    for (const id of removedIds) {
+      const entry = this.#entries.get(id);
+      this.#entries.delete(id);
+      if (entry !== undefined) this.#removed(entry, now);
+    }
+    for (const entry of entries) this.#add(entry, this.#entries.get(entry.id));
+    this.outage = null;
+  }
+
+  failed(reason: string, now: number): void {
+    this.outage = { since: this.outage?.since ?? now, reason };
+  }
+
+  /** Whether an entry may exist although the list lacks it. */
+  isDoubted(now: number): boolean {
+    return this.outage !== null || now < this.#doubtedUntil;
+  }
+
+  /** The entries that were lately seen to go, and have not come back. */
+  *removals(now: number): Generator<Entry<Value>> {
+    for (const [id, { entry, at }] of this.#removals) {
+      if (now - at > removalsKeptMs) this.#removals.delete(id);
+      else yield entry;
+    }
+  }
+
+  /** An unchanged entry stays the same object, so that what was computed from it can be reused. */
+  #add(entry: Entry<Value>, known: Entry<Value> | undefined): void {
+    const isSame = known?.version === entry.version && known.owner === entry.owner;
+    this.#entries.set(entry.id, isSame ? known : entry);
+    this.#removals.delete(entry.id);
+  }
+
+  #removed(entry: Entry<Value>, at: number): void {
+    if (this.#removals.size >= removalsKeptMax) this.#removals.clear();
+    this.#removals.set(entry.id, { entry, at });
+  }
+}

@@ -1,0 +1,163 @@
+/**
+ * What a cluster stores of a link: a service with the link's name in the namespace `rollcall.links`. Its instance
+ * `settings` is the record, and each running process is another instance.
+ */
+
+import { RegistryError } from "../client/errors.ts";
+import { instancePath, servicesPath } from "../client/paths.ts";
+import type { Registry } from "../client/registry.ts";
+import type { DeclarationChange } from "../client/types.ts";
+import { recordId, type KeysDirection } from "../diagnosis/links.ts";
+import { linksNamespace } from "../lib/link-marks.ts";
+import { permanentMark } from "../lib/permanent.ts";
+import { parseAddress } from "./address.ts";
+import { LinkError } from "./link-error.ts";
+import { defaultSettings, isUnder, providerPrefixes, type LinkSettings } from "./settings.ts";
+
+export interface LinkRecord {
+  /** Of the process that worked last. */
+  readonly settings: LinkSettings;
+  /** `NAME@CLUSTER`, on the copies in the other registry. It is stored, because a restore changes the cluster's id. */
+  readonly mark: string;
+  readonly keysDirection: KeysDirection;
+  /** Whether it has ever exported to Kubernetes, so that there may be Services to remove. */
+  readonly hasExported: boolean;
+}
+
+const dayMs = 86_400_000;
+
+/** Stores an instance that the members renew. */
+export async function storeForGood(
+  registry: Registry,
+  name: { readonly service: string; readonly id: string },
+  { tags, metadata }: Pick<DeclarationChange, "tags" | "metadata">,
+  { signal, isNew = false }: { readonly signal: AbortSignal; readonly isNew?: boolean },
+): Promise<void> {
+  await registry.call({
+    method: "PUT",
+    path: instancePath({ namespace: linksNamespace, ...name }),
+    headers: isNew ? { "if-none-match": "*" } : {},
+    body: {
+      host: "link",
+      port: 0,
+      ttlMs: dayMs,
+      tags,
+      metadata: { ...metadata, [permanentMark[0]]: permanentMark[1] },
+    },
+    signal,
+  });
+}
+
+export async function readRecord(
+  registry: Registry,
+  name: string,
+  signal: AbortSignal,
+): Promise<LinkRecord | null> {
+  try {
+    const place = { namespace: linksNamespace, service: name, id: recordId };
+    const { metadata } = await registry.instance(place, { consistency: "linearizable", signal });
+    return {
+      settings: { ...defaultSettings, ...(JSON.parse(metadata["settings"] ?? "") as LinkSettings) },
+      mark: metadata["mark"] ?? "",
+      keysDirection: metadata["keysDirection"] === "out" ? "out" : "in",
+      hasExported: metadata["hasExported"] === "true",
+    };
+  } catch (error) {
+    if (error instanceof RegistryError && error.status === 404) return null;
+    throw error;
+  }
+}
+
+/** The record for a run with these settings. It is not stored yet. Throws a LinkError if they would strand copies. */
+export async function recordFor(
+  registry: Registry,
+  name: string,
+  settings: LinkSettings,
+  signal: AbortSignal,
+): Promise<LinkRecord> {
+  const stored = await readRecord(registry, name, signal);
+  const hasExported = stored?.hasExported === true || Object.keys(settings.exports).length > 0;
+  if (stored === null) {
+    const { source } = await registry.call({
+      method: "GET",
+      path: servicesPath(linksNamespace),
+      query: "?limit=1",
+      signal,
+    });
+    return { settings, mark: `${name}@${source.cluster}`, keysDirection: "in", hasExported };
+  }
+  const conflict = conflictBetween(stored.settings, settings);
+  if (conflict !== null)
+    throw new LinkError(
+      `The link ${name} exists with ${conflict}. Choose another name, or remove that link first.`,
+    );
+  return { ...stored, settings, hasExported };
+}
+
+function conflictBetween(stored: LinkSettings, given: LinkSettings): string | null {
+  const [before, now] = [parseAddress(stored.url), parseAddress(given.url)];
+  if (before.kind !== now.kind || before.path !== now.path) return `the URL ${stored.url}`;
+  if (stored.namespace !== given.namespace) return `the namespace ${stored.namespace}`;
+  if (stored.region !== given.region) return "another --region";
+  const lost = providerPrefixes(now.kind, stored).find(
+    (one) => !isUnder(now.kind, providerPrefixes(now.kind, given), one),
+  );
+  return lost === undefined ? null : `the prefix "${lost}"`;
+}
+
+/** Does nothing if the record exists. */
+export async function createRecord(
+  registry: Registry,
+  name: string,
+  record: LinkRecord,
+  signal: AbortSignal,
+): Promise<void> {
+  const { mark, keysDirection, settings } = record;
+  // Gateways find the regions by these two fields.
+  const region = parseAddress(settings.url).kind === "rollcall" && {
+    region: settings.region ?? name,
+    namespace: settings.namespace,
+  };
+  const metadata = { ...settingsFields(record), mark, keysDirection, ...region };
+  await storeForGood(registry, { service: name, id: recordId }, { metadata }, { signal, isNew: true }).catch(
+    (error) => {
+      if (!(error instanceof RegistryError) || error.code !== "precondition_failed") throw error;
+    },
+  );
+}
+
+export function storeSettings(
+  registry: Registry,
+  name: string,
+  record: LinkRecord,
+  signal: AbortSignal,
+): Promise<void> {
+  return patch(registry, name, settingsFields(record), signal);
+}
+
+export function storeKeysDirection(
+  registry: Registry,
+  name: string,
+  keysDirection: KeysDirection,
+  signal: AbortSignal,
+): Promise<void> {
+  return patch(registry, name, { keysDirection }, signal);
+}
+
+function settingsFields({ settings, hasExported }: LinkRecord): Record<string, string> {
+  return {
+    url: settings.url,
+    settings: JSON.stringify(settings),
+    ...(hasExported && { hasExported: "true" }),
+  };
+}
+
+async function patch(
+  registry: Registry,
+  service: string,
+  metadata: Record<string, string>,
+  signal: AbortSignal,
+): Promise<void> {
+  const path = instancePath({ namespace: linksNamespace, service, id: recordId });
+  await registry.call({ method: "PATCH", path, body: { metadata }, signal });
+}

@@ -1,0 +1,89 @@
+/**
+ * What a link needs from a registry. A side is one collection in one registry: the instances of a Consul datacenter, or
+ * the keys of an etcd cluster. The adapters are in `sides/`.
+ */
+
+import { hash } from "node:crypto";
+
+export type Owner = "original" | "this link" | "another link";
+
+/** One instance or key, as a side lists it. */
+export interface Entry<Value> {
+  /** Unique within the side. */
+  readonly id: string;
+  readonly value: Value;
+  readonly owner: Owner;
+  /** For a copy: the `digest` of the `Copy` that was written. */
+  readonly digest: string;
+  /** Changes whenever anything else in the entry does. Conditional writes name it. */
+  readonly version: string;
+}
+
+/** What a side should hold for an original of another side. */
+export interface Copy<Value> {
+  readonly id: string;
+  readonly value: Value;
+  /** Covers exactly what the side stores, so a change that the side cannot show causes no write. */
+  readonly digest: string;
+  /** What the side cannot hold and the copy lacks, in words. */
+  readonly omitted?: string | undefined;
+}
+
+/** Why an original cannot be copied. */
+export interface Unfit {
+  readonly unfit: string;
+}
+
+export interface Put<Value> {
+  readonly copy: Copy<Value>;
+  /** The entry that it replaces. */
+  readonly present: Entry<Value> | undefined;
+}
+
+/**
+ * The result of one write: why the side refused it, or null. A write that lost a race is not refused: the side then
+ * reports the entry that won.
+ */
+export type Refusal = string | null;
+
+export interface Follower<Value> {
+  /** A complete list. It says what exists, but not why something is missing. */
+  listed(entries: readonly Entry<Value>[]): void;
+  /** Changes that the side vouches for. Without any, it confirms that the list is current. */
+  changed(entries: readonly Entry<Value>[], removedIds: readonly string[]): void;
+  /** The list may be out of date from now on. */
+  failed(reason: string): void;
+}
+
+export interface Source<Value> {
+  /** For logs and reports, such as `consul` or `consul keys`. */
+  readonly name: string;
+  /** True for the link's own cluster, whose list is never partial after a restart. */
+  readonly isHome?: boolean;
+  /** Reports a list, then changes, until the signal aborts. Rejects when the side fails or stops responding. */
+  follow(follower: Follower<Value>, signal: AbortSignal): Promise<void>;
+  close(): void;
+}
+
+/** Writes reject when the side fails. They never touch an entry other than the one that they name as present. */
+export interface Target<Value> extends Source<Value> {
+  /** No I/O. */
+  fit(original: Value): Copy<Value> | Unfit;
+  put(puts: readonly Put<Value>[], signal: AbortSignal): Promise<readonly Refusal[]>;
+  remove(copies: readonly Entry<Value>[], signal: AbortSignal): Promise<readonly Refusal[]>;
+  /** Called every `keepAliveMs`, for sides whose copies expire. */
+  keepAlive?(copies: readonly Entry<Value>[], signal: AbortSignal): Promise<void>;
+  /** For a side with a cached list: these originals keep a copy out, so their removal must be noticed early. */
+  watchClosely?(ids: readonly string[]): void;
+  /** After the last copy is gone for good: removes whatever held the copies. */
+  cleanUp?(signal: AbortSignal): Promise<void>;
+}
+
+/** Copies outlive a stopped link by this long, where the side has leases. */
+export const copyTtlMs = 600_000;
+export const keepAliveMs = 60_000;
+
+/** 66 bits of SHA-256 over the JSON of `parts`, in 11 characters. */
+export function digestOf(...parts: readonly unknown[]): string {
+  return hash("sha256", JSON.stringify(parts), "base64url").slice(0, 11);
+}

@@ -1,0 +1,60 @@
+/** What Consul's catalog and its KV store have in common: the token, the datacenter, and blocking queries. */
+
+import type { z } from "zod";
+import { clock, sleep } from "../../client/clock.ts";
+import { queryString } from "../../client/paths.ts";
+import type { Reply } from "../../client/transport.ts";
+import { bodyOf, RemoteHttp, type Remote, type Request } from "../remote.ts";
+
+const waitMs = 20_000;
+
+export class ConsulApi {
+  readonly http: RemoteHttp;
+  readonly #datacenter: string | undefined;
+
+  constructor(remote: Remote) {
+    this.#datacenter = remote.address.path || undefined;
+    this.http = new RemoteHttp(remote, async () => {
+      const token = await remote.secret();
+      return token === null ? {} : { "x-consul-token": token };
+    });
+  }
+
+  path(below: string, query: Readonly<Record<string, string | undefined>> = {}): string {
+    return `/v1/${below}${queryString({ ...query, dc: this.#datacenter })}`;
+  }
+
+  /** Calls `heard` with the first result and each new one, and with null when a wait ends without a change. */
+  watch<Schema extends z.ZodType>(
+    below: string,
+    schema: Schema,
+    signal: AbortSignal,
+    heard: (result: z.output<Schema> | null) => void,
+  ): Promise<void> {
+    return this.watchReplies(below, {}, signal, (request, reply, isNew) =>
+      heard(isNew ? bodyOf(request, reply, schema) : null),
+    );
+  }
+
+  /** https://developer.hashicorp.com/consul/api-docs/features/blocking */
+  async watchReplies(
+    below: string,
+    query: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+    heard: (request: Request, reply: Reply, isNew: boolean) => void,
+  ): Promise<void> {
+    for (let index = 0; ;) {
+      const blocking = index === 0 ? {} : { index: String(index), wait: `${waitMs / 1_000}s` };
+      // Consul adds up to a sixteenth to the wait.
+      const request = { path: this.path(below, { ...query, ...blocking }), waitMs: waitMs * 1.1, signal };
+      const reply = await this.http.ask(request);
+      const startedAt = clock.now();
+      const next = Math.max(1, Number(reply.headers["x-consul-index"]) || 0);
+      const isResult = [200, 404].includes(reply.status);
+      if (isResult && next < index) throw new Error("Consul's index has fallen, so it has lost data");
+      heard(request, reply, !isResult || next !== index);
+      index = next;
+      await sleep(clock, Math.max(50, 3 * (clock.now() - startedAt)), signal);
+    }
+  }
+}

@@ -1,0 +1,141 @@
+/** EndpointSlices in one namespace of Kubernetes: https://kubernetes.io/docs/reference/using-api/api-concepts/ */
+
+import { z } from "zod";
+import { queryString } from "../../client/paths.ts";
+import { RemoteHttp, type Remote } from "../remote.ts";
+import type { Entry, Follower } from "../side.ts";
+
+export const labels = {
+  service: "kubernetes.io/service-name",
+  managedBy: "endpointslice.kubernetes.io/managed-by",
+} as const;
+export const manager = "rollcall";
+
+export const objectMeta = z.looseObject({
+  name: z.string(),
+  uid: z.string(),
+  resourceVersion: z.string(),
+  labels: z.record(z.string(), z.string()).default({}),
+});
+const flag = z.boolean().nullish();
+const endpoint = z.looseObject({
+  addresses: z.array(z.string()),
+  conditions: z.object({ ready: flag, terminating: flag }).nullish(),
+  targetRef: z.object({ name: z.string().nullish() }).nullish(),
+  zone: z.string().nullish(),
+});
+const listOf = <Item extends z.ZodType>(item: Item) =>
+  z
+    .array(item)
+    .nullish()
+    .transform((items) => items ?? []);
+const slice = z.object({
+  metadata: objectMeta,
+  addressType: z.string(),
+  ports: listOf(
+    z.looseObject({
+      name: z.string().nullish(),
+      port: z.number().nullish(),
+      appProtocol: z.string().nullish(),
+    }),
+  ),
+  endpoints: listOf(endpoint),
+});
+export type Slice = z.output<typeof slice>;
+
+const page = z.object({
+  metadata: z.object({ resourceVersion: z.string(), continue: z.string().optional() }),
+  items: listOf(slice),
+});
+const event = z.discriminatedUnion("type", [
+  z.object({ type: z.enum(["ADDED", "MODIFIED", "DELETED"]), object: slice }),
+  z.object({
+    type: z.literal("BOOKMARK"),
+    object: z.object({ metadata: z.object({ resourceVersion: z.string() }) }),
+  }),
+  z.object({ type: z.literal("ERROR"), object: z.object({ message: z.string() }) }),
+]);
+
+/** The server ends each watch after this time, which shows that the connection works. */
+const watchSeconds = 30;
+
+export class KubernetesApi {
+  readonly http: RemoteHttp;
+  readonly slicesPath: string;
+  readonly servicesPath: string;
+
+  constructor(remote: Remote) {
+    this.http = new RemoteHttp(remote, async () => {
+      const token = await remote.secret();
+      return token === null ? {} : { authorization: `Bearer ${token}` };
+    });
+    this.slicesPath = `/apis/discovery.k8s.io/v1/namespaces/${remote.address.path}/endpointslices`;
+    this.servicesPath = `/api/v1/namespaces/${remote.address.path}/services`;
+  }
+
+  async list(
+    labelSelector: string,
+    signal: AbortSignal,
+  ): Promise<{ slices: Slice[]; resourceVersion: string }> {
+    const slices: Slice[] = [];
+    for (let next: string | undefined; ;) {
+      const path = this.slicesPath + queryString({ labelSelector, limit: 500, continue: next });
+      const { body } = await this.http.read({ path, signal }, page);
+      slices.push(...body.items);
+      next = body.metadata.continue;
+      if (!next) return { slices, resourceVersion: body.metadata.resourceVersion };
+    }
+  }
+
+  /** `entriesOf` gets all slices of one Service, because an address can move between them. */
+  async follow<Value>(
+    labelSelector: string,
+    entriesOf: (service: string, slices: readonly Slice[]) => readonly Entry<Value>[],
+    follower: Follower<Value>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const listed = await this.list(labelSelector, signal);
+    const byName = new Map(listed.slices.map((one) => [one.metadata.name, one]));
+    const byService = Map.groupBy(listed.slices, serviceOf);
+    const known = new Map([...byService].map(([service, slices]) => [service, entriesOf(service, slices)]));
+    follower.listed([...known.values()].flat());
+
+    const apply = (changed: Slice, isDeleted: boolean): void => {
+      const { name } = changed.metadata;
+      const services = new Set([serviceOf(changed), serviceOf(byName.get(name) ?? changed)]);
+      if (isDeleted) byName.delete(name);
+      else byName.set(name, changed);
+      for (const service of services) {
+        const slices = (byService.get(service) ?? []).filter(({ metadata }) => metadata.name !== name);
+        if (!isDeleted && service === serviceOf(changed)) slices.push(changed);
+        const entries = entriesOf(service, slices);
+        const ids = new Set(entries.map(({ id }) => id));
+        follower.changed(
+          entries,
+          (known.get(service) ?? []).map(({ id }) => id).filter((id) => !ids.has(id)),
+        );
+        if (slices.length > 0) {
+          byService.set(service, slices);
+          known.set(service, entries);
+        } else {
+          byService.delete(service);
+          known.delete(service);
+        }
+      }
+    };
+    for (let { resourceVersion } = listed; ; follower.changed([], [])) {
+      const watch = { watch: 1, resourceVersion, allowWatchBookmarks: "true", timeoutSeconds: watchSeconds };
+      const request = { path: this.slicesPath + queryString({ labelSelector, ...watch }), signal };
+      for await (const { type, object } of this.http.lines(request, event, (watchSeconds + 10) * 1_000)) {
+        // "Gone" arrives like this too, inside a response with status 200.
+        if (type === "ERROR") throw new Error(`Kubernetes ended the watch: ${object.message}`);
+        resourceVersion = object.metadata.resourceVersion;
+        if (type !== "BOOKMARK") apply(object, type === "DELETED");
+      }
+    }
+  }
+}
+
+function serviceOf({ metadata }: Slice): string {
+  return metadata.labels[labels.service] ?? "";
+}

@@ -1,0 +1,284 @@
+/** Which sides and flows a link has, for each kind of registry. */
+
+import { clock } from "../client/clock.ts";
+import { Registry } from "../client/registry.ts";
+import type { KeysDirection } from "../diagnosis/links.ts";
+import { regionNamespace } from "../lib/link-marks.ts";
+import type { Logger } from "../observability/logger.ts";
+import { httpUrls, parseAddress } from "./address.ts";
+import { Failover } from "./failover.ts";
+import { Flow, Followed, type FlowParts } from "./flow.ts";
+import { instanceRules, type InstanceEntry, type LinkedInstance } from "./instances.ts";
+import { isShared, lastingRules, providerRules, sharedRules, type Key } from "./keys.ts";
+import { Ledger } from "./ledger.ts";
+import type { LinkRecord } from "./record.ts";
+import type { Remote } from "./remote.ts";
+import { isUnder, providerPrefixes, serviceFilter } from "./settings.ts";
+import type { Source, Target } from "./side.ts";
+import { ConsulKeysSide } from "./sides/consul-keys.ts";
+import { ConsulSide } from "./sides/consul.ts";
+import { EtcdSide } from "./sides/etcd.ts";
+import { EurekaSide } from "./sides/eureka.ts";
+import { KubernetesExport } from "./sides/kubernetes-export.ts";
+import { KubernetesImport } from "./sides/kubernetes-import.ts";
+import { NacosConfigurationsSide } from "./sides/nacos-configurations.ts";
+import { NacosSide } from "./sides/nacos.ts";
+import { RollcallSide } from "./sides/rollcall.ts";
+import { ZooKeeperSide } from "./sides/zookeeper.ts";
+
+/** A link with its way into both registries. */
+export interface LinkContext {
+  readonly name: string;
+  /** This cluster. */
+  readonly registry: Registry;
+  /** The token of `registry`, which the gateway takes as a password. */
+  readonly token: string | null;
+  readonly credentials: Omit<Remote, "address">;
+  readonly logger: Logger;
+}
+
+type Writable<Value> = Followed<Value, Target<Value>>;
+type AnyFlow = Flow<LinkedInstance> | Flow<Key>;
+
+export class Wiring {
+  readonly sides: (Followed<LinkedInstance> | Followed<Key>)[] = [];
+  /** What a move leaves behind is in these sides. Both are null if the link is no move. */
+  readonly old: { instances: Followed<LinkedInstance> | null; keys: Followed<Key> | null } = {
+    instances: null,
+    keys: null,
+  };
+  readonly #context: LinkContext;
+  readonly #record: LinkRecord;
+  readonly #remote: Remote;
+  readonly #isSelected: (service: string) => boolean;
+  readonly #flows: { flow: AnyFlow; onlyWhen?: KeysDirection }[] = [];
+
+  /** No I/O. */
+  constructor(context: LinkContext, record: LinkRecord) {
+    const { mark, settings } = record;
+    const remote = { ...context.credentials, address: parseAddress(settings.url) };
+    const { kind } = remote.address;
+    const { pollMs, keys } = settings;
+    this.#context = context;
+    this.#record = record;
+    this.#remote = remote;
+    this.#isSelected = serviceFilter(settings);
+    const outermost = (all: readonly string[]): readonly string[] =>
+      [...new Set(all)].filter(
+        (one, _, others) =>
+          !isUnder(
+            kind,
+            others.filter((other) => other !== one),
+            one,
+          ),
+      );
+    const prefixes = outermost([...providerPrefixes(kind, settings), ...keys]);
+    switch (kind) {
+      case "consul":
+        this.#moveInstances(new ConsulSide(remote, mark));
+        this.#moveKeys((at, isHome) => new ConsulKeysSide(at, { prefixes: outermost(keys), isHome }));
+        break;
+      case "eureka":
+        this.#moveInstances(new EurekaSide(remote, mark, pollMs));
+        break;
+      case "nacos":
+        this.#moveInstances(new NacosSide(remote, mark, pollMs));
+        this.#moveKeys((at, isHome) => new NacosConfigurationsSide(at, { pollMs, isHome }));
+        break;
+      case "etcd":
+        this.#moveKeys((at, isHome) => new EtcdSide(at, { prefixes, mark, isHome }));
+        break;
+      case "zookeeper":
+        this.#moveKeys(
+          (at, isHome) =>
+            new ZooKeeperSide(at, { prefixes, mark, isHome, isCopied: (path) => isUnder(kind, keys, path) }),
+        );
+        break;
+      case "kubernetes":
+        this.#kubernetes();
+        break;
+      case "rollcall":
+        this.#region();
+    }
+  }
+
+  flows(keysDirection: KeysDirection): readonly AnyFlow[] {
+    return this.#flows
+      .filter(({ onlyWhen = keysDirection }) => onlyWhen === keysDirection)
+      .map(({ flow }) => flow);
+  }
+
+  /** The flows whose copies are marked. Lasting keys are not among them: after a move they are the only ones left. */
+  markedFlows(isIncluded: (target: { readonly isHome?: boolean }) => boolean): readonly AnyFlow[] {
+    return this.#flows
+      .filter(({ onlyWhen, flow }) => onlyWhen === undefined && isIncluded(flow.target.side))
+      .map(({ flow }) => flow);
+  }
+
+  close(): void {
+    for (const { side } of this.sides) side.close();
+  }
+
+  #moveInstances(side: Target<LinkedInstance>): void {
+    const { direction, namespace } = this.#record.settings;
+    const [home, old] = [this.#home(namespace), this.#follow<LinkedInstance, typeof side>(side)];
+    this.old.instances = old;
+    // A flow that is switched off still removes the copies that it wrote before.
+    this.#copyInstances("instances in", old, home, (entry) =>
+      direction === "out" ? null : this.#original(entry),
+    );
+    this.#copyInstances("instances out", home, old, ({ owner, value }) =>
+      direction !== "in" && owner !== "this link" && this.#isSelected(value.service) ? value : null,
+    );
+  }
+
+  #moveKeys(open: (remote: Remote, isHome: boolean) => Target<Key>): void {
+    const { settings } = this.#record;
+    const { name, registry, token, logger } = this.#context;
+    if (settings.gateway === null) return;
+    const { kind } = this.#remote.address;
+    const given = parseAddress(settings.gateway);
+    const address = kind === "nacos" ? { ...given, path: given.path || settings.namespace } : given;
+    const gateway = { address, tls: {}, user: "link", secret: async () => token };
+    const [home, old] = [
+      this.#follow<Key, Target<Key>>(open(gateway, true)),
+      this.#follow<Key, Target<Key>>(open(this.#remote, false)),
+    ];
+    this.old.keys = old;
+    const ledger = new Ledger(registry, name);
+    const prefixes = providerPrefixes(kind, settings);
+    const hasDubboKeys = kind === "zookeeper" || kind === "nacos";
+
+    for (const [way, source, target] of [
+      ["in", old, home],
+      ["out", home, old],
+    ] as const) {
+      const add = (
+        parts: Omit<FlowParts<Key>, "source" | "target" | "logger">,
+        onlyWhen?: KeysDirection,
+      ): void => {
+        const flow = new Flow({ ...parts, source, target, logger });
+        this.#flows.push({ flow, ...(onlyWhen && { onlyWhen }) });
+      };
+      const isOn = settings.direction === "both" || settings.direction === way;
+      if (kind === "etcd" || kind === "zookeeper") {
+        const rules = providerRules(
+          (key, { service }) => isOn && isUnder(kind, prefixes, key.name) && this.#isSelected(service),
+        );
+        add({ name: `providers ${way}`, rules });
+      }
+      if (hasDubboKeys && isOn) add({ name: `Dubbo mappings ${way}`, rules: sharedRules() });
+      if (settings.keys.length === 0) continue;
+      const isCopied = (key: Key): boolean =>
+        isUnder(kind, settings.keys, key.name) && !(hasDubboKeys && isShared(key));
+      add(
+        {
+          name: `keys ${way}`,
+          rules: lastingRules(isCopied, source.listing, ledger),
+          prepare: (signal) => ledger.load(clock.now(), signal),
+          beforeWrite: ({ wanted, copies }, signal) =>
+            ledger.keep(
+              [...wanted, ...copies].map(({ digest }) => digest),
+              clock.now(),
+              signal,
+            ),
+        },
+        way,
+      );
+    }
+  }
+
+  #kubernetes(): void {
+    const { mark, hasExported, settings } = this.#record;
+    const { direction, namespace, selector, exports } = settings;
+    const home = this.#home(namespace);
+    const imports = this.#follow<LinkedInstance, KubernetesImport>(
+      new KubernetesImport(this.#remote, selector),
+    );
+    this.#copyInstances("instances in", imports, home, (entry) =>
+      direction === "out" ? null : this.#original(entry),
+    );
+    if (!hasExported) return;
+    const side = new KubernetesExport(this.#remote, mark, new Set(Object.values(exports)));
+    this.#copyInstances(
+      "instances out",
+      home,
+      this.#follow<LinkedInstance, typeof side>(side),
+      ({ owner, value }) =>
+        owner !== "this link" && Object.hasOwn(exports, value.service)
+          ? { ...value, service: exports[value.service]! }
+          : null,
+    );
+  }
+
+  #region(): void {
+    const { name, logger } = this.#context;
+    const { namespace, failover, rank } = this.#record.settings;
+    const regionName = this.#record.settings.region ?? name;
+    const { address, tls, secret } = this.#remote;
+    const registry = new Registry({
+      servers: httpUrls(address),
+      // Never this cluster's token, which the client would take from the environment. A cluster without tokens ignores it.
+      token: async () => (await secret()) ?? "none",
+      tls,
+      clientName: `link ${name}`,
+      deregisterOnExit: false,
+    });
+    const side = new RollcallSide({ name, registry, namespace: address.path || namespace, link: null });
+    const region = this.#follow<LinkedInstance, typeof side>(side);
+    const copied = this.#home(regionNamespace(namespace, regionName));
+    const minimums = new Map(Object.entries(failover));
+    this.#copyInstances("instances in", region, copied, (entry) => {
+      const original = this.#original(entry);
+      return original && { ...original, failoverRank: minimums.has(original.service) ? rank : undefined };
+    });
+    const local = this.#home(namespace);
+    const gate = new Failover(
+      { region: regionName, rank, minimums },
+      { region: region.listing, local: local.listing },
+      local.side,
+    );
+    const flow = new Flow({
+      name: "failover",
+      source: copied,
+      target: local,
+      rules: gate.rules,
+      logger,
+      beforePlan: (now) => gate.decide(now),
+    });
+    this.#flows.push({ flow });
+  }
+
+  /** Nothing that a link has marked is imported, so no copy returns or travels in a circle. */
+  #original({ owner, value }: InstanceEntry): LinkedInstance | null {
+    return owner === "original" && this.#isSelected(value.service) ? value : null;
+  }
+
+  #copyInstances(
+    name: string,
+    source: Followed<LinkedInstance>,
+    target: Writable<LinkedInstance>,
+    select: (entry: InstanceEntry) => LinkedInstance | null,
+  ): void {
+    const flow = new Flow({
+      name,
+      source,
+      target,
+      rules: instanceRules(target.side, select),
+      logger: this.#context.logger,
+    });
+    this.#flows.push({ flow });
+  }
+
+  #home(namespace: string): Writable<LinkedInstance> {
+    const { name: link, registry } = this.#context;
+    const name = namespace === this.#record.settings.namespace ? "rollcall" : `rollcall ${namespace}`;
+    return this.#follow<LinkedInstance, RollcallSide>(new RollcallSide({ name, registry, namespace, link }));
+  }
+
+  #follow<Value, Side extends Source<Value>>(side: Side): Followed<Value, Side> {
+    const followed = new Followed<Value, Side>(side, this.#record.settings.holdMs, this.#context.logger);
+    this.sides.push(followed as Followed<unknown> as Followed<Key>);
+    return followed;
+  }
+}

@@ -1,0 +1,28 @@
+import { test } from "vitest";
+import { linkContext, startLink } from "../links/in-process.ts";
+import { startRollcall } from "../links/move.ts";
+import { protocols } from "../links/protocols.ts";
+import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
+
+useBrowser();
+
+test("the console says what is left at the old registry, and when it can be switched off", async (context) => {
+  const page = await openPage(context);
+  const [home, old] = await Promise.all([startRollcall(), startRollcall("consul")]);
+  const stopProvider = await protocols.consul.provide(old.at, 1);
+  const link = startLink(linkContext(home.url, "old"), { url: `consul://${old.at}` });
+  await page.goto(home.url);
+  await page.getByRole("link", { name: "Links" }).click();
+  await expectShown(page.getByText("Still registered there: 1 provider of 1 service."));
+  await expectShown(page.getByRole("row", { name: "web 1" }));
+  await expectAccessible(page);
+
+  await fetch(`${home.url}/v1/services/web/instances/moved`, {
+    method: "PUT",
+    body: JSON.stringify({ host: "10.0.0.1", port: 1 }),
+  });
+  await stopProvider();
+  await expectShown(page.getByText("it can be switched off"));
+  await link.stop();
+  await expectShown(page.getByText("No process of this link works"));
+});

@@ -1,0 +1,197 @@
+/** A link to a real kube-apiserver on loopback, with only the rights that the Helm chart grants. No controller runs. */
+
+import { execFileSync } from "node:child_process";
+import { generateKeyPairSync } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, onTestFinished, test, type TestContext } from "vitest";
+import { parseAllDocuments } from "yaml";
+import { HttpTransport, type MemberRequest } from "../../../src/client/transport.ts";
+import { startRollcall } from "../../links/move.ts";
+import { freePorts } from "../../support/free-ports.ts";
+import { ShellProcess } from "../../support/shell-process.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import { needs } from "../clients.ts";
+import { startEtcd, temporaryFolder } from "./servers.ts";
+
+// oxlint-disable-next-line typescript/no-explicit-any -- a test looks into it freely
+type Json = any;
+
+const chart = fileURLToPath(new URL("../../../scripts/deploy/chart", import.meta.url));
+const slices = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
+const services = "/api/v1/namespaces/default/services";
+
+async function startKubernetes(context: TestContext) {
+  needs(context, "kube-apiserver", "helm");
+  const [etcd, [port], folder] = [await startEtcd(context), await freePorts(1), temporaryFolder()];
+  const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
+  writeFileSync(join(folder, "accounts.key"), privateKey.export({ type: "pkcs1", format: "pem" }));
+  writeFileSync(join(folder, "tokens.csv"), "admin-token,admin,1,system:masters\n");
+  const options = [
+    `--etcd-servers http://${etcd.at} --cert-dir ${folder} --token-auth-file ${folder}/tokens.csv --authorization-mode RBAC`,
+    `--bind-address 127.0.0.1 --advertise-address 127.0.0.1 --secure-port ${port} --endpoint-reconciler-type none`,
+    `--service-account-key-file ${folder}/accounts.key --service-account-signing-key-file ${folder}/accounts.key`,
+    `--service-account-issuer https://127.0.0.1:${port} --service-cluster-ip-range 10.96.0.0/24 --shutdown-watch-termination-grace-period 1s`,
+  ];
+  const server = new ShellProcess(`kube-apiserver ${options.join(" ")}`);
+  onTestFinished(() => server.signal("SIGKILL"));
+  const caFile = join(folder, "apiserver.crt");
+  const ask = async (method: MemberRequest["method"], path: string, body?: object): Promise<Json> => {
+    const transport = new HttpTransport({
+      token: "admin-token",
+      tls: { ca: readFileSync(caFile) },
+      clientName: "test",
+      keepsProcessAlive: true,
+    });
+    const exchange = {
+      server: `https://127.0.0.1:${port}`,
+      method,
+      path,
+      headers: {},
+      body: JSON.stringify(body),
+      timeoutMs: 30_000,
+    };
+    const reply = await transport.request(exchange).finally(() => transport.close());
+    if (reply.status >= 300) throw new Error(`${method} ${path}: ${reply.body}`);
+    return JSON.parse(reply.body);
+  };
+  await waitFor(() => ask("GET", "/api/v1/namespaces/default"), {
+    what: "kube-apiserver is ready",
+    everyMs: 250,
+    withinMs: 120_000,
+  });
+  return { ask, caFile, folder, url: `kubernetes://127.0.0.1:${port}/default` };
+}
+
+function chartWithLink(): readonly Json[] {
+  const links = [
+    { name: "shop", tokenSecret: "link", kubernetes: { namespace: "default", export: ["pay"] } },
+  ];
+  const values = ["--set-json", `links=${JSON.stringify(links)}`, "--show-only", "templates/links.yaml"];
+  const made = execFileSync("helm", ["template", "rollcall", chart, "--namespace", "default", ...values], {
+    encoding: "utf8",
+  });
+  return parseAllDocuments(made).map((document) => document.toJS());
+}
+
+function slice(
+  name: string,
+  service: string,
+  ports: Record<string, number>,
+  endpoints: Record<string, object>,
+  more: object = {},
+) {
+  return {
+    metadata: { name, labels: { "kubernetes.io/service-name": service, "rollcall-import": "true", ...more } },
+    addressType: "IPv4",
+    ports: Object.entries(ports).map(([portName, port]) => ({ name: portName, port })),
+    endpoints: Object.entries(endpoints).map(([address, conditions]) => ({
+      addresses: [address],
+      conditions,
+    })),
+  };
+}
+
+test("labelled Services become instances, and chosen services become Services", async (context) => {
+  const [{ ask, caFile, folder, url }, home] = await Promise.all([startKubernetes(context), startRollcall()]);
+  for (const object of chartWithLink()) {
+    const group = object.apiVersion === "v1" ? "/api/v1" : `/apis/${object.apiVersion}`;
+    await ask("POST", `${group}/namespaces/default/${object.kind.toLowerCase()}s`, object);
+  }
+  const { status } = await ask(
+    "POST",
+    "/api/v1/namespaces/default/serviceaccounts/rollcall-link-shop/token",
+    { spec: {} },
+  );
+  writeFileSync(join(folder, "token"), status.token);
+  const credentials = ["--remote-ca-file", caFile, "--remote-secret-file", join(folder, "token")];
+
+  const call = (method: string, path: string, body?: object) =>
+    fetch(`${home.url}/v1/services/${path}`, { method, ...(body && { body: JSON.stringify(body) }) });
+  const register = (service: string, id: string, host: string, port: number, more = {}) =>
+    call("PUT", `${service}/instances/${id}`, { host, port, ttlMs: 600_000, ...more });
+  const imported = async (service: string): Promise<readonly string[]> =>
+    ((await (await call("GET", `${service}/instances?status=any`)).json()) as Json).instances.map(
+      (one: Json) => `${one.id} ${one.status}`,
+    );
+  const exported = async (service: string): Promise<readonly string[]> => {
+    const { items } = await ask("GET", `${slices}?labelSelector=kubernetes.io/service-name=${service}`);
+    const endpoints = (one: Json) =>
+      one.endpoints.map(
+        ({ addresses, conditions }: Json) => `${addresses[0]} ${one.ports[0].port} ${conditions.ready}`,
+      );
+    return items.flatMap(endpoints).sort();
+  };
+
+  await ask(
+    "POST",
+    slices,
+    slice("web-1", "web", { http: 80 }, { "10.1.0.1": {}, "10.1.0.2": { ready: false } }),
+  );
+  await ask("POST", slices, slice("web-2", "web", { http: 80 }, { "10.1.0.1": { ready: false } }));
+  await ask(
+    "POST",
+    slices,
+    slice("api-1", "api", { admin: 9, grpc: 90 }, { "10.1.0.3": {} }, { "rollcall-port": "grpc" }),
+  );
+  await ask(
+    "POST",
+    slices,
+    slice("private-1", "private", { http: 80 }, { "10.1.0.4": {} }, { "rollcall-import": "no" }),
+  );
+  const taken = await ask("POST", services, { metadata: { name: "taken" }, spec: { ports: [{ port: 1 }] } });
+  await register("pay", "a", "10.0.0.1", 8080);
+  await register("pay", "b", "10.0.0.2", 8081, { status: "draining" });
+  await register("pay", "c", "fd00::1", 8080);
+  await register("pay", "named", "pay.example.com", 8080);
+  await register("pay", "local", "127.0.0.1", 8080);
+  await register("taken", "a", "10.0.0.1", 1);
+  for (let i = 1; i <= 101; i += 1) await register("big.rpc", `b${i}`, `10.0.1.${i}`, 1);
+
+  const link = home.link(
+    `shop ${url} ${credentials.join(" ")} --export pay --export taken --export big.rpc=big --export web`,
+  );
+  await link.printed("in sync");
+  expect(await imported("web")).toEqual(["10.1.0.1:80 up", "10.1.0.2:80 down"]);
+  expect(await Promise.all(["api", "api-admin", "private"].map(imported))).toEqual([
+    ["10.1.0.3:90 up"],
+    ["10.1.0.3:9 up"],
+    [],
+  ]);
+  expect(await exported("pay")).toEqual(["10.0.0.1 8080 true", "10.0.0.2 8081 false", "fd00::1 8080 true"]);
+  expect(await exported("big")).toHaveLength(101);
+  expect(await ask("GET", `${services}/taken`)).toEqual(taken);
+  await expect
+    .poll(async () => (await home.status("shop")).report?.notes.items.map(({ why }) => why).sort())
+    .toEqual([
+      "Kubernetes has another Service named taken",
+      "Kubernetes needs an IP address, and pay.example.com is a host name",
+      "Kubernetes refuses the address 127.0.0.1:8080",
+    ]);
+
+  await ask(
+    "PUT",
+    `${slices}/web-1`,
+    slice("web-1", "web", { http: 80 }, { "10.1.0.2": { ready: false, terminating: true } }),
+  );
+  await expect.poll(() => imported("web")).toEqual(["10.1.0.1:80 down", "10.1.0.2:80 draining"]);
+  for (const name of ["web-1", "web-2"]) await ask("DELETE", `${slices}/${name}`);
+  await expect.poll(() => imported("web")).toEqual([]);
+
+  const { spec } = await ask("GET", `${services}/pay`);
+  for (const id of ["a", "b", "c"]) await call("DELETE", `pay/instances/${id}`);
+  await expect.poll(() => exported("pay")).toEqual([]);
+  await register("pay", "d", "10.0.0.4", 9000);
+  await expect.poll(() => exported("pay")).toEqual(["10.0.0.4 9000 true"]);
+  expect((await ask("GET", `${services}/pay`)).spec).toEqual(spec);
+
+  link.signal("SIGTERM");
+  await link.ended();
+  expect((await home.command("link", "remove", "shop", ...credentials)).stdout).toContain("with 104 copies");
+  const names = async (path: string) =>
+    (await ask("GET", path)).items
+      .map(({ metadata }: Json) => metadata.name)
+      .filter((name: string) => name !== "kubernetes");
+  expect([await names(services), await names(slices)]).toEqual([["taken"], ["api-1", "private-1"]]);
+});

@@ -1,0 +1,204 @@
+/** The story of a move, with real processes. The old registry is a real server, or a second Rollcall. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect } from "vitest";
+import { instancesPath } from "../../src/client/paths.ts";
+import type { ServiceList } from "../../src/client/types.ts";
+import { linkOf, remainsOf, troublesOf, type Link } from "../../src/diagnosis/links.ts";
+import { linksNamespace } from "../../src/lib/link-marks.ts";
+import { steadyLeader, TestCluster } from "../support/cluster.ts";
+import { rollcall } from "../support/command.ts";
+import { freePortRun } from "../support/free-ports.ts";
+import { compileCache } from "../support/member-process.ts";
+import { ShellProcess } from "../support/shell-process.ts";
+import { protocols, type ProtocolName } from "./protocols.ts";
+
+export interface OldRegistry {
+  /** `HOST:PORT` */
+  readonly at: string;
+  /** Kills it, and starts it without its data. */
+  restartEmpty(): Promise<void>;
+}
+
+export interface Rollcall extends OldRegistry {
+  readonly cluster: TestCluster;
+  readonly url: string;
+  command(...args: readonly string[]): ReturnType<typeof rollcall>;
+  /** Starts `rollcall link run`. */
+  link(args: string): ShellProcess;
+  /** What `link status` says. `open`: what keeps the old registry in use. */
+  status(name: string): Promise<Link & { readonly open: readonly string[] }>;
+}
+
+/** One member. `at` is its port for the protocol. */
+export async function startRollcall(
+  protocol?: ProtocolName | "dns" | "xds",
+  more: Record<string, string> = {},
+): Promise<Rollcall> {
+  const own = `127.0.0.1:${await freePortRun([0, 1000])}`;
+  const hasPort = protocol !== undefined && protocol !== "eureka";
+  const flags = { ...steadyLeader, ...(hasPort && { [`${protocol}-listen`]: own }), ...more };
+  const cluster = await TestCluster.start({ size: 1, flags });
+  const member = cluster.members[0]!;
+  const url = member.clientUrl;
+  const command: Rollcall["command"] = (...args) =>
+    rollcall([...args, "--server", url], { NODE_COMPILE_CACHE: compileCache });
+  return {
+    cluster,
+    url,
+    at: hasPort ? own : new URL(url).host,
+    command,
+    link: (args) =>
+      new ShellProcess(
+        `env NODE_COMPILE_CACHE=${compileCache} ${process.execPath} --disable-warning=ExperimentalWarning src/cli/main.ts link run --server ${url} ${args}`,
+      ),
+    async status(name) {
+      const response = await fetch(`${url}${instancesPath(linksNamespace, name)}?status=any`);
+      const link = linkOf(name, ((await response.json()) as ServiceList).instances);
+      if (link === null) throw new Error(`there is no link ${name}`);
+      return { ...link, open: [...troublesOf(link, Date.now()), ...remainsOf(link)] };
+    },
+
+    async restartEmpty() {
+      await member.kill();
+      member.wipe();
+      member.start();
+      await cluster.ready();
+    },
+  };
+}
+
+/** Asks for the providers all the time, and notes each response that lacks one of `needed`. */
+function consumer(consume: () => Promise<readonly number[]>, needed: readonly number[]) {
+  const gaps: string[] = [];
+  const stop = new AbortController();
+  const running = (async () => {
+    for (; !stop.signal.aborted; await sleep(25)) {
+      const listed = await consume().catch((error: Error) => error.message);
+      if (typeof listed === "string" || needed.some((port) => !listed.includes(port)))
+        gaps.push(String(listed));
+    }
+  })();
+  return async (): Promise<readonly string[]> => {
+    stop.abort();
+    await running;
+    return gaps;
+  };
+}
+
+/** Providers 1 and 2 run all the time, one on each side. Consumers on both sides must never miss them. */
+export async function move(
+  name: ProtocolName,
+  old: OldRegistry,
+  { isLinkKilled = true } = {},
+): Promise<void> {
+  const protocol = protocols[name];
+  const { keys } = protocol;
+  const home = await startRollcall(name);
+  const bothList = async (...ports: readonly number[]): Promise<void> => {
+    for (const { at } of [home, old])
+      await expect.poll(() => protocol.consume(at), { message: at }).toEqual(ports);
+  };
+  const open = () => expect.poll(async () => (await home.status("old")).open.join("\n"));
+  const options = [
+    `old ${name}://${old.at}`,
+    keys === undefined ? "" : `--gateway ${name}://${home.at} --keys ${keys.prefix}`,
+    name === "eureka" || name === "nacos" ? "--poll 200ms" : "",
+  ].join(" ");
+
+  await protocol.provide(old.at, 1);
+  await protocol.provide(home.at, 2);
+  let stopThird = await protocol.provide(old.at, 3);
+  for (const key of ["kept", "changed", "deleted"]) await keys?.write(old.at, key, "één");
+  const unlock = await keys?.lock?.(old.at, "lock");
+  await expect.poll(() => protocol.consume(old.at)).toEqual([1, 3]);
+
+  const dryRun = home.link(`${options} --dry-run`);
+  expect(await dryRun.ended()).toBe(0);
+  expect(dryRun.output.match(/^(?:instances|providers) \w+\tcreate/gm)).toHaveLength(3);
+  expect(await Promise.all([home, old].map(({ at }) => protocol.consume(at)))).toEqual([[2], [1, 3]]);
+  await expect(home.status("old")).rejects.toThrow("there is no link old");
+
+  const first = home.link(options);
+  await first.printed("in sync");
+  const last = isLinkKilled ? home.link(options) : first;
+  await bothList(1, 2, 3);
+  const [stopAtHome, stopAtOld] = [home, old].map(({ at }) => consumer(() => protocol.consume(at), [1, 2]));
+
+  // A provider moves over, and back.
+  await stopThird();
+  await bothList(1, 2);
+  stopThird = await protocol.provide(home.at, 3);
+  await bothList(1, 2, 3);
+  await open().toContain("1 provider of 1 service");
+  await stopThird();
+  await bothList(1, 2);
+  stopThird = await protocol.provide(old.at, 3);
+  await bothList(1, 2, 3);
+
+  // It registers at Rollcall before its old registration ends.
+  const stopMoved = await protocol.provide(home.at, 3);
+  await stopThird();
+  await open().toContain("1 provider of 1 service");
+  await bothList(1, 2, 3);
+
+  // The working process is killed, and a provider stops before the standby takes over.
+  if (isLinkKilled) {
+    await expect.poll(async () => (await home.status("old")).standbys).toBe(1);
+    first.signal("SIGKILL");
+  }
+  await stopMoved();
+  await last.printed("in sync");
+  await bothList(1, 2);
+
+  if (keys !== undefined) {
+    await keys.write(old.at, "changed", "two");
+    await keys.write(old.at, "deleted", null);
+    const copied = () =>
+      Promise.all(["kept", "changed", "deleted", "lock"].map((key) => keys.read(home.at, key)));
+    await expect.poll(copied).toEqual(["één", "two", null, null]);
+    if (unlock !== undefined) await open().toContain("perhaps as locks: 1 key");
+    await unlock?.();
+
+    // A value that somebody else has written stays, and prevents the reversal.
+    await keys.write(home.at, "changed", "foreign");
+    await open().toContain("Not equal on both sides: 1 lasting key");
+    expect((await home.command("link", "reverse", "old")).status).toBe(4);
+    expect(await keys.read(home.at, "changed")).toBe("foreign");
+    await keys.write(old.at, "changed", "foreign");
+    await open().not.toContain("Not equal");
+    await expect
+      .poll(async () => (await home.command("link", "reverse", "old")).stdout)
+      .toContain("from this cluster");
+    await last.printed("reversed");
+    await keys.write(home.at, "changed", "three");
+    await expect.poll(() => keys.read(old.at, "changed")).toBe("three");
+  }
+  expect(await stopAtOld!()).toEqual([]);
+
+  // The old registry restarts empty, and its provider takes a while to come back.
+  await old.restartEmpty();
+  await expect.poll(() => protocol.consume(old.at)).toEqual([2]);
+  await open().toContain("perhaps still there: 1 original");
+  const stopFirst = await protocol.provide(old.at, 1);
+  await bothList(1, 2);
+  await open().toBe("Still registered there: 1 provider of 1 service.");
+  expect(await stopAtHome!()).toEqual([]);
+
+  // The last provider moves.
+  await stopFirst();
+  await protocol.provide(home.at, 1);
+  await bothList(1, 2);
+  await expect
+    .poll(async () => (await home.command("link", "status", "old")).stdout)
+    .toContain("it can be switched off");
+  expect((await home.command("link", "remove", "old")).stderr).toContain("still runs");
+  last.signal("SIGTERM");
+  expect(await last.ended()).toBe(0);
+  expect((await home.command("doctor")).stdout).toContain("The link old has no running process");
+  expect((await home.command("link", "remove", "old")).stdout).toContain("was removed, with 2 copies");
+  await expect.poll(() => protocol.consume(old.at)).toEqual([]);
+  expect(await protocol.consume(home.at)).toEqual([1, 2]);
+  if (keys !== undefined)
+    expect(await Promise.all([home, old].map(({ at }) => keys.read(at, "kept")))).toEqual(["één", "één"]);
+}

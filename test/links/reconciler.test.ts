@@ -1,0 +1,234 @@
+/** The single rules. `simulation.test.ts` has them together. */
+
+import { expect, test } from "vitest";
+import { Failover, lastRank, recoveryMs, silenceMs } from "../../src/links/failover.ts";
+import { instanceRules, type InstanceEntry, type LinkedInstance } from "../../src/links/instances.ts";
+import { keyEntry, lastingRules, sharedRules, type Key } from "../../src/links/keys.ts";
+import { Listing } from "../../src/links/listing.ts";
+import { providerOf } from "../../src/links/provider-keys.ts";
+import { Reconciler } from "../../src/links/reconciler.ts";
+import { digestOf, type Entry } from "../../src/links/side.ts";
+import { recordedKeys } from "../gateways/keys/recorded-keys.ts";
+
+const holdMs = 300_000;
+const fit = (value: LinkedInstance) => ({ id: value.id, value, digest: digestOf(value) });
+
+function entry(
+  port: number,
+  owner: InstanceEntry["owner"] = "original",
+  more: Partial<LinkedInstance> = {},
+): InstanceEntry {
+  const value = {
+    service: "web",
+    id: `a${port}`,
+    host: "h",
+    port,
+    weight: 1,
+    tags: [],
+    metadata: {},
+    status: "up",
+    ...more,
+  } as const;
+  return { ...fit(value), owner, version: digestOf(value) };
+}
+const copy = (port: number): InstanceEntry => entry(port, "this link");
+
+function listing<Value>(entries: readonly Entry<Value>[] | null, isHome = true): Listing<Value> {
+  const made = new Listing<Value>({ holdMs, isHome }, 0);
+  if (entries !== null) made.listed(entries, 0);
+  return made;
+}
+
+function link(originals: readonly InstanceEntry[] | null, entries: readonly InstanceEntry[] | null) {
+  const [source, target] = [listing(originals, false), listing(entries)];
+  const reconciler = new Reconciler(
+    source,
+    target,
+    instanceRules({ fit }, ({ value }) => value),
+  );
+  return { source, target, reconciler, at: (now: number) => stepsOf(reconciler, now) };
+}
+
+function stepsOf<Value>(reconciler: Reconciler<Value>, now: number): readonly string[] | null {
+  const plan = reconciler.plan(now);
+  return (
+    plan && [
+      ...plan.puts.map((put) => `put ${put.copy.id}`),
+      ...plan.removals.map(({ id }) => `remove ${id}`),
+    ]
+  );
+}
+
+test("nothing is planned before both lists are complete, or while the target cannot be read", () => {
+  expect(link(null, [copy(1)]).at(holdMs)).toBeNull();
+  expect(link([entry(1)], null).at(holdMs)).toBeNull();
+  const { target, at } = link([entry(1)], []);
+  target.failed("down", 1);
+  expect(at(2)).toBeNull();
+});
+
+test("what the first list lacks is held, but a removal that the source reports applies at once", () => {
+  const { source, at } = link([entry(1), entry(2)], [copy(1), copy(2), copy(3)]);
+  expect(at(1)).toEqual([]);
+  source.changed([], ["a1"], 2);
+  expect(at(3)).toEqual(["remove a1"]);
+  expect(at(holdMs)).toEqual(["remove a3", "remove a1"]);
+});
+
+test("a list that has lost over half is held, and a service can still become empty and return", () => {
+  const { source, target, at } = link([entry(1), entry(2)], [copy(1), copy(2)]);
+  source.listed([], holdMs);
+  expect(at(2 * holdMs - 1)).toEqual([]);
+  expect(at(2 * holdMs)).toEqual(["remove a2", "remove a1"]);
+  target.changed([], ["a1", "a2"], 2 * holdMs);
+  source.listed([entry(1)], 2 * holdMs);
+  expect(at(2 * holdMs)).toEqual(["put a1"]);
+});
+
+test("a silent source removes nothing, however long, and creates nothing", () => {
+  const { source, at } = link([entry(1)], [copy(2)]);
+  source.failed("down", 1);
+  expect(at(100 * holdMs)).toEqual([]);
+});
+
+test("an original beats a copy at its address, even a held one, unless only the copy is up", () => {
+  const moved = entry(1, "original", { id: "moved" });
+  expect(link([entry(1)], [moved, copy(1)]).at(1)).toEqual(["remove a1"]);
+  expect(link([], [moved, copy(1)]).at(1)).toEqual(["remove a1"]);
+  expect(link([entry(1)], [entry(1, "original", { id: "left behind", status: "down" })]).at(1)).toEqual([
+    "put a1",
+  ]);
+});
+
+test("a held copy goes as soon as its provider has a copy under a new id", () => {
+  const again = { id: "again" };
+  expect(link([entry(1, "original", again)], [copy(1)]).at(1)).toEqual(["put again"]);
+  expect(link([entry(1, "original", again)], [copy(1), entry(1, "this link", again)]).at(1)).toEqual([
+    "remove a1",
+  ]);
+});
+
+test("an original or another link's copy with the same id is left alone", () => {
+  const others = [
+    entry(8, "original", { id: "a1" }),
+    entry(9, "another link", { id: "a2" }),
+    entry(3, "another link"),
+  ];
+  expect(link([entry(1), entry(2)], others).at(holdMs)).toEqual([]);
+});
+
+test("a refused write is reported, and repeated after a minute or when its original changes", () => {
+  const { source, reconciler, at } = link([entry(1)], []);
+  reconciler.putDone(reconciler.plan(0)!.puts[0]!, "too large", 0);
+  expect(reconciler.plan(1)).toMatchObject({
+    puts: [],
+    pending: 0,
+    skipped: [{ id: "a1", why: "too large" }],
+  });
+  source.changed([entry(1, "original", { weight: 2 })], [], 2);
+  expect(at(3)).toEqual(["put a1"]);
+  source.changed([entry(1)], [], 4);
+  expect([at(59_999), at(60_000)]).toEqual([[], ["put a1"]]);
+});
+
+function key(name: string, text: string): Entry<Key> {
+  return keyEntry(
+    { name, bytes: Buffer.from(text), facts: "", isLeased: false },
+    { version: text, mayAnnounce: true },
+  );
+}
+
+test("lasting keys: a foreign value is reported, and the loss of most keys is never copied", () => {
+  const copies = ["a", "b", "c"].map((name) => key(name, "1"));
+  const source = listing([key("a", "2"), key("d", "1")], false);
+  const ledger = new Set(copies.map(({ digest }) => digest));
+  const reconciler = new Reconciler(
+    source,
+    listing([...copies, key("d", "foreign")]),
+    lastingRules(() => true, source, ledger),
+  );
+  expect(stepsOf(reconciler, 100 * holdMs)).toEqual(["put a"]);
+  expect(reconciler.plan(100 * holdMs)).toMatchObject({
+    held: [{ id: "b" }, { id: "c" }],
+    skipped: [{ id: "d" }],
+  });
+});
+
+test("Dubbo's mappings are united, and its metadata is only added", () => {
+  const source = listing([
+    key("/dubbo/mapping/Greeter", "a,b"),
+    key("/dubbo/metadata/x", "1"),
+    key("/dubbo/metadata/y", "1"),
+  ]);
+  const target = listing([
+    key("/dubbo/mapping/Greeter", "c,a"),
+    key("/dubbo/metadata/x", "2"),
+    key("/dubbo/metadata/z", "1"),
+  ]);
+  const { puts, removals } = new Reconciler(source, target, sharedRules()).plan(holdMs)!;
+  expect(puts.map(({ copy: { id, value } }) => `${id} ${value.bytes.toString()}`)).toEqual([
+    "/dubbo/mapping/Greeter c,a,b",
+    "/dubbo/metadata/y 1",
+  ]);
+  expect(removals).toEqual([]);
+});
+
+test.each(Object.entries(recordedKeys))(
+  "the key that a gateway reads as an instance is a provider's: %s",
+  (_, recorded) => {
+    expect(
+      providerOf({ name: recorded.key, bytes: Buffer.from(recorded.value), isLeased: true }),
+    ).not.toBeNull();
+  },
+);
+
+test.each([
+  ["/locks/db/694d7a5e3c0a1b05", "", true],
+  ["/election/694d7a5e3c0a1b05", "10.0.0.1:80", true],
+  ["/leader/_c_0a1b-latch-0000000007", "10.0.0.1:80", true],
+  ["/queue/0000000007", "10.0.0.1:80", true],
+  ["/service/db/leader", "10.0.0.1:5432", true],
+  ["/kafka/controller", '{"version":1,"brokerid":1}', true],
+  ["/settings/shards/1", "10.0.0.1:3306", false],
+  ["/odd/a", '{"id":"a","nodes":[null],"endpoints":7}', true],
+])("%s is no provider's key", (name, text, isLeased) => {
+  expect(providerOf({ name, bytes: Buffer.from(text), isLeased })).toBeNull();
+});
+
+function failover(locals: readonly InstanceEntry[], rank = 1) {
+  const [region, local] = [listing<LinkedInstance>([]), listing(locals)];
+  const gate = new Failover(
+    { region: "west", rank, minimums: new Map([["web", 2]]) },
+    { region, local },
+    { fit },
+  );
+  const rankAt = (now: number): number | undefined => {
+    gate.decide(now);
+    const wanted = gate.rules.copyOf(copy(9));
+    return wanted !== null && "value" in wanted ? wanted.value.failoverRank : undefined;
+  };
+  return { region, local, rankAt };
+}
+
+test("a service fails over at once when too few are up, and returns after a healthy while", () => {
+  const { local, rankAt } = failover([entry(1), entry(2)]);
+  expect(rankAt(0)).toBeUndefined();
+  local.changed([entry(2, "original", { isSuspect: true })], [], 1);
+  expect(rankAt(1)).toBe(1);
+  local.changed([entry(2)], [], 2);
+  expect([rankAt(recoveryMs), rankAt(1 + recoveryMs)]).toEqual([1, undefined]);
+});
+
+test("a region waits for those with a better rank, and not for worse ones", () => {
+  const others = (failoverRank: number) =>
+    [1, 2].map((port) => entry(port, "another link", { failoverRank }));
+  expect([failover(others(1), 2).rankAt(0), failover(others(3), 2).rankAt(0)]).toEqual([undefined, 2]);
+});
+
+test("a silent region stays in use until another region has stepped in", () => {
+  const { region, local, rankAt } = failover([]);
+  region.failed("down", 0);
+  expect([rankAt(1), rankAt(silenceMs)]).toEqual([1, lastRank]);
+  local.changed([entry(1, "another link", { failoverRank: 2 })], [], silenceMs);
+  expect(rankAt(silenceMs)).toBeUndefined();
+});
