@@ -13,6 +13,7 @@ import type { Changing } from "../../serving/changes.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { timeouts } from "../../serving/timeouts.ts";
 import { instancesNamed } from "../services.ts";
+import { silenceMsOf } from "../regions.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
 import { durationMs } from "./go-values.ts";
@@ -69,7 +70,7 @@ function encoded(call: ConsulCall, revision: number, machine: string, make: () =
   const { exchange, query, caller, namespace } = call;
   const [path] = exchange.request.url?.split("?", 1) ?? [];
   const parameters = listParameters.map((name) => query.getAll(name));
-  const key = JSON.stringify(["consul", path, namespace, parameters, machine]);
+  const key = JSON.stringify(["consul", path, call.datacenter, namespace, parameters, machine]);
   const { body, headers: encoding } = encodedOnce(call, key, revision, () => JSON.stringify(make()));
   if (["[]", "{}", "null", '{"consul":[]}'].includes(body as string)) caller.confirmAbsence();
   const headers = { ...encoding, ...queryHeaders(call, revision) };
@@ -78,16 +79,15 @@ function encoded(call: ConsulCall, revision: number, machine: string, make: () =
 
 /** The headers of a read. The client then waits for changes after this revision. */
 export function queryHeaders(
-  { caller: { member }, consistency }: ConsulCall,
+  { caller: { member, core }, consistency, region }: ConsulCall,
   revision: number,
 ): AnswerHeaders {
+  const staleMs = (consistency === "stale" ? member.staleMs() : 0) + (region ? silenceMsOf(core, region) : 0);
   return {
     "X-Consul-Index": String(toIndex(revision)),
     "X-Consul-KnownLeader": String(member.leader() !== null),
     // Go's client reads it as a duration, which must not overflow.
-    "X-Consul-LastContact": String(
-      consistency === "stale" ? Math.min(Math.round(member.staleMs()), 86_400_000) : 0,
-    ),
+    "X-Consul-LastContact": String(Math.min(Math.round(staleMs), 86_400_000)),
     "X-Consul-Effective-Consistency": consistency,
   };
 }

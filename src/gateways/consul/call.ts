@@ -13,6 +13,7 @@ import type { ServerState } from "../../ports/server-state.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { answerOr, openCall, queryOf, type GatewayCall } from "../call.ts";
+import { regionsOf, type Region } from "../regions.ts";
 import { Directory } from "./directory.ts";
 import { filterFor, type Filter } from "./filter/filter.ts";
 import type { Shape } from "./filter/selectors.ts";
@@ -22,6 +23,8 @@ import { machineOf } from "./machine.ts";
 export interface ConsulCall extends GatewayCall {
   /** The name of the data center, which is an option. */
   readonly datacenter: string;
+  /** The other region that `dc` names. `datacenter` and `namespace` are then those of its copy here. */
+  readonly region?: Region;
   /** Of services. Keys, sessions and events have none. */
   readonly namespace: string;
   /** The node of the caller. */
@@ -50,7 +53,6 @@ export async function answerCall(
     const token = String(headers["x-consul-token"] ?? queryOf(exchange).get("token") ?? "");
     const opened = await openCall(server, exchange, { policy, names, token });
     const { caller, query } = opened;
-    checkDatacenter(datacenter, query.get("dc") ?? "");
     if (!["", "default"].includes(query.get("partition") ?? String(headers["x-consul-partition"] ?? "")))
       throw invalidArgument([{ pointer: "partition", detail: "must be default" }]);
     const namespace = query.get("ns") ?? String(headers["x-consul-namespace"] ?? "");
@@ -73,7 +75,7 @@ export async function answerCall(
       namespace,
     );
     if (exchange.isRead && !isLocal(call)) await caller.read({ consistency: "linearizable" });
-    return handle(call);
+    return handle(inDatacenter(call));
   });
 }
 
@@ -82,6 +84,20 @@ export function inNamespace(call: ConsulCall, namespace: string): ConsulCall {
   if (namespace === "") return call;
   if (!isName(namespace)) throw invalidArgument([{ pointer: "ns", detail: `must be a name: ${nameRule}` }]);
   return { ...call, namespace };
+}
+
+/** A link copies the services of another region, and nothing else. So only its catalog can be read. */
+function inDatacenter(call: ConsulCall): ConsulCall {
+  const { query, caller, exchange } = call;
+  const given = query.get("dc") ?? "";
+  if (["", call.datacenter].includes(given)) return call;
+  const region = regionsOf(caller.core, call.namespace).find(({ name }) => name === given);
+  if (region === undefined) throw new RollcallError("unavailable", "No path to datacenter");
+  if (!exchange.isRead || !/^\/v1\/(?:catalog|health)\/(?!datacenters)/.test(exchange.request.url ?? ""))
+    throw invalidArgument([
+      { pointer: "dc", detail: "is another region, of which only the catalog and health can be read" },
+    ]);
+  return { ...call, region, datacenter: region.name, namespace: region.namespace };
 }
 
 /** Throws unless a request means this data center. */

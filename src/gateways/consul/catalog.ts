@@ -6,6 +6,7 @@ import { checkStatuses } from "../../registry/checks.ts";
 import { nodesPlace, type Instance } from "../../registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { serviceResource } from "../../serving/rights.ts";
+import { regionsOf } from "../regions.ts";
 import { instancesIn, instancesNamed, servicesIn } from "../services.ts";
 import { answerForAll, answerForService, answerNow } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
@@ -52,7 +53,9 @@ export async function catalogService(call: ConsulCall): Promise<Answer> {
 function isOfServers(call: ConsulCall): boolean {
   const { registry } = call.caller.core.own;
   return (
-    isSameName(serviceIn(call), "consul") && instancesNamed(registry, call.namespace, "consul").length === 0
+    call.region === undefined &&
+    isSameName(serviceIn(call), "consul") &&
+    instancesNamed(registry, call.namespace, "consul").length === 0
   );
 }
 
@@ -103,7 +106,10 @@ export function services(call: ConsulCall): Promise<Answer> {
   const isKept = (instance: Instance): boolean =>
     (!query.has("node-meta") || isMeant(factsOf(instance).node)) &&
     (!hasFilter || passes(onNodeJson(call, instance)));
-  const hasServers = !query.has("node-meta") && passes({ ServiceID: "consul", ServiceName: "consul" });
+  const hasServers =
+    call.region === undefined &&
+    !query.has("node-meta") &&
+    passes({ ServiceID: "consul", ServiceName: "consul" });
   return answerForAll(call, () =>
     Object.fromEntries([
       ...(hasServers ? [["consul", []]] : []),
@@ -160,17 +166,18 @@ function answerForNode(
 }
 
 /** The caller's machine, the nodes of the services that it may read, and the registered nodes if it may read those. */
-function nodeNames({ caller, namespace, machine }: ConsulCall): string[] {
+function nodeNames({ caller, namespace, machine, region }: ConsulCall): string[] {
   const { registry, rights } = caller;
   const registered = rights.sees(serviceResource(nodesPlace))
     ? registry.instances(nodesPlace.namespace, nodesPlace.service)
     : [];
   const names = instancesIn(registry, namespace).map((instance) => factsOf(instance).node);
-  return [...new Set([machine, ...registered.map(({ id }) => id), ...names])].sort(compareText);
+  const local = region === undefined ? [machine, ...registered.map(({ id }) => id)] : [];
+  return [...new Set([...local, ...names])].sort(compareText);
 }
 
-export function datacenters({ datacenter }: ConsulCall): Answer {
-  return json(200, [datacenter]);
+export function datacenters({ datacenter, namespace, caller }: ConsulCall): Answer {
+  return json(200, [...new Set([datacenter, ...regionsOf(caller.core, namespace).map(({ name }) => name)])]);
 }
 
 /** For lists that are empty in a cluster without a service mesh. */

@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
 import { checksOf } from "../../health/any-version.ts";
+import { isCopy } from "../../lib/link-marks.ts";
 import { memoize } from "../../lib/memoize.ts";
 import { isProbe, serviceCheckId, type Check, type CheckStatus } from "../../registry/checks.ts";
 import { effective, isNode, statusOf, type Instance } from "../../registry/model.ts";
@@ -75,6 +76,10 @@ export function serviceJson(instance: Instance) {
   const facts = factsOf(instance);
   const Address = facts.isAtNode ? "" : (facts.address ?? host);
   const isOfAgent = isOfConsul(instance) && !facts.isExternal;
+  // The region of a copy is its data center.
+  const namespace = isCopy(instance.declared.metadata)
+    ? instance.namespace.replace(/@[^@]*$/, "")
+    : instance.namespace;
   return {
     ID: facts.id,
     Service: instance.service,
@@ -90,7 +95,7 @@ export function serviceJson(instance: Instance) {
     EnableTagOverride: facts.tagOverride ?? false,
     ...localityOf(instance),
     ...(facts.socketPath !== undefined && { SocketPath: facts.socketPath }),
-    ...(instance.namespace !== "default" && { Namespace: instance.namespace }),
+    ...(namespace !== "default" && { Namespace: namespace }),
     CreateIndex: instance.incarnation,
     ModifyIndex: instance.revision,
   };

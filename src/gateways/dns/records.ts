@@ -10,6 +10,7 @@ import { effective, type Declaration, type Instance } from "../../registry/model
 import type { RegistryView } from "../../registry/view.ts";
 import { isNodeUp } from "../consul/health.ts";
 import { portOf, serversOf } from "../consul/servers.ts";
+import { regionsOf } from "../regions.ts";
 import { instancesNamed } from "../services.ts";
 import { labelOfIp, meaningOf, type Meaning } from "./names.ts";
 import { hostOfRegisteredNode } from "./nodes.ts";
@@ -47,7 +48,8 @@ export async function recordsFor(query: RecordQuery): Promise<Records> {
     core: { random },
   } = caller;
   const { name, type } = question;
-  const meaning = meaningOf(name, domain, datacenter);
+  const local = meaningOf(name, domain, datacenter);
+  const meaning = local.kind === "unknown" ? inOtherRegion(query) : local;
   switch (meaning.kind) {
     case "unknown":
       return unknownName;
@@ -77,6 +79,20 @@ export async function recordsFor(query: RecordQuery): Promise<Records> {
       return ["SRV", "ANY"].includes(type) ? serviceRecords(name, domain, declared) : known([]);
     }
   }
+}
+
+/** Another region is another data center: `web.service.west.consul`. Only its services are known here. */
+function inOtherRegion({ question: { name }, domain, caller }: RecordQuery): Meaning {
+  const labels = name
+    .slice(0, -domain.length - 1)
+    .toLowerCase()
+    .split(".");
+  const region = labels.at(labels.at(-1) === "dc" ? -2 : -1) ?? "";
+  const meaning = meaningOf(name, domain, region);
+  const namespace = meaning.kind === "service" ? meaning.namespace.toLowerCase() : "default";
+  const found = regionsOf(caller.core, namespace).find((one) => one.name === region);
+  if (found === undefined || meaning.kind === "node") return { kind: "unknown" };
+  return meaning.kind === "service" ? { ...meaning, namespace: found.namespace } : meaning;
 }
 
 /** For answers without records: how long resolvers may remember that (RFC 2308). */

@@ -11,10 +11,12 @@ import { endpointsOf } from "./endpoints.ts";
 import { firstLookupMs, HostNames } from "./host-names.ts";
 import { any, clusterLoadAssignment, packed } from "./messages.ts";
 import type { Wanted } from "./names.ts";
+import { OtherRegions, type FarInstance } from "./other-regions.ts";
 import { typeUrls } from "./resources.ts";
 
 /** What all assignments of a member share. */
 interface Shared {
+  readonly core: Core;
   readonly answers: Answers;
   readonly lookups: HostNames;
 }
@@ -24,7 +26,7 @@ export class Assignments {
   readonly #feeds: Feeds<Assignment>;
 
   constructor(core: Core) {
-    this.#shared = { answers: core.shared(Answers), lookups: new HostNames() };
+    this.#shared = { core, answers: core.shared(Answers), lookups: new HostNames() };
     this.#feeds = new Feeds(core);
   }
 
@@ -50,6 +52,7 @@ class AssignmentTopic implements Topic<Assignment> {
   readonly #shared: Shared;
   readonly #filter: Wanted["filter"];
   readonly #refresh: () => void;
+  readonly #otherRegions: OtherRegions;
   #hostNames: ReadonlySet<string> = new Set();
   /** Since when responses wait for lookups. Null if they do not. */
   #heldSinceMs: number | null = null;
@@ -61,6 +64,7 @@ class AssignmentTopic implements Topic<Assignment> {
     this.#shared = shared;
     this.#filter = filter;
     this.#refresh = refresh;
+    this.#otherRegions = new OtherRegions(shared.core, { namespace, service, filter }, refresh);
   }
 
   read(registry: MachineView): Assignment {
@@ -68,13 +72,21 @@ class AssignmentTopic implements Topic<Assignment> {
     const instances = registry.instances(namespace, service, this.#filter);
     // A client that asks for one version gets only that version.
     const split = this.#filter.version === null ? registry.settings(namespace, service).trafficSplit : [];
-    const hosts = instances.map(({ declared }) => declared.host);
+    const far = this.#otherRegions.instances;
+    const hosts = [...instances, ...far.map(({ instance }) => instance)].map(({ declared }) => declared.host);
     this.#watch(new Set(hosts.filter((host) => isIP(host) === 0)));
-    return new Assignment(this.#shared, { name: this.variant, instances, split, isHeld: this.#mustHold() });
+    return new Assignment(this.#shared, {
+      name: this.variant,
+      instances,
+      far,
+      split,
+      isHeld: this.#mustHold(),
+    });
   }
 
   close(): void {
     this.#watch(new Set());
+    this.#otherRegions.close();
   }
 
   /** A steady stream of new names must not hold back responses for ever. */
@@ -96,6 +108,7 @@ class AssignmentTopic implements Topic<Assignment> {
 interface Content {
   readonly name: string;
   readonly instances: readonly Instance[];
+  readonly far: readonly FarInstance[];
   readonly split: TrafficSplit;
   readonly isHeld: boolean;
 }
@@ -120,7 +133,7 @@ export class Assignment {
 
   constructor(shared: Shared, content: Content) {
     this.name = content.name;
-    this.isEmpty = content.instances.length === 0;
+    this.isEmpty = content.instances.length + content.far.length === 0;
     this.isHeld = content.isHeld;
     this.#shared = shared;
     this.#content = content;
@@ -128,11 +141,12 @@ export class Assignment {
   }
 
   resourceFor(callerZone: string): Uint8Array {
-    const { name, instances, split } = this.#content;
+    const { name, instances, far, split } = this.#content;
     const zone = this.#groupOf(callerZone);
     const addressOf = (host: string): string | null => this.#shared.lookups.addressOf(host);
     const resource =
-      this.#resources.get(zone) ?? encodeAssignment(name, endpointsOf(instances, split, { zone, addressOf }));
+      this.#resources.get(zone) ??
+      encodeAssignment(name, endpointsOf(instances, split, { zone, addressOf }, far));
     this.#resources.set(zone, resource);
     return resource;
   }

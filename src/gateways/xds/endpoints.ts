@@ -9,11 +9,14 @@ import { partsOf, type Part, type TrafficSplit } from "../../lib/traffic-split.t
 import { canonicalIp } from "../../net/ip-address.ts";
 import { effective, type Declaration, type Instance } from "../../registry/model.ts";
 import { healthStatuses, type LbEndpoint, type LocalityLbEndpoints } from "./messages.ts";
+import type { FarInstance } from "./other-regions.ts";
 
 interface Listed {
   readonly declared: Declaration;
   /** As gRPC takes it. */
   readonly address: string;
+  /** Only for an instance of another region. */
+  readonly far?: FarInstance;
 }
 
 /** Gives the address of a host name, or null if it is not known. */
@@ -29,8 +32,18 @@ export function endpointsOf(
   instances: readonly Instance[],
   split: TrafficSplit,
   { zone, addressOf }: Caller,
+  farInstances: readonly FarInstance[] = [],
 ): readonly LocalityLbEndpoints[] {
-  const listed = withoutRepeats(instances.flatMap((instance) => list(effective(instance), addressOf)));
+  const all = withoutRepeats([
+    ...instances.flatMap((instance) => list(effective(instance), addressOf)),
+    ...farInstances
+      .toSorted((left, right) => left.rank - right.rank)
+      .flatMap((far) => list(effective(far.instance), addressOf).map((one) => ({ ...one, far })))
+      .filter(isCallable),
+  ]);
+  const byRank = Map.groupBy(all, ({ far }) => far?.rank ?? 0);
+  const listed = byRank.get(0) ?? [];
+  const ranks = [...byRank.keys()].filter((rank) => rank > 0).sort((left, right) => left - right);
   const parts = partsOf(split, listed.filter(isCallable), ({ declared }) => declared.version);
   const called = new Set(parts.flatMap((part) => part.instances));
   const idle = listed.filter((one) => !called.has(one));
@@ -41,6 +54,7 @@ export function endpointsOf(
     parts.map((part) => inZone(part, zone)),
     parts.map((part) => without(part, inZone(part, zone))),
     [{ percent: 100, instances: up }],
+    ...ranks.map((rank) => partsOf(split, byRank.get(rank)!, ({ declared }) => declared.version)),
     [{ percent: 100, instances: notUp }],
   ];
   return priorities
@@ -103,17 +117,17 @@ function localitiesOf(
 ): readonly LocalityLbEndpoints[] {
   const sum = instances.reduce((before, one) => before + weightOf(one), 0);
   const factor = percent === null ? 1 : (percent * weightOfPercent) / sum;
-  const localities = Map.groupBy(instances, ({ declared: { zone, weight, version } }) =>
-    joinNames(zone ?? "", String(weight), version ?? ""),
+  const localities = Map.groupBy(instances, ({ far, declared: { zone, weight, version } }) =>
+    joinNames(far?.region ?? "", zone ?? "", String(weight), version ?? ""),
   );
   return [...localities.values()].map((members) => {
-    const { declared } = members[0]!;
+    const { declared, far } = members[0]!;
     const { zone, version } = declared;
     const weight = Math.max(1, Math.round(weightOf(members[0]!) * factor));
     // After a change of this name clients would connect again, so it does not depend on other instances or the split.
     const subZone = `weight-${declared.weight}${version === null ? "" : ` version-${version}`}`;
     return {
-      locality: { zone: zone ?? "", subZone },
+      locality: { ...(far && { region: far.region }), zone: zone ?? "", subZone },
       loadBalancingWeight: { value: weight * members.length },
       lbEndpoints: members.map((one) => endpointOf(one, weight)),
       priority,
