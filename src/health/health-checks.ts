@@ -3,6 +3,7 @@
 import type { RegistryMember } from "../replica/registry-member.ts";
 import { every, nodeClock } from "../runtime/node-runtime.ts";
 import { CheckNetworks } from "../net/check-networks.ts";
+import { Migration } from "./migration.ts";
 import { Prober } from "./probe.ts";
 import { CheckRunner, tickMs, type RunnerParts } from "./runner.ts";
 import { UntypedRunner } from "./untyped-runner.ts";
@@ -22,11 +23,13 @@ export function runHealthChecks(
   const prober = new Prober(member.id, new CheckNetworks(networks));
   const runner = new CheckRunner({ member, prober, clock: nodeClock, ...options });
   const untyped = new UntypedRunner(member, prober, options.openMax);
-  const stops = [
-    runner.stop,
-    every(tickMs, () => runner.tick()),
-    every(untypedTickMs, () => untyped.tick(nodeClock.monotonicMs())),
-  ];
+  const migration = new Migration(member);
+  const tickUntyped = (): void => {
+    if (migration.isDone) return;
+    untyped.tick(nodeClock.monotonicMs());
+    void migration.tick(nodeClock.monotonicMs());
+  };
+  const stops = [runner.stop, every(tickMs, () => runner.tick()), every(untypedTickMs, tickUntyped)];
   return () => {
     for (const stop of stops) stop();
   };

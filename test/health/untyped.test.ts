@@ -2,13 +2,14 @@
 
 import { expect, test } from "vitest";
 import { checksOf, inVersionInForce, reportCheck } from "../../src/health/any-version.ts";
+import { Migration } from "../../src/health/migration.ts";
 import { UntypedRunner } from "../../src/health/untyped-runner.ts";
 import { versionOf } from "../../src/machine/versions.ts";
 import type { CheckDefinition } from "../../src/registry/checks.ts";
 import type { Register } from "../../src/registry/commands.ts";
 import { statusOf, type Instance } from "../../src/registry/model.ts";
 import type { Caller } from "../../src/serving/contract.ts";
-import { versionBefore } from "../../src/state/versions.ts";
+import { commandVersion, versionBefore } from "../../src/state/versions.ts";
 import { checked, httpCheck, tcpCheck, ttlCheck } from "../support/checks.ts";
 import { aKey, register } from "../support/commands.ts";
 import { settle } from "../support/hand-clock.ts";
@@ -157,4 +158,59 @@ test("the leader keeps running stored probes: passes renew the lease, and failur
   expect(await statusAfter(12_000)).toBe("down");
   outcome = "passing";
   expect(await statusAfter(2_000)).toBe("up");
+});
+
+/** Brings the newest version into force, and lets the leader work for two minutes. */
+async function upgrade(member: LocalMember): Promise<Migration> {
+  const migration = new Migration(member);
+  await migration.tick(0);
+  expect(member.submitted, "nothing is written before").toEqual([]);
+  member.commandVersion = commandVersion;
+  member.commit({ kind: "expire" });
+  for (let nowMs = 0; nowMs < 120_000; nowMs += 500) await migration.tick(nowMs);
+  return migration;
+}
+
+test("after the upgrade stored checks become typed, and no instance changes its status", async () => {
+  const { member } = earlierCluster();
+  const listed = consulMarks({ checks: [{ id: "beat", name: "", notes: "", type: "ttl", ttlMs: 5_000 }] });
+  const health = { keepDownMs: 86_400_000, checks: "" };
+  const stored = [
+    storedByConsul,
+    storedByNacos,
+    { ...register("drained", { metadata: listed, status: "draining" }), health },
+    register("unchecked", { metadata: [...consulMarks({ checks: [] }), ["rollcall.permanent", "true"]] }),
+    { ...register("ephemeral"), health },
+  ];
+  for (const command of stored) member.commit(command);
+  const all = (): Instance[] => stored.map(({ id }) => find(member, id));
+  const definitions = (one: Instance): unknown => checksOf(one).map(({ definition }) => definition);
+  const before = all();
+  const statuses = new Set(before.map((one) => `${one.id} ${statusOf(one)}`));
+  member.onEvents((events) => {
+    for (const event of events)
+      if (event.type === "put") statuses.add(`${event.instance.id} ${statusOf(event.instance)}`);
+  });
+
+  expect((await upgrade(member)).isDone).toBe(true);
+  expect(statuses.size).toBe(stored.length);
+  expect(all().map(definitions)).toEqual(before.map(definitions));
+  expect(all()).toMatchObject([
+    { hasLease: false, health: null, node: "db1", declared: { status: "up" } },
+    { hasLease: false, health: null, node: null },
+    { hasLease: false, drain: { reason: "" }, declared: { status: "up" } },
+    { hasLease: false, node: "db1", declared: { metadata: consulMarks({ checks: [] }) } },
+    { hasLease: true, health },
+  ]);
+});
+
+test("a stored probe that could never pass does not keep its instance from being migrated", async () => {
+  const { member } = earlierCluster();
+  const health = { ...storedByConsul.health!, checks: storedByConsul.health!.checks.replace("GET", "G T") };
+  member.commit({ ...storedByConsul, health });
+  expect((await upgrade(member)).isDone).toBe(true);
+  expect(find(member).checks[0]?.result).toMatchObject({
+    status: "critical",
+    output: expect.stringContaining("method"),
+  });
 });
