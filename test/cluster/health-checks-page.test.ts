@@ -6,5 +6,5 @@ test("every command of the page on health checks works", async () => {
   await expect
     .poll(() => page.run("rollcall explain api/a2"))
     .toMatch(/status is down, wanted up; check tcp: failing for .*, seen by n\d: connection refused/);
-  await page.run("rollcall wait orders-db");
+  await expect.poll(() => page.run("rollcall instances orders-db")).toContain("main");
 });
