@@ -25,20 +25,20 @@ interface Entry {
 const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
   "When something is wrong:": {
     status: {
-      summary: "the cluster on one screen, and what is wrong with it",
+      summary: "shows the members and their problems",
       load: () => import("./commands/status.ts"),
     },
     doctor: {
-      summary: "finds what is wrong, and says what to do",
+      summary: "diagnoses problems, and says what to do",
       load: () => import("./commands/doctor.ts"),
     },
     explain: {
-      summary: "why discovery returns an instance, or does not",
+      summary: "explains why discovery does or does not return an instance",
       load: () => import("./commands/explain.ts"),
     },
     usage: { summary: "shows who stores how much", load: () => import("./commands/usage.ts") },
     history: {
-      summary: "what happened to the instances of a service",
+      summary: "lists what happened to the instances of a service",
       load: () => import("./commands/history.ts"),
     },
   },
@@ -48,26 +48,29 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     namespaces: { summary: "lists namespaces", load: () => import("./commands/namespaces.ts") },
     watch: { summary: "prints changes as they happen", load: () => import("./commands/watch.ts") },
     run: {
-      summary: "runs a program, and keeps it registered while it works",
+      summary: "runs a program, and keeps it registered while it runs",
       load: () => import("./commands/run.ts"),
     },
     register: { summary: "registers an instance", load: () => import("./commands/register.ts") },
     deregister: { summary: "removes an instance, or many", load: () => import("./commands/deregister.ts") },
     bootstrap: {
-      summary: "prints the file with which gRPC programs or Envoy find services",
+      summary: "prints an xDS bootstrap file for gRPC or Envoy",
       load: () => import("./commands/bootstrap.ts"),
     },
     drain: {
-      summary: "takes an instance out of use, and tells all watchers",
+      summary: "takes an instance out of service, and notifies all subscribers",
       load: () => import("./commands/drain.ts"),
     },
-    undrain: { summary: "takes an instance back into use", load: () => import("./commands/undrain.ts") },
+    undrain: {
+      summary: "puts a drained instance back into service",
+      load: () => import("./commands/undrain.ts"),
+    },
     split: {
-      summary: "shares the calls of a service among its versions",
+      summary: "splits the traffic of a service among its versions",
       load: () => import("./commands/split.ts"),
     },
     override: {
-      summary: "overrides what an instance says about itself",
+      summary: "overrides the status, weight or tags of an instance",
       load: () => import("./commands/override.ts"),
     },
     forget: {
@@ -104,7 +107,10 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       summary: "exits with status 0 if a member is ready, otherwise with 1",
       load: () => import("./commands/check.ts"),
     },
-    backup: { summary: "saves everything registered to a file", load: () => import("./commands/backup.ts") },
+    backup: {
+      summary: "saves a backup of the cluster to a file",
+      load: () => import("./commands/backup.ts"),
+    },
   },
   "Teams:": {
     tokens: {
@@ -133,7 +139,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     },
     serve: { summary: "runs one member in the foreground", load: () => import("./commands/serve.ts") },
     certificates: {
-      summary: "makes certificates and a token, to try out TLS",
+      summary: "creates certificates and a token, to try out TLS",
       load: () => import("./commands/certificates.ts"),
     },
     options: { summary: "lists the options of serve", load: () => import("./commands/options.ts") },
@@ -143,9 +149,9 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       summary: "shows what is in a data folder or a backup",
       load: () => import("./commands/inspect.ts"),
     },
-    restore: { summary: "makes a new cluster from a backup", load: () => import("./commands/restore.ts") },
+    restore: { summary: "creates a new cluster from a backup", load: () => import("./commands/restore.ts") },
     recover: {
-      summary: "makes a new cluster after the loss of a majority",
+      summary: "creates a new cluster after the loss of a majority",
       load: () => import("./commands/recover.ts"),
     },
   },

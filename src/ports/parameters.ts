@@ -104,7 +104,7 @@ export const filterParameters = {
   )
     .optional()
     .describe("An instance must have this metadata. Written `meta.KEY=VALUE`."),
-  limit: integerParameter(1, 100_000).optional().describe("The most instances to return."),
+  limit: integerParameter(1, 100_000).optional().describe("The maximum number of instances to return."),
 };
 
 export function toFilter(query: Parameters<typeof filterParameters>): InstanceFilter {
@@ -131,7 +131,7 @@ export function filterKey(filter: InstanceFilter): string {
 }
 
 export const pageParameters = {
-  limit: integerParameter(1, 10_000).default(1_000).describe("The most rows in a page."),
+  limit: integerParameter(1, 10_000).default(1_000).describe("The maximum number of rows in a page."),
   cursor: text(serviceNameChars).optional().describe("The `next` of the previous page."),
 };
 

@@ -267,7 +267,7 @@ test("explain says why each instance is returned or not, also because of the lim
   expect(json.instances[1]).toEqual({
     id: "b",
     returned: false,
-    reasons: ["limit=1 is reached by those before it"],
+    reasons: ["limit=1 is reached by the instances before it"],
   });
   expect(json.instances[3].reasons).toHaveLength(2);
   expect(json.instances[3].reasons.join()).toContain("status is starting");

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { flagOf, optionNames, options } from "../../src/config/options.ts";
 import { keyspaceLimits as keys } from "../../src/keyspace/limits.ts";
 import { nameRule, serviceNameRule } from "../../src/lib/names.ts";
+import { eventLimits } from "../../src/machine/events.ts";
 import { bodyLimits } from "../../src/ports/body.ts";
 import { registryLimits as registry } from "../../src/registry/limits.ts";
 import { timeouts } from "../../src/serving/timeouts.ts";
@@ -65,6 +66,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Wait of a blocking query": time(timeouts.waitMsMax),
   },
   Retention: {
+    "Changes from which a watch resumes": `the latest ${count(eventLimits.kept)}, or ${size(eventLimits.bytes)}`,
     "History of a service": `${count(registry.historyPerService)} events`,
     "Services without instances": `${time(registry.emptyServiceKeptMs)}, for the latest ${count(registry.emptyServicesKept)} services`,
     "Audit trail": `${count(administration.auditEntries)} entries of each kind`,

@@ -49,7 +49,7 @@ function inWords(problems: readonly Verdict[], consoleUrl: string | undefined): 
     return `\n${index + 1}. ${problem}\n   ${advice}${help}`;
   });
   const more = problems.length - shown.length;
-  if (more > 0) lines.push(`\nAnd ${more} more of the same kinds. All of them: ${rollcall} doctor -o json`);
+  if (more > 0) lines.push(`\nAnd ${more} more with the same codes. To list all: ${rollcall} doctor -o json`);
   return lines.join("\n");
 }
 

@@ -38,7 +38,7 @@ export function define(keys: Command): void {
       .addArgument(new Argument("<store>", "whose keys").choices(keyStoreNames));
 
   subcommand("list", "lists keys, without their values")
-    .argument("[prefix]", "only keys that begin like this")
+    .argument("[prefix]", "only keys with this prefix")
     .action(async (store: KeyStoreName, prefix: string | undefined, _options: unknown, command: Command) => {
       const { api, printTable } = contextOf(command);
       const rows = await keysWith(api, store, prefix);
@@ -91,7 +91,7 @@ export function define(keys: Command): void {
   subcommand("delete", "deletes a key, or all keys with a prefix")
     .argument("<key>")
     .option("--if-revision <n>", "only if the key has this revision", wholeNumber)
-    .option("--prefix", "all keys that begin like <key>; lists them and asks for confirmation")
+    .option("--prefix", "all keys with the prefix <key>; lists them and asks for confirmation")
     .option("-y, --yes", "does not ask for confirmation")
     .action(
       async (store: KeyStoreName, key: string, { ifRevision, prefix, yes }: Options, command: Command) => {

@@ -153,7 +153,7 @@ export const keyEndpoints: readonly Endpoint[] = [
       "The keys that begin with a prefix, without their values. They are sorted by name, and ZooKeeper's nodes by depth first.",
     params,
     query: {
-      prefix: text(keyChars, 0).default("").describe("Only keys that begin like this."),
+      prefix: text(keyChars, 0).default("").describe("Only keys with this prefix."),
       limit: pageParameters.limit,
       cursor: text(keyChars).optional().describe("The `next` of the previous page."),
     },

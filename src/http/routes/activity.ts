@@ -11,7 +11,7 @@ export const whoAmI: Endpoint = read({
   kind: "diagnostic",
   policy: policies.logIn,
   path: "/v1/whoami",
-  summary: "What the token of this request may do. Without configured tokens everybody may do everything.",
+  summary: "What the token of this request may do. Without tokens, every client has full access.",
   answers: [{ status: 200, description: "The rights.", schema: answers.caller }],
   handle: ({ caller: { name, identity, rights } }) =>
     json(200, {
@@ -28,7 +28,7 @@ export const getActivity: Endpoint = server({
   policy: policies.inspectMember,
   path: "/v1/activity",
   summary:
-    "What this member did in the last 15 minutes, in steps of 5 s. Registrations and expiries are those of the whole cluster, everything else is that of this member.",
+    "What this member did in the last 15 minutes, in steps of 5 s. Registrations and expiries count the whole cluster. All other figures count this member.",
   answers: [{ status: 200, description: "The steps, the oldest first.", schema: answers.activity }],
   handle: ({ core }) => json(200, core.metrics.activity.recent()),
 });

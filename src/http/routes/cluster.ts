@@ -52,8 +52,7 @@ export const addMember: Endpoint = write({
   policy: policies.operateCluster,
   method: "POST",
   path: "/v1/cluster/members",
-  summary:
-    "Add a member that runs already, as a learner. It receives the log, but does not vote until it is promoted.",
+  summary: "Add a running member, as a learner. It receives the log, but does not vote until it is promoted.",
   keepsResult: false,
   body: body(newMember),
   answers: [{ status: 200, description: "The cluster with the new member.", schema: answers.cluster }],
@@ -72,7 +71,7 @@ export const promoteMember: Endpoint = write({
   policy: policies.operateCluster,
   method: "POST",
   path: "/v1/cluster/members/{id}/promote",
-  summary: "Make a learner that has caught up a voter.",
+  summary: "Promote a learner that has caught up to a voter.",
   params: { id: name },
   keepsResult: false,
   body: noBody,
@@ -114,7 +113,7 @@ export const transferLeadership: Endpoint = write({
   method: "POST",
   path: "/v1/cluster/leader",
   summary:
-    "Transfer leadership to the member `to`, or to the one with the most complete log. Answers once that member leads.",
+    "Transfer leadership to the member `to`, or to the voter with the most complete log. Responds once that member leads.",
   keepsResult: false,
   body: optionalBody(leadership),
   answers: [{ status: 200, description: "The new leader.", schema: answers.leader }],

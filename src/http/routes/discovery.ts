@@ -34,7 +34,7 @@ const query = {
   afterRevision: revisionCursor
     .optional()
     .describe(
-      "Answer when the service's revision is greater than this, or after `waitMs`. With a revision of another cluster: at once.",
+      "Respond when the service's revision is greater than this, or after `waitMs`. With a revision of another cluster: at once.",
     ),
 };
 
@@ -160,6 +160,6 @@ function withLimit(explained: readonly Explanation[], limit: number | null): rea
     if (!row.returned) return row;
     returned += 1;
     if (returned <= limit) return row;
-    return { ...row, returned: false, reasons: [`limit=${limit} is reached by those before it`] };
+    return { ...row, returned: false, reasons: [`limit=${limit} is reached by the instances before it`] };
   });
 }

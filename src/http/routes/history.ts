@@ -31,7 +31,9 @@ export const listHistory: Endpoint = read({
   query: {
     id: serviceName.optional().describe("Only events of this instance."),
     type: typeParameter,
-    limit: integerParameter(1, registryLimits.historyPerService).default(50).describe("The most events."),
+    limit: integerParameter(1, registryLimits.historyPerService)
+      .default(50)
+      .describe("The maximum number of events."),
     cursor: pageParameters.cursor,
   },
   answers: [{ status: 200, description: "One page, newest first.", schema: answers.history }],
@@ -68,9 +70,11 @@ export const listRecentEvents: Endpoint = read({
   summary: "The newest events of all services in a namespace, such as the instances that expired last.",
   query: {
     namespace: namespaceParameter,
-    prefix: text(serviceNameChars, 0).default("").describe("Only services whose name begins like this."),
+    prefix: text(serviceNameChars, 0).default("").describe("Only services with this prefix."),
     type: typeParameter,
-    limit: integerParameter(1, registryLimits.historyPerService).default(50).describe("The most events."),
+    limit: integerParameter(1, registryLimits.historyPerService)
+      .default(50)
+      .describe("The maximum number of events."),
     cursor: pageParameters.cursor,
   },
   answers: [{ status: 200, description: "One page, newest first.", schema: answers.recentEvents }],

@@ -139,7 +139,9 @@ export const drain: Endpoint = write({
   params,
   query: { incarnation },
   body: optionalBody(drainRequest),
-  answers: [{ status: 200, description: "Whether all watches have been sent it.", schema: answers.drained }],
+  answers: [
+    { status: 200, description: "Whether all watches have been sent the change.", schema: answers.drained },
+  ],
   errors: ["not_registered", "superseded", "storage_full"],
   handle: async (call) => {
     const { reason, waitMs } = call.body;

@@ -18,7 +18,7 @@ export const getLeases: Endpoint = read({
   query: {
     id: repeatable(serviceName, idsMax)
       .default([])
-      .describe("An instance. Those that are not registered are left out."),
+      .describe("An instance. Instances that are not registered are left out."),
   },
   answers: [{ status: 200, description: "The leases, by id.", schema: answers.leases }],
   handle: ({ caller, namespace, params: { service }, query }) => {

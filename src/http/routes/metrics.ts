@@ -22,7 +22,7 @@ export const metrics: Endpoint = server({
   policy: policies.inspectMember,
   path: "/metrics",
   summary:
-    "Metrics of this member, for Prometheus. Those of single services are only for tokens that cover all services.",
+    "Metrics of this member, for Prometheus. Per-service metrics are only for tokens that cover all services.",
   answers: [
     { status: 200, description: "Prometheus text format.", schema: null, mediaTypes: ["text/plain"] },
   ],

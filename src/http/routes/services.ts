@@ -20,7 +20,7 @@ export const listServices: Endpoint = read({
   path: "/v1/services",
   summary: "The services of a namespace, sorted by name. Services that became empty lately are included.",
   query: {
-    prefix: text(serviceNameChars, 0).default("").describe("Only services whose name begins like this."),
+    prefix: text(serviceNameChars, 0).default("").describe("Only services with this prefix."),
     ...pageParameters,
   },
   headers: [ifChangedHeader],

@@ -14,7 +14,7 @@ const listedMax = 10;
 /** There may be a million keys, so other work gets its turn after so many. */
 const itemsPerTurn = 2_000;
 
-const bytes = z.int().min(0).describe("About the memory that it takes.");
+const bytes = z.int().min(0).describe("The approximate memory that it takes.");
 const instances = z.int().min(0);
 const account = z.strictObject({ name: z.string(), instances, bytes });
 
@@ -40,7 +40,7 @@ export const getUsage: Endpoint = read({
   id: "getUsage",
   policy: policies.readCluster,
   path: "/v1/usage",
-  summary: `Who stores most: the ${listedMax} largest namespaces, tokens, services and prefixes of keys.`,
+  summary: `Storage use: the ${listedMax} largest namespaces, tokens, services and prefixes of keys.`,
   answers: [{ status: 200, description: "Each list has the largest first.", schema: usage }],
   handle: async ({ caller: { registry } }) =>
     json(200, {

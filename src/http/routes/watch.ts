@@ -27,9 +27,7 @@ export const watchServices: Endpoint = watch({
     service: repeatable(serviceName, namesMax).optional().describe("Watch this service."),
     prefix: repeatable(text(serviceNameChars), namesMax)
       .optional()
-      .describe(
-        "Watch all services whose name begins like this. Without `service` and `prefix`: the whole namespace.",
-      ),
+      .describe("Watch all services with this prefix. Without `service` and `prefix`: the whole namespace."),
     namespace: namespaceParameter,
     afterRevision: revisionCursor
       .optional()
