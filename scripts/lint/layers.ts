@@ -90,6 +90,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       "keyspace",
       "registry",
       "state",
+      "diagnosis",
       "runtime",
       "net",
       "observability",

@@ -2,7 +2,7 @@
 
 import { instancesPath } from "../client/paths.ts";
 import type { ServiceList } from "../client/types.ts";
-import { linkOf, readersUnknown, remainsOf, troublesOf, type Link, type Sample } from "../diagnosis/links.ts";
+import { linkOf, nothingRemains, remainsOf, troublesOf, type Link, type Sample } from "../diagnosis/links.ts";
 import { linksNamespace } from "../lib/link-marks.ts";
 import { rollcall } from "../lib/own-command.ts";
 import type { Api } from "./api.ts";
@@ -76,11 +76,11 @@ export async function showLink({ api, style, printDone }: Context, name: string)
           { title: "PROVIDERS LEFT", of: ([, count]) => count },
         ),
         table(left.leased, { title: "HELD BY A CLIENT", of: (key) => key }),
+        table(left.uncopied, { title: "ONLY AT THE OLD REGISTRY", of: (key) => key }),
       );
   }
   if (open.length > 0) parts.push(open.map((sentence) => `! ${sentence}`).join("\n"));
-  else if (report?.left)
-    parts.push(`No provider is left at the old registry, so it can be switched off. ${readersUnknown}`);
+  else if (report?.left) parts.push(nothingRemains);
   printDone(parts.filter((part) => part !== "").join("\n\n"), { ...link, open }, [name]);
   if (open.length > 0) throw new CommandFailure(exitCodes.failed, "");
 }

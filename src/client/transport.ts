@@ -60,8 +60,8 @@ export interface TlsOptions {
   readonly key?: string | Buffer | undefined;
 }
 
-/** A bearer token, or a function that returns the present one, for tokens that change. */
-export type Token = string | (() => string | Promise<string>);
+/** A bearer token, or a function that returns the present one, for tokens that change. It may return none. */
+export type Token = string | (() => string | undefined | Promise<string | undefined>);
 
 export interface HttpTransportOptions {
   readonly token?: Token | undefined;

@@ -41,6 +41,8 @@ export interface LinkReport {
     readonly services: Sample<readonly [name: string, providers: number]>;
     /** Keys with a lease or session that announce no provider: locks, elections, consumers. */
     readonly leased: Sample<string>;
+    /** Lasting keys that this cluster lacks, among those that the link sees. */
+    readonly uncopied: Sample<string>;
     /** Null if lasting keys are not copied. */
     readonly keysDirection: KeysDirection | null;
   } | null;
@@ -109,7 +111,7 @@ export function troublesOf({ state, report }: Link, nowMs: number): readonly str
 /** What still depends on the old registry, in sentences. It can be switched off when this and `troublesOf` are empty. */
 export function remainsOf({ name, report }: Link): readonly string[] {
   if (report?.left == null) return [];
-  const { providers, services, leased, keysDirection } = report.left;
+  const { providers, services, leased, uncopied, keysDirection } = report.left;
   const sum = (field: "held" | "skipped", way: string): number =>
     report.flows.filter((flow) => flow.name.endsWith(way)).reduce((total, flow) => total + flow[field], 0);
   const [held, skipped] = [sum("held", " in"), sum("skipped", "keys in") + sum("skipped", "keys out")];
@@ -119,14 +121,17 @@ export function remainsOf({ name, report }: Link): readonly string[] {
     held > 0 && `Missing from a doubtful list, and perhaps still there: ${counted(held, "original")}.`,
     leased.total > 0 &&
       `Held by clients there, perhaps as locks: ${counted(leased.total, "key")}. Move their users together.`,
+    uncopied.total > 0 &&
+      `Only there: ${counted(uncopied.total, "lasting key")}. Copy them with --keys, or delete them.`,
     skipped > 0 && `Not equal on both sides: ${counted(skipped, "lasting key")}.`,
     keysDirection === "in" &&
       `Lasting keys are still written there. Pause their writers, then run: ${rollcall} link reverse ${name}`,
   ].filter((sentence) => sentence !== false);
 }
 
-/** No registry tells a link who reads from it. */
-export const readersUnknown = "Readers are unknown: check its connections or access log first.";
+/** When nothing remains. No registry tells a link who reads from it. */
+export const nothingRemains =
+  "No provider is left at the old registry, so it can be switched off. The link cannot see its readers, or keys outside its prefixes: check these first.";
 
 /** For a service in the namespace of links. Its counts are enough, so every member can judge. */
 export function problemsOfLink({

@@ -31,3 +31,26 @@ export function isCopy(metadata: readonly (readonly [string, string])[]): boolea
 export function regionNamespace(namespace: string, region: string): string {
   return `${namespace}@${region}`;
 }
+
+/**
+ * In etcd, the lease marks a copy. Its id has 32 bits that all links share ("rclk"), 28 for one link, and 4 that spread
+ * the keys, because the keys of one lease are limited in size.
+ */
+const linkLeases = 0x72_63_6c_6bn;
+export const leasesOfLink = 16;
+
+/** `mark`: `NAME@CLUSTER`. */
+export function firstLeaseOf(mark: string): bigint {
+  // FNV-1a.
+  let hash = 0x81_1c_9d_c5;
+  for (let i = 0; i < mark.length; i += 1) hash = Math.imul(hash ^ mark.charCodeAt(i), 0x01_00_01_93);
+  return (linkLeases << 32n) | (BigInt(hash >>> 4) << 4n);
+}
+
+export function isLinkLease(lease: bigint): boolean {
+  return lease >> 32n === linkLeases;
+}
+
+export function isLeaseOfLink(lease: bigint, mark: string): boolean {
+  return lease >> 4n === firstLeaseOf(mark) >> 4n;
+}

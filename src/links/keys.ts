@@ -106,7 +106,7 @@ export function sharedRules(): Rules<Key> {
     owns: () => false,
     placeOf: () => null,
     onTaken: ({ id, value }, present) => {
-      if (!dubboMapping.test(id)) return null;
+      if (!dubboMapping.test(id) || !isShared(present.value)) return null;
       const known = applicationsIn(present.value);
       const missing = applicationsIn(value).filter((application) => !known.includes(application));
       if (missing.length === 0) return null;

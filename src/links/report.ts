@@ -53,6 +53,7 @@ export function reportOf(
         providers: left.services.reduce((sum, [, providers]) => sum + providers, 0),
         services: sample(left.services, ([name, providers]) => [cut(name), providers] as const),
         leased: sample(left.leased, cut),
+        uncopied: sample(left.uncopied, cut),
         keysDirection: flows.some(({ name }) => name.startsWith("keys ")) ? keysDirection : null,
       },
     };
@@ -61,22 +62,25 @@ export function reportOf(
 }
 
 /** Filters do not count here: whatever is left there is lost when the registry is switched off. */
-function leftIn({ old: { instances, keys } }: Wiring) {
+function leftIn({ old: { instances, keys }, homeKeys }: Wiring) {
   if (instances === null && keys === null) return null;
   const providers = new Map<string, number>();
   const count = (service: string): void => void providers.set(service, (providers.get(service) ?? 0) + 1);
   const leased: string[] = [];
+  const uncopied: string[] = [];
   for (const { owner, value } of instances?.listing.entries?.values() ?? [])
     if (owner === "original") count(value.service);
   for (const { owner, value } of keys?.listing.entries?.values() ?? []) {
     if (owner !== "original") continue;
     if (value.provider !== null) count(value.provider.service);
     else if (value.isLeased) leased.push(value.name);
+    else if (value.isBareNode !== true && homeKeys?.listing.entries?.has(value.name) === false)
+      uncopied.push(value.name);
   }
   const services: (readonly [string, number])[] = [...providers].sort(([left], [right]) =>
     compareText(left, right),
   );
-  return { services, leased: leased.sort(compareText) };
+  return { services, leased: leased.sort(compareText), uncopied: uncopied.sort(compareText) };
 }
 
 function cut(text: string): string {

@@ -47,6 +47,7 @@ export class Wiring {
     instances: null,
     keys: null,
   };
+  homeKeys: Followed<Key> | null = null;
   readonly #context: LinkContext;
   readonly #record: LinkRecord;
   readonly #remote: Remote;
@@ -145,6 +146,7 @@ export class Wiring {
       this.#follow<Key, Target<Key>>(open(this.#remote, false)),
     ];
     this.old.keys = old;
+    this.homeKeys = home;
     const ledger = new Ledger(registry, name);
     const prefixes = providerPrefixes(kind, settings);
     const hasDubboKeys = kind === "zookeeper" || kind === "nacos";
@@ -218,8 +220,8 @@ export class Wiring {
     const { address, tls, secret } = this.#remote;
     const registry = new Registry({
       servers: httpUrls(address),
-      // Never this cluster's token, which the client would take from the environment. A cluster without tokens ignores it.
-      token: async () => (await secret()) ?? "none",
+      // Never this cluster's token, which the client would take from the environment.
+      token: async () => (await secret()) ?? undefined,
       tls,
       clientName: `link ${name}`,
       deregisterOnExit: false,

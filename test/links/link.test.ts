@@ -1,7 +1,10 @@
 /** A whole link in one process: filters, refusals, credentials, regions. `move.ts` has the story of a move. */
 
 import { hash } from "node:crypto";
-import { expect, test } from "vitest";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
 import { problemsOfService } from "../../src/diagnosis/service.ts";
 import { parseAddress } from "../../src/links/address.ts";
 import { dryRun } from "../../src/links/operations.ts";
@@ -206,3 +209,23 @@ test("a link is diagnosed from the counts of its service, and its election is no
     [],
   ]);
 });
+
+test.for([
+  ["services", {}, "not even itself"],
+  ["nodes", { consul: [], web: [] }, "lists the service web without instances"],
+] as const)(
+  "a Consul that hides its %s from the token is a failure, not an empty registry",
+  async ([, services, reason]) => {
+    const consul = createServer(({ url = "" }, response) => {
+      if (url.includes("index=")) return;
+      response
+        .setHeader("X-Consul-Index", "1")
+        .end(JSON.stringify(url.includes("catalog/services") ? services : []));
+    });
+    await once(consul.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => consul.close().closeAllConnections());
+    const context = linkContext((await serve()).url, "old");
+    startLink(context, { url: `consul://127.0.0.1:${(consul.address() as AddressInfo).port}` });
+    await expect.poll(async () => (await statusOf(context))?.report?.failures[0]?.reason).toContain(reason);
+  },
+);

@@ -123,6 +123,13 @@ export async function move(
   await first.printed("in sync");
   const last = isLinkKilled ? home.link(options) : first;
   await bothList(1, 2, 3);
+  const { instances } = (await (
+    await fetch(`${home.url}/v1/services/web${name === "etcd" ? ".rpc" : ""}/instances`)
+  ).json()) as ServiceList;
+  const origins = Object.fromEntries(
+    instances.map(({ port, metadata }) => [port, metadata["rollcall-origin"]]),
+  );
+  expect(origins).toEqual({ 1: "old", 2: undefined, 3: "old" });
   const [stopAtHome, stopAtOld] = [home, old].map(({ at }) => consumer(() => protocol.consume(at), [1, 2]));
 
   // A provider moves over, and back.
@@ -173,6 +180,8 @@ export async function move(
     await last.printed("reversed");
     await keys.write(home.at, "changed", "three");
     await expect.poll(() => keys.read(old.at, "changed")).toBe("three");
+    await keys.write(old.at, "late", "from a writer that has not moved");
+    await open().toContain("Only there: 1 lasting key");
   }
   expect(await stopAtOld!()).toEqual([]);
 

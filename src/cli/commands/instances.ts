@@ -10,6 +10,7 @@ import { writeSplit } from "../../lib/traffic-split.ts";
 import { addressOf, instancesOf, mustKnowService, type ServiceList } from "../registry.ts";
 import type { Target } from "../selection.ts";
 import { show, watchOption, type WatchOptions } from "../show.ts";
+import { linkMarks } from "../../lib/link-marks.ts";
 import { rollcall } from "../../lib/own-command.ts";
 
 interface Options extends WatchOptions {
@@ -66,7 +67,13 @@ const columns: readonly Column<Instance>[] = [
   { title: "VERSION", of: ({ version }) => version },
   { title: "ZONE", of: ({ zone }) => zone },
   { title: "TAGS", of: ({ tags }) => tags.join(",") },
-  { title: "REMARK", of: remarkOn },
+  {
+    title: "REMARK",
+    of: (instance) => {
+      const link = instance.metadata[linkMarks.origin];
+      return [remarkOn(instance), link && `copied by the link ${link}`].filter(Boolean).join("; ");
+    },
+  },
   {
     title: "METADATA",
     of: ({ metadata }) =>

@@ -2,7 +2,7 @@
 
 import {
   linkOf,
-  readersUnknown,
+  nothingRemains,
   remainsOf,
   troublesOf,
   type Link,
@@ -70,9 +70,7 @@ function LinkSection({ name }: { readonly name: string }) {
           <p>{sentence}</p>
         </div>
       ))}
-      {open.length === 0 && report?.left && (
-        <p>No provider is left at the old registry, so it can be switched off. {readersUnknown}</p>
-      )}
+      {open.length === 0 && report?.left && <p>{nothingRemains}</p>}
       {report && <Details report={report} />}
     </section>
   );
@@ -83,6 +81,7 @@ function Details({ report: { flows, notes, left } }: { readonly report: NonNulla
     <>
       {left && <Table titles={["Service", "Providers left"]} sample={left.services} cells={(row) => row} />}
       {left && <Table titles={["Held by a client"]} sample={left.leased} cells={(key) => [key]} />}
+      {left && <Table titles={["Only at the old registry"]} sample={left.uncopied} cells={(key) => [key]} />}
       <Table titles={["Not copied as it is", "Why"]} sample={notes} cells={({ id, why }) => [id, why]} />
       <Table
         titles={["Flow", "Copies", "Pending", "Held", "Skipped"]}

@@ -8,6 +8,7 @@ import type {
   TransactionParts,
 } from "../../keyspace/model.ts";
 import type { MachineView } from "../../machine/view.ts";
+import { linkOfLease, withOrigin } from "../keys/copied-keys.ts";
 import { describedInstance } from "../keys/described-instance.ts";
 import { stillDrained } from "../keys/drained-providers.ts";
 import { etcdError } from "./errors.ts";
@@ -164,7 +165,7 @@ function operationOf(registry: MachineView, { range, put, deleteRange, txn }: Re
       value: put.ignoreValue ? undefined : put.value,
       lease: put.ignoreLease ? undefined : leaseNameOf(put.lease),
       withBefore: put.prevKv,
-      instance: stillDrained(registry, name, described),
+      instance: withOrigin(stillDrained(registry, name, described), () => linkOfLease(registry, put.lease)),
     };
   }
   if (deleteRange !== null)

@@ -5,6 +5,7 @@ import type { MachineView } from "../../machine/view.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { linkSessionsPath } from "../../lib/link-marks.ts";
 import { writerLimitsOf } from "../../serving/lease-owners.ts";
+import { withOrigin } from "../keys/copied-keys.ts";
 import { describedInstance } from "../keys/described-instance.ts";
 import { stillDrained } from "../keys/drained-providers.ts";
 import {
@@ -179,7 +180,8 @@ function readCreate(operation: number, request: JuteReader, by: Client): Write {
   const name = nodeName(path);
   const value = data ?? noData;
   // Only a node that ends with its session announces an instance.
-  const instance = lease === "" ? undefined : describedInstance(path.slice(1), value);
+  const described = lease === "" ? undefined : describedInstance(path.slice(1), value);
+  const instance = withOrigin(described, () => linkOfSession(by, lease));
   // Other teams may need the same parent, so it must stay, and be open.
   const isSharedParent = !isSequential && lease === "" && isOpen(accessList) && leadsToGrant(by.caller, path);
   if (!isSharedParent) mustWrite(by.caller, isSequential ? `${path}0` : path, instance);
@@ -211,14 +213,23 @@ function readCreate(operation: number, request: JuteReader, by: Client): Write {
  * A link may hold a copy of the node that the provider has in its old ZooKeeper. When the provider moves here, its own
  * node replaces the copy. After `NodeExists` it would rely on a node that the link is about to delete.
  */
-function replaceCopy(path: string, { registry, session }: Client): readonly Step[] {
+function replaceCopy(path: string, by: Client): readonly Step[] {
   const name = nodeName(path);
-  const lease = registry.key(name)?.lease ?? "";
-  if (lease === "" || lease === session.name) return [];
-  if (registry.keys(childrenOf(linkSessionsPath))?.keys.some((key) => key.lease === lease) !== true)
-    return [];
+  const lease = by.registry.key(name)?.lease ?? "";
+  if (lease === "" || lease === by.session.name || linkOfSession(by, lease) === null) return [];
   const compare = [{ name, target: "lease", is: "=", value: lease }] as const;
   return [{ step: { kind: "branch", compare, success: removalOf(path), failure: [] } }];
+}
+
+/** The name of the link whose session this is. Its node is called `NAME@CLUSTER-SESSION`. */
+function linkOfSession({ registry }: Client, lease: string): string | null {
+  const node = registry.keys(childrenOf(linkSessionsPath))?.keys.find((key) => key.lease === lease);
+  return node === undefined
+    ? null
+    : pathOf(node.name)
+        .slice(linkSessionsPath.length + 1)
+        .split("@", 1)[0]!
+        .slice(0, 32);
 }
 
 function putAccessList(path: string, list: readonly Entry[]): Put {
@@ -257,7 +268,9 @@ function readSetData(request: JuteReader, by: Client): Write {
   const isPersistent = by.registry.key(nodeName(path))?.lease === "";
   const described = isPersistent ? undefined : describedInstance(path.slice(1), data ?? noData);
   mustWrite(by.caller, path, described);
-  const instance = stillDrained(by.registry, nodeName(path), described);
+  const instance = withOrigin(stillDrained(by.registry, nodeName(path), described), () =>
+    linkOfSession(by, by.session.name),
+  );
   return {
     operation: operations.setData,
     permit,

@@ -42,6 +42,8 @@ const health = z.array(
   }),
 );
 
+type Health = z.output<typeof health>;
+
 /** Consul's limits for `Meta`, less the two marks. */
 const metaPairsMax = 62;
 const metaValueBytesMax = 512;
@@ -74,17 +76,16 @@ export class ConsulSide implements Target<LinkedInstance> {
     let isListed = false;
 
     const reread = async (services: readonly string[], over: AbortSignal): Promise<void> => {
-      const lists = await inTurns(services, (service) => this.#instancesOf(service, over));
+      const lists = await this.#instancesOf(services, over);
       const ids = new Set(lists.flat().map(({ id }) => id));
       const lost = services.flatMap((service) => known.get(service) ?? []).filter(({ id }) => !ids.has(id));
       for (const [i, service] of services.entries()) known.set(service, lists[i]!);
       if (!isListed) return;
-      // A token that has lost its rights sees empty lists. Several services seldom empty at once for another reason.
+      // A token may have lost its rights for some services. Several seldom empty at once for another reason.
       const emptied = new Set(
         lost.map(({ value }) => value.service).filter((name) => known.get(name)?.length === 0),
       );
-      if (emptied.size > 1 || (emptied.size === 1 && !(await this.#seesAnything(over))))
-        follower.listed([...known.values()].flat());
+      if (emptied.size > 1) follower.listed([...known.values()].flat());
       else
         follower.changed(
           lists.flat(),
@@ -96,7 +97,7 @@ export class ConsulSide implements Target<LinkedInstance> {
     const watchCatalog = (over: AbortSignal): Promise<void> =>
       this.#api.watch("catalog/services", catalog, over, (services) => {
         if (services === null) return isListed ? follower.changed([], []) : undefined;
-        names = Object.keys(services).filter((name) => name !== "consul");
+        names = namesIn(services);
         catalogBell.ring();
       });
     const readCatalog = async (over: AbortSignal): Promise<void> => {
@@ -150,14 +151,35 @@ export class ConsulSide implements Target<LinkedInstance> {
     await untilFirstEnds(signal, [watchCatalog, readCatalog, watchChecks, readChanged]);
   }
 
-  async #seesAnything(signal: AbortSignal): Promise<boolean> {
-    const { body } = await this.#api.http.read({ path: this.#api.path("catalog/services"), signal }, catalog);
-    return Object.keys(body).length > 0;
+  /** A token that may not read nodes gets an empty list for every service, and no error. */
+  async #instancesOf(
+    services: readonly string[],
+    signal: AbortSignal,
+  ): Promise<(readonly InstanceEntry[])[]> {
+    const read = async (service: string): Promise<Health> => {
+      const path = this.#api.path(`health/service/${encodeURIComponent(service)}`);
+      return (await this.#api.http.read({ path, signal }, health)).body;
+    };
+    let inCatalog: Promise<readonly string[]> | undefined;
+    const readCatalog = async () =>
+      namesIn(
+        (await this.#api.http.read({ path: this.#api.path("catalog/services"), signal }, catalog)).body,
+      );
+    return inTurns(services, async (service) => {
+      let found = await read(service);
+      // The service may be new, or gone, since the other response.
+      if (found.length === 0 && (await (inCatalog ??= readCatalog())).includes(service)) {
+        found = await read(service);
+        if (found.length === 0 && (await readCatalog()).includes(service))
+          throw new Error(
+            `Consul lists the service ${service} without instances. The token may lack the right to read nodes`,
+          );
+      }
+      return this.#entriesOf(service, found);
+    });
   }
 
-  async #instancesOf(service: string, signal: AbortSignal): Promise<readonly InstanceEntry[]> {
-    const path = this.#api.path(`health/service/${encodeURIComponent(service)}`);
-    const { body } = await this.#api.http.read({ path, signal }, health);
+  #entriesOf(service: string, body: Health): readonly InstanceEntry[] {
     // Consul ignores the case of the name. A kind is a proxy or gateway of the mesh.
     const own = body.filter(({ Service }) => Service.Service === service && !Service.Kind);
     return own.map(({ Node, Service, Checks }) => {
@@ -240,6 +262,17 @@ export class ConsulSide implements Target<LinkedInstance> {
     const body = { Node: this.#node, ...service };
     return this.#api.http.write({ method: "PUT", path: this.#api.path("catalog/deregister"), body, signal });
   }
+}
+
+/** Consul always lists its own servers, except to a token without rights. */
+function namesIn(services: z.output<typeof catalog>): readonly string[] {
+  const names = Object.keys(services);
+  if (names.length === 0)
+    throw new Error(
+      "Consul lists no service, not even itself. The token may lack the right to read services",
+    );
+  // No URL can name a service called ".." or "a//b".
+  return names.filter((name) => name !== "consul" && !/(?:^|\/)\.{0,2}(?:\/|$)/.test(name));
 }
 
 function nodeIn(entryId: string): string {

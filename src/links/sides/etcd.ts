@@ -5,6 +5,7 @@ import { hash } from "node:crypto";
 import { z } from "zod";
 import { clock, sleep } from "../../client/clock.ts";
 import type { Reply } from "../../client/transport.ts";
+import { firstLeaseOf, isLeaseOfLink, isLinkLease, leasesOfLink } from "../../lib/link-marks.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import { bodyOf, inTurns, refusalOf, RemoteHttp, unexpected, type Remote, type Request } from "../remote.ts";
 import { copyTtlMs, type Follower, type Owner, type Put, type Refusal, type Target } from "../side.ts";
@@ -34,12 +35,6 @@ const watchLine = z.object({
   error: z.object({ message: z.string().default("") }).optional(),
 });
 
-/**
- * The lease marks a copy. Its id has 32 bits that all links share ("rclk"), 28 for one link, and 4 that spread the keys,
- * because the keys of one lease are limited in size.
- */
-const linkLeases = 0x72_63_6c_6bn;
-const leasesOfLink = 16;
 const pageSize = 5_000;
 /** A watch says nothing while nothing changes, so a read shows this often that the cluster is there. */
 const probeMs = 2_000;
@@ -51,7 +46,7 @@ export class EtcdSide implements Target<Key> {
   readonly #remote: Remote;
   readonly #http: RemoteHttp;
   readonly #prefixes: readonly string[];
-  readonly #firstLease: bigint;
+  readonly #mark: string;
   #token: string | null = null;
 
   constructor(
@@ -63,7 +58,7 @@ export class EtcdSide implements Target<Key> {
     this.#remote = remote;
     this.#http = new RemoteHttp(remote);
     this.#prefixes = prefixes;
-    this.#firstLease = (linkLeases << 32n) | BigInt(`0x${hash("sha256", mark).slice(0, 7)}0`);
+    this.#mark = mark;
   }
 
   async follow(follower: Follower<Key>, signal: AbortSignal): Promise<void> {
@@ -146,8 +141,8 @@ export class EtcdSide implements Target<Key> {
   }
 
   #ownerOf(lease: bigint): Owner {
-    if (lease >> 32n !== linkLeases) return "original";
-    return lease >> 4n === this.#firstLease >> 4n ? "this link" : "another link";
+    if (!isLinkLease(lease)) return "original";
+    return isLeaseOfLink(lease, this.#mark) ? "this link" : "another link";
   }
 
   async put(puts: readonly Put<Key>[], signal: AbortSignal): Promise<readonly Refusal[]> {
@@ -192,7 +187,7 @@ export class EtcdSide implements Target<Key> {
 
   #leaseOf({ name, provider }: Key): string {
     if (provider === null) return "0";
-    return String(this.#firstLease + BigInt(hash("sha256", name, "buffer")[0]! % leasesOfLink));
+    return String(firstLeaseOf(this.#mark) + BigInt(hash("sha256", name, "buffer")[0]! % leasesOfLink));
   }
 
   async #ifUnchanged(

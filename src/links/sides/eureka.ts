@@ -72,6 +72,8 @@ export class EurekaSide implements Target<LinkedInstance> {
   readonly #root: string;
   readonly #mark: string;
   readonly #pollMs: number;
+  /** What has been confirmed. It outlasts one `follow`, because the first list of the next may be older. */
+  #known: Map<string, InstanceEntry> | undefined;
   #rivals: readonly string[] = [];
   /** Written since the last poll began. */
   readonly #written = new Set<string>();
@@ -93,8 +95,9 @@ export class EurekaSide implements Target<LinkedInstance> {
    * where to look: every difference is confirmed before it counts.
    */
   async follow(follower: Follower<LinkedInstance>, signal: AbortSignal): Promise<void> {
-    const known = await this.#list(signal);
-    for (let listed = new Map(known), asked = 0; ; listed = await this.#list(signal)) {
+    for (let asked = 0; ;) {
+      const listed = await this.#list(signal);
+      const known = (this.#known ??= new Map(listed));
       const ids = new Set([...known.keys(), ...listed.keys()]);
       const differing = [...ids].filter((id) => known.get(id)?.version !== listed.get(id)?.version);
       const missing = differing.filter((id) => !listed.has(id) && known.get(id)?.owner === "original");
@@ -105,7 +108,9 @@ export class EurekaSide implements Target<LinkedInstance> {
         ...new Set([...missing, ...this.#written, ...others.slice(start, start + confirmedMax)]),
       ];
       this.#written.clear();
-      const found = await inTurns(unsure, (id) => this.#read(id, signal));
+      const found = await inTurns(unsure, async (id) =>
+        isAddressable(id) ? this.#read(id, signal) : listed.get(id),
+      );
       for (const [i, id] of unsure.entries()) {
         if (found[i]) known.set(id, found[i]);
         else known.delete(id);
@@ -159,8 +164,8 @@ export class EurekaSide implements Target<LinkedInstance> {
 
   fit(original: LinkedInstance): Copy<LinkedInstance> | Unfit {
     const { service, id, host, port, zone, version } = original;
-    // Servlet containers refuse these in a path, or end the name at them.
-    if (/[/\\;%]/.test(service + id)) return { unfit: "Eureka cannot address a name with / \\ ; or %" };
+    if (!isAddressable(joinNames(service, id)))
+      return { unfit: "Eureka cannot address a name with / \\ ; or %" };
     const scheme = original.scheme === "https" ? "https" : undefined;
     const pairs = Object.entries({
       ...givenMetadata(original),
@@ -259,4 +264,9 @@ export class EurekaSide implements Target<LinkedInstance> {
     const [service = "", id = ""] = entryId.split("/").map(decodeURIComponent);
     return `${this.#root}/${encodeURIComponent(service.toUpperCase())}/${encodeURIComponent(id)}`;
   }
+}
+
+/** Servlet containers refuse some characters in a path, or end the name at them. An entry's id has % for / too. */
+function isAddressable(entryId: string): boolean {
+  return !/[\\;%]/.test(entryId);
 }
