@@ -3,6 +3,7 @@
 import type { Endpoint, Route } from "../ports/endpoint.ts";
 import { getActivity, whoAmI } from "./routes/activity.ts";
 import { applyBatch } from "./routes/batch.ts";
+import { listClients, listConsumers } from "./routes/clients.ts";
 import {
   addMember,
   backup,
@@ -45,6 +46,7 @@ export const endpoints: readonly Endpoint[] = [
   deleteOverride,
   discover,
   explain,
+  listConsumers,
   getLeases,
   listHistory,
   listRecentEvents,
@@ -58,6 +60,7 @@ export const endpoints: readonly Endpoint[] = [
   getHash,
   getActivity,
   getUsage,
+  listClients,
   whoAmI,
   addToken,
   listTokens,

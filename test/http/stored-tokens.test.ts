@@ -10,6 +10,7 @@ import { rollcall, type Ended } from "../cli/commands.ts";
 import { servedMember } from "../cli/served-member.ts";
 import { anArrival } from "../support/local-core.ts";
 import { serve, type Reply, type Served } from "./harness.ts";
+import { failureLimits } from "../../src/serving/tokens.ts";
 
 const dayMs = 86_400_000;
 
@@ -137,6 +138,8 @@ test("a member that has not caught up since its start does not call a token unkn
   const { as, member } = await secured();
   member.stale = unknownStaleMs;
   expect((await as("stored-meanwhile", "GET", "/v1/services")).status).toBe(503);
+  for (let i = 0; i < failureLimits.failuresMax; i += 1) await as(`guess-${i}`, "GET", "/v1/services");
+  expect((await as("another", "GET", "/v1/services")).status, "guessing is still limited").toBe(429);
 });
 
 test("a team sees its own quotas, and refusals are logged once for each client, without the secret", async () => {

@@ -9,6 +9,7 @@ import type { App } from "../app.ts";
 import { Checks, checksInShort } from "../checks.tsx";
 import { counted, timeInWords } from "../../lib/in-words.ts";
 import { remarkOn } from "../../diagnosis/service.ts";
+import { Consumers } from "../consumers.tsx";
 import { ageOf, EventRow, wordOf } from "../events.tsx";
 import { Leases } from "../leases.ts";
 import type { HistoryEvent } from "../history-parts.ts";
@@ -102,6 +103,7 @@ export function ServicePage({ app }: { readonly app: App }) {
         />
       </section>
       {service !== undefined && <TrafficSplit app={app} service={service} />}
+      <Consumers path={path} />
       <History events={events} />
       {chosen !== null && (
         <ActionDialog

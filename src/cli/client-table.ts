@@ -1,0 +1,35 @@
+/** What `clients` and `consumers` have in common. */
+
+import { Option, type Command } from "commander";
+import { queryString } from "../client/paths.ts";
+import { gapsIn, lastSeenInWords, type ClientList, type ClusterClient } from "../diagnosis/clients.ts";
+import { wholeNumber } from "./arguments.ts";
+import { contextOf } from "./context.ts";
+import { note, type Column } from "./output.ts";
+
+export function limitOption(): Option {
+  return new Option("--limit <count>", "the most clients to list").argParser(wholeNumber).default(1_000);
+}
+
+/** `more`: further columns. */
+export async function printClients(
+  command: Command,
+  path: string,
+  more: readonly Column<ClusterClient>[],
+): Promise<void> {
+  const { api, printTable } = contextOf(command);
+  const { limit } = command.opts<{ limit: number }>();
+  const list = await api.get<ClientList>(path + queryString({ limit }));
+  printTable({
+    rows: list.clients,
+    columns: [
+      { title: "ADDRESS", of: ({ address }) => address, isName: true },
+      { title: "PROTOCOL", of: ({ protocol }) => protocol },
+      { title: "TOKEN", of: ({ token }) => token ?? undefined },
+      { title: "LAST SEEN", of: (client) => lastSeenInWords(client, Date.now()) },
+      ...more,
+    ],
+    json: list,
+  });
+  for (const gap of gapsIn(list)) note(gap);
+}

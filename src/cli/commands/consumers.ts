@@ -1,0 +1,19 @@
+import type { Command } from "commander";
+import { servicePath } from "../../client/paths.ts";
+import { limitOption, printClients } from "../client-table.ts";
+import { contextOf } from "../context.ts";
+
+export function define(command: Command): void {
+  command
+    .argument("<service>")
+    .addOption(limitOption())
+    .addHelpText("after", help)
+    .action((service: string) => {
+      const path = `${servicePath(contextOf(command).namespace, service)}/consumers`;
+      return printClients(command, path, [{ title: "READS", of: ({ reads }) => reads }]);
+    });
+}
+
+const help = `
+Lists the clients that discover the service, through any member and protocol. READS is "list" for a client that only
+fetches many services at once, such as a Eureka client or Prometheus. A member forgets its clients when it restarts.`;

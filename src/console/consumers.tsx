@@ -1,0 +1,56 @@
+/** Who discovers a service. */
+
+import { useEffect, useState } from "preact/hooks";
+import { gapsIn, lastSeenInWords, type ClientList } from "../diagnosis/clients.ts";
+import { useAnswer } from "./use-answer.ts";
+
+/** Reads change no revision, and each request goes to every member. */
+const askEveryMs = 10_000;
+const shownMax = 50;
+
+/** `path`: that of the service. */
+export function Consumers({ path }: { readonly path: string }) {
+  const [turn, setTurn] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => setTurn((before) => before + 1), askEveryMs);
+    return () => clearInterval(timer);
+  }, []);
+  const list = useAnswer<ClientList>(`${path}/consumers?limit=${shownMax}`, turn);
+  if (list === null) return null;
+  return (
+    <section class="consumers" aria-labelledby="consumers">
+      <h2 id="consumers">Consumers</h2>
+      {list.total === 0 ? (
+        <p class="quiet">No client has discovered this service since the members started.</p>
+      ) : (
+        <table>
+          <thead>
+            <tr>
+              <th>Address</th>
+              <th>Protocol</th>
+              <th>Token</th>
+              <th>Reads</th>
+              <th>Last read</th>
+            </tr>
+          </thead>
+          <tbody>
+            {list.clients.map((client) => (
+              <tr key={`${client.protocol} ${client.address} ${client.token}`}>
+                <td>{client.address}</td>
+                <td>{client.protocol}</td>
+                <td>{client.token}</td>
+                <td>{client.reads === "list" ? "many services" : "this service"}</td>
+                <td>{lastSeenInWords(client, Date.now())}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      {gapsIn(list).map((gap) => (
+        <p key={gap} class="quiet">
+          {gap}
+        </p>
+      ))}
+    </section>
+  );
+}
