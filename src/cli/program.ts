@@ -37,6 +37,8 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: () => import("./commands/explain.ts"),
     },
     usage: { summary: "shows who stores how much", load: () => import("./commands/usage.ts") },
+    clients: { summary: "lists who uses the cluster", load: () => import("./commands/clients.ts") },
+    consumers: { summary: "lists who discovers a service", load: () => import("./commands/consumers.ts") },
     history: {
       summary: "lists what happened to the instances of a service",
       load: () => import("./commands/history.ts"),

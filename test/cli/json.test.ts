@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { z } from "zod";
 import { commandNames } from "../../src/cli/program.ts";
+import { clientList } from "../../src/http/routes/clients.ts";
 import { usage } from "../../src/http/routes/usage.ts";
 import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
 import * as answers from "../../src/http/schema/answer-schemas.ts";
@@ -85,6 +86,8 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
   status: [[[], answers.cluster.extend({ problems: z.array(problem) })]],
   doctor: [[[], z.strictObject({ members: z.int(), services: z.int(), problems: z.array(problem) })]],
   explain: [[["web"], answers.explanation]],
+  clients: [[[], clientList]],
+  consumers: [[["web"], clientList]],
   history: [[["web"], answers.history]],
   services: [[[], answers.services.shape.services]],
   instances: [

@@ -58,6 +58,7 @@ export type Guarantee =
   | "drainSurvives"
   | "requestMetrics"
   | "subscriptionMetrics"
+  | "consumers"
   | "teams";
 
 /** Every function rejects if the member refuses. Whatever it opens, it closes in `onTestFinished`. */

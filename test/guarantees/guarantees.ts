@@ -321,6 +321,23 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
     },
   },
 
+  consumers: {
+    sentence: "a client that discovers a service is among its consumers, and among no other namespace's",
+    needs: ["list"],
+    check: async (driver, protocol) => {
+      const { leader } = await aWorld([protocol], [aToken("shop")]);
+      commit(leader.member, 1);
+      await driver.list(leader.at(protocol, "shop"), "web");
+      const token = driver.exceptions.teams === undefined ? "shop" : null;
+      const consumersIn = async (namespace: string): Promise<unknown> =>
+        (await leader.ask("GET", `/v1/namespaces/${namespace}/services/web/consumers`)).json();
+      expect(await consumersIn("default")).toMatchObject({
+        clients: [{ protocol, token, address: "127.0.0.1" }],
+      });
+      expect(await consumersIn("staging")).toMatchObject({ clients: [] });
+    },
+  },
+
   teams: {
     sentence:
       "team A does its own work and discovers B's services, and can neither change them nor read B's keys",

@@ -7,6 +7,7 @@ import { nameRule, serviceNameRule } from "../../src/lib/names.ts";
 import { eventLimits } from "../../src/machine/events.ts";
 import { bodyLimits } from "../../src/ports/body.ts";
 import { registryLimits as registry } from "../../src/registry/limits.ts";
+import { clientLimits } from "../../src/serving/clients.ts";
 import { timeouts } from "../../src/serving/timeouts.ts";
 import { administrationLimits as administration } from "../../src/administration/commands.ts";
 
@@ -56,6 +57,8 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Stored tokens": count(administration.tokens),
     "Grants of a stored token": count(administration.grantsPerToken),
     Quotas: count(administration.quotas),
+    "Record of clients, on each member": size(clientLimits.bytes),
+    "Services recorded by name for one client": count(clientLimits.servicesPerClient),
   },
   "Requests to the HTTP API": {
     Body: size(bodyLimits.bytesMax),

@@ -2,7 +2,7 @@
 
 import { isWithin } from "../../keyspace/keys-before.ts";
 import type { MachineView } from "../../machine/view.ts";
-import { changesForConsumers } from "../keys/consumer-keys.ts";
+import { changesForConsumers, recordConsumer } from "../keys/consumer-keys.ts";
 import { hasPermission, permissions, shownAccessList, writeAccessList } from "./access-lists.ts";
 import type { Client } from "./client.ts";
 import { ZooKeeperError } from "./errors.ts";
@@ -12,6 +12,7 @@ import { operations } from "./operations.ts";
 import {
   allNodes,
   childNames,
+  childrenOf,
   dataOf,
   descendantCount,
   ephemeralsOf,
@@ -87,6 +88,11 @@ function readNode(reader: Reader, operation: number, request: JuteReader, writer
       break;
     case operations.getChildren:
     case operations.getChildren2:
+      recordConsumer(
+        caller,
+        rpcxRange(path) ?? childrenOf(path),
+        registry.keys(childrenOf(path), { limit: 1 })?.keys[0],
+      );
       writer.list(
         childNames(registry, path, (child) => seesNode(caller, child)),
         (name) => writer.text(name),

@@ -110,6 +110,15 @@ const cluster = {
   checks: [{ name: "leader", ok: true, detail: "" }],
 };
 
+const client = {
+  protocol: "consul",
+  address: "10.0.0.9",
+  token: "shop",
+  members: ["n2"],
+  lastSeenAt: "2026-12-23T16:24:28.043Z",
+  subscribed: true,
+};
+
 export const examples: Readonly<Record<string, Example>> = {
   registerInstance: {
     body: { ...declared, session: "4f8a" },
@@ -239,6 +248,8 @@ export const examples: Readonly<Record<string, Example>> = {
       ],
     },
   },
+  listClients: { answer: { clients: [client], total: 1, silentMembers: [] } },
+  listConsumers: { answer: { clients: [{ ...client, reads: "service" }], total: 1, silentMembers: [] } },
   getUsage: {
     answer: {
       instanceBytes: 2_400,
