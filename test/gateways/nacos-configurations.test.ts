@@ -324,6 +324,24 @@ test("an import in Nacos' older format takes the type from the name, and follows
   expect(await read("group=G&dataId=b")).toBe("2");
 });
 
+test("the metadata of Nacos' own export is read, with folded lines and an indented list", async () => {
+  const { ask, upload } = await serveConfigurations();
+  const items =
+    "- appName: ''\r\n  dataId: app\r\n  desc: one\r\n    - two\r\n  group: G\r\n  type: yaml\r\n- {dataId: gone, group: G}\r\n";
+  for (const indent of ["", "  "]) {
+    const zip = zipOf({
+      "G/app": "1",
+      ".metadata.yml": `metadata:\r\n${items.replaceAll(/^(?=.)/gm, indent)}`,
+    });
+    const { data } = (await upload(zip, "policy=OVERWRITE")).json;
+    expect(data).toMatchObject({ succCount: 1, unrecognizedData: [{ itemName: "G/gone" }] });
+    expect((await ask("GET", `cs/configs?${app}&show=all`)).json).toMatchObject({
+      desc: "one - two",
+      type: "yaml",
+    });
+  }
+});
+
 test("a ZIP that is too large, understates its size, or is not UTF-8 is refused whole", async () => {
   const { member, upload } = await serveConfigurations();
   const large = Buffer.from(zipOf({ "G/a": "1", "G/b": "x".repeat(2_000_000) }));

@@ -3,6 +3,7 @@
  * `.metadata.yml`. Nacos' older format has only application names, in `.meta.yml`.
  */
 
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { parse, stringify } from "yaml";
 import { z } from "zod";
 import type { ConfigurationName } from "../../keyspace/configuration-keys.ts";
@@ -10,8 +11,7 @@ import { RollcallError } from "../../lib/errors.ts";
 import type { Answer } from "../../ports/answer.ts";
 import { readName, readPublication } from "./configuration-fields.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { configurationResource, type Listed, type Publication } from "./configurations.ts";
-import { configurationIn } from "./stored-configuration.ts";
+import { configurationResource, decoded, type Listed, type Publication } from "./configurations.ts";
 import { unzipTexts, zipTexts } from "./zip.ts";
 
 const metadataFile = ".metadata.yml";
@@ -38,14 +38,13 @@ export function exportArchive(listed: readonly Listed[], format: "current" | "ol
   return zipTexts(filesOf(listed, format));
 }
 
-function* filesOf(
+async function* filesOf(
   listed: readonly Listed[],
   format: "current" | "old",
-): Generator<readonly [string, string]> {
+): AsyncGenerator<readonly [string, string]> {
   const items: string[] = [];
-  for (const { group, dataId, key } of listed) {
-    const found = configurationIn(key);
-    if (found === null) continue;
+  for await (const found of decoded(listed)) {
+    const { group, dataId } = found;
     yield [pathOf({ group, dataId }), found.content];
     const { type, appName, description: desc, tags: configTags, encryptedDataKey } = found;
     const fields = Object.entries({ appName, configTags, dataId, desc, encryptedDataKey, group, type });
@@ -79,15 +78,15 @@ export interface Archive {
 /** Validates everything before anything is imported. Throws `invalid_argument`, `too_large` or `forbidden`. */
 export async function readArchive(caller: Caller, zip: Uint8Array, namespace: string): Promise<Archive> {
   const files = await unzipTexts(zip);
-  const described = readMetadata(files.get(metadataFile));
+  const items = await readMetadata(files.get(metadataFile));
   const appNames = readOldMetadata(files.get(oldMetadataFile) ?? "");
   const configurations = [];
-  const unrecognized = [...(described?.keys() ?? [])].filter((path) => !files.has(path));
+  const unrecognized = [...(items?.keys() ?? [])].filter((path) => !files.has(path));
   for (const [path, content] of files) {
     if (path === metadataFile || path === oldMetadataFile) continue;
     const name = nameAt(path);
-    const item = described?.get(path);
-    if (name === null || (described !== null && item === undefined)) {
+    const item = items?.get(path);
+    if (name === null || (items !== null && item === undefined)) {
       unrecognized.push(path);
       continue;
     }
@@ -113,33 +112,48 @@ export async function readArchive(caller: Caller, zip: Uint8Array, namespace: st
 }
 
 const optional = z.string().optional();
-const metadata = z.object({
-  metadata: z.array(
-    z.object({
-      group: z.string(),
-      dataId: z.string(),
-      type: optional,
-      desc: optional,
-      appName: optional,
-      configTags: optional,
-      encryptedDataKey: optional,
-    }),
-  ),
+const described = z.object({
+  group: z.string(),
+  dataId: z.string(),
+  type: optional,
+  desc: optional,
+  appName: optional,
+  configTags: optional,
+  encryptedDataKey: optional,
 });
 
+/** YAML is slow to parse, so the list is parsed item by item, with other work in between. */
+const itemCharsMax = 16_384;
+
 /** By path. Null if the archive has no such file. */
-function readMetadata(text: string | undefined) {
+async function readMetadata(text: string | undefined) {
   if (text === undefined) return null;
+  const list = /^metadata:\s*?\n( *)-[^]*/m.exec(text);
+  if (list === null) throw invalidMetadata();
+  const items = new Map<string, z.output<typeof described>>();
+  for (const part of list[0].split(`\n${list[1]}-`).slice(1)) {
+    const item = part.length > itemCharsMax ? undefined : parseItem(`${list[1]}-${part}\n`);
+    if (item === undefined) throw invalidMetadata();
+    items.set(pathOf(item), item);
+    await nextTurn();
+  }
+  return items;
+}
+
+function parseItem(text: string): z.output<typeof described> | undefined {
   try {
     // With the failsafe schema every value is a string, so the data id 1.10 stays as it is.
-    const document: unknown = parse(text, { schema: "failsafe", uniqueKeys: false, logLevel: "error" });
-    return new Map(metadata.parse(document).metadata.map((item) => [pathOf(item), item]));
+    return z.tuple([described]).parse(parse(text, { schema: "failsafe", logLevel: "error" }))[0];
   } catch {
-    throw new RollcallError(
-      "invalid_argument",
-      `${metadataFile} must be YAML with a list "metadata" of items that have a group and a dataId.`,
-    );
+    return undefined;
   }
+}
+
+function invalidMetadata(): RollcallError {
+  return new RollcallError(
+    "invalid_argument",
+    `${metadataFile} must be as Nacos writes it: the line "metadata:", and a list of items that have a group and a dataId.`,
+  );
 }
 
 function readOldMetadata(text: string): ReadonlyMap<string, string | undefined> {

@@ -3,6 +3,7 @@
  * other protocols. A deleted configuration moves to another key, with its history.
  */
 
+import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   configurationKeyName,
   nacosKeyName,
@@ -19,6 +20,7 @@ import { isInForce } from "../../state/versions.ts";
 import { changeKeys, type Decision, type Writer } from "./change-keys.ts";
 import {
   configurationIn,
+  decodeConfiguration,
   encodeConfiguration,
   noDetails,
   type Configuration,
@@ -60,7 +62,7 @@ export function hasChanged(keyspace: KeyspaceView, name: ConfigurationName, md5:
   return (findConfiguration(keyspace, name)?.md5 ?? "") !== md5;
 }
 
-/** A configuration that has not been decoded yet: `configurationIn(key)` is the expensive part of a search. */
+/** A configuration that has not been decoded yet, which is the expensive part of a search. */
 export interface Listed extends ConfigurationName {
   readonly key: Key;
 }
@@ -74,6 +76,22 @@ export function listDeleted(keyspace: KeyspaceView, namespace: string): readonly
   return deletedKeys(keyspace, namespace)
     .map((key) => listed(namespace, key))
     .filter((name) => keyspace.key(configurationKeyName(name)) === null);
+}
+
+/** Other work gets its turn after this many bytes. */
+const bytesPerTurn = 256 * 1024;
+
+/** Leaves out keys whose values are not configurations. */
+export async function* decoded(listed: readonly Listed[]): AsyncGenerator<Listed & Configuration> {
+  let bytes = 0;
+  for (const one of listed) {
+    const configuration = decodeConfiguration(one.key);
+    if (configuration !== null) yield { ...one, ...configuration };
+    bytes += one.key.value.length;
+    if (bytes < bytesPerTurn) continue;
+    bytes = 0;
+    await nextTurn();
+  }
 }
 
 function deletedKeys(keyspace: KeyspaceView, namespace: string): readonly Key[] {

@@ -12,7 +12,6 @@ import { policies } from "../../serving/policy.ts";
 import { archiveBytesMax, exportArchive, readArchive, zipAnswer } from "./configuration-archive.ts";
 import { readPublication } from "./configuration-fields.ts";
 import * as configurations from "./configurations.ts";
-import { configurationIn } from "./stored-configuration.ts";
 
 const path = "/v1/configurations/{group}/{dataId}";
 const params = { group: serviceName, dataId: serviceName };
@@ -63,16 +62,15 @@ export const configurationEndpoints: readonly Endpoint[] = [
       "The configurations of a namespace whose group and data id have all words of the search. With `deleted`, those that can be restored.",
     query: { ...query, search, limit: integerParameter(1, 1_000).default(200), deleted: flag },
     answers: [{ status: 200, description: "The first ones.", schema: null }],
-    handle: ({ caller, query: { namespace = caller.namespace, search, limit, deleted: areDeleted } }) => {
+    handle: async ({
+      caller,
+      query: { namespace = caller.namespace, search, limit, deleted: areDeleted },
+    }) => {
       const list = areDeleted ? configurations.listDeleted : configurations.listConfigurations;
-      const found = matching(list(caller.registry, namespace), search)
-        .slice(0, limit)
-        .flatMap(({ group, dataId, key }) => {
-          const configuration = configurationIn(key);
-          if (configuration === null) return [];
-          const { type, by, modifiedAt, deleted } = configuration;
-          return [{ group, dataId, type, by, modifiedAt, deleted }];
-        });
+      const listed = matching(list(caller.registry, namespace), search).slice(0, limit);
+      const found = [];
+      for await (const { group, dataId, type, by, modifiedAt, deleted } of configurations.decoded(listed))
+        found.push({ group, dataId, type, by, modifiedAt, deleted });
       return json(200, { configurations: found });
     },
   }),

@@ -1,10 +1,13 @@
 /** Searches configurations, and imports and exports them, as Nacos' console and scripts do. */
 
+import { configurationKeyName } from "../../keyspace/configuration-keys.ts";
+import type { Key } from "../../keyspace/model.ts";
 import { json, text, type Answer } from "../../ports/answer.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { exportArchive, readArchive, zipAnswer } from "./configuration-archive.ts";
 import {
   always,
+  decoded,
   findConfiguration,
   ifAbsent,
   listConfigurations,
@@ -15,8 +18,7 @@ import { consoleSuccess, success, type HttpCall } from "./http-call.ts";
 import { nameIn, tenantIn } from "./http-configurations.ts";
 import { namespaceOf, readNamespace, tenantOf } from "./names.ts";
 import { invalidParameter, pageOf } from "./parameters.ts";
-import { configurationIn, type Configuration } from "./stored-configuration.ts";
-import { configurationKeyName } from "../../keyspace/configuration-keys.ts";
+import type { Configuration } from "./stored-configuration.ts";
 
 /** `*` stands for any text. An empty pattern matches everything. */
 function matches(pattern: string, value: string): boolean {
@@ -42,37 +44,32 @@ function idOf({ key }: Pick<Listed, "key">): string {
   return String(key.createRevision);
 }
 
-function select(call: HttpCall, isBlur: boolean): readonly Listed[] {
+async function select(call: HttpCall, isBlur: boolean): Promise<readonly Listed[]> {
   const { parameters, caller } = call;
   const fits = isBlur ? matches : (wanted: string, value: string) => wanted === "" || wanted === value;
   const [dataId, group] = [parameters.text("dataId"), parameters.text("group", "groupName")];
   const [appName, content] = [parameters.text("appName"), parameters.text("config_detail")];
-  const [ids, tags, types] = ["ids", "config_tags", "types"].map(
-    (name) => new Set(listIn(parameters.text(name))),
-  ) as [Set<string>, Set<string>, Set<string>];
+  const setOf = (name: string): ReadonlySet<string> => new Set(listIn(parameters.text(name)));
+  const [ids, tags, types] = [setOf("ids"), setOf("config_tags"), setOf("types")];
   const named = listConfigurations(caller.registry, namespaceOf(call.caller, tenantIn(call))).filter((one) =>
     ids.size > 0 ? ids.has(idOf(one)) : fits(dataId, one.dataId) && fits(group, one.group),
   );
   if (named.length === 0) caller.confirmAbsence();
   if (appName === "" && content === "" && tags.size === 0 && types.size === 0) return named;
-  return named.filter(({ key }) => {
-    const found = configurationIn(key);
-    return (
-      found !== null &&
+  const selected = new Set<Key>();
+  for await (const found of decoded(named))
+    if (
       (appName === "" || appName === found.appName) &&
       (types.size === 0 || types.has(found.type)) &&
       (tags.size === 0 || listIn(found.tags).some((tag) => tags.has(tag))) &&
       matches(content, found.content)
-    );
-  });
+    )
+      selected.add(found.key);
+  return named.filter(({ key }) => selected.has(key));
 }
 
-function itemOf(
-  call: HttpCall,
-  listed: Listed,
-  { content, md5, encryptedDataKey, appName, type }: Configuration,
-) {
-  const { dataId, group, namespace } = listed;
+function itemOf(call: HttpCall, listed: Listed & Configuration) {
+  const { dataId, group, namespace, content, md5, encryptedDataKey, appName, type } = listed;
   return {
     id: idOf(listed),
     dataId,
@@ -98,33 +95,23 @@ export function pageIn<Item>({ parameters }: HttpCall, all: readonly Item[]) {
 }
 
 /** Version 2 does not wrap this response. */
-export function search(call: HttpCall): Answer {
+export async function search(call: HttpCall): Promise<Answer> {
   const kind = call.parameters.text("search") || "blur";
   if (kind !== "blur" && kind !== "accurate") throw invalidParameter("search", "must be accurate or blur");
-  const page = pageIn(call, select(call, kind === "blur"));
+  const page = pageIn(call, await select(call, kind === "blur"));
   if (page.pageItems.reduce((sum, { key }) => sum + key.value.length, 0) > pageBytesMax)
     throw new RollcallError("too_large", `A page can have ${pageBytesMax} bytes. Choose a smaller pageSize.`);
-  const pageItems = page.pageItems.flatMap((listed) => {
-    const found = configurationIn(listed.key);
-    return found === null ? [] : [itemOf(call, listed, found)];
-  });
+  const pageItems = [];
+  for await (const found of decoded(page.pageItems)) pageItems.push(itemOf(call, found));
   return json(200, { ...page, pageItems });
 }
 
 /** The names in a namespace, without contents. */
-export function names(call: HttpCall): Answer {
-  const items = select(call, false).map((listed) => {
-    const { dataId, group, namespace, key } = listed;
-    const { appName = "", type = "text" } = configurationIn(key) ?? {};
-    const common = { id: idOf(listed), dataId, group, content: null, md5: null, encryptedDataKey: null };
-    return {
-      ...common,
-      tenant: tenantOf(call.caller, namespace),
-      appName,
-      type,
-      lastModified: key.modifiedAt,
-    };
-  });
+export async function names(call: HttpCall): Promise<Answer> {
+  const items = [];
+  const leftOut = { content: null, md5: null, encryptedDataKey: null };
+  for await (const found of decoded(await select(call, false)))
+    items.push({ ...itemOf(call, found), ...leftOut, lastModified: found.modifiedAt });
   return success(call, items);
 }
 
@@ -140,7 +127,7 @@ export function details(call: HttpCall): Answer {
   const { by: createUser, description: desc, tags: configTags, use, effect, schema } = found;
   const times = { createTime: key.createdAt, modifyTime: key.modifiedAt };
   return json(200, {
-    ...itemOf(call, { ...name, key }, found),
+    ...itemOf(call, { ...name, key, ...found }),
     ...times,
     createUser,
     createIp: null,
@@ -154,7 +141,7 @@ export function details(call: HttpCall): Answer {
 
 export async function exportZip(call: HttpCall): Promise<Answer> {
   const format = call.parameters.flag("exportV2") === true ? "current" : "old";
-  return zipAnswer(await exportArchive(select(call, true), format));
+  return zipAnswer(await exportArchive(await select(call, true), format));
 }
 
 /** As in Nacos, `ABORT` stops at the first configuration that exists, and keeps those before it. */

@@ -102,16 +102,27 @@ export function invalidParameter(name: string, detail: string): RollcallError {
   return new RollcallError("invalid_argument", `The parameter ${preview(name)} ${detail}.`);
 }
 
+const [space, percent, plus] = [0x20, 0x25, 0x2b];
+const hexValues = Array.from({ length: 256 }, (_, byte) => Number.parseInt(String.fromCharCode(byte), 16));
+
+/** NaN if the byte is missing, or no hexadecimal digit. */
+function hexValue(byte = 0): number {
+  return hexValues[byte]!;
+}
+
 /** A percent sign without two hexadecimal digits stays as it is: scripts send contents unescaped. */
 function unescaped(text: string): Buffer {
   const bytes = Buffer.from(text, "latin1");
   let length = 0;
   for (let i = 0; i < bytes.length; i += 1) {
-    const digits = text[i] === "%" ? text.slice(i + 1, i + 3) : "";
-    const isEscape = digits !== "" && /^[\da-f]{2}$/i.test(digits);
-    bytes[length] = isEscape ? Number.parseInt(digits, 16) : text[i] === "+" ? 0x20 : bytes[i]!;
+    const byte = bytes[i]!;
+    const escaped = byte === percent ? 16 * hexValue(bytes[i + 1]) + hexValue(bytes[i + 2]) : Number.NaN;
+    if (Number.isNaN(escaped)) bytes[length] = byte === plus ? space : byte;
+    else {
+      bytes[length] = escaped;
+      i += 2;
+    }
     length += 1;
-    if (isEscape) i += 2;
   }
   return bytes.subarray(0, length);
 }

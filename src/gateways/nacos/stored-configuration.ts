@@ -62,11 +62,12 @@ const decoded = new WeakMap<Key, Configuration | null>();
 /** Null if the key is missing, or its value is not a configuration. */
 export function configurationIn(key: Key | null): Configuration | null {
   if (key === null) return null;
-  if (!decoded.has(key)) decoded.set(key, decode(key));
+  if (!decoded.has(key)) decoded.set(key, decodeConfiguration(key));
   return decoded.get(key) ?? null;
 }
 
-function decode({ value, modifiedAt, modRevision }: Key): Configuration | null {
+/** The same without keeping the result. */
+export function decodeConfiguration({ value, modifiedAt, modRevision }: Key): Configuration | null {
   const text = Buffer.from(value).toString();
   const end = text.indexOf("\n");
   const found = parseRecord(stored, end < 0 ? text : text.slice(0, end));

@@ -11,13 +11,15 @@ const unpackedMax = { files: 10_000, bytes: 64 * 1024 * 1024, fileBytes: keyspac
 /** Deflate expands data about 1,000 times at most, so one step yields up to 4 MiB. */
 const stepBytes = 4_096;
 
-export async function zipTexts(files: Iterable<readonly [path: string, text: string]>): Promise<Uint8Array> {
+export async function zipTexts(
+  files: AsyncIterable<readonly [path: string, text: string]>,
+): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   const zip = new Zip((error, chunk) => {
     if (error !== null) throw error;
     chunks.push(chunk);
   });
-  for (const [path, text] of files) {
+  for await (const [path, text] of files) {
     const file = new ZipDeflate(path);
     zip.add(file);
     file.push(Buffer.from(text), true);
