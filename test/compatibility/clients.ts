@@ -4,12 +4,14 @@
  */
 
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync } from "node:fs";
+import { hash } from "node:crypto";
+import { cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { connect, createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, type TestContext } from "vitest";
+import { accessRights, type GrantsJson } from "../../src/lib/access-token.ts";
 import { steadyLeader, TestCluster, type ClusterSettings } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";
 import type { MemberProcess } from "../support/member-process.ts";
@@ -108,15 +110,27 @@ export interface Servers {
 export async function startServers(
   listen: string | null,
   flags: ClusterSettings["flags"] = {},
+  tokens: Readonly<Record<string, GrantsJson>> | null = null,
 ): Promise<Servers> {
   const cluster = await TestCluster.prepare({ flags: { ...steadyLeader, ...flags } });
   const ports = await freePorts(cluster.members.length);
   const own = ports.map((port) => `127.0.0.1:${port}`);
+  const withTokens = tokens === null ? {} : { "auth-tokens-file": writeTokens(cluster, tokens) };
   for (const [i, member] of cluster.members.entries())
-    member.start(listen === null ? {} : { [listen]: own[i] ?? "" });
+    member.start({ ...withTokens, ...(listen === null ? {} : { [listen]: own[i] ?? "" }) });
   await cluster.ready();
   const addresses = listen === null ? cluster.members.map(({ clientUrl }) => new URL(clientUrl).host) : own;
   return { cluster, addresses, balancer: await startBalancer(addresses) };
+}
+
+/** The name of a token is also its secret. The test itself gets the token `admin`. Returns the file. */
+function writeTokens(cluster: TestCluster, grantsByName: Readonly<Record<string, GrantsJson>>): string {
+  const named = (name: string) => ({ name, sha256: hash("sha256", name) });
+  const limited = Object.entries(grantsByName).map(([name, grants]) => ({ ...named(name), grants }));
+  const file = join(cluster.folder, "tokens.json");
+  writeFileSync(file, JSON.stringify({ tokens: [{ ...named("admin"), rights: accessRights }, ...limited] }));
+  cluster.token = "admin";
+  return file;
 }
 
 async function startBalancer(addresses: readonly string[]): Promise<string> {

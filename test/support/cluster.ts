@@ -66,6 +66,8 @@ const smallReserve = { "disk-reserve-bytes": "65536" };
 const requestMs = 30_000;
 
 export class TestCluster {
+  /** Sent with every request, for a cluster with tokens. */
+  token: string | null = null;
   readonly members: MemberProcess[];
   readonly folder: string;
 
@@ -174,7 +176,11 @@ export class TestCluster {
   ): Promise<Answer<Body>> {
     const response = await fetch(new URL(path, member.clientUrl), {
       method,
-      headers: { ...(body === undefined ? {} : { "content-type": "application/json" }), ...headers },
+      headers: {
+        ...(body === undefined ? {} : { "content-type": "application/json" }),
+        ...(this.token === null ? {} : { authorization: `Bearer ${this.token}` }),
+        ...headers,
+      },
       signal: AbortSignal.timeout(requestMs),
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });

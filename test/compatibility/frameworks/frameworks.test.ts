@@ -1,6 +1,7 @@
 /**
  * Providers and consumers of frameworks that announce a provider by a key. A consumer calls the service 20 times, and
- * prints `2 answer: one two`: the names of all providers that answered.
+ * prints `2 answer: one two`: the names of all providers that answered. In a cluster with tokens, a program finds its own
+ * in the variable TOKEN.
  */
 
 import { expect, test } from "vitest";
@@ -11,6 +12,19 @@ import { build, startServers, type Servers } from "../clients.ts";
 test("go-zero 1.10", async (context) => {
   const command = build(context, "frameworks/go-zero");
   const servers = await startServers("etcd-listen");
+  await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter.rpc"] });
+});
+
+test("go-zero with limited tokens", async (context) => {
+  const command = build(context, "frameworks/go-zero");
+  const servers = await startServers(
+    "etcd-listen",
+    {},
+    {
+      provider: { write: ["services:greeter.rpc", "keys:greeter.rpc/"] },
+      consumer: { read: ["services"] },
+    },
+  );
   await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter.rpc"] });
 });
 
@@ -34,6 +48,21 @@ test("Dubbo 3.3", async (context) => {
   await drainAndKill(servers, { command, registry: servers.addresses.join(","), services });
 });
 
+test("Dubbo with limited tokens", async (context) => {
+  const command = build(context, "frameworks/dubbo");
+  const services = ["Main$Greeter", "greeter"];
+  const shared = ["keys:dubbo/", "keys:services/"];
+  const servers = await startServers(
+    "zookeeper-listen",
+    {},
+    {
+      provider: { write: [...services.map((service) => `services:${service}`), ...shared] },
+      consumer: { read: ["services"], write: shared },
+    },
+  );
+  await drainAndKill(servers, { command, registry: servers.addresses.join(","), services });
+});
+
 interface Framework {
   readonly command: string;
   readonly registry: string;
@@ -44,11 +73,14 @@ interface Framework {
 /** Consumers do without a provider as long as it is drained, and after it was killed. */
 async function drainAndKill({ cluster }: Servers, { command, registry, services }: Framework): Promise<void> {
   const [first, second] = cluster.members;
+  const headers = cluster.token === null ? {} : { Authorization: `Bearer ${cluster.token}` };
+  const start = (token: string, what: string): ShellProcess =>
+    new ShellProcess(`env TOKEN=${cluster.token === null ? "" : token} ${command} ${what} ${registry}`);
   const instances = services.map(
     (service) => `${second!.clientUrl}/v1/services/${encodeURIComponent(service)}/instances`,
   );
   const ids = async (): Promise<readonly string[]> => {
-    const answers = await Promise.all(instances.map(async (url) => (await fetch(url)).json()));
+    const answers = await Promise.all(instances.map(async (url) => (await fetch(url, { headers })).json()));
     const lists = answers as { instances: readonly { id: string }[] }[];
     return lists.flatMap((list) => list.instances.map(({ id }) => id));
   };
@@ -58,16 +90,16 @@ async function drainAndKill({ cluster }: Servers, { command, registry, services 
   const patch = async (id: string, status: string): Promise<void> => {
     for (const url of instances) {
       const body = JSON.stringify({ status });
-      const { ok } = await fetch(`${url}/${encodeURIComponent(id)}`, { method: "PATCH", body });
+      const { ok } = await fetch(`${url}/${encodeURIComponent(id)}`, { method: "PATCH", headers, body });
       expect(ok).toBe(true);
     }
   };
-  const provide = (name: string): ShellProcess => new ShellProcess(`${command} provide ${name} ${registry}`);
+  const provide = (name: string): ShellProcess => start("provider", `provide ${name}`);
 
   const one = provide("one");
   await areRegistered(1, "the provider is an instance");
   const [id = ""] = await ids();
-  const consumer = new ShellProcess(`${command} consume ${registry}`);
+  const consumer = start("consumer", "consume");
   const sees = (text: string): Promise<void> => consumer.printed(text, consumer.output.length);
   await sees("1 answer: one\n");
   provide("two");

@@ -25,6 +25,9 @@ Etcd:
 
 func main() {
 	registry := fmt.Sprintf(etcd, os.Args[len(os.Args)-1])
+	if token := os.Getenv("TOKEN"); token != "" {
+		registry += fmt.Sprintf("  User: any\n  Pass: %s\n", token)
+	}
 	if os.Args[1] == "provide" {
 		provide(os.Args[2], registry)
 	} else {

@@ -24,6 +24,11 @@ public class Main {
     String addresses = args[args.length - 1].replaceFirst(",", "?backup=");
     // Milliseconds that a session lives without its process. By default a minute.
     RegistryConfig registry = new RegistryConfig("zookeeper://" + addresses + "&session=4000");
+    String token = System.getenv().getOrDefault("TOKEN", "");
+    if (!token.isEmpty()) {
+      registry.setUsername("any");
+      registry.setPassword(token);
+    }
     DubboBootstrap dubbo = DubboBootstrap.getInstance().application(application).registry(registry);
     if (provides) {
       provide(dubbo, args[1]);
