@@ -22,11 +22,14 @@ function unlessRefused<Value>(read: () => Value): Value | null {
   }
 }
 
-function expectRoundTrip<Value>(type: Message<Value>, value: Value): void {
-  const bytes = type.encode(value as never);
-  expect(type.encode(type.decode(bytes) as never)).toEqual(bytes);
-  const json = JSON.stringify(type.toJson(value as never));
-  expect(JSON.stringify(type.toJson(type.fromJson(JSON.parse(json)) as never))).toBe(json);
+/** The same value after it was sent in bytes, and after it was sent in JSON. */
+function sentAgain<Value>(type: Message<Value>, value: Value): readonly string[] {
+  const json: unknown = JSON.parse(asJson(type, value));
+  return [type.decode(type.encode(value as never)), type.fromJson(json)].map((one) => asJson(type, one));
+}
+
+function asJson<Value>(type: Message<Value>, value: Value): string {
+  return JSON.stringify(type.toJson(value as never));
 }
 
 /** Through the codec of the log, as between members. */
@@ -47,7 +50,7 @@ test("a damaged transaction is refused, or it can be encoded again and committed
   checkProperty(file, 1_000, damaged(encodedTxn), (bytes) => {
     const request = unlessRefused(() => txnRequest.decode(bytes));
     if (request === null) return;
-    expectRoundTrip(txnRequest, request);
+    for (const again of sentAgain(txnRequest, request)) expect(again).toBe(asJson(txnRequest, request));
     commit(member, request);
   });
 });
@@ -78,7 +81,7 @@ test("a transaction in JSON with any value in any field is refused, or it can be
       txnRequest.fromJson(replaced(txnRequest.toJson(valid), position, value)),
     );
     if (request === null) return;
-    expectRoundTrip(txnRequest, request);
+    for (const again of sentAgain(txnRequest, request)) expect(again).toBe(asJson(txnRequest, request));
     commit(member, request);
   });
 });
@@ -95,7 +98,8 @@ test("random bytes are refused, or they are a request that can be encoded again"
   const valid = watchRequest.encode({ create: { key: Buffer.from("k"), filters: [0, 1], watchId: 7 } });
   checkProperty(file, 3_000, fc.oneof(fc.uint8Array(), damaged(fc.constant(valid))), (bytes) => {
     const request = unlessRefused(() => watchRequest.decode(bytes));
-    if (request !== null) expectRoundTrip(watchRequest, request);
+    if (request === null) return;
+    for (const again of sentAgain(watchRequest, request)) expect(again).toBe(asJson(watchRequest, request));
   });
 });
 

@@ -66,6 +66,6 @@ test("consumers of all frameworks can read an instance with any metadata", () =>
   checkProperty(file, 300, metadata, (pairs) => {
     const member = new LocalMember();
     member.commit(register("a1", { metadata: pairs }, "hello.rpc"));
-    readAsAllConsumers(member, "hello.rpc");
+    expect(() => readAsAllConsumers(member, "hello.rpc")).not.toThrow();
   });
 });
