@@ -137,3 +137,14 @@ test("a lease from before the upgrade is ended by any token that may write all k
   await expect(a.ask("leaseRevoke", { id: 7n })).rejects.toMatchObject(denied);
   await as("writer").ask("leaseRevoke", { id: 7n });
 });
+
+test("a repeated read shows each change, and never the response to another token or other options", async () => {
+  const { a, b } = await twoTeams();
+  await a.ask("put", { key: bytes("a-1") });
+  await b.ask("put", { key: bytes("b-1") });
+  const read = async (client: EtcdClient, limit = 0) =>
+    texts((await client.ask("range", { ...all, limit })).kvs);
+  expect([await read(a), await read(b), await read(a)]).toEqual([["a-1"], ["b-1"], ["a-1"]]);
+  await a.ask("put", { key: bytes("a-2") });
+  expect([await read(a), await read(a, 1)]).toEqual([["a-1", "a-2"], ["a-1"]]);
+});

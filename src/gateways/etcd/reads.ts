@@ -5,19 +5,27 @@ import type { Caller } from "../../serving/contract.ts";
 import type { GrpcCall } from "../grpc/method.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
 import { readKeys, recordConsumer } from "../keys/consumer-keys.ts";
+import { ResponseCache } from "../keys/response-cache.ts";
 import { firstReadable } from "./compaction.ts";
 import { etcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
-import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "./messages.ts";
-import { rangeOf } from "./names.ts";
+import { rangeResponse, type RangeRequest, type TxnRequest, type TxnResponse } from "./messages.ts";
+import { latin1, rangeOf } from "./names.ts";
 import { checkRange, rangeAnswer, ReadBudget, readLimitOf, type RangeResult } from "./range.ts";
 import { mustSeeRange } from "./rights.ts";
 import { comparisonOf } from "./transaction.ts";
 
-export async function range({ caller }: GrpcCall, request: RangeRequest): Promise<Sendable<RangeResponse>> {
+export async function range({ caller }: GrpcCall, request: RangeRequest): Promise<Uint8Array> {
   checkRange(request);
   await untilReadable(caller, [request]);
-  return { header: headerOf(caller), ...readRange(caller, request, new ReadBudget()) };
+  recordConsumer(caller, rangeOf(request));
+  const { key, rangeEnd, ...options } = request;
+  const asked = `etcd ${caller.member.term()} ${Object.values(options).join()} ${key.length} ${latin1(key)}${latin1(rangeEnd)}`;
+  return caller.core
+    .shared(ResponseCache)
+    .get(caller, asked, () =>
+      rangeResponse.encode({ header: headerOf(caller), ...readRange(caller, request, new ReadBudget()) }),
+    );
 }
 
 /**
@@ -39,7 +47,6 @@ export function readRange(caller: Caller, request: RangeRequest, budget: ReadBud
   const at = revision > 0 ? revision : undefined;
   const found = readKeys(registry, asked, { limit: readLimitOf(request), at });
   if (found === null) throw etcdError("compacted");
-  recordConsumer(caller, asked, found.keys[0]);
   if (found.count === 0) {
     // A range is filtered, but "no such key" would be wrong.
     if (asked.end === undefined) mustSeeRange(caller, asked);
@@ -66,7 +73,9 @@ export async function readOnlyTransaction(
   caller: Caller,
   request: TxnRequest,
 ): Promise<Sendable<TxnResponse>> {
-  await untilReadable(caller, rangesIn(request));
+  const ranges = rangesIn(request);
+  await untilReadable(caller, ranges);
+  for (const read of ranges) recordConsumer(caller, rangeOf(read));
   return { ...readBranch(caller, request, new ReadBudget()), header: headerOf(caller) };
 }
 

@@ -61,7 +61,8 @@ export class Http2Call implements IncomingCall {
       const call = await calls.admit(this, method);
       if (method.kind === "unary") {
         const request = decode(method.request, await this.#readRequest(priority));
-        this.#responder.send(method.response.encode(await method.handle(call, request)));
+        const response = await method.handle(call, request);
+        this.#responder.send(response instanceof Uint8Array ? response : method.response.encode(response));
       } else {
         call.stayOpen();
         await method.handle(call, this.#streamOf(method));

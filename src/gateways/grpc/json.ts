@@ -63,7 +63,8 @@ async function answer(calls: Calls, method: Method, state: ServerState, exchange
   const messages = texts.map((text) => decode(method.request, text));
   if (method.kind === "unary") {
     const result = await Promise.race([method.handle(call, messages[0]), ended.promise]);
-    return json(200, method.response.toJson(result));
+    const { response: type } = method;
+    return json(200, type.toJson(result instanceof Uint8Array ? type.decode(result) : result));
   }
   const stream = new JsonStream(response, method.response, messages);
   // Nothing can be written before the headers.

@@ -73,7 +73,8 @@ interface MethodBase<Request, Response> {
 /** One request, one response. */
 interface Unary<Request, Response> extends MethodBase<Request, Response> {
   readonly kind: "unary";
-  handle(call: GrpcCall, request: Request): Promise<Sendable<Response>> | Sendable<Response>;
+  /** It may return a response that is encoded already. */
+  handle(call: GrpcCall, request: Request): Promise<Sendable<Response> | Uint8Array> | Sendable<Response>;
 }
 
 interface Streaming<Request, Response> extends MethodBase<Request, Response> {

@@ -48,6 +48,10 @@ export interface Message<Value> {
 
 export type Decoded<Type> = Type extends Message<infer Value> ? Value : never;
 
+/** It keeps its buffer for the next message, unless that has grown large. Growing one takes half of the encoding time. */
+let idleWriter: BinaryWriter | null = null;
+const idleBytesMax = 64 * 1024;
+
 /** The number and type of each field. */
 export function message<Described extends Fields>(described: Described): Message<Values<Described>> {
   const fields = Object.entries(described).map(([key, [number, kind, name = snakeCase(key)]]) => ({
@@ -90,9 +94,12 @@ export function message<Described extends Fields>(described: Described): Message
       return value as Values<Described>;
     },
     encode: (given) => {
-      const writer = new BinaryWriter();
+      const writer = idleWriter ?? new BinaryWriter();
+      idleWriter = null;
       write(writer, given);
-      return writer.finish();
+      const encoded = writer.finish();
+      if (encoded.length <= idleBytesMax) idleWriter = writer;
+      return encoded;
     },
     fromJson: (json) => {
       if (typeof json !== "object" || json === null || Array.isArray(json)) throw new Error("not an object");

@@ -18,6 +18,7 @@ import { describedByKey } from "./described-instance.ts";
 import { isDrained, listChange, type ListChange } from "./drained-providers.ts";
 import { areApart, environmentIn, environmentName } from "./environments.ts";
 import { frameworks, type Consumers } from "./frameworks.ts";
+import { seesService } from "./visible-keys.ts";
 
 /** Keys have no namespaces, so consumers see only this one. */
 const namespace = "default";
@@ -75,12 +76,14 @@ export function readKeys(registry: MachineView, range: KeyRange, query: KeyQuery
   return { keys: sorted.slice(0, limit), count: sorted.length };
 }
 
-/** Records a client that lists the keys of one service as its consumer. `first`: the first key that it has found. */
-export function recordConsumer(caller: Caller, range: KeyRange, first: Key | undefined): void {
+/** Records a client that lists the keys of one service as its consumer. */
+export function recordConsumer(caller: Caller, range: KeyRange): void {
   if (range.end === undefined) return;
-  const { clients } = caller.core;
+  const { clients, own } = caller.core;
   const listing = listingOf(range);
-  const announced = first === undefined ? null : caller.registry.instanceOf(first);
+  const [first] = own.registry.keys(range, { limit: 1 })?.keys ?? [];
+  const instance = first === undefined ? null : own.registry.instanceOf(first);
+  const announced = instance !== null && seesService(caller.rights, instance.service) ? instance : null;
   // A range that does not name the service is a dump, such as a backup.
   if (announced !== null && Buffer.from(range.name, "latin1").includes(announced.service))
     clients.reads(caller, announced);

@@ -49,9 +49,17 @@ function framework<Schema extends z.ZodType>({
   readonly value: Schema;
   readonly read: (names: KeyNames, value: z.output<Schema>) => DescribedInstance | undefined;
 }): Framework {
+  const fields = schema instanceof z.ZodObject ? Object.entries<z.ZodType>(schema.shape) : null;
+  const required = fields?.filter(([, field]) => !field.safeParse(undefined).success).map(([name]) => name);
+  // Most values are no providers, and zod's errors took 5 % of the time of such a write.
+  const mayMatch = (value: unknown): boolean =>
+    required === undefined
+      ? typeof value === "string"
+      : typeof value === "object" && value !== null && required.every((name) => name in value);
   return {
     ...entry,
     read: (names, value) => {
+      if (!mayMatch(value)) return undefined;
       const parsed = schema.safeParse(value);
       return parsed.success ? read(names, parsed.data) : undefined;
     },
@@ -112,9 +120,11 @@ export const frameworks: readonly Framework[] = [
     name: "go-zero",
     // The id is that of the lease, or one that the provider has chosen.
     key: "{service}/{id}",
-    value: z.string().regex(/^[^\s/@]+:\d{1,5}$/),
+    value: z.string(),
     read: ({ service, id }, address) =>
-      /^[1-9]\d{0,18}$/.test(id) ? instance(service, id, `grpc://${address}`) : undefined,
+      /^[1-9]\d{0,18}$/.test(id) && /^[^\s/@]+:\d{1,5}$/.test(address)
+        ? instance(service, id, `grpc://${address}`)
+        : undefined,
     consumers: {
       // The names that its tools give to services. Any others could be ordinary keys.
       base: /^(?=[^/]+\.rpc\/)/,

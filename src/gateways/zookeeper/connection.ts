@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Key } from "../../keyspace/model.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { JuteError, JuteReader, JuteWriter } from "../../lib/jute.ts";
+import { StreamClosed } from "../../net/frame-reader.ts";
 import type { SharedServer } from "../../ports/http-server.ts";
 import type { Caller, Core, Subscription } from "../../serving/contract.ts";
 import type { Policy } from "../../serving/policy.ts";
@@ -86,8 +87,9 @@ export class Connection implements Watcher {
   async serve(): Promise<void> {
     const socket = this.#socket;
     socket.setTimeout(this.#port.bodyMs, () => socket.destroy());
+    const held = this.#core.overload.bodyMemory("read").hold(socket, () => socket.destroy());
     try {
-      for await (const request of requestsFrom(socket, this.#holdBytes())) {
+      for await (const request of requestsFrom(socket, (bytes) => held.add(bytes))) {
         if (this.#isEnding) break;
         this.#isBusy = true;
         await (this.#session === null ? this.#connect(request) : this.#answer(this.#session, request));
@@ -143,16 +145,6 @@ export class Connection implements Watcher {
     const [connections, watches] = [sessions.size, this.#watches.count];
     const clientPort = this.#socket.localPort ?? 0;
     return answerCommand(command, { member, registry, figures, connections, watches, clientPort });
-  }
-
-  /** Counts the bytes of this request towards the limit for requests that have arrived in part. */
-  #holdBytes(): (bytes: number) => void {
-    const held = this.#core.overload.bodyMemory("read").hold(this.#socket, () => this.#socket.destroy());
-    let before = 0;
-    return (bytes) => {
-      held.add(bytes - before);
-      before = bytes;
-    };
   }
 
   /** Everything that is sent before the event loop goes on leaves in one write. */
@@ -352,7 +344,7 @@ function drained(socket: Socket): Promise<void> {
 /** Everything else is the fault of the client, or of the network, or tells it to use another member. */
 function isBug(error: unknown): boolean {
   const isExpected =
-    error instanceof RollcallError || error instanceof JuteError || error instanceof NoLengthError;
+    error instanceof RollcallError || error instanceof JuteError || error instanceof StreamClosed;
   // Errors of sockets have a code.
   return !isExpected && !(error instanceof Error && "code" in error);
 }

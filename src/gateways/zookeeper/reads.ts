@@ -1,12 +1,14 @@
 /** Requests that read nodes, and those about watches. */
 
 import { isWithin } from "../../keyspace/keys-before.ts";
+import type { Key } from "../../keyspace/model.ts";
 import type { MachineView } from "../../machine/view.ts";
 import { changesForConsumers, recordConsumer } from "../keys/consumer-keys.ts";
+import { ResponseCache } from "../keys/response-cache.ts";
 import { hasPermission, permissions, shownAccessList, writeAccessList } from "./access-lists.ts";
 import type { Client } from "./client.ts";
 import { ZooKeeperError } from "./errors.ts";
-import type { JuteReader, JuteWriter } from "../../lib/jute.ts";
+import { JuteWriter, type JuteReader } from "../../lib/jute.ts";
 import { mustReadData, mustSee, seesNode } from "./node-rights.ts";
 import { operations } from "./operations.ts";
 import {
@@ -87,18 +89,13 @@ function readNode(reader: Reader, operation: number, request: JuteReader, writer
       writer.buffer(dataOf(registry, node));
       break;
     case operations.getChildren:
-    case operations.getChildren2:
-      recordConsumer(
-        caller,
-        rpcxRange(path) ?? childrenOf(path),
-        registry.keys(childrenOf(path), { limit: 1 })?.keys[0],
+    case operations.getChildren2: {
+      recordConsumer(caller, rpcxRange(path) ?? childrenOf(path));
+      const encode = (): Uint8Array => encodeChildren(reader, operation, node, path);
+      return void writer.raw(
+        caller.core.shared(ResponseCache).get(caller, `zookeeper ${operation} ${path}`, encode),
       );
-      writer.list(
-        childNames(registry, path, (child) => seesNode(caller, child)),
-        (name) => writer.text(name),
-      );
-      if (operation === operations.getChildren) return;
-      break;
+    }
     case operations.getAcl:
       writeAccessList(writer, shownAccessList(registry, path, identities));
       break;
@@ -106,6 +103,22 @@ function readNode(reader: Reader, operation: number, request: JuteReader, writer
       return void writer.int(descendantCount(registry, path));
   }
   writeStat(writer, registry, node, node.value.length);
+}
+
+function encodeChildren(
+  { caller, registry }: Client,
+  operation: number,
+  node: Key,
+  path: string,
+): Uint8Array {
+  const writer = new JuteWriter();
+  writer.list(
+    childNames(registry, path, (child) => seesNode(caller, child)),
+    (name) => writer.text(name),
+  );
+  if (operation === operations.getChildren2) writeStat(writer, registry, node, node.value.length);
+  // A copy, or the cache would keep the larger buffer that Node has taken these bytes from.
+  return new Uint8Array(writer.bytes());
 }
 
 /** The reads that can set a watch, and on what. */
