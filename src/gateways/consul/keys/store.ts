@@ -25,7 +25,7 @@ export async function readKeys(call: ConsulCall): Promise<Answer> {
     isList || hasFlag(call, "recurse") ? treeOf(name) : { name: keyRoots.consul + name };
   const headers = queryHeaders(call, await revisionAfter(call, range));
   const keys = keysIn(call.caller.registry, range);
-  recordConsumer(call.caller, range, keys[0]);
+  recordConsumer(call.caller, range);
   if (keys.length === 0) call.caller.confirmAbsence();
   if (keys.length === 0 && isList && name === "") return json(200, [], headers);
   if (keys.length === 0) return { kind: "whole", status: 404, headers, content: null };

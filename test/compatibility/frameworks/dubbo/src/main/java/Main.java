@@ -24,6 +24,8 @@ public class Main {
     String addresses = args[args.length - 1].replaceFirst(",", "?backup=");
     // Milliseconds that a session lives without its process. By default a minute.
     RegistryConfig registry = new RegistryConfig("zookeeper://" + addresses + "&session=4000");
+    // The same for the second session, which announces the application.
+    System.setProperty("curator-default-session-timeout", "4000");
     String token = System.getenv().getOrDefault("TOKEN", "");
     if (!token.isEmpty()) {
       registry.setUsername("any");
