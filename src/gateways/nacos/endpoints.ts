@@ -47,7 +47,7 @@ function matching(
 function written(
   { revision }: KeyspaceView,
   isWritten: boolean,
-  otherwise = "Somebody else has changed it meanwhile.",
+  otherwise = "The configuration was modified meanwhile.",
 ): Answer {
   if (isWritten) return json(200, { revision });
   throw new RollcallError("precondition_failed", otherwise);
@@ -61,7 +61,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     summary:
       "The configurations of a namespace whose group and data id have all words of the search. With `deleted`, those that can be restored.",
     query: { ...query, search, limit: integerParameter(1, 1_000).default(200), deleted: flag },
-    answers: [{ status: 200, description: "The first ones.", schema: null }],
+    answers: [{ status: 200, description: "The first matches.", schema: null }],
     handle: async ({
       caller,
       query: { namespace = caller.namespace, search, limit, deleted: areDeleted },
@@ -162,7 +162,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
       }),
       { bytesMax: bodyBytesMax },
     ),
-    answers: [{ status: 200, description: "It is published.", schema: null }],
+    answers: [{ status: 200, description: "The configuration is published.", schema: null }],
     handle: async (call) => {
       const { ifMd5, ifAbsent, description: desc, ...given } = call.body;
       const named = { namespace: call.query.namespace ?? call.caller.namespace, ...call.params };
@@ -188,7 +188,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     query: { ...query, ifMd5: md5, purge: flag },
     keepsResult: false,
     body: noBody,
-    answers: [{ status: 200, description: "It is gone, or there was none.", schema: null }],
+    answers: [{ status: 200, description: "The configuration is deleted, or did not exist.", schema: null }],
     handle: async (call) => {
       const { namespace = call.caller.namespace, ifMd5, purge } = call.query;
       const remove = purge ? configurations.purge : configurations.remove;
@@ -209,7 +209,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     keepsResult: false,
     body: noBody,
     errors: ["not_found", "conflict"],
-    answers: [{ status: 200, description: "It is published.", schema: null }],
+    answers: [{ status: 200, description: "The configuration is published.", schema: null }],
     handle: async (call) => {
       const { group, dataId } = call.params;
       const outcome = await configurations.restore(call, {
