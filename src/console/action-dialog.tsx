@@ -105,7 +105,7 @@ async function runAction({ live }: App, action: Action, input: Input): Promise<P
     const { revision, propagated, waitingFor = [] } = await ask<Answer>(path, { method, body });
     if (revision !== undefined) await live.reached(revision);
     if (propagated === false) {
-      const text = `It is draining, but not every client knows yet: ${waitingFor.join(", ")} could not tell all its watches. Repeat it to wait longer.`;
+      const text = `It is draining, but not every client knows yet: ${waitingFor.join(", ")} could not notify all its subscribers. Repeat it to wait longer.`;
       return { kind: "failed", text };
     }
     const tookMs = Math.max(1, performance.now() - startedMs);
@@ -121,7 +121,7 @@ async function runAction({ live }: App, action: Action, input: Input): Promise<P
 const outcomes = {
   none: "",
   not_applied: "Nothing was changed.",
-  unknown: "Nobody knows whether it took effect: look before you repeat it.",
+  unknown: "The outcome is unknown: check before you repeat it.",
 } as const;
 
 function Choices(props: {
@@ -191,7 +191,7 @@ function Fields(props: {
         ))}
       {fields.includes("reason") && (
         <label class="field">
-          {isReasonNeeded ? "Reason, for everybody who asks why" : "Reason (optional)"}
+          {isReasonNeeded ? "Reason, shown with the instance" : "Reason (optional)"}
           <input
             value={input.reason}
             required={isReasonNeeded}

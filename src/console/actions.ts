@@ -60,7 +60,7 @@ function drain(instance: Instance): Action {
   return {
     title: "Drain",
     meaning:
-      "Clients send it no new requests, and finish the open ones. When this is done, every client that watches the service knows, and its process can be stopped.",
+      "Clients send it no new requests, and finish the open ones. When this is done, all subscribers know, and you can stop its process.",
     fields: ["reason"],
     right: "write",
     call: ({ reason }) => ({
@@ -116,7 +116,7 @@ function endOverride(instance: Instance): Action {
   const { status } = instance.declared ?? {};
   return {
     title: "End the override",
-    meaning: `The instance's own declaration counts again${status === undefined ? "" : `: it is ${status}`}.`,
+    meaning: `The instance's own values apply again${status === undefined ? "" : `: it is ${status}`}.`,
     fields: [],
     right: "operate",
     call: () => ({ method: "DELETE", path: `${instancePath(instance)}/override` }),
@@ -151,7 +151,7 @@ export function splitActions(
   const split: Action = {
     title: "Split the calls",
     meaning:
-      "Each version gets its percentage of the calls. What is left of 100 goes to the versions without a number. While a version has no instance that is up, its share goes to the others.",
+      "Each version gets its percentage of the calls. The remainder of 100% goes to the versions without a number. While a version has no instance that is up, its share goes to the others.",
     fields: ["shares"],
     right: "operate",
     call: ({ shares }) => ({ method: "PUT", path, body: { trafficSplit: givenShares(shares) } }),

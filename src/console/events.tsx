@@ -54,7 +54,7 @@ const words: Readonly<Record<string, string>> = {
   suspect: "Stopped renewing, and is kept",
   recovered: "Renews again",
   override: "Was overridden by an operator",
-  settings: "Got other settings",
+  settings: "Had its settings changed",
   check: "Was checked",
 };
 

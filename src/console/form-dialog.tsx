@@ -76,14 +76,13 @@ export function TextField(props: {
   readonly value: string;
   readonly onInput: (value: string) => void;
   readonly placeholder?: string;
-  readonly isOptional?: true;
 }) {
-  const { label, value, onInput, placeholder, isOptional } = props;
+  const { label, value, onInput, placeholder } = props;
   return (
     <label class="field">
       {label}
       <input
-        required={isOptional !== true}
+        required
         spellcheck={false}
         autocomplete="off"
         value={value}

@@ -16,7 +16,7 @@
  */
 
 const pagesOfNamespace = ["history", "configurations"] as const;
-const pagesOfCluster = ["keys", "cluster", "links", "manual"] as const;
+const pagesOfCluster = ["keys", "tokens", "audit", "cluster", "links", "manual"] as const;
 
 export interface Route {
   readonly page: "services" | "service" | (typeof pagesOfNamespace)[number] | (typeof pagesOfCluster)[number];

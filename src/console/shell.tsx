@@ -9,6 +9,7 @@ import { isForBanner, problemsOfCluster } from "./cluster-state.ts";
 import { keysInWords, listenToKeys } from "./keys.ts";
 import { Mark } from "./marks.tsx";
 import { ConfigurationsPage } from "./pages/configurations.tsx";
+import { AuditPage } from "./pages/audit.tsx";
 import { ClusterPage } from "./pages/cluster.tsx";
 import { LinksPage, useLinkNames } from "./pages/links.tsx";
 import { LoginPage } from "./pages/login.tsx";
@@ -17,24 +18,38 @@ import { HistoryPage } from "./pages/history.tsx";
 import { ManualPage } from "./pages/manual.tsx";
 import { ServicePage } from "./pages/service.tsx";
 import { ServicesPage } from "./pages/services.tsx";
+import { TokensPage } from "./pages/tokens.tsx";
 import { isOfCluster, writeRoute, type Route } from "./route.ts";
+
+type Tab = Exclude<Route["page"], "service">;
+
+/** In the order of the navigation. */
+const titles: Readonly<Record<Tab, string>> = {
+  services: "Services",
+  history: "History",
+  keys: "Keys",
+  configurations: "Configurations",
+  cluster: "Cluster",
+  links: "Links",
+  tokens: "Tokens",
+  audit: "Audit",
+  manual: "Manual",
+};
 
 export function Shell({ app }: { readonly app: App }) {
   const help = useRef<HTMLDialogElement>(null);
   useEffect(() => listenToKeys(() => help.current?.showModal()), []);
   const { page, namespace, service } = app.route;
-  const isAt = (...pages: readonly Route["page"][]) => (pages.includes(page) ? "page" : undefined);
-  const titles = {
-    services: "Services",
-    history: "History",
-    keys: "Keys",
-    configurations: "Configurations",
-    cluster: "Cluster",
-    links: "Links",
-    manual: "Manual",
+  const current = page === "service" ? "services" : page;
+  const hasToken = (app.live.access?.name ?? null) !== null;
+  const isOffered: Partial<Record<Tab, boolean>> = {
+    keys: app.may("read", "keys"),
+    configurations: app.may("read", "configurations"),
+    links: (useLinkNames(app, 10_000)?.length ?? 0) > 0,
+    tokens: hasToken && app.may("admin", "cluster"),
+    audit: app.may("operate", "cluster"),
   };
   const title = page === "service" ? service : titles[page];
-  const hasLinks = (useLinkNames(app, 10_000)?.length ?? 0) > 0;
   useEffect(() => void (document.title = `${title} · Rollcall`), [title]);
   useEffect(() => leaveForeignNamespace(app));
   return (
@@ -48,33 +63,17 @@ export function Shell({ app }: { readonly app: App }) {
           Rollcall
         </a>
         <nav aria-label="Pages">
-          <a href={writeRoute({ namespace })} aria-current={isAt("services", "service")}>
-            Services
-          </a>
-          <a href={writeRoute({ page: "history", namespace })} aria-current={isAt("history")}>
-            History
-          </a>
-          {app.may("read", "keys") && (
-            <a href={writeRoute({ page: "keys" })} aria-current={isAt("keys")}>
-              Keys
-            </a>
-          )}
-          {app.may("read", "configurations") && (
-            <a href={writeRoute({ page: "configurations", namespace })} aria-current={isAt("configurations")}>
-              Configurations
-            </a>
-          )}
-          <a href={writeRoute({ page: "cluster" })} aria-current={isAt("cluster")}>
-            Cluster
-          </a>
-          {(hasLinks || page === "links") && (
-            <a href={writeRoute({ page: "links" })} aria-current={isAt("links")}>
-              Links
-            </a>
-          )}
-          <a href={writeRoute({ page: "manual" })} aria-current={isAt("manual")}>
-            Manual
-          </a>
+          {(Object.keys(titles) as Tab[])
+            .filter((tab) => tab === current || isOffered[tab] !== false)
+            .map((tab) => (
+              <a
+                key={tab}
+                href={writeRoute({ page: tab, namespace })}
+                aria-current={tab === current ? "page" : undefined}
+              >
+                {titles[tab]}
+              </a>
+            ))}
         </nav>
         <ClusterState app={app} />
         {token.get() !== null && app.live.access !== null && <LogOut app={app} />}
@@ -133,6 +132,10 @@ function Page({ app }: { readonly app: App }) {
       return <ConfigurationsPage key={route.namespace} app={app} />;
     case "links":
       return <LinksPage app={app} />;
+    case "tokens":
+      return <TokensPage app={app} />;
+    case "audit":
+      return <AuditPage app={app} />;
     case "cluster":
       return <ClusterPage app={app} />;
   }

@@ -49,12 +49,13 @@ export function useAnswer<Answer>(path: string | null, version: number): Answer 
   return useAsked<Answer>(path, version).answer;
 }
 
-const listEveryMs = 5_000;
-
-/** A list that is asked for every few seconds, and after `refresh`. While the path changes, the old list stays. */
-export function useList<Answer>(path: string): Asked<Answer> & { readonly refresh: () => void } {
+/** A list that is asked for at an interval, and after `refresh`. While the path changes, the old list stays. */
+export function useList<Answer>(
+  path: string,
+  everyMs = 5_000,
+): Asked<Answer> & { readonly refresh: () => void } {
   const [changes, setChanges] = useState(0);
-  const { answer, error } = useAsked<Answer>(path, changes + Math.floor(Date.now() / listEveryMs));
+  const { answer, error } = useAsked<Answer>(path, changes + Math.floor(Date.now() / everyMs));
   const last = useRef<Answer | null>(null);
   if (answer !== null || error !== null) last.current = answer;
   return { answer: last.current, error, refresh: () => setChanges((count) => count + 1) };

@@ -50,7 +50,7 @@ export function KeysPage({ app }: { readonly app: App }) {
         <p class="more quiet">
           {search === ""
             ? `${keyStoreTitles[store]} clients have stored no keys.`
-            : "No key begins like this."}
+            : "No key has this prefix."}
         </p>
       )}
       <ul class="plain entries">

@@ -1,0 +1,108 @@
+/** The audit trail. The search and the kind are in the address, so that a finding can be shared. */
+
+import { useState } from "preact/hooks";
+import { queryString } from "../../client/paths.ts";
+import { auditKinds } from "../../lib/audit.ts";
+import { manualAddress } from "../../lib/manual.ts";
+import type { App } from "../app.ts";
+import { useList } from "../use-answer.ts";
+import { Search } from "./search.tsx";
+
+interface Entry {
+  readonly sequence: number;
+  readonly at: string;
+  readonly action: string;
+  readonly subject: string;
+  readonly detail: string;
+  readonly by: string | null;
+  readonly protocol: string;
+  readonly address: string;
+}
+
+export function AuditPage({ app }: { readonly app: App }) {
+  const { search, item } = app.route;
+  const kind = auditKinds.find((one) => one === item[0]);
+  const byPattern = /(?:^|\s)by:(\S+)/;
+  const filter = {
+    kind,
+    by: byPattern.exec(search)?.[1],
+    subject: search.replace(byPattern, "").trim() || undefined,
+  };
+  return (
+    <>
+      <h1>Audit trail</h1>
+      <div class="tools">
+        <Search app={app} label="Search the audit trail" placeholder="Search by subject, or by:TOKEN" />
+        <select
+          aria-label="Kind"
+          value={kind ?? ""}
+          onChange={({ currentTarget: { value } }) => app.replaceRoute({ item: value === "" ? [] : [value] })}
+        >
+          <option value="">all kinds</option>
+          {auditKinds.map((one) => (
+            <option key={one}>{one}</option>
+          ))}
+        </select>
+      </div>
+      <Entries filter={filter} />
+    </>
+  );
+}
+
+function Entries({ filter }: { readonly filter: Readonly<Record<string, string | undefined>> }) {
+  /** The cursors of the pages that were turned. They belong to one filter. */
+  const [turned, setTurned] = useState({ of: "", cursors: [] as readonly string[] });
+  const of = queryString(filter);
+  const cursors = turned.of === of ? turned.cursors : [];
+  const { answer, error } = useList<{ readonly entries: readonly Entry[]; readonly next?: string }>(
+    `/v1/audit${queryString({ ...filter, cursor: cursors.at(-1) })}`,
+  );
+  if (answer === null) return <p class="progress failed">{error?.message}</p>;
+  const { entries, next } = answer;
+  return (
+    <>
+      {entries.length === 0 ? (
+        <p class="more quiet">No entry matches.</p>
+      ) : (
+        <table class="list" tabIndex={0}>
+          <thead>
+            <tr>
+              <th>Time</th>
+              <th>Action</th>
+              <th>Subject</th>
+              <th>Token</th>
+              <th>From</th>
+            </tr>
+          </thead>
+          <tbody>
+            {entries.map(({ sequence, at, action, subject, detail, by, protocol, address }) => (
+              <tr key={sequence}>
+                <td class="quiet">
+                  {new Date(at).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" })}
+                </td>
+                <td>{action}</td>
+                <td class="long">
+                  {subject}
+                  <div class="quiet">{detail}</div>
+                </td>
+                <td>{by}</td>
+                <td class="quiet">{[address, protocol].filter(Boolean).join(" · ")}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      <div class="tools">
+        {cursors.length > 0 && (
+          <button onClick={() => setTurned({ of, cursors: cursors.slice(0, -1) })}>Newer</button>
+        )}
+        {next !== undefined && next !== cursors.at(-1) && (
+          <button onClick={() => setTurned({ of, cursors: [...cursors, next] })}>Older</button>
+        )}
+      </div>
+      <p>
+        <a href={manualAddress("audit", "what-is-recorded")}>What is recorded</a>
+      </p>
+    </>
+  );
+}

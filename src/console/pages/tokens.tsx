@@ -1,0 +1,89 @@
+/** The tokens, with what each may do. */
+
+import { useState } from "preact/hooks";
+import { manualAddress } from "../../lib/manual.ts";
+import { counted } from "../../lib/in-words.ts";
+import type { App } from "../app.ts";
+import { writeRoute } from "../route.ts";
+import { expiryInWords, grantLines, NewTokenDialog, TokenDialog, type Token } from "../token-dialog.tsx";
+import { useList } from "../use-answer.ts";
+import { Search } from "./search.tsx";
+
+const shownMax = 200;
+const loadedMax = 10_000;
+
+export function TokensPage({ app }: { readonly app: App }) {
+  const { search, item } = app.route;
+  const [isNew, setNew] = useState(false);
+  const { answer, error, refresh } = useList<{ readonly tokens: readonly Token[]; readonly next?: string }>(
+    `/v1/tokens?limit=${loadedMax}`,
+    60_000,
+  );
+  const words = search.toLowerCase().split(/\s+/);
+  const found = answer?.tokens.filter(({ name, grants }) => {
+    const text = `${name} ${grantLines(grants).join(" ")}`.toLowerCase();
+    return words.every((word) => text.includes(word));
+  });
+  const opened = answer?.tokens.find(({ name, source }) => name === item[0] && source === "cluster");
+  const close = (): void => {
+    setNew(false);
+    app.replaceRoute({ item: [] });
+    refresh();
+  };
+  return (
+    <>
+      <h1>Tokens</h1>
+      <div class="tools">
+        <Search app={app} label="Search the tokens" placeholder="Search by name and grant" />
+        {answer !== null && (
+          <button class="primary" onClick={() => setNew(true)}>
+            New token
+          </button>
+        )}
+      </div>
+      {error !== null && <p class="progress failed">{error.message}</p>}
+      {found !== undefined && (
+        <table class="list" tabIndex={0}>
+          <thead>
+            <tr>
+              <th>Name</th>
+              <th>Grants</th>
+              <th>Valid</th>
+            </tr>
+          </thead>
+          <tbody>
+            {found.slice(0, shownMax).map((token) => (
+              <tr key={`${token.source}/${token.name}`}>
+                <td>
+                  {token.source === "file" ? (
+                    token.name
+                  ) : (
+                    <a href={writeRoute({ page: "tokens", item: [token.name], search })}>{token.name}</a>
+                  )}
+                </td>
+                <td class="long">
+                  {grantLines(token.grants).map((line) => (
+                    <div key={line}>{line}</div>
+                  ))}
+                </td>
+                <td class={token.expired ? "failed" : "quiet"}>
+                  {token.source === "file" ? "while it is in the token file" : expiryInWords(token)}
+                </td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      <p class="more quiet">
+        {(found?.length ?? 0) > shownMax &&
+          `These are the first ${shownMax} of ${counted(found?.length ?? 0, "token")}. Search for the others. `}
+        {answer?.next !== undefined && `The search covers the first ${counted(loadedMax, "token")}. `}
+        <a href={manualAddress("teams", "grants")}>How grants work</a>
+      </p>
+      {opened !== undefined && (
+        <TokenDialog key={opened.name} token={opened} onChange={refresh} onClose={close} />
+      )}
+      {isNew && <NewTokenDialog onClose={close} />}
+    </>
+  );
+}

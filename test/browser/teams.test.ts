@@ -1,0 +1,128 @@
+// The console of a cluster with tokens: as its administrator, and as a team.
+
+import { hash } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Page } from "playwright-core";
+import { expect, onTestFinished, test, type TestContext } from "vitest";
+import { accessRights } from "../../src/lib/access-token.ts";
+import { TestCluster } from "../support/cluster.ts";
+import { waitFor } from "../support/wait-for.ts";
+import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
+
+useBrowser();
+
+/** Each name is also the secret. */
+const tokens = [
+  { name: "admin", rights: accessRights },
+  { name: "team", grants: { write: ["services:w", "keys:team/"] } },
+  { name: "only-keys", grants: { read: ["keys"] } },
+].map((token) => ({ ...token, sha256: hash("sha256", token.name) }));
+
+async function setUp(context: TestContext) {
+  const page = await openPage(context, { mayFail: true });
+  const folder = mkdtempSync(join(tmpdir(), "rollcall-tokens-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, "tokens.json");
+  writeFileSync(file, JSON.stringify({ tokens }));
+  const cluster = await TestCluster.prepare({ size: 1, flags: { "auth-tokens-file": file } });
+  const member = cluster.member("n1");
+  member.start();
+  await waitFor(async () => (await cluster.request(member, "GET", "/readyz")).status === 200, {
+    what: "the member is ready",
+  });
+  const url = member.clientUrl;
+  const statusOf = async (secret: string, method: string, path: string, body?: object): Promise<number> => {
+    const headers = { authorization: `Bearer ${secret}`, "content-type": "application/json" };
+    return (
+      await fetch(url + path, { method, headers, body: body === undefined ? null : JSON.stringify(body) })
+    ).status;
+  };
+  return { page, url, statusOf };
+}
+
+async function logIn(page: Page, name: string): Promise<void> {
+  await page.getByLabel("Token", { exact: true }).fill(name);
+  await page.getByRole("button", { name: "Log in" }).click();
+  await expectShown(page.getByRole("button", { name: `Log out ${name}` }));
+}
+
+test("an administrator creates, changes, rotates and revokes a token, and the audit trail shows it all", async (context) => {
+  const { page, url, statusOf } = await setUp(context);
+  const click = (name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
+  const shownSecret = async (): Promise<string> =>
+    (await page.getByRole("dialog").locator("pre").textContent()) ?? "";
+  const writeKey = (secret: string, key: string): Promise<number> =>
+    statusOf(secret, "PUT", `/v1/keys/etcd/value?key=${key}`, { value: "" });
+  await page.goto(url);
+  await logIn(page, "admin");
+  await page.getByRole("link", { name: "Tokens" }).click();
+  await click("New token");
+  await page.getByLabel("Name").fill("shop");
+  await page.getByRole("textbox", { name: "write" }).fill("key:shop/");
+  await click("Create");
+  await expectShown(page.getByRole("status").getByText(/must be services, keys/));
+  await page.getByRole("textbox", { name: "write" }).fill("services:shop-\nkeys:shop/");
+  await expectAccessible(page);
+  await click("Create");
+  const first = await shownSecret();
+  expect([await writeKey(first, "shop/a"), await writeKey(first, "pay/a")]).toEqual([200, 403]);
+  await click("Close");
+
+  await page.getByRole("link", { name: "shop" }).click();
+  await page.getByRole("textbox", { name: "write" }).fill("keys:pay/");
+  await click("Save the grants");
+  await expectShown(page.getByText(/^Saved/));
+  await page.getByLabel("After a rotation").selectOption("no longer (after a leak)");
+  await click("Rotate");
+  const second = await shownSecret();
+  expect([await writeKey(first, "pay/a"), await writeKey(second, "pay/a")]).toEqual([401, 200]);
+  await click("Close");
+  await expectAccessible(page);
+  await page.getByRole("link", { name: "shop" }).click();
+  page.once("dialog", (question) => void question.accept());
+  await click("Revoke");
+  await page.getByRole("link", { name: "shop" }).waitFor({ state: "detached" });
+  expect(await writeKey(second, "pay/a")).toBe(401);
+
+  await page.getByRole("link", { name: "Audit" }).click();
+  const column = (number: number): Promise<string[]> =>
+    page.locator(`tbody td:nth-child(${number})`).allTextContents();
+  await page.getByLabel("Kind").selectOption("tokens");
+  await expect.poll(() => column(2)).toEqual(["token.remove", "token.rotate", "token.change", "token.add"]);
+  await expectAccessible(page);
+  await page.getByLabel("Kind").selectOption("all kinds");
+  await page.getByLabel("Search the audit trail").fill("by:shop pay/");
+  await expect.poll(() => column(3)).toEqual(["etcd:pay/a"]);
+
+  await Promise.all(Array.from({ length: 101 }, (_, i) => writeKey("admin", `many/${i}`)));
+  await page.getByLabel("Search the audit trail").fill("many/");
+  await click("Older");
+  await expect.poll(() => column(2)).toHaveLength(1);
+  await click("Newer");
+  await expect.poll(() => column(2)).toHaveLength(100);
+});
+
+test("a team sees its own part, is told what it may not see, and needs no token for the manual", async (context) => {
+  const { page, url, statusOf } = await setUp(context);
+  await statusOf("admin", "PUT", "/v1/services/pay/instances/a1", { host: "127.0.0.1", port: 80 });
+  for (const key of ["team/a", "pay/a"])
+    await statusOf("admin", "PUT", `/v1/keys/etcd/value?key=${key}`, { value: "" });
+  await page.goto(`${url}/#/manual/concepts`);
+  await expectShown(page.getByRole("heading", { name: "Leases" }));
+  await page.getByRole("link", { name: "Services", exact: true }).click();
+  await logIn(page, "team");
+  const tabs = page.getByRole("navigation", { name: "Pages" }).getByRole("link");
+  expect(await tabs.allTextContents()).toEqual(["Services", "History", "Keys", "Cluster", "Manual"]);
+  await expectShown(page.getByText('-H "Authorization: Bearer $ROLLCALL_TOKEN"'));
+  await page.goto(`${url}/#/services/default/pay`);
+  await expectShown(page.getByText('The token "team" may not read the service "default/pay".'));
+  await page.getByRole("link", { name: "Keys" }).click();
+  await expect.poll(() => page.getByRole("listitem").getByRole("link").allTextContents()).toEqual(["team/a"]);
+
+  await page.getByRole("button", { name: "Log out team" }).click();
+  await logIn(page, "only-keys");
+  await page.getByRole("link", { name: "pay/a" }).click();
+  expect(await page.getByLabel("Value").isEditable()).toBe(false);
+});
