@@ -7,10 +7,10 @@ import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.t
 useBrowser();
 
 test("the console says what is left at the old registry, and when it can be switched off", async (context) => {
-  const page = await openPage(context);
   const [home, old] = await Promise.all([startRollcall(), startRollcall("consul")]);
   const stopProvider = await protocols.consul.provide(old.at, 1);
   const link = startLink(linkContext(home.url, "old"), { url: `consul://${old.at}` });
+  const page = await openPage(context);
   await page.goto(home.url);
   await page.getByRole("link", { name: "Links" }).click();
   await expectShown(page.getByText("Still registered there: 1 provider of 1 service."));

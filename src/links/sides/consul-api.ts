@@ -24,16 +24,14 @@ export class ConsulApi {
     return `/v1/${below}${queryString({ ...query, dc: this.#datacenter })}`;
   }
 
-  /** Calls `heard` with the first result and each new one, and with null when a wait ends without a change. */
+  /** Calls `heard` with the first result and each new one. */
   watch<Schema extends z.ZodType>(
     below: string,
     schema: Schema,
     signal: AbortSignal,
-    heard: (result: z.output<Schema> | null) => void,
+    heard: (result: z.output<Schema>) => void,
   ): Promise<void> {
-    return this.watchReplies(below, {}, signal, (request, reply, isNew) =>
-      heard(isNew ? bodyOf(request, reply, schema) : null),
-    );
+    return this.watchReplies(below, {}, signal, (request, reply) => heard(bodyOf(request, reply, schema)));
   }
 
   /** https://developer.hashicorp.com/consul/api-docs/features/blocking */
@@ -41,7 +39,7 @@ export class ConsulApi {
     below: string,
     query: Readonly<Record<string, string>>,
     signal: AbortSignal,
-    heard: (request: Request, reply: Reply, isNew: boolean) => void,
+    heard: (request: Request, reply: Reply) => void,
   ): Promise<void> {
     for (let index = 0; ;) {
       const blocking = index === 0 ? {} : { index: String(index), wait: `${waitMs / 1_000}s` };
@@ -52,7 +50,7 @@ export class ConsulApi {
       const next = Math.max(1, Number(reply.headers["x-consul-index"]) || 0);
       const isResult = [200, 404].includes(reply.status);
       if (isResult && next < index) throw new Error("Consul's index has fallen, so it has lost data");
-      heard(request, reply, !isResult || next !== index);
+      if (!isResult || next !== index) heard(request, reply);
       index = next;
       await sleep(clock, Math.max(50, 3 * (clock.now() - startedAt)), signal);
     }

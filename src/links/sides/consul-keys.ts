@@ -37,18 +37,14 @@ export class ConsulKeysSide implements Target<Key> {
   async follow(follower: Follower<Key>, signal: AbortSignal): Promise<void> {
     const lists = new Map<string, readonly KeyEntry[]>();
     const watch = (prefix: string, over: AbortSignal): Promise<void> =>
-      this.#api.watchReplies(`kv/${pathOf(prefix)}`, { recurse: "" }, over, (request, reply, isNew) => {
-        if (isNew) {
-          // Flags have 64 bits, which a number of JavaScript does not. A quote within a JSON string has a backslash.
-          const body = reply.body.replaceAll(/(?<=[{,]\s*"Flags":\s*)\d+/g, '"$&"');
-          lists.set(
-            prefix,
-            reply.status === 404 ? [] : bodyOf(request, { ...reply, body }, pairs).map(entryOf),
-          );
-        }
-        if (lists.size < this.#prefixes.length) return;
-        if (isNew) follower.listed([...lists.values()].flat());
-        else follower.changed([], []);
+      this.#api.watchReplies(`kv/${pathOf(prefix)}`, { recurse: "" }, over, (request, reply) => {
+        // Flags have 64 bits, which a number of JavaScript does not. A quote within a JSON string has a backslash.
+        const body = reply.body.replaceAll(/(?<=[{,]\s*"Flags":\s*)\d+/g, '"$&"');
+        lists.set(
+          prefix,
+          reply.status === 404 ? [] : bodyOf(request, { ...reply, body }, pairs).map(entryOf),
+        );
+        if (lists.size === this.#prefixes.length) follower.listed([...lists.values()].flat());
       });
     await untilFirstEnds(
       signal,

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { clock, sleep } from "../../client/clock.ts";
 import type { InstanceStatus } from "../../client/types.ts";
 import { hostAndPort } from "../../lib/host-and-port.ts";
-import { joinNames } from "../../lib/names.ts";
+import { joinNames, splitNames } from "../../lib/names.ts";
 import {
   foreignEntry,
   foreignMarks,
@@ -261,7 +261,7 @@ export class EurekaSide implements Target<LinkedInstance> {
   }
 
   #pathOf(entryId: string): string {
-    const [service = "", id = ""] = entryId.split("/").map(decodeURIComponent);
+    const [service = "", id = ""] = splitNames(entryId);
     return `${this.#root}/${encodeURIComponent(service.toUpperCase())}/${encodeURIComponent(id)}`;
   }
 }
