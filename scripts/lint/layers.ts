@@ -34,11 +34,9 @@ export const layers: Readonly<Record<string, Layer>> = {
     imports: ["replica", "raft", "machine", "registry", "state", "runtime", "net", "observability", "lib"],
     outside: "node and packages",
   },
-  // LEGACY: "ports" goes.
   serving: {
     imports: [
       "administration",
-      "ports",
       "replica",
       "machine",
       "keyspace",
@@ -51,9 +49,8 @@ export const layers: Readonly<Record<string, Layer>> = {
     ],
     outside: "node and packages",
   },
-  // LEGACY: "replica" goes.
   ports: {
-    imports: ["serving", "replica", "machine", "registry", "net", "lib"],
+    imports: ["serving", "machine", "registry", "net", "lib"],
     outside: "node and packages",
   },
   http: {
@@ -61,7 +58,6 @@ export const layers: Readonly<Record<string, Layer>> = {
       "administration",
       "ports",
       "serving",
-      "replica",
       "keyspace",
       "machine",
       "registry",
@@ -78,14 +74,13 @@ export const layers: Readonly<Record<string, Layer>> = {
     imports: ["serving", "replica", "machine", "registry", "state", "runtime", "net", "lib"],
     outside: "node and packages",
   },
+  // Without `replica` and `http`: a gateway reaches the member only through the checks in `serving`.
   gateways: {
     imports: [
       "health",
-      "http",
       "config",
       "ports",
       "serving",
-      "replica",
       "machine",
       "keyspace",
       "registry",

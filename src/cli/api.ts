@@ -123,7 +123,7 @@ export class Api {
     };
     let isOver = false;
     const explain = async (): Promise<void> => {
-      const { whyNoAnswer } = await import("./examine.ts");
+      const { whyNoAnswer } = await import("./why-no-answer.ts");
       const why = await whyNoAnswer(this.#connection, silenceMs);
       if (isOver || this.#isExplained) return;
       this.#isExplained = true;

@@ -1,4 +1,4 @@
-/** Asks the cluster for the facts that `diagnosis/` judges, for `status`, `doctor` and commands without an answer. */
+/** Asks the cluster for the facts that `diagnosis/` judges, for `status` and `doctor`. */
 
 import { problemsOf, type Cluster } from "../diagnosis/cluster.ts";
 import { problemsOfInstance, problemsOfService, type Service } from "../diagnosis/service.ts";
@@ -60,13 +60,6 @@ export async function examineTeams(api: Api): Promise<readonly Verdict[]> {
     ),
   );
   return [...(quotas ?? []).flatMap(problemsOfQuota), ...ofTokens];
-}
-
-/** Says why a command has no answer yet. Takes `waitMs` at most. */
-export async function whyNoAnswer(connection: Connection, waitMs: number): Promise<string> {
-  const problems = problemsOf(await survey(connection, waitMs));
-  const why = problems.map(({ problem }) => problem).join("\n");
-  return `No answer yet; waiting up to ${connection.timeoutMs / 1_000} s (--timeout).${why === "" ? "" : `\n${why}`}`;
 }
 
 /** The services of all namespaces that the token covers, and what is wrong with them. */

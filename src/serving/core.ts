@@ -120,7 +120,7 @@ export class MemberCore implements Core {
       throw this.#refused(arrival, null, error as RollcallError);
     }
     const { token, rights } = identity;
-    const kind = kindOf(scope);
+    const kind = scope === "nothing" ? null : scope;
     if (right === "any" || rights.has(right, kind)) return identity;
     const message = `The token "${token?.name}" does not have the right to ${right}${kind === null ? "" : ` ${kind}`}. It may ${rights.words}.`;
     throw this.#refused(arrival, token, new RollcallError("forbidden", message));
@@ -251,21 +251,9 @@ export class MemberCore implements Core {
     this.#mustRun();
   }
 
-  /** LEGACY */
-  get legacy(): CallerHost {
-    return this.#host;
-  }
-
   #mustRun(): RunningMember {
     if (this.#running !== null) return this.#running;
     const reason = this.#waiting.length === 0 ? "it is starting" : this.#waiting.join("; ");
     throw new RollcallError("unavailable", `This member does not serve requests yet: ${reason}.`);
   }
-}
-
-/** LEGACY: becomes `scope === "nothing" ? null : scope`. */
-function kindOf(scope: Policy["scope"]): "services" | "keys" | "configurations" | "cluster" | null {
-  if (scope === "nothing") return null;
-  if (scope === "everything") return "cluster";
-  return scope === "keys" || scope === "configurations" || scope === "cluster" ? scope : "services";
 }

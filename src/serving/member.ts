@@ -8,7 +8,6 @@ export type { ClientsQuery, SeenClient } from "../replica/ports.ts";
 export {
   unknownStaleMs,
   type ClusterPicture,
-  type Consistency,
   type ReadOptions,
   type Renewal,
   type RenewalResult,

@@ -18,14 +18,7 @@ export type Priority = (typeof priorities)[number];
  * The token needs the right on some resource of this kind, or with `nothing` on any. The caller checks the resources
  * themselves, when they are read or written.
  */
-export type Scope =
-  | ResourceKind
-  | "nothing"
-  // LEGACY
-  | "service in path"
-  | "services in query"
-  | "services in body"
-  | "everything";
+export type Scope = ResourceKind | "nothing";
 
 export interface Policy {
   /** "open": no token is needed. "any": a valid token is needed, whatever it allows. */

@@ -19,6 +19,24 @@ const cells = allDrivers.flatMap(({ protocol, driver }) =>
     .map((guarantee) => [driver.title, rows[guarantee].sentence, { protocol, driver, guarantee }] as const),
 );
 
+test("the page of exceptions has every cell without a test, and its reason", async () => {
+  const sections = allDrivers.map(({ driver }) => {
+    const untested = guarantees.filter((guarantee) => reasonAgainst(driver, guarantee) !== null);
+    const byReason = Map.groupBy(untested, (guarantee) => reasonAgainst(driver, guarantee));
+    const lines = [...byReason].map(
+      ([reason, names]) => `| ${reason} | ${names.map((name) => `\`${name}\``).join(", ")} |`,
+    );
+    const table = ["| Reason | Rows that do not apply |", "|---|---|", ...lines].join("\n");
+    return `## ${driver.title}\n\n${lines.length === 0 ? "None." : table}\n`;
+  });
+  const head = `# Exceptions to the guarantees
+
+[\`matrix.test.ts\`](matrix.test.ts) runs every row of [\`guarantees.ts\`](guarantees.ts) with every driver in
+[\`drivers/\`](drivers), except for the cells below. \`npm run unit -- guarantees/matrix --update\` writes this page.
+`;
+  await expect([head, ...sections].join("\n")).toMatchFileSnapshot("exceptions.md");
+});
+
 test.each(cells)("%s: %s", async (_title, _sentence, { protocol, driver, guarantee }) => {
   expect.hasAssertions();
   await rows[guarantee].check(driver as Parameters<Row["check"]>[0], protocol);
