@@ -106,7 +106,9 @@ test("a key that announces an instance needs the right for its service, also bel
   await expect(a.ask("put", { key })).rejects.toMatchObject(denied);
   await expect(a.ask("deleteRange", { key })).rejects.toMatchObject(denied);
   expect(member.registry.instances("default", "b-web")).toHaveLength(1);
-  // Without a lease it is an ordinary key.
+  const value = bytes("10.0.0.1:80");
+  await expect(a.ask("put", { key: bytes("shared/b-web.rpc/2"), value })).rejects.toMatchObject(denied);
+  // A setting, which only looks like a provider of go-zero.
   await a.ask("put", { key: bytes("shared/database/1"), value: bytes("10.0.0.1:5432") });
 });
 

@@ -80,6 +80,7 @@ test("a node that announces an instance needs the right for its service, also be
   await createAll(b, "/services", "/services/b-web");
   const path = await announce(b, "/services", "b-web", "1");
   await expect(announce(a, "/services", "b-web", "2")).rejects.toThrow("noAuth");
+  await expect(a.create("/services/b-web/tcp@h:1")).rejects.toThrow("noAuth");
   await expect(a.set(path, "")).rejects.toThrow("noAuth");
   await expect(a.delete(path)).rejects.toThrow("noAuth");
   await b.delete(path);

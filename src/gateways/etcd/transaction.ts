@@ -157,8 +157,8 @@ function operationOf(registry: MachineView, { range, put, deleteRange, txn }: Re
   }
   if (put !== null) {
     const name = nameOf(put.key);
-    const isAnnouncing = !put.ignoreValue && (put.ignoreLease || put.lease !== 0n);
-    const described = isAnnouncing ? describedInstance(latin1(put.key), put.value) : undefined;
+    const hasLease = put.ignoreLease || put.lease !== 0n;
+    const described = put.ignoreValue ? undefined : describedInstance(latin1(put.key), put.value, hasLease);
     return {
       kind: "put",
       name,

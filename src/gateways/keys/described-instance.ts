@@ -15,9 +15,16 @@ const patterns = frameworks.map((framework) => ({ parts: framework.key.split("/"
 
 const decoder = new TextDecoder();
 
-/** `key`: without the root of the protocol. Pass the result on as `Put.instance` for keys with a lease. */
-export function describedInstance(key: string, value: Uint8Array): DescribedInstance | undefined {
-  const described = recognised(key.split("/"), decoder.decode(value));
+/**
+ * `key`: without the root of the protocol. Pass the result on as `Put.instance`. A key without a lease registers no
+ * instance. But the framework's consumers call its address, so it needs the right for the service too.
+ */
+export function describedInstance(
+  key: string,
+  value: Uint8Array,
+  hasLease = true,
+): DescribedInstance | undefined {
+  const described = recognised(key.split("/"), decoder.decode(value), hasLease);
   if (described === undefined) return undefined;
   const { service, id, declared } = described;
   // The registry would refuse an invalid one, and it can take several times as much in the log as the value.
@@ -31,11 +38,12 @@ export function describedByKey({ name, value }: Pick<Key, "name" | "value">): De
   return describedInstance(name.slice(start + 1), value);
 }
 
-function recognised(key: readonly string[], text: string): DescribedInstance | undefined {
+function recognised(key: readonly string[], text: string, hasLease: boolean): DescribedInstance | undefined {
   const value = text.startsWith("{") ? parsed(text) : text;
   for (const { parts, framework } of patterns) {
     const names = namesIn(key, parts);
-    const described = names === null ? undefined : framework.read(names, value);
+    if (names === null || (!hasLease && framework.isAmbiguous?.(names) === true)) continue;
+    const described = framework.read(names, value);
     if (described === undefined) continue;
     // A provider cannot set what gateways keep in the metadata.
     const declared = { ...described.declared, metadata: givenMetadata(described.declared) };

@@ -38,6 +38,8 @@ export interface Framework {
   /** `value`: text, or parsed JSON if it begins with a brace. Returns undefined for what is no such instance. */
   readonly read: (names: KeyNames, value: unknown) => DescribedInstance | undefined;
   readonly consumers?: Consumers;
+  /** Whether a key without a lease is as likely to be a setting. */
+  readonly isAmbiguous?: (names: KeyNames) => boolean;
 }
 
 /** `read` gets only values that `value` allows. */
@@ -125,6 +127,7 @@ export const frameworks: readonly Framework[] = [
       /^[1-9]\d{0,18}$/.test(id) && /^[^\s/@]+:\d{1,5}$/.test(address)
         ? instance(service, id, `grpc://${address}`)
         : undefined,
+    isAmbiguous: ({ service }) => !service.endsWith(".rpc"),
     consumers: {
       // The names that its tools give to services. Any others could be ordinary keys.
       base: /^(?=[^/]+\.rpc\/)/,

@@ -179,11 +179,11 @@ function readCreate(operation: number, request: JuteReader, by: Client): Write {
   const lease = (kind & kinds.ephemeral) !== 0 ? by.session.name : "";
   const name = nodeName(path);
   const value = data ?? noData;
-  // Only a node that ends with its session announces an instance.
-  const described = lease === "" ? undefined : describedInstance(path.slice(1), value);
+  const described = describedInstance(path.slice(1), value, lease !== "");
   const instance = withOrigin(described, () => linkOfSession(by, lease));
   // Other teams may need the same parent, so it must stay, and be open.
-  const isSharedParent = !isSequential && lease === "" && isOpen(accessList) && leadsToGrant(by.caller, path);
+  const isPlain = !isSequential && lease === "" && instance === undefined && isOpen(accessList);
+  const isSharedParent = isPlain && leadsToGrant(by.caller, path);
   if (!isSharedParent) mustWrite(by.caller, isSequential ? `${path}0` : path, instance);
   const steps: Step[] = [...mustExist(parent)];
   if (!isSequential)
@@ -265,8 +265,8 @@ function readSetData(request: JuteReader, by: Client): Write {
   const [path, data, version] = [request.text(), request.bufferOrNull(), request.int()];
   const permit = permitOf(by, checkPath(path), permissions.write);
   // A node that this member has not seen yet may be ephemeral.
-  const isPersistent = by.registry.key(nodeName(path))?.lease === "";
-  const described = isPersistent ? undefined : describedInstance(path.slice(1), data ?? noData);
+  const hasLease = by.registry.key(nodeName(path))?.lease !== "";
+  const described = describedInstance(path.slice(1), data ?? noData, hasLease);
   mustWrite(by.caller, path, described);
   const instance = withOrigin(stillDrained(by.registry, nodeName(path), described), () =>
     linkOfSession(by, by.session.name),
