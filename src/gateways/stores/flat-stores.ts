@@ -13,7 +13,7 @@ export function putKeepingLease(
   { name, key, value }: { readonly name: string; readonly key: string; readonly value: Uint8Array },
   present: Key | null,
 ): Put {
-  const described = present?.lease ? describedInstance(key, value) : undefined;
+  const described = describedInstance(key, value, Boolean(present?.lease));
   return { kind: "put", name, value, instance: stillDrained(caller.registry, name, described) };
 }
 

@@ -4,6 +4,8 @@ import { keyRoots, type KeyRange } from "../../keyspace/model.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { allKeysResource, keyResource } from "../../serving/key-resources.ts";
+import { serviceResource } from "../../serving/rights.ts";
+import { describedInstance } from "../keys/described-instance.ts";
 import { hasPermission, permissions, tokenIdentity } from "../zookeeper/access-lists.ts";
 import { ZooKeeperError } from "../zookeeper/errors.ts";
 import { checkPath, childrenOf, createdName, nodeName, parentOf, removalOf } from "../zookeeper/tree.ts";
@@ -66,6 +68,8 @@ function hasKeys(caller: Caller, range: KeyRange): boolean {
 function creation(caller: Caller, path: string, value: Uint8Array): Change {
   const name = nodeName(path);
   caller.must("write", keyResource(name)!);
+  const announced = describedInstance(path.slice(1), value, false);
+  if (announced !== undefined) caller.must("write", serviceResource(announced));
   const parentPath = parentOf(path);
   const parent = caller.unrestricted.registry.key(nodeName(parentPath));
   if (parent === null && parentPath !== "/")

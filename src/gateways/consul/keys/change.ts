@@ -251,7 +251,7 @@ function write(
     return { operations: [], after: present };
   const lease = session === "" ? "" : keyRoots.consul + session;
   const key = keyRoots.consul + name;
-  const instance = session === "" ? undefined : stillDrained(registry, key, describedInstance(name, value));
+  const instance = stillDrained(registry, key, describedInstance(name, value, session !== ""));
   return {
     operations: [{ kind: "put", name: key, value: packed, lease, instance }],
     after: { ...after, createRevision: present?.createRevision ?? pending, modRevision: pending },

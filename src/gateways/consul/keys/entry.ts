@@ -63,7 +63,8 @@ export function keysIn(registry: MachineView, range: KeyRange): readonly Key[] {
   const keys = readKeys(registry, range)?.keys ?? [];
   if (shownService(range) === null) return keys;
   return keys.map((key) => {
-    if (registry.key(key.name) !== null) return key;
+    // Not `key`, which would refuse a token that may read only the service.
+    if (registry.keys({ name: key.name })?.count !== 0) return key;
     const { value } = key;
     return { ...key, value: packContent({ flags: lockFlags, lockIndex: 0, lockDelayMs: 0, value }) };
   });
