@@ -87,7 +87,11 @@ export const kindNumbers = {
 
 /** The result is a copy, because log entries live long and the encoder's buffer holds much else. */
 export function encodeCommands(batch: CommandBatch): Buffer {
-  return Buffer.from(encode([batch.version, batch.envelopes.map(envelopeFields)]));
+  const encoded = encode([batch.version, batch.envelopes.map(envelopeFields)]);
+  // The log keeps it in memory. A copy from Node's pool would keep the pool's whole block of 64 KiB.
+  const payload = Buffer.allocUnsafeSlow(encoded.length);
+  encoded.copy(payload);
+  return payload;
 }
 
 /**
