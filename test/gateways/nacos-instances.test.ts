@@ -2,9 +2,10 @@
 
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
+import { aWorld } from "../guarantees/world.ts";
 import { until } from "../http/harness.ts";
 import type { LocalMember } from "../support/local-member.ts";
-import type { Fields, NacosClient } from "../support/nacos-client.ts";
+import { NacosClient, type Fields } from "../support/nacos-client.ts";
 import { checkAsyncProperty } from "../support/property.ts";
 import { serveHttp } from "./serve-nacos.ts";
 
@@ -301,6 +302,24 @@ test.each([
     await until(() => member.registry.instanceCount === 0);
   },
 );
+
+test("a connection at another member takes over an address without a gap", async () => {
+  const { leader, follower } = await aWorld(["nacos"]);
+  const [older, newer] = [leader, follower].map((side) => {
+    const client = new NacosClient(side.at("nacos").ports[1]!);
+    client.accessToken = "admin";
+    client.say("ConnectionSetupRequest", {});
+    return client;
+  });
+  await provide(older!);
+  await provide(newer!);
+  const { registry } = leader.member;
+  const { revision } = registry;
+  newer!.kill();
+  await deregistrations(leader.member, 1);
+  expect(registry.eventsSince(revision)?.map(({ type }) => type)).toEqual(["put", "put"]);
+  expect(registry.instanceCount).toBe(1);
+});
 
 test("only its connection removes an instance, and it returns after an operator's deregistration", async () => {
   const { ask, askNative, connect, member } = await serveWeb();

@@ -7,7 +7,8 @@ import { Writable } from "node:stream";
 import { gunzipSync } from "node:zlib";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { placeOf } from "../../src/gateways/nacos/names.ts";
-import { Client } from "../../src/gateways/nacos/client.ts";
+import { Client, leaseMs } from "../../src/gateways/nacos/client.ts";
+import { declarationOf } from "../../src/gateways/nacos/instances.ts";
 import { configurationEndpoints } from "../../src/gateways/nacos/endpoints.ts";
 import type { PayloadStream } from "../../src/gateways/nacos/payload.ts";
 import { nacosRoutes } from "../../src/gateways/nacos/routes.ts";
@@ -506,6 +507,37 @@ test("services that a client no longer provides do not count against its limit",
   const provide = (i: number) => client.provide(caller, placeOf(caller, "", `job${i}`, ""), []);
   for (let i = 0; i < 10_000; i += 1) await provide(i);
   await expect(provide(10_000)).resolves.toBeUndefined();
+});
+
+test("a connection renews its address after an update, and after another connection's member has died", async () => {
+  vi.useFakeTimers();
+  const { core, member } = localCore();
+  const [first, second] = [0, 1].map(() => {
+    const output = new Writable();
+    const caller = core.identify(anArrival(output), policies.keepInstance);
+    return {
+      caller,
+      client: new Client(caller.subscribe(), { output, end: () => {} } as unknown as PayloadStream),
+    };
+  });
+  const declared = declarationOf({ ip: "10.0.0.1", port: 1 }, leaseMs);
+  for (const { client, caller } of [first!, second!]) {
+    const provided = client.provide(caller, placeOf(caller, "", "web", ""), [declared]);
+    await vi.advanceTimersByTimeAsync(1);
+    await provided;
+  }
+  const key = { namespace: "default", service: "web", id: "10.0.0.1:1" };
+  member.commit({ kind: "patch", ...key, changes: { weight: 5 }, incarnation: null, ifRevision: null });
+  second!.client.disconnect("its member has died");
+  const { revision } = member.registry;
+  for (let seconds = 0; seconds < 60; seconds += 5) {
+    first!.client.presence.heard();
+    second!.client.presence.heard();
+    member.advance(5_000);
+    await vi.advanceTimersByTimeAsync(5_000);
+  }
+  expect(member.registry.instance(key)?.declared.weight).toBe(5);
+  expect(member.registry.revision).toBe(revision);
 });
 
 test("a client whose list cannot be built is disconnected, and gets the list when it comes back", async () => {
