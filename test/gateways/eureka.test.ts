@@ -5,7 +5,9 @@ import { defaultConfig } from "../../src/config/options.ts";
 import { ChangeWindow } from "../../src/gateways/eureka/recent-changes.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { linkMarks } from "../../src/lib/link-marks.ts";
+import { aToken } from "../guarantees/world.ts";
 import { serve, type Served } from "../http/harness.ts";
+import { register as registerCommand } from "../support/commands.ts";
 import { LocalMember } from "../support/local-member.ts";
 import { checkAsyncProperty } from "../support/property.ts";
 import { idOf, postedInstance, type PostedInstance } from "./eureka-instances.ts";
@@ -328,4 +330,22 @@ test("ids and virtual addresses are found as instances come, change and go", asy
   expect(await send("DELETE", "/apps/SHOP/c")).toBe(200);
   expect([await idsAt("shop"), await idsAt("web"), await idsAt("Shop")]).toEqual([["b"], ["a"], []]);
   expect([await send("GET", "/instances/b"), await send("GET", "/instances/c")]).toEqual([200, 404]);
+});
+
+test("every list leaves out what a limited token does not cover, and its hash code agrees", async () => {
+  const tokens = [aToken("admin"), aToken("shop", { read: ["services:shop"] })];
+  const { url, member } = await serve({ gateways: await gatewayRoutes(defaultConfig()), tokens });
+  for (const service of ["shop", "pay"]) member.commit(registerCommand(`${service}-1`, {}, service));
+  const ask = (token: string, path: string): Promise<Response> =>
+    fetch(`${url}/eureka/${path}`, { headers: { Authorization: `Bearer ${token}` } });
+  for (const path of ["apps", "apps/delta"]) {
+    // The first response is cached.
+    expect(await (await ask("admin", path)).text()).toContain("UP_2_");
+    const limited = await (await ask("shop", path)).text();
+    expect(limited).toMatch(/UP_1_.*shop-1/);
+    expect(limited).not.toContain("pay");
+  }
+  expect(await (await ask("shop", "vips/pay")).text()).not.toContain("pay-1");
+  const statuses = await Promise.all(["apps/SHOP", "apps/PAY", "instances/pay-1"].map(async (path) => (await ask("shop", path)).status));
+  expect(statuses).toEqual([200, 403, 404]);
 });
