@@ -11,6 +11,20 @@ export function endpointsMetadata(endpoints: readonly string[]): { readonly endp
 }
 
 export function endpointsOf(declared: Declaration): readonly string[] {
-  const [, all] = declared.metadata.find(([key]) => key === "endpoints") ?? [];
-  return all?.split(" ") ?? [`${declared.scheme ?? "grpc"}://${hostAndPort(declared)}`];
+  return storedEndpoints(declared) ?? [usualEndpoint(declared)];
+}
+
+/** Null if the metadata has none. To a program of another protocol, `endpoints` may mean something else. */
+export function storedEndpoints({ metadata }: Pick<Declaration, "metadata">): readonly string[] | null {
+  const all = metadata.find(([key]) => key === "endpoints")?.[1].split(" ");
+  return all?.every(isEndpoint) === true ? all : null;
+}
+
+export function usualEndpoint({ scheme, host, port }: Pick<Declaration, "scheme" | "host" | "port">): string {
+  return `${scheme ?? "grpc"}://${hostAndPort({ host, port })}`;
+}
+
+/** A URL, or a host and a port with anything after them. */
+export function isEndpoint(text: string): boolean {
+  return /^(?:[a-z][a-z0-9+.-]*:\/\/\S+|[^\s/?]+:\d{1,5}(?:[/?]\S*)?)$/i.test(text);
 }

@@ -346,6 +346,8 @@ test("every list leaves out what a limited token does not cover, and its hash co
     expect(limited).not.toContain("pay");
   }
   expect(await (await ask("shop", "vips/pay")).text()).not.toContain("pay-1");
-  const statuses = await Promise.all(["apps/SHOP", "apps/PAY", "instances/pay-1"].map(async (path) => (await ask("shop", path)).status));
+  const statuses = await Promise.all(
+    ["apps/SHOP", "apps/PAY", "instances/pay-1"].map(async (path) => (await ask("shop", path)).status),
+  );
   expect(statuses).toEqual([200, 403, 404]);
 });

@@ -1,12 +1,13 @@
 /** Translates between an instance of the discovery protocol and one of the registry, in both directions. */
 
 import { z } from "zod";
-import { hostAndPort, withoutBrackets } from "../../lib/host-and-port.ts";
+import { withoutBrackets } from "../../lib/host-and-port.ts";
 import { effective, type Declaration, type Instance } from "../../registry/model.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 import { parseJson, parseWith } from "../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { oneOf } from "../../serving/input/schema-parts.ts";
+import { endpointsOf, isEndpoint, storedEndpoints, usualEndpoint } from "../endpoints-of.ts";
 import { givenMetadata } from "../given-metadata.ts";
 import { pairsUnder, withReservedKeysMoved } from "../private-metadata.ts";
 
@@ -19,8 +20,6 @@ const movedPrefix = "rollcall.discovery.metadata.";
 
 /** `grpc://10.0.0.7:9000?isSecure=true`, or only the host and the port. */
 const addressPattern = /^(?:([a-z][a-z0-9+.-]*):\/\/)?([^\s/?]+):(\d{1,5})(?:[/?]\S*)?$/i;
-/** Further addresses may also be without a port. */
-const urlPattern = /^[a-z][a-z0-9+.-]*:\/\/\S+$/i;
 
 const metadataField = z.record(z.string(), z.string()).nullable();
 const statusField = z.object({ status: oneOf(["1", "2"]).default("1") });
@@ -34,7 +33,7 @@ export function declarationIn(fields: URLSearchParams): Declaration {
   const { env, region, zone, version, metadata, status } = Object.fromEntries(fields);
   const addresses = fields.getAll("addrs").flatMap((list) => list.split(",").filter((one) => one !== ""));
   const [, scheme = null, host, digits] = addressPattern.exec(addresses[0] ?? "") ?? [];
-  if (host === undefined || !addresses.every(isAddress)) {
+  if (host === undefined || !addresses.every(isEndpoint)) {
     const detail = `must be addresses such as grpc://10.0.0.7:9000; got ${preview(addresses.join(","))}`;
     throw invalidArgument([{ pointer: "addrs", detail }]);
   }
@@ -52,7 +51,7 @@ export function declarationIn(fields: URLSearchParams): Declaration {
         ...Object.fromEntries(withReservedKeysMoved(movedPrefix, own, fieldKeys)),
         ...(env && { env }),
         ...(region && { region }),
-        ...(endpoints !== usualAddress({ ...place, scheme }) && { endpoints }),
+        ...(endpoints !== usualEndpoint({ ...place, scheme }) && { endpoints }),
       },
       ttlMs,
     }),
@@ -63,30 +62,20 @@ export function instanceJson(instance: Instance) {
   const { id } = instance;
   const declared = effective(instance);
   const { env = "", region = "", ...given } = Object.fromEntries(givenMetadata(declared));
-  // To a program of another protocol, `endpoints` may mean something else.
-  const { endpoints = "", ...others } = given;
-  const hasEndpoints = endpoints.split(" ").every(isAddress);
+  const { endpoints: _, ...others } = given;
   return {
     appid: instance.service,
     hostname: env !== "" && id.endsWith(`:${env}`) ? id.slice(0, -env.length - 1) : id,
     env,
     region,
     zone: declared.zone ?? "",
-    addrs: hasEndpoints ? endpoints.split(" ") : [usualAddress(declared)],
+    addrs: endpointsOf(declared),
     version: declared.version ?? "",
     metadata: {
-      ...(hasEndpoints ? others : given),
+      ...(storedEndpoints(declared) === null ? given : others),
       ...Object.fromEntries(pairsUnder(movedPrefix, declared.metadata)),
     },
     status: declared.status === "up" ? 1 : 2,
     latest_timestamp: instance.revision,
   };
-}
-
-function isAddress(text: string): boolean {
-  return addressPattern.test(text) || urlPattern.test(text);
-}
-
-function usualAddress({ scheme, host, port }: Pick<Declaration, "scheme" | "host" | "port">): string {
-  return `${scheme ?? "grpc"}://${hostAndPort({ host, port })}`;
 }
