@@ -56,6 +56,10 @@ export function allowedBy(command: Command): Omit<AccessToken, "name" | "sha256"
       namespace: hasNamespaces(one.on) ? (one.namespace ?? namespace) : null,
     })),
   );
+  // A whole namespace includes its configurations.
+  if (namespace !== null && servicePrefix === null)
+    for (const right of rights.filter((one) => one === "read" || one === "write"))
+      grants.push({ right, on: "configurations", namespace, prefix: "" });
   if (rights.length > 0) return { rights, namespace, servicePrefix, ...(grants.length > 0 && { grants }) };
   if (servicePrefix !== null)
     throw usage(`--service-prefix limits --rights. Use --write services:${servicePrefix} instead.`);

@@ -88,6 +88,10 @@ function mustBePlain(file: string): void {
   }
 }
 
+/**
+ * Members of an earlier release refuse unknown fields in a token, and ignore them beside the list. So a token that is of
+ * use to them, because it has `rights`, has its grants there.
+ */
 function asText(tokens: readonly AccessToken[]): string {
   const list = tokens.map(({ name, sha256, rights, namespace, servicePrefix, grants }) => ({
     name,
@@ -95,7 +99,11 @@ function asText(tokens: readonly AccessToken[]): string {
     ...(rights.length > 0 && { rights }),
     ...(namespace !== null && { namespace }),
     ...(servicePrefix !== null && { servicePrefix }),
-    ...(grants !== undefined && { grants: grantsJson(grants) }),
+    ...(grants !== undefined && rights.length === 0 && { grants: grantsJson(grants) }),
   }));
-  return `${JSON.stringify({ tokens: list }, null, 2)}\n`;
+  const beside = tokens.flatMap(({ name, rights, grants }) =>
+    grants === undefined || rights.length === 0 ? [] : [[name, grantsJson(grants)] as const],
+  );
+  const file = { tokens: list, ...(beside.length > 0 && { grants: Object.fromEntries(beside) }) };
+  return `${JSON.stringify(file, null, 2)}\n`;
 }

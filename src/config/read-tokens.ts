@@ -18,7 +18,7 @@ type TokenFields = Partial<Record<(typeof fields)[number], unknown>>;
 
 /**
  * `{"tokens": [{"name", "sha256", "rights"?, "namespace"?, "servicePrefix"?, "grants"?}]}`, with at least one token.
- * Throws a ConfigError with all problems. No message repeats a digest.
+ * A token's grants may also stand in `"grants": {NAME: ...}` beside the list. Throws a ConfigError with all problems. No message repeats a digest.
  */
 export function readTokens({
   path,
@@ -54,9 +54,10 @@ function listIn(
 ): Pick<JsonFile, "lineOf" | "doubts"> & { readonly list: readonly TokenFields[] } {
   try {
     const { value, lineOf, doubts } = parseJsonFile(text);
-    const { tokens } = (value ?? {}) as { readonly tokens?: unknown };
+    const { tokens, grants } = (value ?? {}) as { readonly tokens?: unknown; readonly grants?: object };
+    const grantsByName = new Map<unknown, unknown>(Object.entries(grants ?? {}));
     if (Array.isArray(tokens) && tokens.length > 0 && tokens.every(isRecord))
-      return { list: tokens, lineOf, doubts };
+      return { list: tokens.map((one) => ({ grants: grantsByName.get(one.name), ...one })), lineOf, doubts };
     problems.push('it must have the form {"tokens": [{...}, ...]}, with at least one token');
   } catch (error) {
     problems.push(`there is an error ${(error as Error).message}`);

@@ -67,8 +67,18 @@ test("--namespace limits a token, and the command says what the token may do", a
     "--file",
     file,
   );
-  expect(noted).toContain("It may read team-a/services; write team-a/services.");
-  expect(readTokensFile(file)).toMatchObject([{ namespace: "team-a" }]);
+  expect(noted).toContain(
+    "It may read team-a/services, team-a/configurations; write team-a/services, team-a/configurations.",
+  );
+  const grants = ["read", "write"].map((right) => ({ right, on: "configurations", namespace: "team-a" }));
+  expect(readTokensFile(file)).toMatchObject([{ namespace: "team-a", grants }]);
+  // The fields that members of earlier releases accept.
+  expect(Object.keys(JSON.parse(readFileSync(file, "utf8")).tokens[0])).toEqual([
+    "name",
+    "sha256",
+    "rights",
+    "namespace",
+  ]);
 });
 
 test("one command gives a token the right to read all services, and to write its own and its keys", async () => {
