@@ -36,7 +36,7 @@ const wrong: readonly [title: string, given: unknown, says: RegExp][] = [
   ["another shape", [good], /must have the form/],
   ["no name", { tokens: [{ ...good, name: "" }] }, /token 1 in line 1: name must be/],
   ["a token instead of its digest", { tokens: [{ ...good, sha256: "hunter2" }] }, /64 hexadecimal digits/],
-  ["unknown rights", { tokens: [{ ...good, rights: ["admin"] }] }, /any of read, write, operate/],
+  ["unknown rights", { tokens: [{ ...good, rights: ["everything"] }] }, /any of read, write, operate/],
   [
     "no rights",
     { tokens: [{ ...good, rights: [] }] },
