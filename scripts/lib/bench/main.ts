@@ -5,6 +5,7 @@ import { baseline } from "./baseline.ts";
 import { compare } from "./compare.ts";
 import { installDelay, snapshotDelay } from "./event-loop-lag.ts";
 import { growth } from "./growth.ts";
+import { links } from "./links.ts";
 import { nacos } from "./nacos.ts";
 import { overload } from "./overload.ts";
 import { protocols } from "./protocols/protocols.ts";
@@ -30,6 +31,8 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
                  --count INSTANCES (200000)  --members N (3)  --seconds N (5)
   protocols    whether register, renew, discover and remove of each protocol cost the same beside 100,000 instances and keys
                  --requests PROTOCOL,... (all)  --rounds N (3)
+  links        a link that copies from a second cluster: the first copy, the delay of a change, memory, idle cost
+                 --count INSTANCES (10000)  --requests consul,rollcall  --seconds N (10)
   nacos        many clients of Nacos at one member: its memory and processor time
                  --clients N (10000)  --seconds N (20)
   overload     a multiple of the load that the cluster can handle. The members share core 0, the generator has core 1
@@ -55,6 +58,7 @@ const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> 
   "same-client": sameClient,
   growth,
   protocols,
+  links,
   nacos,
   overload,
   watchers,
