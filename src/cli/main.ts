@@ -18,8 +18,9 @@ async function main(): Promise<void> {
     process.exit(1);
   }
 
-  // The members of `dev` get the settings from this process.
-  if (["serve", "dev"].includes(process.argv[2] ?? ""))
+  // The members of `dev` get the settings from this process. A link, too, runs for long and reads from the network.
+  const [command = "", action] = process.argv.slice(2);
+  if (["serve", "dev"].includes(command) || (command === "link" && action === "run"))
     (await import("./member-process.ts")).useMemberSettings();
 
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {

@@ -14,8 +14,8 @@ const retryBounds = { firstMs: 200, maxMs: 3_000 };
 const relistMs = 300_000;
 /** Writes of one plan. A first copy takes several plans, so later changes do not wait for all of it. */
 const writesMax = 1_000;
-/** Holds and retries end without any change of a listing. */
-const replanMs = 1_000;
+/** Holds, retries and failovers end without any change of a listing. */
+const replanMs = { waiting: 1_000, idle: 30_000 };
 
 /** A side with its listing. */
 export class Followed<Value, Side extends Source<Value> = Source<Value>> {
@@ -162,7 +162,9 @@ export class Flow<Value> {
         if (plan !== null) [failures, this.failure] = [0, null];
         // Under constant change, planning takes a quarter of the time at most.
         await sleep(clock, Math.max(10, 3 * planMs), signal);
-        if (!hasWritten) await this.#bell.wait(replanMs, signal);
+        const isIdle =
+          plan?.pending === 0 && plan.held.length + plan.skipped.length === 0 && !this.#parts.beforePlan;
+        if (!hasWritten) await this.#bell.wait(isIdle ? replanMs.idle : replanMs.waiting, signal);
       } catch (error) {
         signal.throwIfAborted();
         const reason = reasonOf(error);

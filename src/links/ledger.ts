@@ -16,7 +16,7 @@ import { storeForGood } from "./record.ts";
 const digestsPerTag = 1_000;
 const digestChars = 11;
 /** A digest stays this long after both sides have lost it: the echo of a write may still be on its way. */
-const graceMs = 60_000;
+const graceMs = 120_000;
 
 export function ledgerService(link: string): string {
   return `${link}:ledger`;

@@ -9,6 +9,9 @@ import { serve } from "../http/harness.ts";
 import { XdsClient } from "../support/xds-client.ts";
 import { linkContext, listed, startLink } from "./in-process.ts";
 
+// oxlint-disable-next-line typescript/no-explicit-any -- a test looks into it freely
+type Json = any;
+
 const listen = { host: "127.0.0.1", port: 0 };
 const at = (host: string, more: object = {}) => ({ host, port: 80, ttlMs: 600_000, ...more });
 
@@ -92,11 +95,9 @@ test("xDS lists another region as a lower priority, and no address twice during 
   const client = new XdsClient(await east.server.openProtocol(listen, xdsServer));
   client.ask("endpoints", ["web"]);
   const next = async (): Promise<readonly string[]> => {
-    // oxlint-disable-next-line typescript/no-explicit-any -- a test looks into it freely
-    const [{ endpoints }] = (await client.take(["web"])).resources as any;
-    // oxlint-disable-next-line typescript/no-explicit-any -- as above
+    const [{ endpoints }] = (await client.take(["web"])).resources as Json;
     return endpoints.map(
-      ({ priority = 0, locality, lb_endpoints: [{ endpoint }] }: any) =>
+      ({ priority = 0, locality, lb_endpoints: [{ endpoint }] }: Json) =>
         `${priority} ${locality.region ?? "-"} ${endpoint.address.socket_address.address}`,
     );
   };

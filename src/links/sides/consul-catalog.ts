@@ -3,11 +3,12 @@
  * the catalog covers instances without checks. One query for each service would exceed Consul's limit of connections.
  */
 
+import { hash } from "node:crypto";
 import { z } from "zod";
 import { clock, sleep } from "../../client/clock.ts";
 import { joinNames, splitNames } from "../../lib/names.ts";
 import type { InstanceEntry, LinkedInstance } from "../instances.ts";
-import { inTurns } from "../remote.ts";
+import { bodyOf, inTurns } from "../remote.ts";
 import type { Follower } from "../side.ts";
 import { Bell, untilFirstEnds } from "../tasks.ts";
 import type { ConsulApi } from "./consul-api.ts";
@@ -44,6 +45,12 @@ type Check = z.output<typeof check>;
 /** The id of each entry begins with its node. */
 type Translate = (service: string, found: Health) => readonly InstanceEntry[];
 
+interface Service {
+  /** Of Consul's response. */
+  readonly digest: string;
+  readonly entries: readonly InstanceEntry[];
+}
+
 /** Changes of checks are read between such parts of the catalog. */
 const servicesPerPart = 25;
 
@@ -51,7 +58,7 @@ export class ConsulCatalog {
   readonly #api: ConsulApi;
   readonly #translate: Translate;
   readonly #follower: Follower<LinkedInstance>;
-  readonly #known = new Map<string, readonly InstanceEntry[]>();
+  readonly #known = new Map<string, Service>();
   /** Null until the first response. */
   #names: readonly string[] | null = null;
   #checks: ReadonlyMap<string, Check> | null = null;
@@ -95,7 +102,7 @@ export class ConsulCatalog {
       if (ServiceName === "") nodes.add(Node);
       else if (isCopied(ServiceName)) this.#changed.add(ServiceName);
     }
-    for (const [service, entries] of nodes.size > 0 ? this.#known : [])
+    for (const [service, { entries }] of nodes.size > 0 ? this.#known : [])
       if (entries.some(({ id }) => nodes.has(splitNames(id)[0]!))) this.#changed.add(service);
     this.#bells.checks.ring();
   }
@@ -110,8 +117,8 @@ export class ConsulCatalog {
       // All services that are gone at once, so that a mass loss is recognized.
       await this.#read([...listed.symmetricDifference(known)], signal);
       while (staying.length > 0) await this.#read(staying.splice(0, servicesPerPart), signal);
-      for (const [service, { length }] of this.#known) if (length === 0) this.#known.delete(service);
-      if (!this.#isListed) this.#follower.listed([...this.#known.values()].flat());
+      for (const [service, { digest }] of this.#known) if (digest === "") this.#known.delete(service);
+      if (!this.#isListed) this.#list();
       this.#isListed = true;
       // So that these reads do not keep Consul busy.
       await sleep(clock, Math.min(2 * (clock.now() - startedAt), 5_000), signal);
@@ -130,39 +137,47 @@ export class ConsulCatalog {
   /** One read at a time, so that an older response never follows a newer one. */
   #read(services: readonly string[], signal: AbortSignal): Promise<void> {
     this.#lastRead = this.#lastRead.then(async () => {
-      const lists = await inTurns(services, async (service) =>
-        this.#translate(service, await this.#healthOf(service, signal)),
-      );
-      const ids = new Set(lists.flat().map(({ id }) => id));
-      const lost = services
-        .flatMap((service) => this.#known.get(service) ?? [])
-        .filter(({ id }) => !ids.has(id));
-      const emptied = services.filter(
-        (service, i) => lists[i]?.length === 0 && this.#known.get(service)?.length,
-      );
-      for (const [i, service] of services.entries()) this.#known.set(service, lists[i]!);
+      const read = await inTurns(services, async (name) => ({
+        name,
+        before: this.#known.get(name),
+        now: await this.#service(name, signal),
+      }));
+      const changed = read.filter(({ before, now }) => now !== before);
+      for (const { name, now } of changed) this.#known.set(name, now);
       if (!this.#isListed) return;
       // A token may have lost its rights for some services. Several seldom empty at once for another reason.
-      if (emptied.length > 1) return this.#follower.listed([...this.#known.values()].flat());
-      const lostIds = lost.map(({ id }) => id);
-      this.#follower.changed(lists.flat(), lostIds);
+      const emptied = changed.filter(({ before, now }) => now.entries.length === 0 && before?.entries.length);
+      if (emptied.length > 1) return this.#list();
+      const entries = changed.flatMap(({ now }) => now.entries);
+      const ids = new Set(entries.map(({ id }) => id));
+      const idsBefore = changed.flatMap(({ before }) => before?.entries.map(({ id }) => id) ?? []);
+      const lost = idsBefore.filter((id) => !ids.has(id));
+      this.#follower.changed(entries, lost);
     });
     return this.#lastRead;
   }
 
+  #list(): void {
+    this.#follower.listed([...this.#known.values()].flatMap(({ entries }) => entries));
+  }
+
   /** A token that may not read nodes gets an empty list for every service, and no error. */
-  async #healthOf(service: string, signal: AbortSignal): Promise<Health> {
+  async #service(name: string, signal: AbortSignal): Promise<Service> {
     const { http } = this.#api;
+    const request = { path: this.#api.path(`health/service/${encodeURIComponent(name)}`), signal };
     // The service may come or go between the two responses, but hardly twice.
     for (let attempt = 1; attempt <= 2; attempt += 1) {
-      const path = this.#api.path(`health/service/${encodeURIComponent(service)}`);
-      const { body } = await http.read({ path, signal }, health);
-      if (body.length > 0) return body;
+      const reply = await http.ask(request);
+      const [known, digest] = [this.#known.get(name), hash("sha256", reply.body)];
+      // Every change of the catalog has all services read again, and nearly all are as before.
+      if (known?.digest === digest) return known;
+      const found = bodyOf(request, reply, health);
+      if (found.length > 0) return { digest, entries: this.#translate(name, found) };
       const listed = await http.read({ path: this.#api.path("catalog/services"), signal }, catalog);
-      if (!namesIn(listed.body).includes(service)) return [];
+      if (!namesIn(listed.body).includes(name)) return { digest: "", entries: [] };
     }
     throw new Error(
-      `Consul lists the service ${service} without instances. The token may lack the right to read nodes`,
+      `Consul lists the service ${name} without instances. The token may lack the right to read nodes`,
     );
   }
 }
