@@ -13,6 +13,7 @@ import { counted } from "../lib/in-words.ts";
 import { ApiError, ask } from "./api.ts";
 import type { App } from "./app.ts";
 import { FormDialog, TextField, useRequests } from "./form-dialog.tsx";
+import { writeRoute } from "./route.ts";
 import { Differences, TextEditor } from "./text-editor.tsx";
 
 interface Props {
@@ -20,10 +21,15 @@ interface Props {
   readonly onClose: () => void;
 }
 
-const queryOf = ({ route }: App): string => `?namespace=${encodeURIComponent(route.namespace)}`;
+const queryOf = (namespace: string): string => `?namespace=${encodeURIComponent(namespace)}`;
+
+/** A namespace comes into being with its first configuration, so a dialog may name a new one. */
+function showNamespace({ route }: App, namespace: string): void {
+  if (namespace !== route.namespace) location.hash = writeRoute({ page: "configurations", namespace });
+}
 
 export function ConfigurationDialog({ app, name, onClose }: Props & { readonly name: ConfigurationName }) {
-  const path = configurationPath(name) + queryOf(app);
+  const path = configurationPath(name) + queryOf(app.route.namespace);
   const requests = useRequests();
   const [known, setKnown] = useState<Configuration | null>(null);
   const [draft, setDraft] = useState<ConfigurationVersion | null>(null);
@@ -56,7 +62,7 @@ export function ConfigurationDialog({ app, name, onClose }: Props & { readonly n
     onClose();
   };
   const restore = async (): Promise<string> => {
-    await ask(`${configurationPath(name)}/restore${queryOf(app)}`, { method: "POST" });
+    await ask(`${configurationPath(name)}/restore${queryOf(app.route.namespace)}`, { method: "POST" });
     await load();
     return "Restored. Its subscribers are notified.";
   };
@@ -125,17 +131,19 @@ function timeAndToken(atMs: number, by: string | null): string {
 
 export function NewConfigurationDialog({ app, onClose }: Props) {
   const requests = useRequests();
+  const [namespace, setNamespace] = useState(app.route.namespace);
   const [group, setGroup] = useState("DEFAULT_GROUP");
   const [dataId, setDataId] = useState("");
   const [content, setContent] = useState("");
   const publish = async (): Promise<void> => {
     const body = { content, type: typeOfName(dataId), ifAbsent: true };
-    await ask(configurationPath({ group, dataId }) + queryOf(app), { method: "PUT", body });
+    await ask(configurationPath({ group, dataId }) + queryOf(namespace), { method: "PUT", body });
     onClose();
+    showNamespace(app, namespace);
   };
   return (
     <FormDialog
-      title={`New configuration in ${app.route.namespace}`}
+      title="New configuration"
       isWide
       requests={requests}
       onSubmit={publish}
@@ -144,6 +152,7 @@ export function NewConfigurationDialog({ app, onClose }: Props) {
     >
       <TextField label="Data id" placeholder="shop.yaml" value={dataId} onInput={setDataId} />
       <TextField label="Group" value={group} onInput={setGroup} />
+      <TextField label="Namespace" value={namespace} onInput={setNamespace} />
       <TextEditor label="Content" text={content} original="" onInput={setContent} />
     </FormDialog>
   );
@@ -153,21 +162,22 @@ const ifPresentInWords = { abort: "import nothing", skip: "skip it", overwrite: 
 
 export function ImportDialog({ app, onClose }: Props) {
   const requests = useRequests();
+  const [namespace, setNamespace] = useState(app.route.namespace);
   const [file, setFile] = useState<File | null>(null);
   const [ifPresent, setIfPresent] = useState("abort");
   const send = async (): Promise<string> => {
     const body = new Blob([file ?? ""], { type: "application/zip" });
-    const path = `/v1/configurations/import${queryOf(app)}&ifPresent=${ifPresent}`;
+    const path = `/v1/configurations/import${queryOf(namespace)}&ifPresent=${ifPresent}`;
     const { imported, skipped, unrecognized } = await ask<ImportResult>(path, { method: "POST", body });
     const others = unrecognized.length === 0 ? "" : ` Not recognized: ${unrecognized.join(", ")}.`;
     return `${counted(imported.length, "configuration")} imported, ${skipped.length} skipped.${others}`;
   };
   return (
     <FormDialog
-      title={`Import into ${app.route.namespace}`}
+      title="Import configurations"
       requests={requests}
       onSubmit={send}
-      onClose={onClose}
+      onClose={() => (onClose(), showNamespace(app, namespace))}
       buttons={<button class="primary">Import</button>}
     >
       <label class="field">
@@ -179,6 +189,7 @@ export function ImportDialog({ app, onClose }: Props) {
           onChange={({ currentTarget }) => setFile(currentTarget.files?.[0] ?? null)}
         />
       </label>
+      <TextField label="Into the namespace" value={namespace} onInput={setNamespace} />
       <label class="field">
         If a configuration exists
         <select value={ifPresent} onChange={({ currentTarget }) => setIfPresent(currentTarget.value)}>

@@ -193,7 +193,7 @@ function GrantFields({
   return (
     <fieldset class="grants">
       <legend>
-        Grants, one a line, such as <code>services</code>, <code>keys:shop/</code>,{" "}
+        Grants, one per line, such as <code>services</code>, <code>keys:shop/</code>,{" "}
         <code>team-a/configurations</code> or <code>cluster</code>
       </legend>
       {accessRights.map((right) => (

@@ -56,9 +56,10 @@ test("a configuration is changed, compared with its earlier version, taken back,
 });
 
 test("a configuration is created, opened by its address, exported, and imported into another namespace", async (context) => {
-  const page = await openConsole(context, "#/configurations/team-a");
+  const page = await openConsole(context, "#/configurations");
   await page.getByRole("button", { name: "New configuration" }).click();
   await page.getByLabel("Data id").fill("shop.yml");
+  await page.getByRole("textbox", { name: "Namespace" }).fill("team-a");
   await page.getByLabel("Content").fill("limit: 1");
   await expectAccessible(page);
   await page.getByRole("button", { name: "Publish" }).click();
@@ -71,8 +72,8 @@ test("a configuration is created, opened by its address, exported, and imported 
     page.getByRole("button", { name: "Export" }).click(),
   ]);
 
-  await page.goto(`${memberUrl()}/#/configurations/team-b`);
   await page.getByRole("button", { name: "Import" }).click();
+  await page.getByLabel("Into the namespace").fill("team-b");
   await page.getByLabel(/^A ZIP/).setInputFiles(await download.path());
   const submit = page.getByRole("dialog").getByRole("button", { name: "Import" });
   await submit.click();
@@ -80,6 +81,7 @@ test("a configuration is created, opened by its address, exported, and imported 
   await submit.click();
   await expectShown(page.getByText(/shop.yml exists already/));
   await page.getByRole("button", { name: "Close" }).click();
+  await page.waitForURL(/team-b$/);
   await page.getByLabel("Namespace").selectOption("team-a");
   await expectShown(page.getByRole("link", { name: "shop.yml" }));
   await expectAccessible(page);

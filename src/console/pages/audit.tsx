@@ -64,7 +64,7 @@ function Entries({ filter }: { readonly filter: Readonly<Record<string, string |
       {entries.length === 0 ? (
         <p class="more quiet">No entry matches.</p>
       ) : (
-        <table class="list" tabIndex={0}>
+        <table class="list">
           <thead>
             <tr>
               <th>Time</th>

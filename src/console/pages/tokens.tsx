@@ -43,7 +43,7 @@ export function TokensPage({ app }: { readonly app: App }) {
       </div>
       {error !== null && <p class="progress failed">{error.message}</p>}
       {found !== undefined && (
-        <table class="list" tabIndex={0}>
+        <table class="list">
           <thead>
             <tr>
               <th>Name</th>
