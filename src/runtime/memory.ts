@@ -66,6 +66,7 @@ export class ProcessMemoryGauge implements MemoryGauge {
 
   #nearest(stateBytes: number): MemoryUse {
     const heap = this.#heap(stateBytes);
+    if (this.#process.containerLimitBytes === Infinity) return heap;
     const limitBytes = Math.floor(this.#process.containerLimitBytes * containerShare);
     const usedBytes = this.#process.residentBytes();
     return usedBytes / limitBytes > heap.usedBytes / heap.limitBytes

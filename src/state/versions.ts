@@ -50,7 +50,6 @@ export const ruleVersions = {
   /** The record of an instance keeps its last change, also after watches and history have dropped it. */
   lastChangeStays: 6,
 
-  // Version 7: instances and services.
   /** Instances and services have typed checks, instances may have no lease, and the command `reportChecks`. */
   typedChecks: 7,
   /** An instance that is kept as down keeps its declared status, and is kept so after mass-expiry protection too. */
@@ -59,18 +58,12 @@ export const ruleVersions = {
   lastingDrains: 7,
   /** Instances inherit the status of their node. */
   nodeStatus: 7,
-
-  // Version 7: keys.
   /** A lease of keys remembers the name of the token that was granted it. */
   leaseOwners: 7,
   /** Transactions and revocations may name the services and the lease owners that their token covers. */
   writerLimits: 7,
-
-  // Version 7: what gateways store.
   /** A configuration that is too large as JSON is stored with its content unescaped. */
   unescapedConfigurations: 7,
-
-  // Version 7: the cluster.
   /** Members tell each other how much memory they have left. */
   memoryReports: 7,
   /** Members ask each other for their clients. */
