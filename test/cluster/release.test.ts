@@ -1,4 +1,4 @@
-// The first release and today's: one cluster, one data folder, one API.
+// Earlier releases and today's: one cluster, one data folder, one API.
 
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { mustStillWork, readAll, storeOneOfEach, type Addresses } from "../relea
 import { releases, unpackRelease, type Release } from "../release/releases.ts";
 import { Load } from "../release/load.ts";
 import { steadyLeader, TestCluster, type Answer, type ClusterSettings } from "../support/cluster.ts";
-import { freePorts } from "../support/free-ports.ts";
+import { freePortRun, freePorts } from "../support/free-ports.ts";
 import { compileCache, type MemberProcess } from "../support/member-process.ts";
 import { listAt } from "../support/registrations.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -20,14 +20,26 @@ const today = {
   client: fileURLToPath(new URL("../../src/client/registry.ts", import.meta.url)),
 };
 
-let first: Release;
-beforeAll(async () => {
-  first = await unpackRelease(releases.first);
-}, 300_000);
-afterAll(() => first.remove());
+type ReleaseName = keyof typeof releases;
 
-/** Members of the first release, with all protocols. */
-async function startFirstRelease({ size = 3, flags = {} }: ClusterSettings = {}): Promise<{
+const releaseNames = Object.keys(releases) as ReleaseName[];
+const unpacked = new Map<ReleaseName, Release>();
+beforeAll(async () => {
+  for (const name of releaseNames) unpacked.set(name, await unpackRelease(releases[name]));
+}, 300_000);
+afterAll(() => unpacked.forEach(({ remove }) => remove()));
+
+/** For each release a write that it does not know. */
+const news: Readonly<Record<ReleaseName, { readonly path: string; readonly body: object }>> = {
+  first: { path: "/v1/services/Größe/instances/a", body: { host: "10.0.0.1", port: 1 } },
+  last: { path: "/v1/quotas/namespace/staging", body: { instances: 100 } },
+};
+
+/** Members of an earlier release, with all its protocols. */
+async function startRelease(
+  name: ReleaseName,
+  { size = 3, flags = {} }: ClusterSettings = {},
+): Promise<{
   readonly cluster: TestCluster;
   readonly addressesOf: (member: MemberProcess) => Addresses;
 }> {
@@ -35,13 +47,16 @@ async function startFirstRelease({ size = 3, flags = {} }: ClusterSettings = {})
   const addresses = new Map<MemberProcess, Addresses>();
   for (const member of cluster.members) {
     const [consul = 0, etcd = 0, zookeeperPort = 0] = await freePorts(3);
+    const nacos = name === "first" ? null : `127.0.0.1:${await freePortRun([0, 1_000])}`;
     addresses.set(member, {
       http: member.clientUrl,
       consul: `http://127.0.0.1:${consul}`,
       etcd: `http://127.0.0.1:${etcd}`,
       zookeeperPort,
+      nacos: nacos && `http://${nacos}`,
     });
-    run(member, first.program, {
+    run(member, unpacked.get(name)!.program, {
+      ...(nacos !== null && { "nacos-listen": nacos }),
       "consul-listen": `127.0.0.1:${consul}`,
       "etcd-listen": `127.0.0.1:${etcd}`,
       "zookeeper-listen": `127.0.0.1:${zookeeperPort}`,
@@ -67,70 +82,73 @@ async function startLoad({ members }: TestCluster, client: string): Promise<Load
 /** So few that a member that was away for a moment needs a snapshot. */
 const retainEntries = 10;
 
-test("members upgrade one by one while clients work, and everything stored is there, also on the way back", async () => {
-  const { cluster, addressesOf } = await startFirstRelease({
-    flags: { "retain-entries": String(retainEntries) },
-  });
-  const [n1, n2, n3] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
-  const holders = await storeOneOfEach(addressesOf(n1));
-  await cluster.sameState();
-  const stored = await readAll(addressesOf(n1), holders);
-  const load = await startLoad(cluster, first.client);
-
-  /** `program`: undefined for today's release. `bySnapshot`: what it missed comes as a snapshot of the others. */
-  const change = async (
-    step: string,
-    member: MemberProcess,
-    { program, bySnapshot = false }: { program?: string; bySnapshot?: boolean } = {},
-  ): Promise<void> => {
-    const { length: logged } = member.log;
-    const ending = await member.kill("SIGTERM");
-    expect(ending, `${step}: it ends by itself`).toEqual({ code: 0, signal: null });
-    // It still gets what is written while it stops. For a member that is missing the others keep four times as much.
-    const { length: written } = load.registered;
-    await waitFor(() => load.registered.length > written + 5 * retainEntries, {
-      what: `${step}: writes go on`,
+test.each(releaseNames)(
+  "members of the %s release upgrade one by one while clients work, and everything stored is there, also on the way back",
+  async (name) => {
+    const earlier = unpacked.get(name)!;
+    const { cluster, addressesOf } = await startRelease(name, {
+      flags: { "retain-entries": String(retainEntries) },
     });
-    for (const other of bySnapshot ? cluster.others(member.id) : [])
-      expect((await cluster.request(other, "POST", "/v1/cluster/compact")).status).toBe(200);
-    run(member, program);
+    const [n1, n2, n3] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
+    const holders = await storeOneOfEach(addressesOf(n1));
+    await cluster.sameState();
+    const stored = await readAll(addressesOf(n1), holders);
+    const load = await startLoad(cluster, earlier.client);
+
+    /** `program`: undefined for today's release. `bySnapshot`: what it missed comes as a snapshot of the others. */
+    const change = async (
+      step: string,
+      member: MemberProcess,
+      { program, bySnapshot = false }: { program?: string; bySnapshot?: boolean } = {},
+    ): Promise<void> => {
+      const { length: logged } = member.log;
+      const ending = await member.kill("SIGTERM");
+      expect(ending, `${step}: it ends by itself`).toEqual({ code: 0, signal: null });
+      // It still gets what is written while it stops. For a member that is missing the others keep four times as much.
+      const { length: written } = load.registered;
+      await waitFor(() => load.registered.length > written + 5 * retainEntries, {
+        what: `${step}: writes go on`,
+      });
+      for (const other of bySnapshot ? cluster.others(member.id) : [])
+        expect((await cluster.request(other, "POST", "/v1/cluster/compact")).status).toBe(200);
+      run(member, program);
+      await cluster.ready();
+      const hasSnapshot = member.log.slice(logged).includes("installed snapshot");
+      expect(hasSnapshot || !bySnapshot, `${step}: it got a snapshot`).toBe(true);
+      for (const one of cluster.members)
+        expect(await readAll(addressesOf(one), holders), `${step}: what ${one.id} has`).toMatchObject(stored);
+    };
+    const writeNews = (): Promise<Answer> => cluster.request(n1, "PUT", news[name].path, news[name].body);
+
+    await change("n1 is upgraded", n1);
+    expect((await writeNews()).body["detail"], "what is new has to wait").toMatch(/upgrade n[23]/);
+    await change("n1 goes back", n1, { program: earlier.program });
+    await change("n1 is upgraded again", n1, { bySnapshot: true });
+    await change("n2 is upgraded", n2);
+    await change("n3 restarts with the earlier release", n3, { program: earlier.program, bySnapshot: true });
+    await change("n3 is upgraded", n3);
+
+    await load.stop();
+    expect(load.failures).toEqual([]);
+    expect(load.calls).toBeGreaterThan(0);
+    expect(load.watched).toEqual(load.registered);
+    await cluster.sameState();
+    expect((await listAt(cluster, "n1", "written")).ids).toEqual(load.registered.toSorted());
+    await mustStillWork(addressesOf(n1), holders);
+
+    await waitFor(async () => (await writeNews()).status < 300, { what: "what is new works" });
+    await cluster.sameState();
+    const last = await readAll(addressesOf(n1), holders);
+    await n1.kill("SIGTERM");
+    run(n1, earlier.program);
+    expect(await n1.ended(), "it is too late to go back").toMatchObject({ code: 1 });
+    expect(n1.log.slice(-2_000)).toContain("run the release that the other members run");
+    run(n1);
     await cluster.ready();
-    const hasSnapshot = member.log.slice(logged).includes("installed snapshot");
-    expect(hasSnapshot || !bySnapshot, `${step}: it got a snapshot`).toBe(true);
-    for (const one of cluster.members)
-      expect(await readAll(addressesOf(one), holders), `${step}: what ${one.id} has`).toMatchObject(stored);
-  };
-  // The first release does not know names with such letters.
-  const writeNews = (): Promise<Answer> =>
-    cluster.request(n1, "PUT", "/v1/services/Größe/instances/a", { host: "10.0.0.1", port: 1 });
-
-  await change("n1 is upgraded", n1);
-  expect((await writeNews()).body["detail"], "what is new has to wait").toMatch(/upgrade n[23]/);
-  await change("n1 goes back", n1, { program: first.program });
-  await change("n1 is upgraded again", n1, { bySnapshot: true });
-  await change("n2 is upgraded", n2);
-  await change("n3 restarts with the first release", n3, { program: first.program, bySnapshot: true });
-  await change("n3 is upgraded", n3);
-
-  await load.stop();
-  expect(load.failures).toEqual([]);
-  expect(load.calls).toBeGreaterThan(0);
-  expect(load.watched).toEqual(load.registered);
-  await cluster.sameState();
-  expect((await listAt(cluster, "n1", "written")).ids).toEqual(load.registered.toSorted());
-  await mustStillWork(addressesOf(n1), holders);
-
-  await waitFor(async () => (await writeNews()).status === 201, { what: "what is new works" });
-  await cluster.sameState();
-  const last = await readAll(addressesOf(n1), holders);
-  await n1.kill("SIGTERM");
-  run(n1, first.program);
-  expect(await n1.ended(), "it is too late to go back").toMatchObject({ code: 1 });
-  expect(n1.log.slice(-2_000)).toContain("run the release that the other members run");
-  run(n1);
-  await cluster.ready();
-  expect(await readAll(addressesOf(n1), holders), "the first release has changed nothing").toEqual(last);
-}, 900_000);
+    expect(await readAll(addressesOf(n1), holders), "the earlier release has changed nothing").toEqual(last);
+  },
+  900_000,
+);
 
 /** Runs a command. Resolves with what it printed, and rejects if it fails. */
 async function command(program: string, ...args: readonly string[]): Promise<string> {
@@ -140,42 +158,48 @@ async function command(program: string, ...args: readonly string[]): Promise<str
 }
 
 test.each([
-  { clients: "the first release", members: "today" },
-  { clients: "today", members: "the first release" },
-])("command line and client of $clients work with members of $members", async ({ clients, members }) => {
-  const { cluster } =
-    members === "today"
-      ? { cluster: await TestCluster.start({ size: 1 }) }
-      : await startFirstRelease({ size: 1 });
-  const { clientUrl } = cluster.member("n1");
-  const { program, client } = clients === "today" ? today : first;
-  const rollcall = (line: string): Promise<string> =>
-    command(program, "--server", clientUrl, ...line.split(" "));
-  await rollcall("register web a1 --host 10.0.0.1 --port 80 --ttl 1h --tag blue");
-  await rollcall("drain web a1 --reason repair");
-  expect(await rollcall("instances web --status any")).toContain("draining");
-  await rollcall("undrain web a1");
-  await rollcall("override web a1 --weight 3 --reason test");
-  await rollcall("settings web --max-expired 20");
-  const questions = "explain web,history web,services,namespaces,members,check ready,wait leader";
-  await Promise.all(questions.split(",").map(rollcall));
-  expect(await rollcall("status")).toContain("n1 leads");
-  await rollcall("deregister web a1");
-  expect(await rollcall("instances web -o json")).not.toContain("a1");
+  { clients: "first", members: "today" },
+  { clients: "today", members: "first" },
+  { clients: "last", members: "today" },
+  { clients: "today", members: "last" },
+] as const)(
+  "command line and client of release $clients work with members of release $members",
+  async ({ clients, members }) => {
+    const { cluster } =
+      members === "today"
+        ? { cluster: await TestCluster.start({ size: 1 }) }
+        : await startRelease(members, { size: 1 });
+    const { clientUrl } = cluster.member("n1");
+    const { program, client } = clients === "today" ? today : unpacked.get(clients)!;
+    const rollcall = (line: string): Promise<string> =>
+      command(program, "--server", clientUrl, ...line.split(" "));
+    await rollcall("register web a1 --host 10.0.0.1 --port 80 --ttl 1h --tag blue");
+    await rollcall("drain web a1 --reason repair");
+    expect(await rollcall("instances web --status any")).toContain("draining");
+    await rollcall("undrain web a1");
+    await rollcall("override web a1 --weight 3 --reason test");
+    await rollcall("settings web --max-expired 20");
+    const questions = "explain web,history web,services,namespaces,members,check ready,wait leader";
+    await Promise.all(questions.split(",").map(rollcall));
+    expect(await rollcall("status")).toContain("n1 leads");
+    await rollcall("deregister web a1");
+    expect(await rollcall("instances web -o json")).not.toContain("a1");
 
-  const load = await startLoad(cluster, client);
-  await waitFor(() => load.registered.length > 0 && load.calls > 0, { what: "a write and a call" });
-  await load.stop();
-  expect(load.failures).toEqual([]);
-});
+    const load = await startLoad(cluster, client);
+    await waitFor(() => load.registered.length > 0 && load.calls > 0, { what: "a write and a call" });
+    await load.stop();
+    expect(load.failures).toEqual([]);
+  },
+);
 
-test("a backup of the first release is restored by today's", async () => {
-  const { cluster, addressesOf } = await startFirstRelease({ size: 1 });
+test.each(releaseNames)("a backup of the %s release is restored by today's", async (name) => {
+  const earlier = unpacked.get(name)!;
+  const { cluster, addressesOf } = await startRelease(name, { size: 1 });
   const [member] = cluster.members as [MemberProcess];
   const holders = await storeOneOfEach(addressesOf(member));
   const stored = await readAll(addressesOf(member), holders);
   const file = join(cluster.folder, "backup");
-  await command(first.program, "--server", member.clientUrl, "backup", file);
+  await command(earlier.program, "--server", member.clientUrl, "backup", file);
   await member.kill();
   member.wipe();
   const { dataFolder, peerPort } = member.settings;

@@ -13,6 +13,8 @@ export interface Addresses {
   readonly consul: string;
   readonly etcd: string;
   readonly zookeeperPort: number;
+  /** Null for the first release, which has neither Nacos nor traffic splits. */
+  readonly nacos: string | null;
 }
 
 /** What has to live as long as what is stored. */
@@ -62,7 +64,13 @@ async function ask(
   return text === "" ? null : JSON.parse(text);
 }
 
-export async function storeOneOfEach({ http, consul, etcd, zookeeperPort }: Addresses): Promise<Holders> {
+export async function storeOneOfEach({
+  http,
+  consul,
+  etcd,
+  zookeeperPort,
+  nacos,
+}: Addresses): Promise<Holders> {
   const full = {
     host: "10.0.0.1",
     port: 8443,
@@ -144,6 +152,8 @@ export async function storeOneOfEach({ http, consul, etcd, zookeeperPort }: Addr
       hostName: "10.0.0.5",
       ipAddr: "10.0.0.5",
       vipAddress: "orders",
+      healthCheckUrl: "http://10.0.0.5:8080/health",
+      statusPageUrl: "http://10.0.0.5:8080/info",
       status: "UP",
       port: { $: 8080, "@enabled": "true" },
       leaseInfo: { durationInSecs: longMs / 1_000 },
@@ -163,12 +173,54 @@ export async function storeOneOfEach({ http, consul, etcd, zookeeperPort }: Addr
   await session.create("/jobs", "list", flags.container);
   await session.create("/jobs/lock-", "mine", flags.ephemeralSequential);
   await session.create("/jobs/kept", "for ever");
+  if (nacos !== null) await storeLaterKinds(http, nacos);
   return { session, checked };
+}
+
+const configuration = "/nacos/v1/cs/configs?tenant=staging&group=SHOP&dataId=app.yaml";
+const nacosService = "serviceName=stock&groupName=SHOP";
+
+/** Nacos answers with plain text. */
+async function askNacos(method: string, url: string): Promise<string> {
+  const response = await fetch(url, { method });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${method} ${url}: ${response.status} ${text}`);
+  return text;
+}
+
+/** What came after the first release. */
+async function storeLaterKinds(http: string, nacos: string): Promise<void> {
+  await ask("PUT", `${http}/v1/services/shop/settings`, { trafficSplit: { "2.1.0": 10 } });
+  for (const content of ["colour: red", "colour: grün"])
+    await askNacos("POST", `${nacos}${configuration}&type=yaml&content=${encodeURIComponent(content)}`);
+  const instance = "ip=10.0.0.8&port=8080&weight=2.5&clusterName=east&ephemeral=false";
+  await askNacos("POST", `${nacos}/nacos/v1/ns/instance?${nacosService}&${instance}&metadata={"zone":"d"}`);
+}
+
+async function readLaterKinds(http: string, nacos: string): Promise<object> {
+  const { hosts } = (await ask("GET", `${nacos}/nacos/v1/ns/instance/list?${nacosService}`)) as {
+    readonly hosts: readonly Record<string, unknown>[];
+  };
+  const published = await fetch(nacos + configuration);
+  return {
+    split: ((await ask("GET", `${http}/v1/services/shop/instances`)) as { trafficSplit: object })
+      .trafficSplit,
+    configuration: [await published.text(), published.headers.get("config-type")],
+    hosts: hosts.map(({ ip, port, weight, clusterName, ephemeral, healthy, metadata }) => ({
+      ip,
+      port,
+      weight,
+      clusterName,
+      ephemeral,
+      healthy,
+      metadata,
+    })),
+  };
 }
 
 /** Everything that `storeOneOfEach` has stored, as this member shows it, without times that pass. */
 export async function readAll(
-  { http, consul, etcd, zookeeperPort }: Addresses,
+  { http, consul, etcd, zookeeperPort, nacos }: Addresses,
   { session }: Holders,
 ): Promise<object> {
   const read = async (url: string): Promise<unknown> => withoutTimes(await ask("GET", url));
@@ -181,7 +233,9 @@ export async function readAll(
   const { leases } = await client.ask("leaseLeases", {});
   const lifetimes = leases.map(({ id }) => client.ask("leaseTimeToLive", { id, keys: true }));
   const zookeeper = await new ZooKeeperClient(zookeeperPort).start(zookeeperSessionMs, session);
-  const jobs = (await zookeeper.children("/jobs")).toSorted();
+  const jobs: unknown[] = [];
+  for (const name of (await zookeeper.children("/jobs")).toSorted())
+    jobs.push([name, await zookeeper.data(`/jobs/${name}`)]);
   const picture = {
     instances: await list(`${instances}?status=any`),
     history: await read(`${http}/v1/services/shop/history`),
@@ -190,6 +244,7 @@ export async function readAll(
     permanent: await read(`${http}/v1/services/database/instances/permanent`),
     otherNamespace: await list("/v1/namespaces/staging/services/shop/instances"),
     repeated: await ask("DELETE", `${http}${removal.path}`, undefined, removal.headers),
+    later: nacos === null ? null : await readLaterKinds(http, nacos),
     rpcx: await list("/v1/services/Arith/instances"),
     eureka: await read(`${http}/eureka/apps/ORDERS`),
     headers: (await fetch(`${http}/_geerpc_/registry`)).headers.get("X-Geerpc-Servers"),
@@ -220,7 +275,7 @@ export async function readAll(
     },
     zookeeper: {
       session: zookeeper.session.id,
-      jobs: await Promise.all(jobs.map(async (name) => [name, await zookeeper.data(`/jobs/${name}`)])),
+      jobs,
     },
   };
   zookeeper.disconnect();
