@@ -1,0 +1,127 @@
+/** The same random requests, from two machines, to two Consul agents and to Rollcall must get the same responses. */
+
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import fc from "fast-check";
+import { expect, onTestFinished, test } from "vitest";
+import { steadyLeader, TestCluster } from "../../support/cluster.ts";
+import { freePorts } from "../../support/free-ports.ts";
+import { ShellProcess } from "../../support/shell-process.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import { needs } from "../clients.ts";
+import { externalNodes, machines, requests, type Request } from "./random-requests.ts";
+
+const runs = Number(process.env["RUNS"] ?? 40);
+
+/** The URL that the clients of each machine use. */
+type Agents = Readonly<Record<Request["machine"], string>>;
+
+test("random requests get the responses that Consul gives", { timeout: 3_600_000 }, async (context) => {
+  needs(context, "consul");
+  const [consul, rollcall] = await Promise.all([startConsul(), startRollcall()]);
+  const seed = Number(process.env["SEED"] ?? 1);
+  const property = fc.asyncProperty(requests, async (asked) => {
+    await Promise.all([empty(consul), empty(rollcall)]);
+    for (const request of [...asked, ...everything]) {
+      const [theirs, ours] = await Promise.all([responseTo(consul, request), responseTo(rollcall, request)]);
+      expect(ours, JSON.stringify(request)).toEqual(theirs);
+    }
+  });
+  await fc.assert(property, { seed, numRuns: runs });
+});
+
+const everything = ["health/service/web", "health/service/db", "health/state/any"].map(
+  (path): Request => ({ machine: machines[0], method: "GET", path }),
+);
+
+/** A server on the first machine, and a client agent on the second. */
+async function startConsul(): Promise<Agents> {
+  const folder = mkdtempSync(join(tmpdir(), "rollcall-consul-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const [http, server, serf_lan] = await freePorts(3);
+  for (const [i, machine] of machines.entries()) {
+    const config = {
+      node_name: machine,
+      bind_addr: machine,
+      client_addr: machine,
+      data_dir: join(folder, machine),
+      ports: { http, server, serf_lan, serf_wan: -1, dns: -1 },
+      ...(i === 0 ? { server: true, bootstrap: true } : { retry_join: [`${machines[0]}:${serf_lan}`], retry_interval: "1s" }),
+      // Otherwise a new output reaches the catalog minutes later.
+      check_update_interval: "0s",
+      disable_update_check: true,
+      log_level: "err",
+    };
+    writeFileSync(join(folder, `${machine}.json`), JSON.stringify(config));
+    new ShellProcess(`consul agent -config-file ${folder}/${machine}.json`);
+  }
+  const agents = { "127.0.0.1": `http://127.0.0.1:${http}`, "127.0.0.2": `http://127.0.0.2:${http}` };
+  const isSynced = async (): Promise<boolean> => {
+    const nodes = (await (await fetch(`${agents["127.0.0.2"]}/v1/catalog/nodes`)).json()) as { Meta: unknown }[];
+    return nodes.filter(({ Meta }) => Meta !== null).length === machines.length;
+  };
+  await waitFor(() => isSynced().catch(() => false), { what: "both agents are in the catalog" });
+  return agents;
+}
+
+/** A client at a loopback address counts as being on the machine of the member that it asks. */
+async function startRollcall(): Promise<Agents> {
+  const cluster = await TestCluster.prepare({ size: machines.length, flags: steadyLeader });
+  const ports = await freePorts(machines.length);
+  for (const [i, member] of cluster.members.entries())
+    member.start({
+      "consul-listen": `${machines[i]}:${ports[i]}`,
+      advertise: member.clientUrl.replace("127.0.0.1", machines[i]!),
+    });
+  await cluster.ready();
+  return { "127.0.0.1": `http://127.0.0.1:${ports[0]}`, "127.0.0.2": `http://127.0.0.2:${ports[1]}` };
+}
+
+async function empty(agents: Agents): Promise<void> {
+  const put = (machine: Request["machine"], path: string, body?: object): Promise<unknown> =>
+    responseTo(agents, { machine, method: "PUT", path, ...(body && { body }) });
+  for (const Node of externalNodes) await put(machines[0], "catalog/deregister", { Node });
+  for (const machine of machines) {
+    const services = (await (await fetch(`${agents[machine]}/v1/agent/services`)).json()) as object;
+    for (const id of Object.keys(services)) await put(machine, `agent/service/deregister/${id}`);
+    await put(machine, "agent/maintenance?enable=false");
+    // Rollcall knows a machine only once it has registered something.
+    await put(machine, "agent/check/register", { Name: "disk", TTL: "1h" });
+    await put(machine, "agent/check/deregister/disk");
+  }
+}
+
+async function responseTo(agents: Agents, { machine, method, path, body }: Request): Promise<unknown> {
+  const response = await fetch(`${agents[machine]}/v1/${path}`, { method, body: body ? JSON.stringify(body) : null });
+  const text = await response.text();
+  // Only later releases refuse to deregister what they do not know.
+  if (/^agent\/\w+\/deregister/.test(path) && [200, 404].includes(response.status)) return "gone";
+  // Where later releases say 400 or 404, Consul 1.7 says 500, or nothing at all for an invalid filter.
+  if ([400, 404, 500].includes(response.status) || (method === "GET" && text === "")) return "refused";
+  // In the health of an agent, Consul 1.7 leaves out the type of a check.
+  const isShown = (field: string): boolean => field !== "Type" || !path.startsWith("agent/health");
+  const json: unknown = JSON.parse(text || "null", (field, value: unknown) => (isShown(field) ? value : undefined));
+  return { status: response.status, body: comparable(json) };
+}
+
+/** Fields that differ in every cluster, and those that Consul 1.7 does not have everywhere. */
+const leftOut = /Index$|^(?:ContentHash|Datacenter|consul|consul-.*)$/;
+
+/** Without zero values, the ids of nodes and the order of lists, none of which clients rely on. */
+function comparable(value: unknown, name = ""): unknown {
+  if (Array.isArray(value)) {
+    if (name.endsWith("Tags")) return value.length === 0 ? null : value;
+    const items = value.map((item) => JSON.stringify(comparable(item))).sort();
+    return items.length === 0 ? null : items.map((item) => JSON.parse(item) as unknown);
+  }
+  if (typeof value !== "object" || value === null) return value === "0s" ? null : value || null;
+  const entries = Object.entries(value)
+    .filter(([field]) => !leftOut.test(field) && !(field === "ID" && "Node" in value))
+    // In Consul a check keeps the name and the tags that its service had when the check was registered.
+    .filter(([field]) => !("CheckID" in value && ["ServiceName", "ServiceTags"].includes(field)))
+    .map(([field, item]) => [field, name.endsWith("Meta") ? item : comparable(item, field)] as const)
+    .filter(([, item]) => item !== null)
+    .sort(([left], [right]) => left.localeCompare(right));
+  return entries.length === 0 ? null : Object.fromEntries(entries);
+}
