@@ -29,6 +29,7 @@ export class Directory {
   /** Every change up to this revision is in the maps; -1 before the first use. */
   #revision = -1;
   #servicesRevision = 0;
+  #failures = 0;
 
   constructor(core: Core) {
     this.#core = core;
@@ -38,6 +39,12 @@ export class Directory {
   get servicesRevision(): number {
     this.#catchUp();
     return this.#servicesRevision;
+  }
+
+  /** Grows whenever a check may have become critical, or was removed. */
+  get failures(): number {
+    this.#catchUp();
+    return this.#failures;
   }
 
   /** The services that have this id, or the services and nodes that have a check with it. */
@@ -65,25 +72,35 @@ export class Directory {
     if (events === null) this.#rebuild(registry);
     for (const event of events ?? []) {
       if (isOfService(event)) this.#servicesRevision = event.revision;
-      if (event.type === "put") this.#put(event.instance);
-      else if (event.type === "delete") this.#delete(event);
+      if (event.type === "put") this.#replace(event.instance, event.instance);
+      else if (event.type === "delete") this.#replace(event, null);
     }
     this.#revision = registry.revision;
   }
 
   #rebuild(registry: MachineView): void {
     for (const map of [this.#byKey, this.#byName, this.#byNode]) map.clear();
+    this.#failures += 1;
     // An unknown service has the revision of the last forgotten one.
     this.#servicesRevision = registry.service("default", "").revision;
     for (const { name: namespace } of registry.namespaces())
       for (const { name, revision } of registry.services(namespace)) {
         this.#servicesRevision = Math.max(this.#servicesRevision, revision);
-        for (const instance of registry.instances(namespace, name)) this.#put(instance);
+        for (const instance of registry.instances(namespace, name)) this.#add(instance);
       }
   }
 
-  #put(instance: Instance): void {
-    this.#delete(instance);
+  #replace(key: InstanceKey, instance: Instance | null): void {
+    const known = this.#byKey.get(keyText(key));
+    if (known !== undefined) {
+      this.#delete(known);
+      const stillGood = instance === null ? [] : goodChecks(instance);
+      if (goodChecks(known).some((id) => !stillGood.includes(id))) this.#failures += 1;
+    }
+    if (instance !== null) this.#add(instance);
+  }
+
+  #add(instance: Instance): void {
     if (!isOfConsul(instance) || isCopy(instance.declared.metadata)) return;
     this.#byKey.set(keyText(instance), instance);
     for (const name of namesOf(instance))
@@ -92,10 +109,8 @@ export class Directory {
     this.#byNode.set(node, (this.#byNode.get(node) ?? new Set()).add(instance));
   }
 
-  #delete(key: InstanceKey): void {
-    const known = this.#byKey.get(keyText(key));
-    if (known === undefined) return;
-    this.#byKey.delete(keyText(key));
+  #delete(known: Instance): void {
+    this.#byKey.delete(keyText(known));
     for (const name of namesOf(known)) {
       const others = this.#byName.get(name)?.filter((instance) => instance !== known) ?? [];
       if (others.length === 0) this.#byName.delete(name);
@@ -106,6 +121,10 @@ export class Directory {
     neighbours?.delete(known);
     if (neighbours?.size === 0) this.#byNode.delete(node);
   }
+}
+
+function goodChecks(instance: Instance): string[] {
+  return checksOf(instance).flatMap(({ definition, result }) => (result.status === "critical" ? [] : definition.id));
 }
 
 function keyText({ namespace, service, id }: InstanceKey): string {

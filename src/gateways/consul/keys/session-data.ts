@@ -54,16 +54,16 @@ export function failingCheck(caller: Caller, session: SessionData): string | nul
 
 const lookEveryMs = 500;
 
-/** The leader looks at the sessions only after something has changed. */
+/** The leader looks at the sessions only after a check has failed. */
 export function endFailedSessions(core: Core): void {
-  let seenRevision = -1;
+  let seenFailures = -1;
   core.whileLeader("end Consul sessions whose checks fail", lookEveryMs, async (own) => {
-    const { revision } = own.registry;
-    if (revision === seenRevision) return;
+    const { failures } = core.shared(Directory);
+    if (failures === seenFailures) return;
     const failed = own.registry
       .leases(keyRoots.consul)
       .filter((lease) => failingCheck(own, sessionDataOf(lease)) !== null);
     await Promise.all(failed.map(({ id }) => own.attempt({ kind: "revokeLease", id })));
-    seenRevision = revision;
+    seenFailures = failures;
   });
 }
