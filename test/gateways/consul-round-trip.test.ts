@@ -41,6 +41,9 @@ const service = fc.record({
   EnableTagOverride: fc.boolean(),
   Locality: locality,
   SocketPath: name,
+  Kind: fc.constantFrom("connect-proxy", "mesh-gateway"),
+  Proxy: fc.record({ DestinationServiceName: name, LocalServicePort: port }),
+  Connect: fc.constant({ Native: true }),
 });
 const check = fc.record({ CheckID: name, Name: name, Notes: text, Status: status });
 
@@ -110,9 +113,7 @@ test("null stands for the zero value, and other protocols get the host of an add
 });
 
 test.each([
-  [{ Kind: "connect-proxy" }, "Kind"],
-  [{ Proxy: { DestinationServiceName: "db" } }, "Proxy"],
-  [{ Connect: { Native: true } }, "Native"],
+  [{ Proxy: { Upstreams: [{ DestinationName: "db" }] } }, "Upstreams"],
   [{ connect: { sidecar_service: {} } }, "SidecarService"],
   [{ Partition: "other" }, "Partition"],
   [{ Meta: { "rollcall.permanent": "true" } }, "rollcall.permanent"],

@@ -124,7 +124,9 @@ export class Directory {
 }
 
 function goodChecks(instance: Instance): string[] {
-  return checksOf(instance).flatMap(({ definition, result }) => (result.status === "critical" ? [] : definition.id));
+  return checksOf(instance).flatMap(({ definition, result }) =>
+    result.status === "critical" ? [] : definition.id,
+  );
 }
 
 function keyText({ namespace, service, id }: InstanceKey): string {

@@ -7,6 +7,15 @@ import { z } from "zod";
 import { markOf, marks, readUntyped } from "../../health/untyped-checks.ts";
 import type { Instance } from "../../registry/model.ts";
 
+export const storedProxy = z.object({
+  DestinationServiceName: z.string(),
+  DestinationServiceID: z.string(),
+  LocalServiceAddress: z.string(),
+  LocalServicePort: z.int(),
+  LocalServiceSocketPath: z.string(),
+  Mode: z.string(),
+});
+
 const storedFacts = z.object({
   /** As the client registered it. The id of the instance may also have the node. */
   id: z.string(),
@@ -23,6 +32,10 @@ const storedFacts = z.object({
   warningWeight: z.number().optional(),
   region: z.string().optional(),
   socketPath: z.string().optional(),
+  /** These three describe a service of a mesh. They are only returned. */
+  kind: z.string().optional(),
+  proxy: storedProxy.optional(),
+  isConnectNative: z.boolean().optional(),
   /** The `ID` of an external node. */
   nodeId: z.string().optional(),
   /** What the program that runs external checks has stored about them. */

@@ -9,10 +9,11 @@ import type { Declaration } from "../../registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { declaration, registration, toDeclaration } from "../../serving/input/registration.ts";
-import type { Facts } from "./facts.ts";
+import { storedProxy, type Facts } from "./facts.ts";
 import {
   fields,
   flagField,
+  isZero,
   numberField,
   pairsField,
   partitionField,
@@ -44,10 +45,24 @@ export const serviceFields = {
   SocketPath: textField,
   Namespace: textField,
   Partition: partitionField,
-  Kind: z.enum(["", "typical"], { error: `is not supported: ${noMesh}` }).nullish(),
-  Proxy: unsupported(noMesh),
+  Kind: textField,
+  Proxy: fields({
+    DestinationServiceName: textField,
+    DestinationServiceID: textField,
+    LocalServiceAddress: textField,
+    LocalServicePort: numberField,
+    LocalServiceSocketPath: textField,
+    Mode: textField,
+    Config: unsupported(noMesh),
+    Upstreams: unsupported(noMesh),
+    Expose: unsupported(noMesh),
+    MeshGateway: unsupported(noMesh),
+    TransparentProxy: unsupported(noMesh),
+    AccessLogs: unsupported(noMesh),
+    EnvoyExtensions: unsupported(noMesh),
+  }).nullish(),
   Connect: fields({
-    Native: unsupported(noMesh),
+    Native: flagField,
     SidecarService: z.null({ error: `is not supported: ${noMesh}` }).optional(),
   }).nullish(),
   Ports: unsupported("a service has one port"),
@@ -83,6 +98,9 @@ export function describeService(
       ...(warningWeight !== 1 && { warningWeight }),
       ...(Locality?.Region && { region: Locality.Region }),
       ...(socketPath !== "" && { socketPath }),
+      ...(!["", "typical"].includes(given.Kind) && { kind: given.Kind }),
+      ...(!isZero(given.Proxy) && { proxy: storedProxy.parse(given.Proxy) }),
+      ...(given.Connect?.Native && { isConnectNative: true }),
     },
   };
 }

@@ -31,9 +31,11 @@ test("random requests get the responses that Consul gives", { timeout: 3_600_000
   await fc.assert(property, { seed, numRuns: runs });
 });
 
-const everything = ["health/service/web", "health/service/db", "health/state/any"].map(
-  (path): Request => ({ machine: machines[0], method: "GET", path }),
-);
+const everything = ["health/service/web", "health/service/db", "health/state/any"].map((path): Request => ({
+  machine: machines[0],
+  method: "GET",
+  path,
+}));
 
 /** A server on the first machine, and a client agent on the second. */
 async function startConsul(): Promise<Agents> {
@@ -47,7 +49,9 @@ async function startConsul(): Promise<Agents> {
       client_addr: machine,
       data_dir: join(folder, machine),
       ports: { http, server, serf_lan, serf_wan: -1, dns: -1 },
-      ...(i === 0 ? { server: true, bootstrap: true } : { retry_join: [`${machines[0]}:${serf_lan}`], retry_interval: "1s" }),
+      ...(i === 0
+        ? { server: true, bootstrap: true }
+        : { retry_join: [`${machines[0]}:${serf_lan}`], retry_interval: "1s" }),
       // Otherwise a new output reaches the catalog minutes later.
       check_update_interval: "0s",
       disable_update_check: true,
@@ -58,7 +62,9 @@ async function startConsul(): Promise<Agents> {
   }
   const agents = { "127.0.0.1": `http://127.0.0.1:${http}`, "127.0.0.2": `http://127.0.0.2:${http}` };
   const isSynced = async (): Promise<boolean> => {
-    const nodes = (await (await fetch(`${agents["127.0.0.2"]}/v1/catalog/nodes`)).json()) as { Meta: unknown }[];
+    const nodes = (await (await fetch(`${agents["127.0.0.2"]}/v1/catalog/nodes`)).json()) as {
+      Meta: unknown;
+    }[];
     return nodes.filter(({ Meta }) => Meta !== null).length === machines.length;
   };
   await waitFor(() => isSynced().catch(() => false), { what: "both agents are in the catalog" });
@@ -93,15 +99,20 @@ async function empty(agents: Agents): Promise<void> {
 }
 
 async function responseTo(agents: Agents, { machine, method, path, body }: Request): Promise<unknown> {
-  const response = await fetch(`${agents[machine]}/v1/${path}`, { method, body: body ? JSON.stringify(body) : null });
+  const response = await fetch(`${agents[machine]}/v1/${path}`, {
+    method,
+    body: body ? JSON.stringify(body) : null,
+  });
   const text = await response.text();
   // Only later releases refuse to deregister what they do not know.
   if (/^agent\/\w+\/deregister/.test(path) && [200, 404].includes(response.status)) return "gone";
-  // Where later releases say 400 or 404, Consul 1.7 says 500, or nothing at all for an invalid filter.
-  if ([400, 404, 500].includes(response.status) || (method === "GET" && text === "")) return "refused";
+  // Where later releases say 400 or 404, Consul 1.7 says 500.
+  if ([400, 404, 500].includes(response.status)) return "refused";
   // In the health of an agent, Consul 1.7 leaves out the type of a check.
   const isShown = (field: string): boolean => field !== "Type" || !path.startsWith("agent/health");
-  const json: unknown = JSON.parse(text || "null", (field, value: unknown) => (isShown(field) ? value : undefined));
+  const json: unknown = JSON.parse(text || "null", (field, value: unknown) =>
+    isShown(field) ? value : undefined,
+  );
   return { status: response.status, body: comparable(json) };
 }
 

@@ -53,11 +53,13 @@ const agentWrites = [
       put(at, `agent/service/register${query}`, { ...service, Address: hasAddress ? at : "" }),
     ),
   fc.tuple(machine, id).map(([at, service]) => put(at, `agent/service/deregister/${service}`)),
-  fc
-    .tuple(machine, optional(id), ttlCheck)
-    .map(([at, ServiceID, check]) =>
-      put(at, "agent/check/register", { ...check, ServiceID, Name: ServiceID ? `service:${ServiceID}:extra` : "disk" }),
-    ),
+  fc.tuple(machine, optional(id), ttlCheck).map(([at, ServiceID, check]) =>
+    put(at, "agent/check/register", {
+      ...check,
+      ServiceID,
+      Name: ServiceID ? `service:${ServiceID}:extra` : "disk",
+    }),
+  ),
   fc.tuple(machine, checkId).map(([at, check]) => put(at, `agent/check/deregister/${check}`)),
   fc
     .tuple(machine, from("pass", "warn", "fail"), checkId)
@@ -65,12 +67,20 @@ const agentWrites = [
   fc
     .tuple(machine, optional(id), fc.boolean(), from("", "&reason=repair"))
     .map(([at, service, isEnabled, reason]) =>
-      put(at, `agent/${service ? `service/maintenance/${service}` : "maintenance"}?enable=${isEnabled}${reason}`),
+      put(
+        at,
+        `agent/${service ? `service/maintenance/${service}` : "maintenance"}?enable=${isEnabled}${reason}`,
+      ),
     ),
 ] as const;
 
 const externalCheck = fc
-  .record({ ServiceID: optional(id), Name: from("ping"), Status: optional(status), Output: optional(from("9 s")) })
+  .record({
+    ServiceID: optional(id),
+    Name: from("ping"),
+    Status: optional(status),
+    Output: optional(from("9 s")),
+  })
   .map((check) => ({ ...check, CheckID: `ping:${check.ServiceID ?? "node"}` }));
 
 const catalogWrites = [
@@ -80,18 +90,26 @@ const catalogWrites = [
       Address: from("192.0.2.7", "db.example"),
       NodeMeta: optional(from({ rack: "7" }, { rack: "8" })),
       SkipNodeUpdate: fc.boolean(),
-      Service: optional(fc.record({ ID: optional(id), Service: name, Address: from("", "192.0.2.9"), ...labels })),
+      Service: optional(
+        fc.record({ ID: optional(id), Service: name, Address: from("", "192.0.2.9"), ...labels }),
+      ),
       Check: optional(externalCheck),
     })
     .map((body) => put(machines[0], "catalog/register", body)),
   fc
-    .tuple(from(...externalNodes), from({}, { ServiceID: "web" }, { ServiceID: "main" }, { CheckID: "ping:web" }))
+    .tuple(
+      from(...externalNodes),
+      from({}, { ServiceID: "web" }, { ServiceID: "main" }, { CheckID: "ping:web" }),
+    )
     .map(([Node, what]) => put(machines[1], "catalog/deregister", { Node, ...what })),
 ] as const;
 
 /** Filters on the fields below `prefix`. Some name a field that the list does not have, or misuse its type. */
 function filters(matches: readonly string[]): fc.Arbitrary<string> {
-  const one = fc.oneof({ arbitrary: from(...matches), weight: 20 }, from("Nothing == 1", `${matches[0]} and`));
+  const one = fc.oneof(
+    { arbitrary: from(...matches), weight: 20 },
+    from("Nothing == 1", `${matches[0]} and`),
+  );
   return fc.oneof(
     one,
     one.map((match) => `not ${match}`),
@@ -129,24 +147,31 @@ const onCheck = (prefix: string): string[] => [
 const onNode = (prefix: string): string[] => [`${prefix}Meta.rack != 7`, `${prefix}Node matches "^db"`];
 
 function get(paths: fc.Arbitrary<string>, matches: readonly string[], more = [""]): fc.Arbitrary<Request> {
-  return fc.tuple(machine, paths, from(...more), optional(filters(matches))).map(([at, path, query, filter]) => ({
-    machine: at,
-    method: "GET",
-    path: `${path}?${query}${filter === undefined ? "" : `&filter=${encodeURIComponent(filter)}`}`,
-  }));
+  return fc
+    .tuple(machine, paths, from(...more), optional(filters(matches)))
+    .map(([at, path, query, filter]) => ({
+      machine: at,
+      method: "GET",
+      path: `${path}?${query}${filter === undefined ? "" : `&filter=${encodeURIComponent(filter)}`}`,
+    }));
 }
 
-const under = (path: string, last: fc.Arbitrary<string>): fc.Arbitrary<string> => last.map((end) => `${path}/${end}`);
+const under = (path: string, last: fc.Arbitrary<string>): fc.Arbitrary<string> =>
+  last.map((end) => `${path}/${end}`);
 const node = from(...externalNodes, machines[1], "none");
 const selections = ["", "tag=v1", "tag=blue&tag=v1", "node-meta=rack:7"];
 
 const reads = [
   get(from("agent/services"), onService("")),
-  get(from("agent/checks"), onCheck("")),
-  get(under("health/service", name), [...onService("Service."), ...onCheck("Checks."), ...onNode("Node.")], [
-    ...selections,
-    "passing",
-  ]),
+  // Consul 1.7 does not always refuse an invalid filter here.
+  get(from("agent/checks"), onCheck("")).filter(
+    ({ path }) => !/Nothing|and(?:\)|%20(?:and|or)|$)/.test(path),
+  ),
+  get(
+    under("health/service", name),
+    [...onService("Service."), ...onCheck("Checks."), ...onNode("Node.")],
+    [...selections, "passing"],
+  ),
   get(under("catalog/service", name), [...onService("Service"), "NodeMeta is empty"], selections),
   get(under("catalog/node", node), onService("")),
   get(from("catalog/nodes"), onNode(""), ["", "node-meta=rack:8"]),
@@ -156,12 +181,23 @@ const reads = [
   fc
     .tuple(
       machine,
-      fc.oneof(under("agent/service", id), under("agent/health/service/id", id), under("agent/health/service/name", name), from("catalog/services")),
+      fc.oneof(
+        under("agent/service", id),
+        under("agent/health/service/id", id),
+        under("agent/health/service/name", name),
+        from("catalog/services"),
+      ),
     )
     .map(([at, path]): Request => ({ machine: at, method: "GET", path })),
 ] as const;
 
 export const requests: fc.Arbitrary<Request[]> = fc.array(
-  fc.oneof({ arbitrary: agentWrites[0], weight: 3 }, ...agentWrites, catalogWrites[0], ...catalogWrites, ...reads),
+  fc.oneof(
+    { arbitrary: agentWrites[0], weight: 3 },
+    ...agentWrites,
+    catalogWrites[0],
+    ...catalogWrites,
+    ...reads,
+  ),
   { maxLength: 40, size: "max" },
 );

@@ -18,7 +18,6 @@ const addresses: Shape = { map: { fields: { Address: "text", Port: "number" } } 
 const weights: Shape = { fields: { Passing: "number", Warning: "number" } };
 const meshGateway: Shape = { fields: { Mode: "text" } };
 
-/** No service has a proxy here. Filters that leave proxies out still name these fields. */
 const proxy: Shape = {
   fields: {
     ...texts("DestinationServiceName", "DestinationServiceID", "Mode"),
