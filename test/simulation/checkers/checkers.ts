@@ -14,6 +14,7 @@ import { DamageMarks } from "./damage.ts";
 import { DurableLog } from "./durable-log.ts";
 import { Elections } from "./elections.ts";
 import { checkAcknowledgement } from "./acknowledgement.ts";
+import { HealthChecks } from "./health-checks.ts";
 import { Leases, type LeaseClocks } from "./leases.ts";
 import { LogMatching } from "./log-matching.ts";
 import { MembershipSteps } from "./membership-steps.ts";
@@ -50,6 +51,7 @@ export class Checkers {
   readonly damage: DamageMarks;
   #changes = 0;
   readonly #marks: Monotone;
+  readonly #healthChecks: HealthChecks;
   readonly #matching: LogMatching;
   readonly #memberships: MembershipSteps;
   readonly #rounds: ReadIndexRounds;
@@ -89,6 +91,7 @@ export class Checkers {
       delayMaxMs: options.delayMaxMs,
     });
     this.damage = new DamageMarks(violate);
+    this.#healthChecks = new HealthChecks(violate);
     this.#marks = new Monotone(violate);
     this.#matching = new LogMatching(violate);
     this.#memberships = new MembershipSteps(violate);
@@ -246,6 +249,7 @@ export class Checkers {
         if (lease !== null) this.leases.granted(command.id, lease.incarnation);
       }
     });
+    this.#healthChecks.committed(change);
     const mayHaveExpired = envelopes.some(({ command }) => command.kind === "expire");
     if (events.length > 0) this.leases.changed(events, index, this.#nowMs());
     for (const event of events)

@@ -319,6 +319,7 @@ function noteLease(
     !result.ok ||
     command.kind !== "register" ||
     result.kind !== "register" ||
+    !result.instance.hasLease ||
     command.service === oddService
   )
     return;

@@ -7,6 +7,7 @@ import { declarationDefaults } from "../../../src/registry/declaration.ts";
 import type { Command, CommandResult } from "../../../src/machine/commands.ts";
 import type { Declaration, InstanceKey, InstanceStatus } from "../../../src/registry/model.ts";
 import type { Random } from "../random.ts";
+import { healthCommand } from "./checks.ts";
 import { isStable } from "./history.ts";
 import { isOfKeyspace, keyCommand, keyService } from "./keys.ts";
 import { administrationCommand } from "./administration.ts";
@@ -76,6 +77,7 @@ export class Workload {
       [18, "renew"],
       [3, "renewOne"],
       [3, "other"],
+      [6, "health"],
       [8, "local"],
       [12, "linearizable"],
       [4, "minRevision"],
@@ -111,6 +113,8 @@ export class Workload {
           incarnation: this.#incarnationOf(key),
           status: null,
         });
+      case "health":
+        return this.#write(random, name, healthCommand(random, name));
       case "other":
         return this.#write(random, name, this.#other(random, name));
     }

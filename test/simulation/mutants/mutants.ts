@@ -246,6 +246,19 @@ export const mutants: readonly Mutant[] = [
     find: `const earlier = findings.watermark.watermark?.damage ?? null;`,
     replace: `const earlier = null;`,
   },
+  // Health checks.
+  {
+    name: "the timeout of one member takes an instance down",
+    file: "registry/apply/checks.ts",
+    find: `silentFor.length >= Math.min(2, voters.length)`,
+    replace: `true`,
+  },
+  {
+    name: "the deadlines of checks are not loaded",
+    file: "machine/load.ts",
+    find: `this.state.registry.noteCheckDeadlines(registration);`,
+    replace: ``,
+  },
   // The replicated state.
   {
     name: "a watch that is resumed skips a change",
