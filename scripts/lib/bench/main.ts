@@ -2,6 +2,7 @@
 
 import { parseArgs } from "node:util";
 import { baseline } from "./baseline.ts";
+import { checks } from "./checks.ts";
 import { compare } from "./compare.ts";
 import { installDelay, snapshotDelay } from "./event-loop-lag.ts";
 import { growth } from "./growth.ts";
@@ -21,6 +22,8 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
 
   baseline     throughput and latency of registrations, renewals, reads and watches (the default)
                  --seconds N (10)  --clients N (32)
+  checks       instances that three members check over HTTP every 10 s: the processor time of each member
+                 --count INSTANCES (10000)  --seconds N (30)
   compare      the same work on Rollcall and on etcd, as a table
                  --etcd PATH (etcd)  --seconds N (5)  --rounds N (3)
                  --requests KIND@CLIENTS,... (discover@64,linear@64,register@64,register@512,renew@64,watch@1000)
@@ -54,6 +57,7 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
 
 const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> = {
   baseline,
+  checks,
   compare,
   "same-client": sameClient,
   growth,
