@@ -10,8 +10,9 @@ type Request = Endpoint & Pick<HttpCheck, "path" | "method" | "headers" | "body"
 
 const redirectsMax = 10;
 
-/** How long the body may take. It is read only so that the target does not log a broken connection. */
+/** The body is read only so that the target does not log a broken connection, and only within these bounds. */
 const bodyWaitMs = 100;
+const bodyBytesMax = 65_536;
 
 /** The status code of the last response; null after too many redirects. Rejects if a connection fails. */
 export async function httpStatus(
@@ -35,7 +36,8 @@ function send(socket: Socket, given: Request, userAgent: string): Promise<Incomi
     const headers = headersOf(given, userAgent);
     const outgoing = request({ method, path, headers, createConnection: () => socket }, (response) => {
       const timer = setTimeout(() => resolve(response), bodyWaitMs);
-      response.resume().on("close", () => {
+      response.on("data", () => socket.bytesRead > bodyBytesMax && response.destroy());
+      response.on("close", () => {
         clearTimeout(timer);
         resolve(response);
       });

@@ -140,11 +140,6 @@ export function isFailing({ result }: Check): boolean {
   return result.status === "critical" && result.member !== null;
 }
 
-/** The checks without that of the service, as a registration names them. */
-export function declaredChecks(checks: readonly Check[]): DeclaredCheck[] {
-  return checks.flatMap(({ definition }) => (definition.id === serviceCheckId ? [] : [{ definition }]));
-}
-
 /** The characters of all texts in a definition. */
 export function definitionLength(definition: CheckDefinition): number {
   const named = definition.id.length + definition.name.length + definition.notes.length;

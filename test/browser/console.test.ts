@@ -1,5 +1,6 @@
 import type { Page } from "playwright-core";
 import { expect, test, type TestContext } from "vitest";
+import { CheckTargets } from "../support/check-targets.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import type { MemberProcess } from "../support/member-process.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
@@ -117,4 +118,22 @@ test("a member that is cut off says so, and so does the page when that member di
     const link = page.getByRole("status").getByRole("link", { name: id, exact: true });
     expect(await link.getAttribute("href")).toBe(`${clientUrl}/`);
   }
+});
+
+test("an instance shows which health check fails, since when, at which member, and why", async (context) => {
+  const targets = await CheckTargets.start(2);
+  targets.respond = (target) => (target === 0 ? 200 : 503);
+  const { page, follower } = await openConsole(context, "#/services/default/orders-db");
+  for (const [i, port] of targets.ports.entries()) {
+    const checks = [{ kind: "http", path: "/primary" }, { kind: "tcp" }];
+    const body = { host: "127.0.0.1", port, heartbeats: false, checks };
+    await getCluster().request(follower, "PUT", `/v1/services/orders-db/instances/db-${i}`, body);
+  }
+  const row = page.getByRole("button", { name: /^db-1 down/ });
+  await expectShown(row);
+  await row.click();
+  const checks = page.getByRole("list", { name: "Health checks" });
+  await expectShown(checks.getByText(/check http failing for .*, seen by n\d: HTTP 503 Service Unavailable/));
+  await expectShown(checks.getByText(/check tcp passing for/));
+  await expectAccessible(page);
 });

@@ -117,10 +117,13 @@ test("a server that accepts a connection and says nothing is silent", async () =
     expect(await probe({ ...check, timeoutMs: 50 }, port)).toBe("silent: no response within 50 ms");
 });
 
-test("a body that never ends does not hold up the result", async () => {
-  const port = await listen(createHttpServer((_, response) => response.write("more")));
-  expect(await probe(httpCheck(), port)).toBe("passing: HTTP 200 OK");
-});
+test.for([4, 1_000_000])(
+  "a body that never ends after %i bytes does not hold up the result",
+  async (bytes) => {
+    const port = await listen(createHttpServer((_, response) => response.write(Buffer.alloc(bytes))));
+    expect(await probe(httpCheck(), port)).toBe("passing: HTTP 200 OK");
+  },
+);
 
 test("a check with TLS needs a handshake, and a valid certificate unless it says otherwise", async () => {
   const names: unknown[] = [];
@@ -172,4 +175,10 @@ test("a server that speaks another protocol fails the check, and is not quoted",
     expect(result).toMatch(/^critical: /);
     expect(result).not.toContain("secret");
   }
+});
+
+test("an odd name fails its check, and nothing else", async () => {
+  const port = await listen(createHttpServer(byPath));
+  for (const serverName of ["a\0b", "ü".repeat(255), " "])
+    expect(await probe(httpCheck({ tls: { verify: true, serverName } }), port)).toMatch(/^critical: /);
 });
