@@ -438,3 +438,15 @@ test("a provider's node replaces the copy that a link holds, and no node of anot
   await link.ask("closeSession");
   expect(await provider.data("/a")).toBe("own");
 });
+
+test("an ACL keeps each entry once", async () => {
+  const { client } = await serveZooKeeper();
+  await client.ask("create", (request) =>
+    request
+      .text("/a")
+      .text("")
+      .list([31, 1, 31], (bits) => request.int(bits).text("world").text("anyone"))
+      .int(flags.persistent),
+  );
+  expect(await client.acl("/a")).toEqual(["31 world:anyone", "1 world:anyone"]);
+});

@@ -72,7 +72,8 @@ export function resolved(list: readonly Entry[], path: string, { creator }: Iden
     return (isShared ? [anyone] : creator).map((identity) => ({ ...entry, ...identity }));
   });
   if (entries.length < Math.max(1, list.length)) throw new ZooKeeperError("invalidAcl");
-  return entries;
+  // ZooKeeper drops duplicates.
+  return [...new Map(entries.map((one) => [`${one.permissions} ${one.scheme} ${one.id}`, one])).values()];
 }
 
 /** The list of a node that has none stored. */

@@ -66,7 +66,7 @@ test("ZooKeeper: any name, data or none, ACL, and kind of node", async () => {
     expect(await client.children("/p")).toEqual([child]);
     const read = await client.ask("getData", (request) => request.text(path).boolean(false));
     expect(hex(read.bufferOrNull())).toBe(hex(data));
-    expect(await client.acl(path)).toEqual(entries.map((entry) => entry.join(" ")));
+    expect(await client.acl(path)).toEqual([...new Set(entries.map((entry) => entry.join(" ")))]);
     const ephemerals = await client.ask("getEphemerals", (request) => request.text("/"));
     expect(ephemerals.list(() => ephemerals.text())).toEqual(isEphemeral ? [path] : []);
     await client.delete(path);
