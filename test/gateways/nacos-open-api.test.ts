@@ -65,6 +65,7 @@ test("a service is created, described, updated, and deleted when it is empty", a
   expect((await ask("PUT", web, { selector: '{"type":"label","expression":"x"}' })).text).toContain(
     "selector",
   );
+  expect((await ask("PUT", web, { metadata: `a=${"b".repeat(20_000)}` })).status).toBe(400);
   await ask("PUT", web, { protectThreshold: "0.5", selector: '{"type":"none"}' });
   expect((await ask("GET", `v2/${web}`)).json.data).toMatchObject({
     protectThreshold: 0.5,

@@ -69,7 +69,7 @@ function oldMetadataKey({ group, dataId }: FileName): string {
   return `${group}.${dataId.replace(/\.(?=[^.]*$)/, "~")}.app`;
 }
 
-export interface Archive {
+interface Archive {
   readonly configurations: readonly { readonly name: ConfigurationName; readonly publication: Publication }[];
   /** Files that are not configurations, and configurations that only the metadata names. */
   readonly unrecognized: readonly string[];

@@ -21,6 +21,9 @@ import {
 
 const noSelector = { type: "none", contextType: "NONE" };
 
+/** Nacos allows 1,024. Every query of the service reads its record. */
+const metadataCharsMax = 16_384;
+
 function recordFrom({ parameters, api }: HttpCall): ServiceRecord {
   const selector = parameters.text("selector");
   if (selector !== "" && parseRecord(z.object({ type: z.literal("none") }), selector) === null)
@@ -28,6 +31,8 @@ function recordFrom({ parameters, api }: HttpCall): ServiceRecord {
   const protectThreshold = parameters.number("protectThreshold") ?? 0;
   if (protectThreshold < 0 || protectThreshold > 1)
     throw invalidParameter("protectThreshold", "must be from 0 to 1");
+  if (parameters.text("metadata").length > metadataCharsMax)
+    throw invalidParameter("metadata", `must have at most ${metadataCharsMax} characters`);
   const ephemeral = api > 1 && parameters.flag("ephemeral") === true;
   return { protectThreshold, metadata: metadataIn(parameters) ?? {}, ephemeral };
 }

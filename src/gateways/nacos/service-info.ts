@@ -19,7 +19,7 @@ export function allHosts(registry: MachineView, { namespace, service }: Place): 
   return registry.instances(namespace, serviceOf(service)).map((instance) => hostOf(instance, service));
 }
 
-export interface Selection {
+interface Selection {
   readonly hosts: readonly Host[];
   readonly reachProtectionThreshold: boolean;
 }
