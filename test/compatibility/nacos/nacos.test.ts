@@ -59,6 +59,32 @@ test("services of Spring Cloud Alibaba 2025.0.0.0 call each other while members 
   expect(await failedCalls(build(context, "nacos/spring"))).toEqual([]);
 });
 
+test("Spring services of two teams call each other, each with a limited token", async (context) => {
+  const spring = build(context, "nacos/spring");
+  const team = (name: string) => ({
+    read: ["services", "configurations:greeting"],
+    write: [`services:${name}`],
+  });
+  const { addresses } = await startServers("nacos-listen", {}, { one: team("one"), two: team("two") });
+  const body = new URLSearchParams({
+    dataId: "greeting",
+    group: "APP",
+    content: "greeting=hello",
+    accessToken: "admin",
+  });
+  await fetch(`http://${addresses[0]}/nacos/v1/cs/configs`, { method: "POST", body });
+  const start = (name: string, other: string): ShellProcess => {
+    const login = `-Dspring.cloud.nacos.username=any -Dspring.cloud.nacos.password=${name}`;
+    return new ShellProcess(
+      `env JAVA_TOOL_OPTIONS='${login}' ${spring} call ${name} ${other} ${addresses.join(",")}`,
+    );
+  };
+  const services = [start("one", "two"), start("two", "one")];
+  const greet = (): boolean => services.every(({ output }) => output.includes(" says hello"));
+  await waitFor(greet, { what: "both services have called the other", withinMs: 300_000 });
+  expect(services.map(({ output }) => output).join("")).not.toContain("may not");
+});
+
 test("services of Dubbo 3.3.6 call each other while members are killed", async (context) => {
   expect(await failedCalls(build(context, "nacos/dubbo"))).toEqual([]);
 });
