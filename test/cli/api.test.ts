@@ -38,7 +38,7 @@ test("a command that reads several lists from a member that is cut off warns onc
         ? { namespaces: [{ name: "default" }, { name: "other" }] }
         : question === "GET /v1/cluster"
           ? { clusterId: "c1", leader: null, members: [] }
-          : { services: [] },
+          : { services: [], rights: ["read"], quotas: [] },
     staleMs: 23_400,
   }));
   const { noted } = await rollcall("doctor", "-s", cutOff.url);

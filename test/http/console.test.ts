@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { accessRights } from "../../src/lib/access-token.ts";
+import { accessRights, resourceKinds } from "../../src/lib/access-token.ts";
 import { register } from "../support/commands.ts";
 import { serve } from "./harness.ts";
 
@@ -96,10 +96,14 @@ test("the leases of single instances are counted down", async () => {
 
 test("a token learns what it may do, and without tokens everybody may do everything", async () => {
   const open = await serve();
+  const grants = Object.fromEntries(accessRights.map((right) => [right, resourceKinds]));
   const everything = { name: null, rights: accessRights, namespace: null, servicePrefix: null };
-  expect((await open.get("/v1/whoami")).json).toEqual(everything);
+  expect((await open.get("/v1/whoami")).json).toEqual({ ...everything, grants });
   const limited = { name: "ann", rights: ["read"], namespace: "default", servicePrefix: "web-" } as const;
   const sha256 = createHash("sha256").update("secret").digest();
   const { get } = await serve({ tokens: [{ ...limited, sha256 }] });
-  expect((await get("/v1/whoami", { authorization: "Bearer secret" })).json).toEqual(limited);
+  expect((await get("/v1/whoami", { authorization: "Bearer secret" })).json).toEqual({
+    ...limited,
+    grants: { read: ["default/services:web-"] },
+  });
 });
