@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { expect, onTestFinished } from "vitest";
 import { gateways, type GatewayName } from "../../src/config/gateways.ts";
 import { defaultConfig, type Config } from "../../src/config/options.ts";
+import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
 import { accessRights, parseGrants, type AccessToken, type GrantsJson } from "../../src/lib/access-token.ts";
 import { RollcallError } from "../../src/lib/errors.ts";
 import type { Command, CommandResult } from "../../src/machine/commands.ts";
@@ -122,7 +123,7 @@ export async function aWorld(
       logger,
       memberId: member.id,
       tokens: [admin, ...tokens],
-      gateways: await gatewayRoutes(config),
+      gateways: [...storeEndpoints, ...(await gatewayRoutes(config))],
       watchLimits: { withoutLeaderMsMax: 200, turnedAwayMs: 200 },
     });
     const ports = await startGateways(config, core, server);
