@@ -31,6 +31,8 @@ export const exampleNames: Readonly<Record<string, string>> = {
   namespace: "team-a",
   service: "web",
   id: "web-1",
+  name: "shop",
+  scope: "token",
   code: "superseded",
   file: "index.js",
 };
@@ -219,17 +221,16 @@ export const examples: Readonly<Record<string, Example>> = {
     body: { name: token.name, grants: token.grants, lifetimeMs: token.lifetimeMs },
     answer: { ...token, token: secret },
   },
-  changeToken: { headers: asAdmin, names: { name: "shop" }, body: { grants: token.grants }, answer: token },
+  changeToken: { headers: asAdmin, body: { grants: token.grants }, answer: token },
   rotateToken: {
     headers: asAdmin,
-    names: { name: "shop" },
     body: { overlapMs: 3_600_000 },
     answer: { ...token, previousExpiresAt: "2026-11-20T10:00:00.000Z", token: secret },
   },
-  removeToken: { headers: asAdmin, names: { name: "shop" }, answer: { name: "shop" } },
+  removeToken: { headers: asAdmin, answer: { name: "shop" } },
   listQuotas: { answer: { quotas: [quota] } },
-  putQuota: { names: { scope: "token", name: "shop" }, body: { instances: 500 }, answer: quota },
-  deleteQuota: { names: { scope: "token", name: "shop" }, answer: { scope: "token", name: "shop" } },
+  putQuota: { body: { instances: 500 }, answer: quota },
+  deleteQuota: { answer: { scope: "token", name: "shop" } },
   listAudit: {
     query: "kind=settings&limit=20",
     answer: {
