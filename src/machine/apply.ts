@@ -36,6 +36,7 @@ import { applyAdministration } from "../administration/apply.ts";
 import { actionOf, actionsOnKeys, isAction } from "../administration/audited.ts";
 import { quotaFault } from "../administration/quota-faults.ts";
 import type { AuditEntry } from "../administration/view.ts";
+import { Barrier } from "./barrier.ts";
 
 /** The results and events of one entry. */
 export interface AppliedBatch {
@@ -57,6 +58,9 @@ interface EntryContext extends KeyspaceContext {
 export function applyBatch(machine: MachineState, batch: CommandBatch): AppliedBatch {
   refuseUnknown(batch);
   const { registry: state, keyspace, events: window } = machine;
+  const isUpgrade = !isInForce("barrier", state.counters) && isInForce("barrier", { commandVersion: batch.version });
+  // A new cluster has no older release to go back to.
+  if (isUpgrade && state.counters.revision > 0) state.changed.put(new Barrier());
   state.counters.commandVersion = Math.max(state.counters.commandVersion, batch.version);
   state.changed.useVersion(state.counters.commandVersion);
   const changes: (RegistryEvent | ServiceChange)[] = [];

@@ -29,6 +29,7 @@ import { commandVersion } from "../state/versions.ts";
 import { AuditRecord } from "../administration/audit-trail.ts";
 import { TokenRecord } from "../administration/tokens.ts";
 import { QuotaRecord, readQuota } from "../state/quotas.ts";
+import { Barrier } from "./barrier.ts";
 
 /** @param records In order of their keys. */
 export function* loadState(records: Iterable<StateRecord>): Generator<undefined, MachineState> {
@@ -126,6 +127,8 @@ class Loading {
         state.registry.parkedOverrides.load(parked);
         return parked;
       }
+      case "barrier":
+        return new Barrier();
       case "token": {
         const token = decode(value, key, (fields) => TokenRecord.read(fields));
         state.tokens.load(token);

@@ -74,6 +74,8 @@ export const ruleVersions = {
   labelsCountInEvents: 7,
   /** The commands on stored tokens and quotas, and the audit trail. */
   administration: 7,
+  /** A state that was upgraded has a record that stops older releases with the right advice. */
+  barrier: 7,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

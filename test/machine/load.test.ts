@@ -204,3 +204,15 @@ test.each(damages)("a snapshot with %s is refused, and the message says where", 
   damage(harness.snapshot);
   expect(() => Machine.load(harness.records())).toThrow(message);
 });
+
+test("an upgraded state begins with a record that stops older releases, and a new one has none", () => {
+  const [upgraded, fresh] = [new Harness(3), new Harness()];
+  upgraded.ok(register("a"));
+  upgraded.version = fresh.version;
+  for (const harness of [upgraded, fresh]) {
+    harness.ok(register("b"), { idempotencyKey: "kept" });
+    harness.restart();
+  }
+  expect(upgraded.records()[0]?.[0]).toBe("barrier/run the release that the other members run");
+  expect(fresh.records().map(([key]) => key.split("/")[0])).not.toContain("barrier");
+});
