@@ -58,7 +58,8 @@ interface EntryContext extends KeyspaceContext {
 export function applyBatch(machine: MachineState, batch: CommandBatch): AppliedBatch {
   refuseUnknown(batch);
   const { registry: state, keyspace, events: window } = machine;
-  const isUpgrade = !isInForce("barrier", state.counters) && isInForce("barrier", { commandVersion: batch.version });
+  const isUpgrade =
+    !isInForce("barrier", state.counters) && isInForce("barrier", { commandVersion: batch.version });
   // A new cluster has no older release to go back to.
   if (isUpgrade && state.counters.revision > 0) state.changed.put(new Barrier());
   state.counters.commandVersion = Math.max(state.counters.commandVersion, batch.version);
