@@ -78,7 +78,7 @@ export async function registerInCatalog(request: ConsulCall): Promise<Answer> {
     throw invalidArgument([{ pointer: "", detail: "must have Node and Address" }]);
   if (given.Service?.Service === "")
     throw invalidArgument([{ pointer: "/Service/Service", detail: "is missing" }]);
-  const checks = [...(given.Checks ?? []), ...(given.Check ? [given.Check] : [])];
+  const checks = [...(given.Check ? [given.Check] : []), ...(given.Checks ?? [])];
   if (checks.some(({ Node }) => Node !== "" && !isSameName(Node, given.Node)))
     throw invalidArgument([{ pointer: "/Check/Node", detail: "does not match Node" }]);
   const call = inNamespace(request, given.Service?.Namespace || given.Namespace);
