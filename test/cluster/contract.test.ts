@@ -193,6 +193,21 @@ function rows(s: string, peerUrl: string): readonly Step[] {
     drop(a, [404, "not_registered"]),
     drop(`/v1/services/${s}`),
     drop(`/v1/services/${s}`, [404, "not_found"]),
+    // Keys and configurations
+    put(`/v1/keys/consul/value?key=${s}`, { body: { value: "20" } }),
+    get(`/v1/keys/consul/value?key=${s}`),
+    get("/v1/keys/consul"),
+    drop(`/v1/keys/consul/value?key=${s}`),
+    put(`/v1/configurations/G/${s}`, { body: { content: "limit: 20", type: "yaml" } }),
+    get(`/v1/configurations/G/${s}`),
+    get("/v1/configurations"),
+    get("/v1/configurations/export"),
+    drop(`/v1/configurations/G/${s}`),
+    post(`/v1/configurations/G/${s}/restore`, undefined),
+    post("/v1/configurations/import", undefined, [400, "invalid_argument"], {
+      raw: "not a ZIP",
+      headers: { "content-type": "application/zip" },
+    }),
     // Teams. A cluster without a token file stores no tokens.
     post("/v1/tokens", { name: s, grants: { read: ["services"] } }, [409, "conflict"]),
     get("/v1/tokens", 200, { holds: { tokens: [] } }),
