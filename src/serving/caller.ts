@@ -176,7 +176,8 @@ export class AdmittedCaller implements Caller {
       for (const [right, resource] of needsOf(command, this.#onServices)) this.must(right, resource);
     const limited = this.rights === Rights.all ? command : withWriterLimits(command, this);
     if (this.#host.pause.isRecent) await this.#mustStillWait();
-    const options = { timeoutMs, idempotencyKey, by: this.name, origin: this.arrival };
+    const { protocol, address } = this.arrival;
+    const options = { timeoutMs, idempotencyKey, by: this.name, origin: { protocol, address } };
     const result = await this.#host.running().member.submit(limited, options);
     for (const one of result.ok && result.kind === "batch" ? result.results : [result])
       if (!one.ok && (one.code === "forbidden" || one.code === "storage_full"))

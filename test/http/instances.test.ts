@@ -203,9 +203,10 @@ test("timeoutMs and the Idempotency-Key reach the member, and the default timeou
     headers: { "Idempotency-Key": "k" },
   });
   await ask("DELETE", path);
+  const origin = { protocol: "native", address: "127.0.0.1" };
   expect(member.submitted.map(({ options }) => options)).toEqual([
-    { timeoutMs: 250, idempotencyKey: "k", by: null },
-    { timeoutMs: 5_000, idempotencyKey: null, by: null },
+    { timeoutMs: 250, idempotencyKey: "k", by: null, origin },
+    { timeoutMs: 5_000, idempotencyKey: null, by: null, origin },
   ]);
 });
 
