@@ -105,7 +105,20 @@ async function poll(at: Endpoint, service: string): Promise<Subscriber> {
   return { notices: () => notices, ports: () => portsOf(last.instances), ended: pollOn().catch(() => {}) };
 }
 
-const store = { lacks: "its keys are those of the gateways" };
+/** `field`: where the API has the value. */
+function storeAt(pathOf: (name: string) => string, field: string): Driver["store"] {
+  return {
+    put: async (at, name, value) => void (await ask(at, "PUT", pathOf(name), { [field]: value })),
+    get: async (at, name) => {
+      try {
+        return (await ask<Record<string, string>>(at, "GET", pathOf(name)))[field]!;
+      } catch (error) {
+        if ((error as Error).message.includes('"code": "not_found"')) return null;
+        throw error;
+      }
+    },
+  };
+}
 
 export const drivers: readonly Driver[] = [
   {
@@ -122,7 +135,7 @@ export const drivers: readonly Driver[] = [
       return { reconnect, ended: first.ended };
     },
     subscribe: watch,
-    store,
+    store: storeAt((name) => `/v1/keys/consul/value?key=${name}`, "value"),
     exceptions: {
       sendsSubscribersAway:
         "every `sync` event tells the age of the data, and the client chooses when to move",
@@ -136,7 +149,7 @@ export const drivers: readonly Driver[] = [
       return { reconnect: async () => void (await register(at, service, port)) };
     },
     subscribe: poll,
-    store,
+    store: storeAt((name) => `/v1/configurations/G/${name}`, "content"),
     exceptions: {},
   },
 ];
