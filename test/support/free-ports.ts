@@ -7,7 +7,7 @@
  * a file claims it as long as this process runs.
  */
 
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isPortFree } from "../../src/cli/is-port-free.ts";
@@ -49,8 +49,10 @@ function claim(port: number): boolean {
     claimed.add(port);
     return true;
   } catch {
-    if (!isRunning(readClaim(file))) rmSync(file, { force: true });
-    return false;
+    if (!existsSync(file) || isRunning(readClaim(file))) return false;
+    // Workers of the test runner are killed, and leave their claims behind.
+    rmSync(file, { force: true });
+    return claim(port);
   }
 }
 
