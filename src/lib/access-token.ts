@@ -61,9 +61,15 @@ export interface AccessToken {
 /** Everything that a token allows, one right a grant. */
 export function grantsOf(token: Omit<AccessToken, "name" | "sha256">): readonly Grant[] {
   const { rights, namespace, servicePrefix, grants = [] } = token;
-  const kinds = namespace === null && servicePrefix === null ? resourceKinds : (["services"] as const);
+  const isLimited = namespace !== null || servicePrefix !== null;
+  const kindsOf = (right: AccessRight): readonly ResourceKind[] => {
+    if (isLimited || right === "check") return ["services"];
+    return right === "admin" ? ["cluster"] : resourceKinds;
+  };
   const all: readonly Grant[] = [
-    ...rights.flatMap((right) => kinds.map((on) => ({ right, on, namespace, prefix: servicePrefix ?? "" }))),
+    ...rights.flatMap((right) =>
+      kindsOf(right).map((on) => ({ right, on, namespace, prefix: servicePrefix ?? "" })),
+    ),
     ...grants.flatMap((grant) => [{ ...grant, right: "read" } as const, grant]),
   ];
   // Without those that a wider grant, or an equal one before them, includes.

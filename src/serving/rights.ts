@@ -37,11 +37,14 @@ export class Rights {
   readonly isLimited: boolean;
   /** The namespace that the token is limited to; null if it covers several, or none. */
   readonly onlyNamespace: string | null;
+  readonly #seeing: readonly Grant[];
 
   constructor(grants: readonly Grant[]) {
     this.grants = grants.map((grant) =>
       grant.on === "keys" ? { ...grant, prefix: withoutFirstSlash(grant.prefix) } : grant,
     );
+    const reading = this.grants.filter(({ right }) => right === "read");
+    this.#seeing = reading.length > 0 ? reading : this.grants;
     this.words = grantsInWords(grants);
     this.isLimited = !resourceKinds.every((kind) => this.sees({ kind, namespace: null, name: "" }));
     const named = grants.filter(({ on }) => hasNamespaces(on));
@@ -63,15 +66,15 @@ export class Rights {
     return this.grants.some((grant) => grant.right === right && covers(grant, resource));
   }
 
-  /** Whether any grant covers the resource. A write may have to look at what it changes. */
+  /** Whether the token may read the resource. Without any right to read, a write may still look at what it changes. */
   sees(resource: Resource): boolean {
-    return this.grants.some((grant) => covers(grant, resource));
+    return this.#seeing.some((grant) => covers(grant, resource));
   }
 
   /** The prefixes of all names that begin with the name of `resource`, and that the token sees. */
   prefixesWithin(resource: Resource): readonly string[] {
     if (this.sees(resource)) return [resource.name];
-    return this.grants
+    return this.#seeing
       .filter((grant) => grant.prefix.startsWith(resource.name))
       .filter((grant) => covers(grant, { ...resource, name: grant.prefix }))
       .map(({ prefix }) => prefix);

@@ -23,6 +23,7 @@ const tokens = [
   team("b"),
   tokenOf("staging", { rights: ["read", "write"], namespace: "staging" }),
   tokenOf("reader", { rights: ["read"] }),
+  tokenOf("checker", { rights: ["read", "write", "check"] }),
   tokenOf("admin", { rights: ["read", "write", "operate"] }),
 ];
 
@@ -116,6 +117,19 @@ test("a transaction that only reads needs only the right to read", async () => {
   await ask("a", "PUT /kv/a/1", "x");
   expect((await ask("reader", "PUT /txn", [{ KV: { Verb: "get", Key: "a/1" } }])).status).toBe(200);
   expect((await ask("reader", "PUT /txn", [{ KV: { Verb: "delete", Key: "a/none" } }])).status).toBe(403);
+});
+
+test("without the right to check, a token adds a TTL check beside the probe of another token", async () => {
+  const ask = await serveTeams();
+  const Check = { TCP: "127.0.0.1:1", Interval: "10s" };
+  await ask("checker", "PUT /agent/service/register", {
+    Name: "a-web",
+    Address: "127.0.0.1",
+    Port: 1,
+    Check,
+  });
+  const added = await ask("a", "PUT /agent/check/register", { Name: "beat", ServiceID: "a-web", TTL: "10s" });
+  expect(added.status).toBe(200);
 });
 
 test("without the right to check, a probe beside a TTL check is not run, and says so", async () => {

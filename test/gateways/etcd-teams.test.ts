@@ -21,6 +21,7 @@ async function twoTeams() {
       team("a-old", "a-"),
       team("b", "b-"),
       aToken("reader", { read: ["keys:a-"] }),
+      { ...aToken("write-only"), rights: ["write"] },
       aToken("writer", { write: ["keys", "services"] }),
     ],
   );
@@ -37,6 +38,11 @@ async function announce(client: EtcdClient, key: string): Promise<bigint> {
   await client.ask("put", { key: bytes(key), value: bytes("10.0.0.1:80"), lease: id });
   return id;
 }
+
+test("a token that may only write can send a transaction that only compares", async () => {
+  const { as } = await twoTeams();
+  expect(await as("write-only").ask("txn", {})).toMatchObject({ succeeded: true });
+});
 
 test("ranges and watches have the token's own keys, and the providers of the services that it may read", async () => {
   const { a, b, as } = await twoTeams();

@@ -45,6 +45,14 @@ function announce(client: ZooKeeperClient, parent: string, name: string, id: str
   );
 }
 
+test("a parent that a token creates outside of its grant gets none of its data", async () => {
+  const { a, as } = await twoTeams();
+  await a.create("/teams", "of a");
+  await a.create("/teams/a", "of a");
+  const reader = await as(`any:${admin.name}`);
+  expect([await reader.data("/teams"), await reader.data("/teams/a")]).toEqual(["", "of a"]);
+});
+
 test("a grant covers a subtree, and its token may create the parents that lead there", async () => {
   const { a, b } = await twoTeams();
   await expect(a.create("/teams", "", flags.ephemeral)).rejects.toThrow("noAuth");

@@ -96,7 +96,13 @@ test("the leases of single instances are counted down", async () => {
 
 test("a token learns what it may do, and without tokens everybody may do everything", async () => {
   const open = await serve();
-  const grants = Object.fromEntries(accessRights.map((right) => [right, resourceKinds]));
+  const grants = {
+    read: resourceKinds,
+    write: resourceKinds,
+    operate: resourceKinds,
+    check: ["services"],
+    admin: ["cluster"],
+  };
   const everything = { name: null, rights: accessRights, namespace: null, servicePrefix: null };
   expect((await open.get("/v1/whoami")).json).toEqual({ ...everything, grants });
   const limited = { name: "ann", rights: ["read"], namespace: "default", servicePrefix: "web-" } as const;

@@ -21,7 +21,7 @@ test("a token in the short form has its rights on everything, or with a limit on
     namespace: fc.constantFrom("a", "b"),
     name: fc.constantFrom("w", "web-1", "db"),
   });
-  const cases = fc.tuple(token, resource, fc.constantFrom(...accessRights));
+  const cases = fc.tuple(token, resource, fc.constantFrom("read", "write", "operate"));
   checkProperty("serving/rights", 500, cases, ([given, asked, right]) => {
     const isLimited = given.namespace !== null || given.servicePrefix !== null;
     const isWithin =
@@ -33,6 +33,18 @@ test("a token in the short form has its rights on everything, or with a limit on
     );
   });
 });
+
+test.each(accessRights.filter((right) => right !== "read"))(
+  "the right to %s everything lets a token with grants read only those",
+  (right) => {
+    const grants = [{ right: "write", on: "services", namespace: null, prefix: "a-" }] as const;
+    const rights = new Rights(grantsOf({ rights: [right], namespace: null, servicePrefix: null, grants }));
+    expect([rights.isLimited, rights.sees({ kind: "keys", namespace: null, name: "b/password" })]).toEqual([
+      true,
+      false,
+    ]);
+  },
+);
 
 test.each([
   "services",

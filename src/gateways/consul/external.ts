@@ -127,7 +127,8 @@ async function registerAll(
   if (!isNodeWritten && node !== undefined && !isSameNode(nodeRecord(call, name), given, node))
     await putNode(call, name, { checks: [] }, node);
   for (const other of others) await changeChecks(call, other, changesOf(checks.get(factsOf(other).id)));
-  if (before?.declared.host !== nodeHost && known !== null) await moveServices(call, name, nodeHost);
+  if (node !== undefined && before?.declared.host !== nodeHost && known !== null)
+    await moveServices(call, name, nodeHost);
 }
 
 function missingService(id: string): never {

@@ -142,7 +142,10 @@ async function put(
     ifAbsent: replaced === null,
     ifRevision: replaced?.revision ?? null,
   });
-  return (await caller.write(command)).instance;
+  // The probes that stay need no right, as long as they reach the same address. `permitted` has checked the new ones.
+  const { host, port } = present?.declared ?? {};
+  const writer = host === declared.host && port === declared.port ? caller.unrestricted : caller;
+  return (await writer.write(command)).instance;
 }
 
 function copyAt({ caller }: ConsulCall, key: InstanceKey): Instance | null {

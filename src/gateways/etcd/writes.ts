@@ -54,8 +54,10 @@ function change({ caller }: GrpcCall, operation: RequestOp): Promise<Transaction
 
 export async function txn(call: GrpcCall, request: TxnRequest): Promise<Sendable<TxnResponse>> {
   checkTransaction(request);
-  if (isReadOnly(request)) return readOnlyTransaction(await call.admit(policies.read), request);
-  return transact(await call.admit(policies.write), request);
+  if (!isReadOnly(request)) return transact(await call.admit(policies.write), request);
+  // A token that may only write compares keys too.
+  const policy = call.caller.rights.has("read", null) ? policies.read : policies.write;
+  return readOnlyTransaction(await call.admit(policy), request);
 }
 
 interface TransactionAnswer {

@@ -45,6 +45,10 @@ export function mustWrite(caller: Caller, path: string, instance?: DescribedInst
   if (instance !== undefined) caller.must("write", serviceResource(instance));
 }
 
+export function mayWrite({ rights }: Caller, path: string): boolean {
+  return rights.may("write", subtree(path));
+}
+
 /** Whether the token may write somewhere below the node, which clients therefore have to create. */
 export function leadsToGrant({ rights }: Caller, path: string): boolean {
   const { name } = subtree(path);

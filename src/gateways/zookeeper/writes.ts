@@ -20,7 +20,7 @@ import {
 import type { Client } from "./client.ts";
 import { ZooKeeperError, type ZooKeeperErrorName } from "./errors.ts";
 import { JuteWriter, type JuteReader } from "../../lib/jute.ts";
-import { leadsToGrant, mustSee, mustWrite } from "./node-rights.ts";
+import { leadsToGrant, mayWrite, mustSee, mustWrite } from "./node-rights.ts";
 import { operations } from "./operations.ts";
 import {
   accessListName,
@@ -178,13 +178,14 @@ function readCreate(operation: number, request: JuteReader, by: Client): Write {
   const numberedBy = isSequential ? createdName(parent) : undefined;
   const lease = (kind & kinds.ephemeral) !== 0 ? by.session.name : "";
   const name = nodeName(path);
-  const value = data ?? noData;
-  const described = describedInstance(path.slice(1), value, lease !== "");
+  const described = describedInstance(path.slice(1), data ?? noData, lease !== "");
   const instance = withOrigin(described, () => linkOfSession(by, lease));
   // Other teams may need the same parent, so it must stay, and be open.
   const isPlain = !isSequential && lease === "" && instance === undefined && isOpen(accessList);
   const isSharedParent = isPlain && leadsToGrant(by.caller, path);
   if (!isSharedParent) mustWrite(by.caller, isSequential ? `${path}0` : path, instance);
+  // Curator puts its address into parents. Other teams must not take that for their own data.
+  const value = isSharedParent && !mayWrite(by.caller, path) ? noData : (data ?? noData);
   const steps: Step[] = [...mustExist(parent)];
   if (!isSequential)
     steps.push(...replaceCopy(path, by), check({ name, target: "version", is: "=", value: 0 }, "nodeExists"));
