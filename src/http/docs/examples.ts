@@ -113,12 +113,12 @@ const cluster = {
 };
 
 const client = {
-  protocol: "consul",
-  address: "10.0.0.9",
-  token: "shop",
+  protocol: "native",
+  address: "127.0.0.1",
+  token: null,
   members: ["n2"],
   lastSeenAt: "2026-12-23T16:24:28.043Z",
-  subscribed: true,
+  subscribed: false,
 };
 
 export const examples: Readonly<Record<string, Example>> = {
