@@ -140,7 +140,6 @@ export const suites: readonly Suite[] = [
       "without agents, nobody measures distances": ["TestAPI_Coordinate(Datacenters|Update)"],
       "`rollcall backup` makes snapshots": ["TestAPI_Snapshot.*"],
       "members run no scripts": ["TestAPI_Agent(ScriptCheck|Checks_Docker)"],
-      "sessions have no checks": ["TestAPI_Session(Info_NoChecks|NodeChecks|ServiceChecks)"],
       "transactions change only keys": ["TestAPI_ClientTxn", "TestAPI_ClientTxnWrite"],
       "members answer from memory, without a cache": ["TestAPI_CatalogServiceCached"],
       "expects the hash that Consul computes for a service": ["TestAPI_AgentService"],
