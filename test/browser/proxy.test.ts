@@ -49,8 +49,10 @@ test("the console works below a path of a proxy, over http and with another host
   await page.getByRole("button", { name: "Drain" }).click();
   await expectShown(page.getByText(/^Done after/));
   await page.goto(`${url}/`);
-  await page.getByRole("link", { name: "API" }).click();
-  await page.waitForURL(`${url}/docs`);
+  await page.getByRole("link", { name: "Manual", exact: true }).click();
+  await page.getByRole("article").getByRole("link", { name: "Operations" }).click();
+  await expectShown(page.getByRole("heading", { name: "Replace a member" }));
+  await page.goto(`${url}/docs`);
   await expectShown(page.getByRole("heading", { name: "Rollcall: the HTTP API" }));
 });
 
