@@ -1,7 +1,8 @@
 /**
  * The time that lists carry as `lastRefTime`. Clients drop a list whose time is not later than that of their last one,
  * which may come from another member, from before a restart, or from a real Nacos. So this time is never behind the
- * wall clock and never goes back: it is cluster time plus a replicated offset that only grows.
+ * wall clock and never goes back: it is cluster time, plus a step for each election, plus a replicated offset that only
+ * grows.
  */
 
 import { z } from "zod";
@@ -16,6 +17,13 @@ const record = z.object({ offsetMs: z.number() });
 /** The offset runs this far ahead of the wall clock, so that drift rarely causes a write. */
 const aheadMs = 5_000;
 const raiseEveryMsMin = 5_000;
+
+/**
+ * A new leader continues cluster time from the last entry in its log, so that time goes back by what has passed since.
+ * This step covers it. It is about what an election and its grace take from cluster time, so the sum stays near the wall
+ * clock.
+ */
+const perTermMs = 3_000;
 
 /** A member without a leader gives its lists the time of its data, so that clients keep newer ones from elsewhere. */
 export function listTime(core: Core): number {
@@ -33,7 +41,7 @@ class ListClock {
   }
 
   now(): number {
-    const replicated = Math.floor(this.#own.member.clusterNow()) + this.#offsetMs;
+    const replicated = this.#withoutOffsetMs + this.#offsetMs;
     const wall = Date.now();
     if (replicated >= wall) return replicated;
     if (performance.now() - this.#raisedAtMs >= raiseEveryMsMin) {
@@ -44,13 +52,18 @@ class ListClock {
     return wall;
   }
 
+  get #withoutOffsetMs(): number {
+    const { member } = this.#own;
+    return Math.floor(member.clusterNow()) + member.term() * perTermMs;
+  }
+
   get #offsetMs(): number {
     return recordIn(record, this.#own.registry.key(keyName))?.offsetMs ?? 0;
   }
 
   #raise(): Promise<null> {
     return changeKeys({ caller: this.#own }, [keyName], () => {
-      const offsetMs = Math.ceil(Date.now() - this.#own.member.clusterNow());
+      const offsetMs = Date.now() - this.#withoutOffsetMs;
       const raised = putRecord(keyName, { offsetMs: offsetMs + aheadMs });
       return { operations: offsetMs > this.#offsetMs ? [raised] : [], result: null };
     });
