@@ -41,14 +41,16 @@ export class FrameReader<Value> implements AsyncIterableIterator<Value, void> {
     this.#read = read;
     this.#received = received;
     stream.on("data", this.#take);
-    stream.once("end", () => this.#finish(this.#bytes === 0 ? null : framing.endedWithin()));
-    stream.once("error", (error) => this.#finish(error));
+    stream.on("end", () => this.#finish(this.#bytes === 0 ? null : framing.endedWithin()));
+    stream.on("error", (error) => this.#finish(error));
     const closed = (): void => {
       // An Error takes long to make, and most streams have ended by now.
       if (this.#ended === null) this.#finish(new StreamClosed("the stream closed before its end"));
     };
-    if (stream.destroyed) closed();
-    else stream.once("close", closed);
+    // An empty stream ends without being read.
+    if (stream.readableEnded) this.#finish(null);
+    else if (stream.destroyed) closed();
+    else stream.on("close", closed);
   }
 
   [Symbol.asyncIterator](): this {

@@ -6,7 +6,7 @@ import type { Credentials } from "./tokens.ts";
 /** The response or the connection. It closes when the client has its response, or has gone. */
 export interface Output {
   readonly destroyed: boolean;
-  once(event: "close", listener: () => void): unknown;
+  on(event: "close", listener: () => void): unknown;
 }
 
 export interface Arrival {

@@ -43,7 +43,7 @@ export interface CoreOptions extends OverloadOptions {
 const ownArrival: Arrival = {
   protocol: "member",
   address: "",
-  output: { destroyed: false, once: () => {} },
+  output: { destroyed: false, on: () => {} },
   credentials: () => ({ token: null, certificateName: null }),
 };
 

@@ -3,6 +3,7 @@
  * for them in a drain, and ends them when their token is removed, when it has lost the majority, and when it stops.
  */
 
+import { Bag, type InBag } from "../lib/bag.ts";
 import { RollcallError } from "../lib/errors.ts";
 import type { Metrics } from "../observability/metrics.ts";
 import type { Caller, Subscription, SubscriptionEnd, SubscriptionOptions } from "./contract.ts";
@@ -13,7 +14,8 @@ import type { Identity, Tokens } from "./tokens.ts";
 /** One connection may be used with this many tokens. */
 const identitiesMax = 16;
 
-class OpenSubscription implements Subscription {
+class OpenSubscription implements Subscription, InBag {
+  place = -1;
   readonly caller: Caller;
   readonly options: SubscriptionOptions;
   #identities: readonly Identity[];
@@ -73,7 +75,7 @@ class OpenSubscription implements Subscription {
 }
 
 export class Subscriptions {
-  readonly #open = { watch: new Set<OpenSubscription>(), presence: new Set<OpenSubscription>() };
+  readonly #open = { watch: new Bag<OpenSubscription>(), presence: new Bag<OpenSubscription>() };
   readonly #max: { readonly watch: number; readonly presence: number };
   readonly #metrics: Metrics;
   readonly #tokens: Tokens;
@@ -118,7 +120,7 @@ export class Subscriptions {
     this.#metrics.subscriptionsChanged(arrival.protocol, 1);
     // A closed output will not close again.
     if (arrival.output.destroyed) close();
-    else arrival.output.once("close", close);
+    else arrival.output.on("close", close);
     return subscription;
   }
 

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { txnRequest, watchRequest, type TxnRequest } from "../../src/gateways/etcd/messages.ts";
 import { checkTransaction, partsOf } from "../../src/gateways/etcd/transaction.ts";
 import { GrpcError } from "../../src/gateways/grpc/errors.ts";
-import { MessageReader, withPrefix } from "../../src/gateways/grpc/framing.ts";
+import { MessageReader, onlyMessage, withPrefix } from "../../src/gateways/grpc/framing.ts";
 import type { Message } from "../../src/gateways/grpc/protobuf.ts";
 import { txn } from "../support/etcd-requests.ts";
 import { LocalMember } from "../support/local-member.ts";
@@ -122,5 +122,23 @@ test("damaged frames give the same messages and the same error, however they arr
   const frames = fc.array(fc.uint8Array()).map((messages) => Buffer.concat(messages.map(withPrefix)));
   await checkAsyncProperty(file, 500, fc.tuple(damaged(frames), fc.nat(20)), async ([bytes, size]) => {
     expect(await readInPieces(bytes, size + 1)).toEqual(await readInPieces(bytes, Infinity));
+  });
+});
+
+test("a unary call takes damaged frames only if a stream would find exactly one message in them", async () => {
+  const frames = fc
+    .array(fc.uint8Array(), { maxLength: 2 })
+    .map((messages) => Buffer.concat(messages.map(withPrefix)));
+  const sent = fc.tuple(fc.oneof(frames, damaged(frames)), fc.integer({ min: 1, max: 20 }));
+  await checkAsyncProperty(file, 500, sent, async ([bytes, size]) => {
+    const stream = new PassThrough();
+    const reading = onlyMessage(stream, 100, () => {});
+    for (let start = 0; start < bytes.length; start += size)
+      stream.write(bytes.subarray(start, start + size));
+    stream.end();
+    const read = await reading.catch((error: unknown) => error);
+    const [first, ...others] = await readInPieces(bytes, Infinity);
+    const isOne = first?.startsWith("grpc:") === false && others.length === 0;
+    expect(read).toEqual(isOne ? Buffer.from(first, "hex") : expect.any(GrpcError));
   });
 });

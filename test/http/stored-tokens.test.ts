@@ -122,7 +122,7 @@ test.each([
   const served = await secured();
   const subscribe = async (secret: string) =>
     (
-      await served.core.admit(anArrival({ destroyed: false, once: () => {} }, secret), policies.readService)
+      await served.core.admit(anArrival({ destroyed: false, on: () => {} }, secret), policies.readService)
     ).subscribe();
   const subscription = await subscribe(await served.add({ lifetimeMs: dayMs }));
   const witness = await subscribe(await served.add({ name: "witness" }));

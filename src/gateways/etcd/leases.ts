@@ -7,7 +7,7 @@ import type { Caller } from "../../serving/contract.ts";
 import { allKeysResource } from "../../serving/key-resources.ts";
 import { mayUseLease } from "../../serving/lease-owners.ts";
 import { renewalError } from "../../serving/member.ts";
-import { drained, type GrpcCall, type Stream } from "../grpc/method.ts";
+import { drained, isBlocked, type GrpcCall, type Stream } from "../grpc/method.ts";
 import { etcdError, toEtcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
 import type {
@@ -92,16 +92,20 @@ type KeepAlives = Stream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
 
 /** Does not wait for one renewal before the next, so that many of them are committed together. */
 export async function keepAlive(call: GrpcCall, stream: KeepAlives): Promise<void> {
-  const pending = new Set<Promise<unknown>>();
+  let answered: Promise<unknown> = Promise.resolve();
+  const answer = async (id: bigint, before: Promise<unknown>): Promise<void> => {
+    try {
+      stream.send(await renew(call, id));
+    } catch (error) {
+      stream.end(toEtcdError(error, call.headers));
+    }
+    await before;
+  };
   for await (const { id } of stream.requests) {
-    const renewal = renew(call, id)
-      .then((answer) => stream.send(answer))
-      .catch((error: unknown) => stream.end(toEtcdError(error, call.headers)));
-    pending.add(renewal);
-    void renewal.then(() => pending.delete(renewal));
-    await drained(stream);
+    answered = answer(id, answered);
+    if (isBlocked(stream)) await drained(stream);
   }
-  await Promise.all(pending);
+  await answered;
 }
 
 async function renew({ caller }: GrpcCall, id: bigint): Promise<Sendable<LeaseKeepAliveResponse>> {

@@ -11,7 +11,8 @@ export const allKeys: KeyRange = { name: root, end: rootEnd };
 
 /** One character for each byte. */
 export function latin1(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+  const bytes = Buffer.isBuffer(key) ? key : Buffer.from(key.buffer, key.byteOffset, key.length);
+  return bytes.toString("latin1");
 }
 
 export function nameOf(key: Uint8Array): string {

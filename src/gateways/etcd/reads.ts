@@ -4,7 +4,7 @@ import { holdsForAll } from "../../keyspace/comparison.ts";
 import type { Caller } from "../../serving/contract.ts";
 import type { GrpcCall } from "../grpc/method.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
-import { readKeys, recordConsumer } from "../keys/consumer-keys.ts";
+import { consumedBy, readKeys, recordConsumer } from "../keys/consumer-keys.ts";
 import { ResponseCache } from "../keys/response-cache.ts";
 import { firstReadable } from "./compaction.ts";
 import { etcdError } from "./errors.ts";
@@ -15,17 +15,22 @@ import { checkRange, rangeAnswer, ReadBudget, readLimitOf, type RangeResult } fr
 import { mustSeeRange } from "./rights.ts";
 import { comparisonOf } from "./transaction.ts";
 
-export async function range({ caller }: GrpcCall, request: RangeRequest): Promise<Uint8Array> {
+export async function range(
+  { caller }: GrpcCall,
+  request: RangeRequest,
+  encoded: Uint8Array,
+): Promise<Uint8Array> {
   checkRange(request);
   await untilReadable(caller, [request]);
-  recordConsumer(caller, rangeOf(request));
-  const { key, rangeEnd, ...options } = request;
-  const asked = `etcd ${caller.member.term()} ${Object.values(options).join()} ${key.length} ${latin1(key)}${latin1(rangeEnd)}`;
   return caller.core
     .shared(ResponseCache)
-    .get(caller, asked, () =>
-      rangeResponse.encode({ header: headerOf(caller), ...readRange(caller, request, new ReadBudget()) }),
-    );
+    .get(caller, `etcd ${caller.member.term()} ${latin1(encoded)}`, () => ({
+      consumed: consumedBy(caller, rangeOf(request)),
+      encoded: rangeResponse.encode({
+        header: headerOf(caller),
+        ...readRange(caller, request, new ReadBudget()),
+      }),
+    }));
 }
 
 /**

@@ -5,7 +5,7 @@
 
 import { constants, type ServerHttp2Stream } from "node:http2";
 import type { Readable } from "node:stream";
-import { FrameReader } from "../../net/frame-reader.ts";
+import { FrameReader, StreamClosed } from "../../net/frame-reader.ts";
 import { GrpcError } from "./errors.ts";
 
 /** Each message comes after a byte that tells whether it is compressed, and its length in four bytes. */
@@ -36,6 +36,51 @@ export class MessageReader<Value> extends FrameReader<Value> {
   }
 }
 
+/**
+ * The message of a direction that has only one, when that has ended. Rejects like a `MessageReader`, and for any other
+ * number of messages.
+ */
+export function onlyMessage(
+  stream: Readable,
+  bytesMax: number,
+  received: (bytes: number) => void,
+): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    let parts: Buffer[] = [];
+    let bytes = 0;
+    /** Null until the prefix is there. */
+    let end: number | null = null;
+    const whole = (): Buffer => (parts.length === 1 ? parts[0]! : Buffer.concat(parts));
+    const take = (chunk: Buffer): void => {
+      received(chunk.length);
+      parts.push(chunk);
+      bytes += chunk.length;
+      try {
+        if (bytes >= prefixBytes) end ??= prefixBytes + lengthOf(whole(), bytesMax);
+        if (bytes > (end ?? bytes))
+          throw new GrpcError("invalidArgument", "grpc: there is more than one request");
+      } catch (error) {
+        // Otherwise a client could send more and more.
+        stream.off("data", take).pause();
+        parts = [];
+        reject(error as Error);
+      }
+    };
+    const closed = (): void => {
+      if (!stream.readableEnded) reject(new StreamClosed("the stream closed before its end"));
+    };
+    const ended = (): void => {
+      if (bytes === end) resolve(whole().subarray(prefixBytes));
+      else
+        reject(bytes === 0 ? new GrpcError("invalidArgument", "grpc: there is no request") : endedWithin());
+    };
+    stream.on("data", take).on("end", ended).on("close", closed);
+    // An empty stream ends without being read.
+    if (stream.readableEnded) ended();
+    else if (stream.destroyed) closed();
+  });
+}
+
 function endedWithin(): GrpcError {
   return new GrpcError("invalidArgument", "grpc: the stream ended within a message");
 }
@@ -50,17 +95,18 @@ function lengthOf(data: Buffer, bytesMax: number): number {
   );
 }
 
-/** After the end of a call, a client has this long to read the rest of the answer, without a pause. */
-const lastReadMs = 30_000;
+const responseHeaders = { "content-type": "application/grpc" };
+const responseOptions = { waitForTrailers: true, sendDate: false };
+const successTrailers = { "grpc-status": "0" };
 
 /** The server's side of a call. */
 export class Responder {
   readonly stream: ServerHttp2Stream;
-  #trailers: Record<string, string> = {};
+  #trailers: Readonly<Record<string, string>> = successTrailers;
 
   constructor(stream: ServerHttp2Stream) {
     this.stream = stream;
-    stream.once("wantTrailers", () => {
+    stream.on("wantTrailers", () => {
       stream.sendTrailers(this.#trailers);
       // The call is over, even if the client would send more. Node sends the trailers in the next turn.
       if (!stream.readableEnded) setImmediate(() => stream.close(constants.NGHTTP2_NO_ERROR));
@@ -79,17 +125,17 @@ export class Responder {
     this.stream.write(frame);
   }
 
-  /** Ends the call. Does nothing if it has ended. */
-  end(error: GrpcError | null): void {
-    const { stream } = this;
-    if (this.#hasEnded) return;
-    this.#trailers = {
-      "grpc-status": String(error?.code ?? 0),
-      ...(error !== null && { "grpc-message": encodeURI(error.message.toWellFormed()) }),
-    };
+  /** Ends the call. Returns false if it had ended before. */
+  end(error: GrpcError | null): boolean {
+    if (this.#hasEnded) return false;
+    if (error !== null)
+      this.#trailers = {
+        "grpc-status": String(error.code),
+        "grpc-message": encodeURI(error.message.toWellFormed()),
+      };
     this.#respond();
-    stream.end();
-    stream.setTimeout(lastReadMs, () => stream.close(constants.NGHTTP2_CANCEL));
+    this.stream.end();
+    return true;
   }
 
   get #hasEnded(): boolean {
@@ -97,7 +143,6 @@ export class Responder {
   }
 
   #respond(): void {
-    if (!this.stream.headersSent)
-      this.stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+    if (!this.stream.headersSent) this.stream.respond(responseHeaders, responseOptions);
   }
 }

@@ -1,8 +1,9 @@
 /** One call over HTTP/2, from its headers to its trailers. */
 
-import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
+import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { RollcallError } from "../../lib/errors.ts";
+import type { Deadlines } from "../../net/deadlines.ts";
 import { credentialsOf } from "../../ports/credentials.ts";
 import type { SharedServer } from "../../ports/http-server.ts";
 import type { Arrival } from "../../serving/arrival.ts";
@@ -10,16 +11,20 @@ import type { BodyMemory } from "../../serving/overload/body-memory.ts";
 import type { Priority } from "../../serving/policy.ts";
 import type { Calls, IncomingCall } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
-import { MessageReader, prefixBytes, Responder } from "./framing.ts";
+import { MessageReader, onlyMessage, prefixBytes, Responder } from "./framing.ts";
 import type { Method, Stream } from "./method.ts";
 import type { Message } from "./protobuf.ts";
 
 /** The largest message. etcd's own limit is 1.5 MiB for a request, and gRPC adds to it. */
 const messageBytesMax = 2 * 1024 * 1024;
 
+/** After the end of a call, a client has this long to read the rest of the answer, without a pause. */
+const lastReadMs = 30_000;
+
 export interface Http2Connection {
   readonly shared: SharedServer;
   readonly calls: Calls;
+  readonly deadlines: Deadlines;
   readonly socket: Socket;
   readonly address: string;
   /** Sends GOAWAY. The connection ends with its last call. */
@@ -60,8 +65,8 @@ export class Http2Call implements IncomingCall {
       await this.enter(priority);
       const call = await calls.admit(this, method);
       if (method.kind === "unary") {
-        const request = decode(method.request, await this.#readRequest(priority));
-        const response = await method.handle(call, request);
+        const encoded = await this.#readRequest(priority);
+        const response = await method.handle(call, decode(method.request, encoded), encoded);
         this.#responder.send(response instanceof Uint8Array ? response : method.response.encode(response));
       } else {
         call.stayOpen();
@@ -73,7 +78,7 @@ export class Http2Call implements IncomingCall {
       error = isCancelled ? null : calls.errorOf(thrown, this);
       if (error?.isBug === true) shared.core.reportBug(`a call of ${path} failed`, thrown);
     }
-    this.#responder.end(error);
+    this.#endResponse(error);
     shared.core.metrics.httpRequest({
       protocol: shared.protocol,
       route: this.#measured?.route ?? (method === undefined ? "other" : path),
@@ -108,7 +113,18 @@ export class Http2Call implements IncomingCall {
 
   end(error: GrpcError | null): void {
     this.#endedBy ??= error;
-    this.#responder.end(error);
+    this.#endResponse(error);
+  }
+
+  #endResponse(error: GrpcError | null): void {
+    if (!this.#responder.end(error)) return;
+    const { deadlines } = this.#connection;
+    const { output } = this;
+    // Most calls have closed by the next check, and need no timer.
+    const check = deadlines.after(0, () => {
+      output.setTimeout(lastReadMs, () => output.close(constants.NGHTTP2_CANCEL));
+    });
+    output.on("close", () => deadlines.cancel(check));
   }
 
   closeConnection(): void {
@@ -132,28 +148,20 @@ export class Http2Call implements IncomingCall {
   }
 
   async #readRequest(priority: Priority): Promise<Buffer> {
-    const timer = setTimeout(
-      () => this.#refuse(new RollcallError("unavailable", "the request did not arrive in time")),
-      this.#connection.shared.bodyMs,
+    const { deadlines, shared } = this.#connection;
+    const deadline = deadlines.after(shared.bodyMs, () =>
+      this.#refuse(new RollcallError("unavailable", "the request did not arrive in time")),
     );
     const held = this.#hold(priority);
-    let request: Buffer | null = null;
     try {
-      const messages = new MessageReader(
-        this.output,
-        messageBytesMax,
-        (message) => message,
-        (bytes) => held.add(bytes),
-      );
-      for await (const message of messages) request ??= message;
+      const request = await onlyMessage(this.output, messageBytesMax, held.add);
+      // The client has been told that its call failed.
+      if (this.#endedBy !== null) throw this.#endedBy;
+      return request;
     } finally {
-      clearTimeout(timer);
+      deadlines.cancel(deadline);
       held.complete();
     }
-    // The client has been told that its call failed.
-    if (this.#endedBy !== null) throw this.#endedBy;
-    if (request === null) throw new GrpcError("invalidArgument", "grpc: there is no request");
-    return request;
   }
 
   #streamOf({ request, response, policy }: Method): Stream<unknown, unknown> {

@@ -62,7 +62,9 @@ async function answer(calls: Calls, method: Method, state: ServerState, exchange
   const texts = method.kind === "unary" ? [body] : jsonValuesIn(body);
   const messages = texts.map((text) => decode(method.request, text));
   if (method.kind === "unary") {
-    const result = await Promise.race([method.handle(call, messages[0]), ended.promise]);
+    const [request] = messages;
+    const handled = method.handle(call, request, method.request.encode(request));
+    const result = await Promise.race([handled, ended.promise]);
     const { response: type } = method;
     return json(200, type.toJson(result instanceof Uint8Array ? type.decode(result) : result));
   }

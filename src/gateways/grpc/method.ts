@@ -73,8 +73,12 @@ interface MethodBase<Request, Response> {
 /** One request, one response. */
 interface Unary<Request, Response> extends MethodBase<Request, Response> {
   readonly kind: "unary";
-  /** It may return a response that is encoded already. */
-  handle(call: GrpcCall, request: Request): Promise<Sendable<Response> | Uint8Array> | Sendable<Response>;
+  /** `encoded`: the bytes of the request, as a key for a cache. It may return a response that is encoded already. */
+  handle(
+    call: GrpcCall,
+    request: Request,
+    encoded: Uint8Array,
+  ): Promise<Sendable<Response> | Uint8Array> | Sendable<Response>;
 }
 
 interface Streaming<Request, Response> extends MethodBase<Request, Response> {

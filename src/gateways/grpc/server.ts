@@ -5,9 +5,11 @@
 
 import { constants, performServerHandshake, type ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
+import { Deadlines } from "../../net/deadlines.ts";
 import { remoteIp } from "../../net/ip-address.ts";
 import type { ProtocolServer, SharedServer } from "../../ports/http-server.ts";
 import { Calls } from "./calls.ts";
+import { releaseEndedCalls } from "./ended-calls.ts";
 import { Http2Call, type Http2Connection } from "./http2-call.ts";
 import { passHttp2 } from "./http2.ts";
 import { jsonRoute } from "./json.ts";
@@ -32,13 +34,14 @@ const lastCallsMs = 1_000;
 export function grpcServer(shared: SharedServer, protocol: GrpcProtocol): ProtocolServer {
   const { methods, jsonPaths = {}, pages = [] } = protocol;
   const calls = new Calls(shared, protocol);
+  const deadlines = new Deadlines();
   const connections = new Map<ServerHttp2Session, Http2Connection>();
 
   const serve = (socket: Socket): void => {
     const address = remoteIp(socket);
     if (shared.core.turnsAway(address)) return void socket.destroy();
     const session = performServerHandshake(socket, options);
-    const connection = { shared, calls, socket, address, close: session.close.bind(session) };
+    const connection = { shared, calls, deadlines, socket, address, close: session.close.bind(session) };
     connections.set(session, connection);
     // Node calls it when a client announces its end (GOAWAY), and then refuses the client's last calls. There is no
     // option for that.
@@ -46,6 +49,7 @@ export function grpcServer(shared: SharedServer, protocol: GrpcProtocol): Protoc
     // The client has gone, or has broken the protocol. `close` follows, and ends all calls.
     session.on("error", ignore);
     session.once("close", () => connections.delete(session));
+    releaseEndedCalls(session);
     session.on("stream", (stream, headers) => {
       stream.on("error", ignore);
       // Clients that want JSON ask again over HTTP/1.1.

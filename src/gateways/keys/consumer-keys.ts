@@ -13,6 +13,7 @@ import { declarationDefaults } from "../../registry/declaration.ts";
 import { effective, type Instance, type InstanceKey } from "../../registry/model.ts";
 import type { KeyQuery, KeysFound } from "../../keyspace/view.ts";
 import type { MachineView } from "../../machine/view.ts";
+import type { Consumed } from "../../serving/clients.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { describedByKey } from "./described-instance.ts";
 import { isDrained, listChange, type ListChange } from "./drained-providers.ts";
@@ -78,17 +79,23 @@ export function readKeys(registry: MachineView, range: KeyRange, query: KeyQuery
 
 /** Records a client that lists the keys of one service as its consumer. */
 export function recordConsumer(caller: Caller, range: KeyRange): void {
-  if (range.end === undefined) return;
-  const { clients, own } = caller.core;
+  const consumed = consumedBy(caller, range);
+  if (consumed !== null) caller.core.clients.reads(caller, consumed);
+}
+
+/** The services that a client discovers when it lists this range; null for none. */
+export function consumedBy(caller: Caller, range: KeyRange): Consumed | null {
+  if (range.end === undefined) return null;
+  const { own } = caller.core;
   const listing = listingOf(range);
   const [first] = own.registry.keys(range, { limit: 1 })?.keys ?? [];
   const instance = first === undefined ? null : own.registry.instanceOf(first);
   const announced = instance !== null && seesService(caller.rights, instance.service) ? instance : null;
   // A range that does not name the service is a dump, such as a backup.
   if (announced !== null && Buffer.from(range.name, "latin1").includes(announced.service))
-    clients.reads(caller, announced);
-  else if (listing?.isPrefix === true) clients.reads(caller, { namespace, prefix: listing.service });
-  else if (listing !== null) clients.reads(caller, { namespace, service: listing.service });
+    return { namespace: announced.namespace, service: announced.service };
+  if (listing === null) return null;
+  return listing.isPrefix ? { namespace, prefix: listing.service } : { namespace, service: listing.service };
 }
 
 /** Only those that the token covers. */

@@ -3,7 +3,7 @@
 import { isWithin } from "../../keyspace/keys-before.ts";
 import type { Key } from "../../keyspace/model.ts";
 import type { MachineView } from "../../machine/view.ts";
-import { changesForConsumers, recordConsumer } from "../keys/consumer-keys.ts";
+import { changesForConsumers, consumedBy } from "../keys/consumer-keys.ts";
 import { ResponseCache } from "../keys/response-cache.ts";
 import { hasPermission, permissions, shownAccessList, writeAccessList } from "./access-lists.ts";
 import type { Client } from "./client.ts";
@@ -90,11 +90,11 @@ function readNode(reader: Reader, operation: number, request: JuteReader, writer
       break;
     case operations.getChildren:
     case operations.getChildren2: {
-      recordConsumer(caller, rpcxRange(path) ?? childrenOf(path));
-      const encode = (): Uint8Array => encodeChildren(reader, operation, node, path);
-      return void writer.raw(
-        caller.core.shared(ResponseCache).get(caller, `zookeeper ${operation} ${path}`, encode),
-      );
+      const encoded = caller.core.shared(ResponseCache).get(caller, `zookeeper ${operation} ${path}`, () => ({
+        consumed: consumedBy(caller, rpcxRange(path) ?? childrenOf(path)),
+        encoded: encodeChildren(reader, operation, node, path),
+      }));
+      return void writer.raw(encoded);
     }
     case operations.getAcl:
       writeAccessList(writer, shownAccessList(registry, path, identities));

@@ -23,7 +23,7 @@ export class BodyMemory {
   }
 
   /** Holds a body until `response` closes. `refuse` is called if it must go before it is complete. */
-  hold(response: Writable, refuse: () => void): { add(bytes: number): void; complete(): void } {
+  hold(response: Writable, refuse: () => void): { add: (bytes: number) => void; complete: () => void } {
     const body: HeldBody = { bytes: 0, refuse, place: -1 };
     this.#bodies.add(body);
     response.on("close", () => this.#drop(body));

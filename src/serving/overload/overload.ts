@@ -55,7 +55,7 @@ export class Overload {
     if (leave === null)
       throw new RollcallError("overloaded", "This member is overloaded. Ask another member.");
     if (output.destroyed) leave();
-    else output.once("close", leave);
+    else output.on("close", leave);
     return leave;
   }
 }
