@@ -3,6 +3,7 @@
  * `discovery`. It is served at the port of the HTTP API.
  */
 
+import { onDemand } from "../on-demand.ts";
 import { json, type Answer } from "../../ports/answer.ts";
 import type { Method, Route } from "../../ports/endpoint.ts";
 import type { Exchange } from "../../ports/exchange.ts";
@@ -14,9 +15,8 @@ import type { Reply } from "./reply.ts";
 
 type Handler = (call: GatewayCall) => Promise<Reply> | Reply;
 
-// Loaded by the first request.
-const lists = () => import("./lists.ts");
-const registrations = () => import("./registrations.ts");
+const lists = onDemand(() => import("./lists.ts"));
+const registrations = onDemand(() => import("./registrations.ts"));
 
 export const discoveryRoutes: readonly Route[] = [
   route("GET", "nodes", policies.inspectMember, async () => (await lists()).nodes),

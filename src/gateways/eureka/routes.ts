@@ -3,14 +3,15 @@
  * the HTTP API, because its paths have their own beginning.
  */
 
+import { onDemand } from "../on-demand.ts";
 import type { Method, Route } from "../../ports/endpoint.ts";
 import { policies, type Policy } from "../../serving/policy.ts";
 import { gatewayRoute } from "../call.ts";
 import type { Handler } from "./call.ts";
 
-// Loaded by the first request.
-const queries = () => import("./queries.ts");
-const registrations = () => import("./registrations.ts");
+const calls = onDemand(() => import("./call.ts"));
+const queries = onDemand(() => import("./queries.ts"));
+const registrations = onDemand(() => import("./registrations.ts"));
 
 /** Newer servers have the first path, and older ones the second. */
 export const eurekaRoutes: readonly Route[] = ["/eureka", "/eureka/v2"].flatMap((root) => [
@@ -60,7 +61,7 @@ export const eurekaRoutes: readonly Route[] = ["/eureka", "/eureka/v2"].flatMap(
 
 function route(method: Method, path: string, policy: Policy, load: () => Promise<Handler>): Route {
   return gatewayRoute(method, path, policy, async (server, exchange, names) => {
-    const { answerCall } = await import("./call.ts");
+    const { answerCall } = await calls();
     return answerCall(server, exchange, { names, policy, handle: await load() });
   });
 }

@@ -1,10 +1,14 @@
 /** A registry in HTTP headers, as GeeRPC has it: one header for a heartbeat, and one for the list. */
 
+import { onDemand } from "../on-demand.ts";
 import { text } from "../../ports/answer.ts";
 import { read, write, type Endpoint } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
 import { noBody } from "../../ports/body.ts";
 import { name, serviceName } from "../../serving/input/schema-parts.ts";
+
+const loadAddresses = onDemand(() => import("./addresses.ts"));
+const loadHeartbeat = onDemand(() => import("./heartbeat.ts"));
 
 /** One path, and how the names of its headers begin: `X-rpc` for `X-rpc-Server` and `X-rpc-Servers`. */
 export interface HeaderRegistry {
@@ -41,7 +45,7 @@ function list(path: string, header: string): Endpoint {
     query,
     answers: [{ status: 200, description: "The header has the list.", schema: null }],
     handle: async ({ caller, params: { service }, query: { namespace = caller.namespace } }) => {
-      const { addressesOf } = await import("./addresses.ts");
+      const { addressesOf } = await loadAddresses();
       const addresses = addressesOf(caller.registry, namespace, service);
       caller.core.clients.reads(caller, { namespace, service });
       if (addresses.length === 0) caller.confirmAbsence();
@@ -70,7 +74,7 @@ function heartbeat(path: string, header: string, ttlMs: number): Endpoint {
       const address = call.exchange.request.headers[header.toLowerCase()];
       if (typeof address !== "string" || address === "")
         return text(500, `Send the address in the header ${header}, such as tcp@10.0.0.7:9999.\n`);
-      const { keepRegistered } = await import("./heartbeat.ts");
+      const { keepRegistered } = await loadHeartbeat();
       const { service } = call.params;
       await keepRegistered(
         call,

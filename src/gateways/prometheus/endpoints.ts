@@ -1,11 +1,14 @@
 /** Instances as targets for Prometheus' `http_sd_configs`. */
 
+import { onDemand } from "../on-demand.ts";
 import { json, type Answer } from "../../ports/answer.ts";
 import { read, type Endpoint } from "../../ports/endpoint.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { policies } from "../../serving/policy.ts";
 import { filterParameters, toFilter, type Parameters } from "../../ports/parameters.ts";
 import { name, serviceName } from "../../serving/input/schema-parts.ts";
+
+const loadTargets = onDemand(() => import("./targets.ts"));
 
 const { limit: _, ...filters } = filterParameters;
 const query = { ...filters, namespace: name.optional() };
@@ -50,7 +53,7 @@ async function listTargets(
   asked: Parameters<typeof query>,
   services: readonly string[],
 ): Promise<Answer> {
-  const { targetsOf } = await import("./targets.ts");
+  const { targetsOf } = await loadTargets();
   const filter = toFilter({ status: ["any"], ...asked });
   const instances = services.flatMap((service) =>
     caller.registry.instances(asked.namespace ?? caller.namespace, service, filter),

@@ -1,10 +1,13 @@
 /** The addresses of a service as lines of text, for brpc's naming service `http://` and for shell scripts. */
 
+import { onDemand } from "../on-demand.ts";
 import { text } from "../../ports/answer.ts";
 import { read, type Endpoint } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
 import { filterParameters, toFilter } from "../../ports/parameters.ts";
 import { name, oneOf, serviceName } from "../../serving/input/schema-parts.ts";
+
+const loadLines = onDemand(() => import("./lines.ts"));
 
 export const textEndpoints: readonly Endpoint[] = [
   read({
@@ -22,7 +25,7 @@ export const textEndpoints: readonly Endpoint[] = [
     },
     answers: [{ status: 200, description: "The lines.", schema: null, mediaTypes: ["text/plain"] }],
     handle: async ({ caller, params: { service }, query }) => {
-      const { linesOf } = await import("./lines.ts");
+      const { linesOf } = await loadLines();
       const { namespace = caller.namespace } = query;
       caller.core.clients.reads(caller, { namespace, service });
       const instances = caller.registry.instances(namespace, service, toFilter(query));
