@@ -29,12 +29,9 @@ export interface RootLogger extends Logger {
   writeNow(): void;
 }
 
-/** Fields whose values are never shown, wherever they stand. */
-const secretFields = ["secret", "token", "authorization", "password", "peerSecret"];
-const redact = {
-  paths: secretFields.flatMap((name) => [name, `*.${name}`, `headers.${name}`, `*.headers.${name}`]),
-  censor: "[masked]",
-};
+/** Fields whose values are never shown, down to `request.headers.authorization`. */
+const secretFields = new Set(["secret", "token", "authorization", "password", "peerSecret"]);
+const secretDepth = 3;
 
 /** When the log cannot be written, this much of it is kept until it can. */
 const waitingBytesMax = 4 * 1024 * 1024;
@@ -61,10 +58,26 @@ export function createLogger(options: LoggerOptions): RootLogger {
 
 /** Logs to a stream of JSON lines: for tests, and for the two formats above. */
 export function loggerTo(stream: DestinationStream, options: Omit<LoggerOptions, "format">): Logger {
-  const formatters = { level: (label: string) => ({ level: label }) };
+  const formatters = {
+    level: (label: string) => ({ level: label }),
+    log: (fields: LogFields) => masked(fields),
+  };
+  const serializers = { err: (error: Error) => masked(pino.stdSerializers.err(error)) };
   const timestamp = pino.stdTimeFunctions.isoTime;
-  const logger = pino({ level: options.level, base: null, redact, formatters, timestamp }, stream);
-  return wrap(logger.child(options.fields));
+  const logger = pino({ level: options.level, base: null, formatters, serializers, timestamp }, stream);
+  return wrap(logger).child(options.fields);
+}
+
+/** Copies only what has a secret. pino's own `redact` takes five times as long as the rest of a line. */
+function masked<Value>(value: Value, depth = secretDepth): Value {
+  if (depth === 0 || typeof value !== "object" || value === null || value instanceof Error) return value;
+  let shown = value;
+  for (const [name, field] of Object.entries(value)) {
+    const hidden: unknown = secretFields.has(name) ? "[masked]" : masked(field, depth - 1);
+    if (!Object.is(hidden, field))
+      shown = Object.assign(Array.isArray(shown) ? [] : {}, shown, { [name]: hidden });
+  }
+  return shown;
 }
 
 function wrap(logger: pino.Logger): Logger {
@@ -73,7 +86,7 @@ function wrap(logger: pino.Logger): Logger {
     info: (fields, message) => logger.info(fields, message),
     warn: (fields, message) => logger.warn(fields, message),
     error: (fields, message) => logger.error(fields, message),
-    child: (fields) => wrap(logger.child(fields)),
+    child: (fields) => wrap(logger.child(masked(fields))),
     isDebug: () => logger.isLevelEnabled("debug"),
   };
 }

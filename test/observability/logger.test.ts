@@ -44,6 +44,21 @@ test("secrets are masked in every field", () => {
   expect(lines.join("")).toContain("[masked]");
 });
 
+test("secrets are masked in errors, lists and the fields of a child, and the caller's object stays", () => {
+  const { logger, lines } = recording();
+  const fields = {
+    err: Object.assign(new Error("refused"), { token: "s3cret" }),
+    peers: [{ password: "s3cret" }],
+  };
+  logger.child({ secret: "s3cret" }).info(fields, "asked");
+  expect(JSON.parse(lines[0]!)).toMatchObject({
+    secret: "[masked]",
+    err: { message: "refused", token: "[masked]" },
+    peers: [{ password: "[masked]" }],
+  });
+  expect(fields.peers).toEqual([{ password: "s3cret" }]);
+});
+
 test("an error is logged with its cause", () => {
   const { logger, lines } = recording();
   logger.error({ err: new Error("cannot write", { cause: new Error("EIO") }) }, "disk failed");
