@@ -57,7 +57,6 @@ export class AuditTrail {
     { protocol, address }: Origin,
     { action, subject, detail }: Action,
   ): AuditEntry {
-    const what = { action, subject: shortened(subject), detail: shortened(detail) };
     const record = new AuditRecord({
       sequence: this.#sequence + 1,
       at,
@@ -65,7 +64,9 @@ export class AuditTrail {
       by,
       protocol,
       address,
-      ...what,
+      action,
+      subject: shortened(subject),
+      detail: shortened(detail),
     });
     this.load(record);
     this.#changed.put(record);

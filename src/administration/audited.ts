@@ -23,24 +23,33 @@ export function mayBeAudited(operation: Operation, keyspace: Pick<KeyspaceView, 
   return present?.lease === "" || (operation.lease ?? present?.lease ?? "") === "";
 }
 
+const keyActions = ["key.delete", "key.write"] as const;
+const configurationActions = ["configuration.delete", "configuration.write"] as const;
+
 /** `owner`: the owner of what the sender stores. */
 export function actionsOnKeys(changes: readonly KeyChange[], owner: string | null): readonly Action[] {
   const names = new Map<AuditAction, string[]>();
   for (const change of changes) {
     const { name } = (change.after ?? change.before)!;
     if (!isUserKey(name) || !isAudited(change, owner)) continue;
-    const action =
-      `${namespaceOfKey(name) === null ? "key" : "configuration"}.${change.after === null ? "delete" : "write"}` as const;
+    const [ofDelete, ofWrite] = namespaceOfKey(name) === null ? keyActions : configurationActions;
+    const action = change.after === null ? ofDelete : ofWrite;
     const alike = names.get(action) ?? [];
     names.set(action, alike);
     alike.push(name);
   }
-  return [...names].flatMap(([action, alike]) => {
+  const actions: Action[] = [];
+  for (const [action, alike] of names) {
     if (alike.length <= administrationLimits.auditedKeysPerCommand)
-      return alike.map((name) => ({ action, subject: subjectOf(name), detail: "" }));
-    const subject = `${alike.map(subjectOf).reduce(sharedStart)}*`;
-    return [{ action, subject, detail: `${alike.length} keys` }];
-  });
+      for (const name of alike) actions.push({ action, subject: subjectOf(name), detail: "" });
+    else
+      actions.push({
+        action,
+        subject: `${alike.map(subjectOf).reduce(sharedStart)}*`,
+        detail: `${alike.length} keys`,
+      });
+  }
+  return actions;
 }
 
 function isAudited({ before, after }: KeyChange, owner: string | null): boolean {

@@ -34,12 +34,19 @@ export function configurationKeyName({ namespace, group, dataId }: Configuration
 /** Namespaces begin with a letter or digit. The gateway's other keys begin with a dot. */
 const allConfigurations = { name: `${keyRoots.nacos}0`, end: `${keyRoots.nacos}{` };
 
-/** The number of configurations in each namespace that has any. */
-export function configurationCounts(keyspace: KeyspaceView): ReadonlyMap<string, number> {
+/**
+ * The number of configurations in each namespace that has any, among the keys that a caller sees. It jumps from one
+ * namespace to the next in `all`.
+ */
+export function configurationCounts(all: KeyspaceView, seen: KeyspaceView): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
-  for (const { name } of keyspace.keys(allConfigurations)?.keys ?? []) {
-    const namespace = name.slice(keyRoots.nacos.length, name.indexOf("/", keyRoots.nacos.length));
-    counts.set(namespace, (counts.get(namespace) ?? 0) + 1);
+  for (let from = allConfigurations.name; ;) {
+    const [first] = all.keys({ name: from, end: allConfigurations.end }, { limit: 1 })?.keys ?? [];
+    if (first === undefined) return counts;
+    const namespace = first.name.slice(keyRoots.nacos.length).split("/", 1)[0]!;
+    const range = { name: first.name, end: `${keyRoots.nacos}${namespace}0` };
+    const count = seen.keys(range, { limit: 0 })?.count ?? 0;
+    if (count > 0) counts.set(namespace, count);
+    from = range.end;
   }
-  return counts;
 }

@@ -3,7 +3,7 @@
 import type { ChangedRecords } from "../state/records.ts";
 import type { Holder, Usage } from "../state/usage.ts";
 import type { KeyLease } from "./key-lease.ts";
-import type { Key, KeyChange, KeyRange } from "./model.ts";
+import { keyRoots, type Key, type KeyChange, type KeyRange } from "./model.ts";
 import { SortedKeys } from "./sorted-keys.ts";
 import type { StoredKey } from "./stored-key.ts";
 import type { KeyQuery, KeysFound } from "./view.ts";
@@ -14,6 +14,8 @@ export class Keyspace {
   readonly #usage: Usage;
   readonly keys = new SortedKeys();
   readonly #leases = new Map<string, KeyLease>();
+  /** The same by the root of their ids, so that a protocol lists its own without those of the others. */
+  readonly #leasesByRoot = new Map<string, Set<KeyLease>>();
   /** The names of keys that describe instances, by incarnation. */
   readonly #describing = new Map<number, string>();
   /** The size of all keys, as `bytesOf` counts it. */
@@ -34,17 +36,21 @@ export class Keyspace {
     return this.#leases.get(id) ?? null;
   }
 
-  leases(): Iterable<KeyLease> {
-    return this.#leases.values();
+  /** Those whose ids begin with the prefix. */
+  leases(prefix: string): readonly KeyLease[] {
+    return [...this.#leasesByRoot]
+      .filter(([root]) => root.startsWith(prefix) || prefix.startsWith(root))
+      .flatMap(([, leases]) => [...leases].filter(({ lease }) => lease.id.startsWith(prefix)));
   }
 
   addLease(lease: KeyLease): void {
-    this.#leases.set(lease.lease.id, lease);
+    this.loadLease(lease);
     this.#changed.put(lease);
   }
 
   removeLease(lease: KeyLease): void {
     this.#leases.delete(lease.lease.id);
+    this.#leasesByRoot.get(rootOf(lease))?.delete(lease);
     this.#changed.remove(lease);
   }
 
@@ -108,6 +114,8 @@ export class Keyspace {
 
   loadLease(lease: KeyLease): void {
     this.#leases.set(lease.lease.id, lease);
+    const root = rootOf(lease);
+    this.#leasesByRoot.set(root, (this.#leasesByRoot.get(root) ?? new Set()).add(lease));
   }
 
   #index(key: StoredKey): void {
@@ -127,6 +135,10 @@ export class Keyspace {
     const lease = this.lease(key.lease);
     if (lease !== null) lease.bytes += bytes;
   }
+}
+
+function rootOf({ lease: { id } }: KeyLease): string {
+  return Object.values(keyRoots).find((root) => id.startsWith(root)) ?? "";
 }
 
 /**

@@ -10,20 +10,22 @@ const chunkLength = 512;
 export class SortedKeys {
   /** None is empty. */
   readonly #chunks: StoredKey[][] = [];
+  /** A write looks up several names, and a binary search compares their long common beginnings again and again. */
+  readonly #byName = new Map<string, StoredKey>();
 
   get(name: string): StoredKey | null {
-    const number = this.#chunkOf(name);
-    const key = this.#chunks[number]?.[this.#positionIn(number, name)];
-    return key?.name === name ? key : null;
+    return this.#byName.get(name) ?? null;
   }
 
   /** Replaces the key of the same name. */
   set(key: StoredKey): void {
+    this.#byName.set(key.name, key);
     const number = this.#chunkOf(key.name);
     const chunk = this.#chunks[number];
     if (chunk === undefined) return void this.#chunks.push([key]);
     const position = this.#positionIn(number, key.name);
-    chunk.splice(position, chunk[position]?.name === key.name ? 1 : 0, key);
+    if (chunk[position]?.name === key.name) chunk[position] = key;
+    else chunk.splice(position, 0, key);
     if (chunk.length <= chunkLength) return;
     // Keys often come in order. Then full chunks stay behind.
     const half = position === chunkLength ? chunkLength : chunkLength / 2;
@@ -31,11 +33,10 @@ export class SortedKeys {
   }
 
   delete(name: string): void {
+    if (!this.#byName.delete(name)) return;
     const number = this.#chunkOf(name);
-    const chunk = this.#chunks[number];
-    const position = this.#positionIn(number, name);
-    if (chunk?.[position]?.name !== name) return;
-    chunk.splice(position, 1);
+    const chunk = this.#chunks[number]!;
+    chunk.splice(this.#positionIn(number, name), 1);
     if (chunk.length === 0) this.#chunks.splice(number, 1);
   }
 

@@ -322,11 +322,8 @@ export class Machine implements MachineView {
   }
 
   leases(prefix: string): readonly LeaseState[] {
-    const ids = [...this.#state.keyspace.leases()].map(({ lease }) => lease.id);
-    return ids
-      .filter((id) => id.startsWith(prefix))
-      .sort()
-      .map((id) => this.lease(id)!);
+    const ids = this.#state.keyspace.leases(prefix).map(({ lease }) => lease.id);
+    return ids.sort().map((id) => this.lease(id)!);
   }
 
   /** Takes as long as there are records to encode. */

@@ -84,7 +84,7 @@ export function readAny(call: HttpCall): Answer {
 
 export function list(call: HttpCall): Answer {
   const { registry } = call.caller;
-  const counts = configurationCounts(registry);
+  const counts = configurationCounts(call.caller.unrestricted.registry, registry);
   const created = (call.caller.unrestricted.registry.keys(nacosKeysBelow(folder))?.keys ?? []).map(
     ({ name }) => namesInKey(name).at(-1) ?? "",
   );

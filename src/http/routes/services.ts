@@ -75,7 +75,7 @@ export const listNamespaces: Endpoint = read({
   handle: ({ caller, query: { limit, cursor } }) => {
     const after = nameIn(cursor);
     const withServices = caller.registry.namespaces();
-    const others = new Set(configurationCounts(caller.registry).keys());
+    const others = new Set(configurationCounts(caller.unrestricted.registry, caller.registry).keys());
     for (const { name } of withServices) others.delete(name);
     const rows = [...withServices, ...[...others].map((name) => ({ name, services: 0, instances: 0 }))]
       .filter(({ name }) => after === null || name > after)
