@@ -28,7 +28,8 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
                  --etcd PATH (etcd)  --seconds N (5)  --rounds N (3)
                  --requests KIND@CLIENTS,... (discover@64,linear@64,register@64,register@512,renew@64,watch@1000)
   same-client  one client library on the real server and on Rollcall's port for it. Needs Go, and that server
-                 --protocol etcd|zookeeper|consul|native (etcd; native: our API against etcd's)  --etcd PATH (etcd)
+                 --protocol etcd|zookeeper|consul|native|bare-grpc (etcd)  --etcd PATH (etcd)
+                 native: our API against etcd's. bare-grpc: in place of Rollcall, node:http2 with fixed responses
                  --seconds N (5)  --rounds N (3)  --requests KIND@CLIENTS,...
   growth       whether a request costs the same with many instances
                  --count INSTANCES (200000)  --members N (3)  --seconds N (5)
@@ -37,7 +38,7 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
   links        a link that copies from a second cluster: the first copy, the delay of a change, memory, idle cost
                  --count INSTANCES (10000)  --requests consul,rollcall  --seconds N (10)
   nacos        many clients of Nacos at one member: its memory and processor time
-                 --clients N (10000)  --seconds N (20)
+                 --clients N (10000)  --seconds N (20)  --protocol bare-grpc (as above)
   overload     a multiple of the load that the cluster can handle. The members share core 0, the generator has core 1
                  --seconds N (60)  --factor N (5)  --requests registrations|reads|mixed (mixed)  --connections N (2400)
   watchers     many watches on one member, while instances change and members restart
