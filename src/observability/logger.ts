@@ -68,7 +68,7 @@ export function loggerTo(stream: DestinationStream, options: Omit<LoggerOptions,
   return wrap(logger).child(options.fields);
 }
 
-/** Copies only what has a secret. pino's own `redact` takes five times as long as the rest of a line. */
+/** Copies only what has a secret. pino's own `redact` takes four times as long as the rest of a line. */
 function masked<Value>(value: Value, depth = secretDepth): Value {
   if (depth === 0 || typeof value !== "object" || value === null || value instanceof Error) return value;
   let shown = value;
