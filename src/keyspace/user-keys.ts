@@ -32,7 +32,5 @@ export interface ShownKey {
 export function shownKey(name: string): ShownKey {
   const slash = name.indexOf("/");
   const start = name.startsWith(keyRoots.zookeeper) ? name.indexOf("/", slash + 1) : slash + 1;
-  const bytes = name.slice(start);
-  const path = /[\u0080-\uffff]/.test(bytes) ? Buffer.from(bytes, "latin1").toString() : bytes;
-  return { store: name.slice(0, slash), path };
+  return { store: name.slice(0, slash), path: Buffer.from(name.slice(start), "latin1").toString() };
 }

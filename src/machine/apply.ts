@@ -13,7 +13,6 @@ import type {
 import type { KeyspaceContext } from "../keyspace/context.ts";
 import { deleteKeyOf } from "../keyspace/key-changes.ts";
 import { applyGrantLease, applyRenewLease, applyRevokeLease } from "../keyspace/leases.ts";
-import type { KeyChange } from "../keyspace/model.ts";
 import { applyTransaction } from "../keyspace/transaction.ts";
 import { registryLimits } from "../registry/limits.ts";
 import { commandFingerprint, KeptResult } from "./idempotency.ts";
@@ -118,17 +117,12 @@ function applyAudited(context: EntryContext): CommandResult {
   const eventsBefore = events.length;
   const result = applyCommand(context, command);
   if (origin === undefined || !result.ok) return result;
+  const keyChanges = events.slice(eventsBefore).flatMap((event) => ("changes" in event ? event.changes : []));
   const actions = isAction(command)
     ? [actionOf(command)]
-    : actionsOnKeys(keyChangesIn(events.slice(eventsBefore)), state.ownerFor(envelope));
+    : actionsOnKeys(keyChanges, state.ownerFor(envelope));
   for (const action of actions) audited.push(machine.auditTrail.add(envelope, origin, action));
   return result;
-}
-
-function keyChangesIn(events: EntryContext["events"]): readonly KeyChange[] {
-  const [first] = events;
-  if (events.length === 1 && first !== undefined && "changes" in first) return first.changes;
-  return events.flatMap((event) => ("changes" in event ? event.changes : []));
 }
 
 function applyCommand(context: EntryContext, command: Command): CommandResult {

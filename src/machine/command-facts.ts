@@ -117,9 +117,7 @@ export function originFor(
 
 /** The operations of all branches, whichever is taken. */
 function operationsOf({ success, failure }: TransactionParts): readonly Operation[] {
-  const operations = failure.length === 0 ? success : [...success, ...failure];
-  if (!operations.some(({ kind }) => kind === "branch")) return operations;
-  return operations.flatMap((operation) =>
+  return [...success, ...failure].flatMap((operation) =>
     operation.kind === "branch" ? operationsOf(operation) : [operation],
   );
 }
