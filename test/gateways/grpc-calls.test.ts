@@ -34,14 +34,31 @@ test("a call whose request does not end in time is refused, and gives its slot b
 
 test.each([
   [0, "there is no request"],
-  [2, "there is more than one request"],
+  [3, "there is more than one request"],
 ])("a unary call with %i requests is refused", async (count, reason) => {
-  const { member, openPut } = await serveCalls();
+  const { member, core, openPut } = await serveCalls();
   const call = openPut();
   for (let i = 0; i < count; i += 1) call.send(put);
   call.end();
   await expect(call.next()).rejects.toThrow(reason);
+  await expect.poll(() => core.overload.admission.inFlight).toBe(0);
   expect(member.registry.key("etcd/a")).toBeNull();
+});
+
+test("a request that is too large gives its slot back", async () => {
+  const { core, client } = await serveCalls();
+  await expect(client.ask("put", { ...put, value: Buffer.alloc(3 * 1024 * 1024) })).rejects.toThrow(
+    "larger than max",
+  );
+  await expect.poll(() => core.overload.admission.inFlight).toBe(0);
+});
+
+test("a stream with a message that is too large is no subscription any more", async () => {
+  const { core, client } = await serveCalls();
+  const watch = client.watch();
+  watch.send({ create: { key: Buffer.alloc(3 * 1024 * 1024) } });
+  await expect(watch.next()).rejects.toThrow("larger than max");
+  await expect.poll(() => core.metrics.render()).toMatch(/^rollcall_subscriptions\{.*\} 0$/m);
 });
 
 test("a stream of keep-alives without any request ends", async () => {

@@ -109,8 +109,14 @@ export class Responder {
     stream.on("wantTrailers", () => {
       stream.sendTrailers(this.#trailers);
       // The call is over, even if the client would send more. Node sends the trailers in the next turn.
-      if (!stream.readableEnded) setImmediate(() => stream.close(constants.NGHTTP2_NO_ERROR));
+      if (!stream.readableEnded) setImmediate(() => this.#close());
     });
+  }
+
+  #close(): void {
+    this.stream.close(constants.NGHTTP2_NO_ERROR);
+    // Node emits `close` only when all that has arrived is read.
+    this.stream.removeAllListeners("data").resume();
   }
 
   /** Does nothing if the call has ended. */
