@@ -351,6 +351,17 @@ test("a member without a leader gives a list the time of its data", async () => 
   expect(lastRefTime).toBeLessThan(Date.now() - 50_000);
 });
 
+test("the time of lists does not go back when a follower's estimate of cluster time does", async () => {
+  const { ask, member } = await serveWeb();
+  const time = async (): Promise<number> =>
+    (await ask("GET", "ns/instance/list?serviceName=web")).json.lastRefTime as number;
+  await expect.poll(time).toBeGreaterThan(Date.now() + 2_000);
+  const estimate = vi.spyOn(member, "clusterNow").mockReturnValue(member.clusterNow() + 900);
+  const before = await time();
+  estimate.mockRestore();
+  expect(await time()).toBeGreaterThanOrEqual(before);
+});
+
 test("the time of lists does not go back with the wall clock", async () => {
   const { ask, member } = await serveWeb();
   const time = async (): Promise<number> =>

@@ -20,8 +20,7 @@ const raiseEveryMsMin = 5_000;
 
 /**
  * A new leader continues cluster time from the last entry in its log, so that time goes back by what has passed since.
- * This step covers it. It is about what an election and its grace take from cluster time, so the sum stays near the wall
- * clock.
+ * This step covers it. Where an election takes less from cluster time, lists get further ahead of the wall clock.
  */
 const perTermMs = 3_000;
 
@@ -35,12 +34,19 @@ export function listTime(core: Core): number {
 class ListClock {
   readonly #own: Caller;
   #raisedAtMs = -Infinity;
+  #lastMs = 0;
 
   constructor(core: Core) {
     this.#own = core.own;
   }
 
+  /** A follower estimates cluster time, and corrects the estimate when an entry arrives during an election grace. */
   now(): number {
+    this.#lastMs = Math.max(this.#lastMs, this.#read());
+    return this.#lastMs;
+  }
+
+  #read(): number {
     const replicated = this.#withoutOffsetMs + this.#offsetMs;
     const wall = Date.now();
     if (replicated >= wall) return replicated;

@@ -67,7 +67,8 @@ export class ServiceLists {
         const { hosts, reachProtectionThreshold } = before.info;
         if (isDeepStrictEqual(selection, { hosts, reachProtectionThreshold })) return before;
       }
-      const time = Math.max(listTime(this.#core), (before?.info.lastRefTime ?? 0) + 1);
+      // Later than any list that this member has given out, also in response to a query.
+      const time = Math.max(listTime(this.#core), before?.info.lastRefTime ?? 0) + 1;
       return new ServiceList(this.#core, serviceInfo(wanted, selection, time));
     };
     const topic = { ...registryPlace(wanted), variant: wanted.clusters, gatherMs, read };
