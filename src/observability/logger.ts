@@ -62,22 +62,26 @@ export function loggerTo(stream: DestinationStream, options: Omit<LoggerOptions,
     level: (label: string) => ({ level: label }),
     log: (fields: LogFields) => masked(fields),
   };
-  const serializers = { err: (error: Error) => masked(pino.stdSerializers.err(error)) };
   const timestamp = pino.stdTimeFunctions.isoTime;
-  const logger = pino({ level: options.level, base: null, formatters, serializers, timestamp }, stream);
+  const logger = pino({ level: options.level, base: null, formatters, timestamp }, stream);
   return wrap(logger).child(options.fields);
 }
 
 /** Copies only what has a secret. pino's own `redact` takes four times as long as the rest of a line. */
 function masked<Value>(value: Value, depth = secretDepth): Value {
-  if (depth === 0 || typeof value !== "object" || value === null || value instanceof Error) return value;
+  if (depth === 0 || typeof value !== "object" || value === null) return value;
   let shown = value;
   for (const [name, field] of Object.entries(value)) {
     const hidden: unknown = secretFields.has(name) ? "[masked]" : masked(field, depth - 1);
-    if (!Object.is(hidden, field))
-      shown = Object.assign(Array.isArray(shown) ? [] : {}, shown, { [name]: hidden });
+    if (!Object.is(hidden, field)) shown = Object.assign(emptyLike(value), shown, { [name]: hidden });
   }
   return shown;
+}
+
+/** The copy of an error inherits its message and stack. */
+function emptyLike(value: object): object {
+  if (value instanceof Error) return Object.create(value) as object;
+  return Array.isArray(value) ? [] : {};
 }
 
 function wrap(logger: pino.Logger): Logger {

@@ -49,6 +49,7 @@ test("secrets are masked in errors, lists and the fields of a child, and the cal
   const fields = {
     err: Object.assign(new Error("refused"), { token: "s3cret" }),
     peers: [{ password: "s3cret" }],
+    cause: Object.assign(new Error("refused"), { token: "s3cret" }),
   };
   logger.child({ secret: "s3cret" }).info(fields, "asked");
   expect(JSON.parse(lines[0]!)).toMatchObject({
@@ -56,6 +57,7 @@ test("secrets are masked in errors, lists and the fields of a child, and the cal
     err: { message: "refused", token: "[masked]" },
     peers: [{ password: "[masked]" }],
   });
+  expect(lines[0]).not.toContain("s3cret");
   expect(fields.peers).toEqual([{ password: "s3cret" }]);
 });
 
