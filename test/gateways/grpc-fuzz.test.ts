@@ -136,9 +136,9 @@ test("a unary call takes damaged frames only if a stream would find exactly one 
     for (let start = 0; start < bytes.length; start += size)
       stream.write(bytes.subarray(start, start + size));
     stream.end();
-    const read = await reading.catch((error: unknown) => error);
+    const read = await reading.catch((error: unknown) => (error instanceof GrpcError ? "refused" : error));
     const [first, ...others] = await readInPieces(bytes, Infinity);
     const isOne = first?.startsWith("grpc:") === false && others.length === 0;
-    expect(read).toEqual(isOne ? Buffer.from(first, "hex") : expect.any(GrpcError));
+    expect(read).toEqual(isOne ? Buffer.from(first, "hex") : "refused");
   });
 });
