@@ -7,7 +7,7 @@
  */
 
 /** The newest version that this release knows. Raise it with the first new rule after a release. */
-export const commandVersion = 7;
+export const commandVersion = 8;
 
 /** Each rule, and the version that brought it. */
 export const ruleVersions = {

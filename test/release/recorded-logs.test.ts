@@ -10,7 +10,7 @@ import { Harness } from "../machine/harness.ts";
 import { outcomesOf, readLog, recordedVersions } from "./recorded-log.ts";
 
 test("the command versions of all releases have a recorded log", () => {
-  expect(recordedVersions()).toEqual(expect.arrayContaining([3, 6]));
+  expect(recordedVersions()).toEqual(expect.arrayContaining([3, 6, 7]));
 });
 
 test.each(recordedVersions())(
