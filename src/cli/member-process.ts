@@ -17,6 +17,12 @@ if ("merve" in process.versions) flags.push("--disallow-code-generation-from-str
 const environment = { MALLOC_ARENA_MAX: "2", MALLOC_TRIM_THRESHOLD_: "131072" };
 
 /**
+ * libuv's threads run fsync, LevelDB, compression and name lookups, and most of that is waiting. With Node's four,
+ * two lookups that hang stop all others, and four backups delay the log. `net/host-lookups.ts` shares them out.
+ */
+const threads = { UV_THREADPOOL_SIZE: "32" };
+
+/**
  * V8 optimizes a function after about this many calls, by default 3,000. With 1,000, a member under load reaches its full
  * speed in 10 seconds instead of 20 to 30: between the 10th and the 25th, a cluster with 64 clients takes 10 to 20 % more
  * registrations. It is set at runtime, because Node refuses to start with an unknown option on its command line.
@@ -31,7 +37,7 @@ export function useMemberSettings(): void {
   const hasThem = flags.every((flag) => process.execArgv.includes(flag));
   if (!hasThem && process.platform !== "win32" && "execve" in process) {
     const args = [process.execPath, ...flags, ...process.execArgv, ...process.argv.slice(1)];
-    process.execve(process.execPath, args, { ...environment, ...process.env });
+    process.execve(process.execPath, args, { ...environment, ...threads, ...process.env });
   }
   setFlagsFromString(earlyOptimization);
 }

@@ -1,12 +1,12 @@
 /** Opens the connections of probes. Every one goes through here, so the rule of `net/check-networks.ts` holds for all. */
 
-import { lookup } from "node:dns/promises";
 import type { LookupAddress } from "node:dns";
 import { connect, isIP, type LookupFunction, type Socket } from "node:net";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
 import { LRUCache } from "lru-cache";
 import type { ProbeTls } from "../registry/checks.ts";
 import type { CheckNetworks } from "../net/check-networks.ts";
+import { hostLookups } from "../net/host-lookups.ts";
 
 export interface Endpoint {
   /** A name, or an IP address without brackets. */
@@ -19,13 +19,12 @@ export const notAllowedCode = "ROLLCALL_NOT_ALLOWED";
 
 export class Connector {
   readonly #networks: CheckNetworks;
-  /** Node has two threads for lookups, so each name is looked up at most every 10 s, while the last result is used. */
-  readonly #names = new LRUCache<string, LookupAddress[]>({
+  /** After 10 s a probe waits for a new lookup, because the old address may belong to another program by then. */
+  readonly #names = new LRUCache<string, readonly LookupAddress[]>({
     max: 100_000,
     ttl: 10_000,
-    allowStale: true,
     ignoreFetchAbort: true,
-    fetchMethod: (host) => lookup(host, { all: true, order: "ipv4first" }),
+    fetchMethod: (host) => hostLookups.addressesOf(host),
   });
   /** One for all connections, because making one costs more than a handshake. */
   #secureContext: SecureContext | undefined;

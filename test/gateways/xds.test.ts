@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { endpointsOf } from "../../src/gateways/xds/endpoints.ts";
 import { HostNames } from "../../src/gateways/xds/host-names.ts";
+import { HostLookups } from "../../src/net/host-lookups.ts";
 import { xdsServer } from "../../src/gateways/xds/server.ts";
 import type { TrafficSplit } from "../../src/lib/traffic-split.ts";
 import type { Declaration } from "../../src/registry/model.ts";
@@ -285,7 +286,7 @@ test("no response goes out before the host names in it have been looked up", asy
 test("a lookup that hangs delays responses for two seconds only", () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const names = new HostNames(() => new Promise(() => {}));
+  const names = new HostNames(new HostLookups(14, () => new Promise(() => {})));
   const changed = vi.fn<() => void>();
   names.watch("a.hangs.example", changed);
   expect(names.isPending("a.hangs.example")).toBe(true);
@@ -346,8 +347,12 @@ test("a client finds the services of its own namespace without naming it", async
 });
 
 test("a host name whose DNS server hangs does not hold up names of other domains", async () => {
-  const names = new HostNames((host) =>
-    host.endsWith("hangs.example") ? new Promise(() => {}) : Promise.resolve([`10.0.0.${host.length}`]),
+  const names = new HostNames(
+    new HostLookups(14, (host) =>
+      host.endsWith("hangs.example")
+        ? new Promise(() => {})
+        : Promise.resolve([{ address: `10.0.0.${host.length}`, family: 4 }]),
+    ),
   );
   const found = new Promise<void>((resolve) => {
     for (const host of ["a.hangs.example", "b.hangs.example"]) names.watch(host, () => {});

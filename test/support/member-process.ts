@@ -21,7 +21,7 @@ const nodeFlags = [
   "--max-semi-space-size=16",
 ];
 
-const nodeEnvironment = { MALLOC_ARENA_MAX: "2", MALLOC_TRIM_THRESHOLD_: "131072" };
+const nodeEnvironment = { MALLOC_ARENA_MAX: "2", MALLOC_TRIM_THRESHOLD_: "131072", UV_THREADPOOL_SIZE: "32" };
 
 export interface MemberSettings {
   readonly id: string;
