@@ -3,7 +3,8 @@
  * request may have had an effect. The caller reads the body of the answer.
  */
 
-import { lookup as dnsLookup, type LookupAddress, type LookupOptions } from "node:dns";
+import { ADDRCONFIG, type LookupAddress } from "node:dns";
+import { lookup as dnsLookup } from "node:dns/promises";
 import { request as httpRequest, type Agent, type ClientRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { LookupFunction } from "node:net";
@@ -149,7 +150,8 @@ export class Dialer {
       if (decided) return;
       decided = true;
       clearTimeout(timer);
-      if (kind === "unreached") this.#resolver.forget(address.hostname);
+      // Whatever the failure: another program may have taken over the address.
+      this.#resolver.refresh(address.hostname);
       answered.onFailure({ kind, reason, url: question.target.url, reusedConnection: request.reusedSocket });
     };
     const cancel = (reason: string): void => {
@@ -254,24 +256,22 @@ function readDetail(body: Buffer): string | null {
 }
 
 type Addresses = readonly LookupAddress[];
-type Find = (
-  hostname: string,
-  options: LookupOptions & { all: true },
-  done: (error: NodeJS.ErrnoException | null, addresses: LookupAddress[]) => void,
-) => void;
+type Find = (hostname: string) => Promise<Addresses>;
 
 /** More than any cluster has. Beyond this number the oldest name is forgotten. */
 const namesMax = 256;
 
 /**
- * Remembers the addresses of host names. `dns.lookup` shares a small thread pool with the disk: while the
- * disk hangs, a peer must still be reachable.
+ * Remembers the addresses of host names, and keeps each until a lookup has found a new one. `dns.lookup` needs a DNS
+ * server and shares its threads with the disk: while either hangs, a peer must still be reachable.
  */
 export class Resolver {
   readonly #find: Find;
   readonly #known = new Map<string, Addresses>();
+  /** One lookup for each name at a time, however many attempts fail meanwhile. */
+  readonly #underWay = new Map<string, Promise<Addresses>>();
 
-  constructor(find: Find = dnsLookup) {
+  constructor(find: Find = askSystem) {
     this.#find = find;
   }
 
@@ -285,23 +285,37 @@ export class Resolver {
     const known = this.#known.get(hostname);
     // Sockets expect the answer in a later turn.
     if (known !== undefined) return process.nextTick(answer, known);
-    this.#find(hostname, { ...options, all: true }, (error, addresses) => {
-      if (error !== null || addresses.length === 0) return done(error ?? noAddress(hostname), []);
-      this.#remember(hostname, addresses);
-      answer(addresses);
-    });
+    this.#lookUp(hostname).then(answer, (error: NodeJS.ErrnoException) => done(error, []));
   };
 
-  /** After a failed connection: the name may have another address by now. */
-  forget(hostname: string): void {
-    this.#known.delete(hostname);
+  /** After a failed request: the name may have another address by now. */
+  refresh(hostname: string): void {
+    if (this.#known.has(hostname)) this.#lookUp(hostname).catch(() => {});
   }
 
-  #remember(hostname: string, addresses: Addresses): void {
-    const oldest = this.#known.keys().next();
-    if (this.#known.size >= namesMax && oldest.done !== true) this.#known.delete(oldest.value);
-    this.#known.set(hostname, addresses);
+  #lookUp(hostname: string): Promise<Addresses> {
+    const underWay =
+      this.#underWay.get(hostname) ??
+      this.#find(hostname)
+        .then((addresses) => this.#remember(hostname, addresses))
+        .finally(() => this.#underWay.delete(hostname));
+    this.#underWay.set(hostname, underWay);
+    return underWay;
   }
+
+  #remember(hostname: string, addresses: Addresses): Addresses {
+    if (addresses.length === 0) throw noAddress(hostname);
+    this.#known.delete(hostname);
+    const [oldest] = this.#known.keys();
+    if (this.#known.size >= namesMax) this.#known.delete(oldest!);
+    this.#known.set(hostname, addresses);
+    return addresses;
+  }
+}
+
+/** With the hints that Node's sockets give. */
+function askSystem(hostname: string): Promise<Addresses> {
+  return dnsLookup(hostname, { all: true, hints: process.platform === "win32" ? 0 : ADDRCONFIG });
 }
 
 function noAddress(hostname: string): NodeJS.ErrnoException {

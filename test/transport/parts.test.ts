@@ -114,32 +114,42 @@ test("nothing passes after a rate limit was stopped", () => {
   expect(passed).toBe(1);
 });
 
-test("a host name is looked up once, and again after it was forgotten", async () => {
-  const lookedUp: string[] = [];
-  const resolver = new Resolver((hostname, _, done) => {
-    lookedUp.push(hostname);
-    if (hostname === "unknown") done(Object.assign(new Error("no"), { code: "ENOTFOUND" }), []);
-    else done(null, [{ address: `10.0.0.${lookedUp.length}`, family: 4 }]);
+test("a host name keeps its address until a lookup has found a new one", async () => {
+  const lookups: PromiseWithResolvers<string>[] = [];
+  const resolver = new Resolver(async () => {
+    lookups.push(Promise.withResolvers());
+    return [{ address: await lookups.at(-1)!.promise, family: 4 }];
   });
   const lookup = (name: string): Promise<unknown> =>
     new Promise((resolve) => resolver.lookup(name, {}, (error, address) => resolve(error?.code ?? address)));
-  expect([await lookup("n2"), await lookup("n2"), await lookup("n3")]).toEqual([
-    "10.0.0.1",
-    "10.0.0.1",
-    "10.0.0.2",
-  ]);
-  resolver.forget("n2");
-  expect(await lookup("n2")).toBe("10.0.0.3");
-  expect([await lookup("unknown"), await lookup("unknown")]).toEqual(["ENOTFOUND", "ENOTFOUND"]);
-  const all = new Promise((resolve) => resolver.lookup("n3", { all: true }, (_, found) => resolve(found)));
+  const notFound = Object.assign(new Error("no"), { code: "ENOTFOUND" });
+  const first = Promise.all([lookup("n2"), lookup("n2")]);
+  lookups[0]!.resolve("10.0.0.1");
+  expect(await first).toEqual(["10.0.0.1", "10.0.0.1"]);
+
+  resolver.refresh("n2");
+  resolver.refresh("n2");
+  expect([await lookup("n2"), lookups.length]).toEqual(["10.0.0.1", 2]);
+  lookups[1]!.reject(notFound);
+  await new Promise(setImmediate);
+  expect(await lookup("n2")).toBe("10.0.0.1");
+
+  resolver.refresh("n2");
+  lookups[2]!.resolve("10.0.0.2");
+  await new Promise(setImmediate);
+  const all = new Promise((resolve) => resolver.lookup("n2", { all: true }, (_, found) => resolve(found)));
   expect(await all).toEqual([{ address: "10.0.0.2", family: 4 }]);
+
+  const unknown = lookup("unknown");
+  lookups[3]!.reject(notFound);
+  expect(await unknown).toBe("ENOTFOUND");
 });
 
 test("the host name of a peer that cannot be reached is looked up again", async () => {
   let lookups = 0;
-  const resolver = new Resolver((_hostname, _options, done) => {
+  const resolver = new Resolver(async () => {
     lookups += 1;
-    done(null, [{ address: "127.0.0.1", family: 4 }]);
+    return [{ address: "127.0.0.1", family: 4 }];
   });
   const dialer = new Dialer(() => handshakeOf(), new Authenticator(null), resolver);
   const agent = new Agent();
@@ -160,8 +170,8 @@ test("the host name of a peer that cannot be reached is looked up again", async 
         onFailure: ({ kind }) => resolve(kind),
       });
     });
-  expect([await ask(), await ask()]).toEqual(["unreached", "unreached"]);
-  expect(lookups).toBe(2);
+  expect([await ask(), lookups]).toEqual(["unreached", 2]);
+  expect([await ask(), lookups]).toEqual(["unreached", 3]);
 });
 
 test("addresses are tried in turn, and the one that works is kept", () => {
