@@ -11,7 +11,7 @@ import { intervalOf, probersOf } from "./assignment.ts";
 import type { Observation, Prober } from "./probe.ts";
 import { nextTurnMs, Schedule, type Planned } from "./schedule.ts";
 import { Streak } from "./streak.ts";
-import { Voters } from "./voters.ts";
+import { staleMsMax, Voters } from "./voters.ts";
 
 export interface RunnerParts {
   readonly member: RegistryMember;
@@ -31,8 +31,6 @@ const costOfTls = 4;
 
 /** A pause between two ticks after which a timeout says more about this member than about the target. */
 const lagMs = 500;
-/** A member that knows no newer state than this would report on checks that may be gone. */
-const staleMsMax = 10_000;
 const retryMs = 1_000;
 const reportsPerCommand = 256;
 const writeOptions = { timeoutMs: 5_000, idempotencyKey: null, by: null };

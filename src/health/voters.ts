@@ -1,14 +1,21 @@
-/** The voters that are up, as the leader sees them. They share the probes. */
+/** The voters that are up and keep up with the log, as the leader sees them. They share the probes. */
 
 import type { RegistryMember } from "../replica/registry-member.ts";
 
 const refreshMs = 1_000;
+
+/** A member that knows no newer state than this would report on checks that may be gone, so it does not probe. */
+export const staleMsMax = 10_000;
+/** The others take over its checks before that. */
+const behindMsMax = staleMsMax / 2;
 
 export class Voters {
   /** Empty until the leader has told them. */
   ids: readonly string[] = [];
   readonly #member: RegistryMember;
   #askAtMs = -Infinity;
+  /** The highest index that a member had applied, oldest first. The first is the one that a voter must have reached. */
+  readonly #applied: { readonly index: number; readonly atMs: number }[] = [];
 
   constructor(member: RegistryMember) {
     this.#member = member;
@@ -18,10 +25,10 @@ export class Voters {
   refresh(nowMs: number): void {
     if (nowMs < this.#askAtMs) return;
     this.#askAtMs = Infinity;
-    void this.#ask().finally(() => (this.#askAtMs = nowMs + refreshMs));
+    void this.#ask(nowMs).finally(() => (this.#askAtMs = nowMs + refreshMs));
   }
 
-  async #ask(): Promise<void> {
+  async #ask(nowMs: number): Promise<void> {
     const picture = await this.#member.cluster().catch(() => null);
     if (picture === null) return;
     const { raft, peers, quorum } = picture;
@@ -29,6 +36,18 @@ export class Voters {
       peers.some(({ id, reachable, recovering }) => id === voter && reachable && !recovering),
     );
     // A member that is cut off must not conclude that it is alone, and needs no confirmation of its timeouts.
-    if (up.length >= quorum) this.ids = up;
+    if (up.length < quorum) return;
+    const dueIndex = this.#dueIndex(Math.max(...peers.map(({ appliedIndex }) => appliedIndex)), nowMs);
+    this.ids = up.filter((voter) =>
+      peers.some(({ id, appliedIndex }) => id === voter && appliedIndex >= dueIndex),
+    );
+  }
+
+  /** Notes the index of now, and returns that of `behindMsMax` ago. */
+  #dueIndex(index: number, nowMs: number): number {
+    const applied = this.#applied;
+    applied.push({ index, atMs: nowMs });
+    while (applied.length > 1 && nowMs - applied[1]!.atMs >= behindMsMax) applied.shift();
+    return nowMs - applied[0]!.atMs >= behindMsMax ? applied[0]!.index : 0;
   }
 }

@@ -18,6 +18,8 @@ export class Fleet {
   target: (id: string, member: string) => Observation["outcome"] = () => "passing";
   /** Members that neither run nor respond to the leader. */
   readonly dead = new Set<string>();
+  /** Members that respond to the leader, but apply nothing. */
+  readonly stale = new Set<string>();
   readonly probes: { readonly id: string; readonly member: string; readonly atMs: number }[] = [];
   readonly #time = new VirtualTime();
   readonly #runners: ReadonlyMap<string, CheckRunner>;
@@ -50,7 +52,7 @@ export class Fleet {
     const own: Partial<RegistryMember> = {
       id,
       registry: state.registry,
-      staleMs: () => 0,
+      staleMs: () => (this.stale.has(id) ? 60_000 : 0),
       clusterNow: () => state.clusterNow(),
       onEvents: (listener) => state.onEvents(listener),
       cluster: () => this.#picture(),
@@ -82,7 +84,12 @@ export class Fleet {
 
   async #picture(): Promise<ClusterPicture> {
     const picture = await this.state.cluster();
-    const peers = voters.map((id) => ({ ...picture.peers[0]!, id, reachable: !this.dead.has(id) }));
+    const peers = voters.map((id) => ({
+      ...picture.peers[0]!,
+      id,
+      reachable: !this.dead.has(id),
+      appliedIndex: this.stale.has(id) ? 0 : this.state.registry.revision,
+    }));
     return { ...picture, peers };
   }
 }

@@ -79,6 +79,15 @@ test.for(["n1", "n2", "n3"])("when %s dies, the others take over its checks", as
   expect(fleet.counts.down).toBe(30);
 });
 
+test("the others take over the checks of a voter that is reachable but too stale to probe", async () => {
+  const fleet = await healthy(30);
+  fleet.stale.add("n2");
+  await fleet.pass(2_000);
+  fleet.target = () => "critical";
+  await fleet.pass(6_000);
+  expect(fleet.counts.down).toBe(30);
+});
+
 test("a member that reaches no target takes nothing down, and hides no failure", async () => {
   const fleet = await healthy(30);
   fleet.target = (_, member) => (member === "n2" ? "silent" : "passing");
