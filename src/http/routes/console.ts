@@ -6,11 +6,12 @@
 import { readFile } from "node:fs/promises";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
+import { LRUCache } from "lru-cache";
 import { z } from "zod";
 import { RollcallError } from "../../lib/errors.ts";
+import { takesGzip } from "../../ports/accept.ts";
 import { text, type Answer } from "../../ports/answer.ts";
 import { server, type Endpoint } from "../../ports/endpoint.ts";
-import type { Exchange } from "../../ports/exchange.ts";
 import { linkedFrom } from "../page-links.ts";
 import { policies } from "../../serving/policy.ts";
 
@@ -47,7 +48,7 @@ export const consolePage: Endpoint = server({
         "not_found",
         "There is no endpoint /. Browsers get the console here. /docs shows every endpoint.",
       );
-    const page = (await contentOf("index.html"))?.toString() ?? notBuilt;
+    const page = (await files.fetch("index.html"))?.plain.toString() ?? notBuilt;
     return { ...text(200, linkedFrom(request, page), "text/html; charset=utf-8"), headers: pageHeaders };
   },
 });
@@ -74,26 +75,33 @@ export const consoleFile: Endpoint = server({
   },
   answers: [{ status: 200, description: "The file.", schema: null, mediaTypes: ["text/javascript"] }],
   errors: ["not_found"],
-  handle: async (_state, { file }, exchange) => {
-    const bytes = await contentOf(`console/${file}`);
-    if (bytes === null)
+  handle: async (_state, { file }, { request }) => {
+    const found = await files.fetch(`console/${file}`);
+    if (found === undefined)
       throw new RollcallError("not_found", "This member's console has no such file. Load the page again.");
-    return compressed(bytes, mediaTypes[file.split(".").at(-1) ?? ""] ?? "", exchange);
+    const isCompressed = takesGzip(request);
+    const headers = isCompressed ? { ...fileHeaders, "Content-Encoding": "gzip" } : fileHeaders;
+    const mediaType = mediaTypes[file.split(".").at(-1) ?? ""] ?? "";
+    const body = isCompressed ? found.compressed : found.plain;
+    return { kind: "whole", status: 200, headers, content: { mediaType, body } };
   },
 });
 
-async function contentOf(file: string): Promise<Buffer | null> {
-  try {
-    return await readFile(new URL(file, folder));
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
-    throw error;
-  }
-}
-
-async function compressed(bytes: Buffer, mediaType: string, { request }: Exchange): Promise<Answer> {
-  const takesGzip = /\bgzip\b/.test(String(request.headers["accept-encoding"]));
-  const body = takesGzip ? await promisify(gzip)(bytes) : bytes;
-  const headers = takesGzip ? { ...fileHeaders, "Content-Encoding": "gzip" } : fileHeaders;
-  return { kind: "whole", status: 200, headers, content: { mediaType, body } };
-}
+/**
+ * Each is read and compressed at most once a second. Anyone may ask for them, and both steps use the threads that also
+ * write the log.
+ */
+const files = new LRUCache<string, { readonly plain: Buffer; readonly compressed: Buffer }>({
+  max: 32,
+  ttl: 1_000,
+  ignoreFetchAbort: true,
+  fetchMethod: async (file) => {
+    try {
+      const plain = await readFile(new URL(file, folder));
+      return { plain, compressed: await promisify(gzip)(plain) };
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+      throw error;
+    }
+  },
+});
