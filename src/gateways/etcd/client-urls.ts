@@ -30,11 +30,12 @@ export function clientUrls(
 export async function announceClientUrl(caller: Caller, listener: Server): Promise<void> {
   const { member } = caller;
   if (!listener.listening || member.leader() === null) return;
+  // Before the wait, because the listener may close meanwhile.
+  const { port } = listener.address() as AddressInfo;
   const { members } = await member.cluster();
   const own = members.find(({ id }) => id === member.id);
   if (own === undefined) return;
   const name = nameOf(member.id);
-  const { port } = listener.address() as AddressInfo;
   const value = Buffer.from(urlOf(own.clientUrl, port, listener instanceof TlsServer));
   if (value.equals(caller.registry.key(name)?.value ?? Buffer.alloc(0))) return;
   const put = { kind: "put", name, value } as const;
