@@ -22,6 +22,8 @@ async function main(): Promise<void> {
   const [command = "", action] = process.argv.slice(2);
   if (["serve", "dev"].includes(command) || (command === "link" && action === "run"))
     (await import("./member-process.ts")).useMemberSettings();
+  // A reload must not end a member that is still loading its code. It will read its certificates and tokens anyway.
+  if (command === "serve" && !process.stdout.isTTY) process.on("SIGHUP", () => {});
 
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     // The reader has closed the pipe, as in `rollcall services | head`.
