@@ -13,6 +13,8 @@ interface User {
 export interface LargestUsers {
   readonly instanceBytes: number;
   readonly keyBytes: number;
+  /** Members of earlier releases leave it out. */
+  readonly historyBytes?: number;
   readonly namespaces: readonly User[];
   readonly tokens: readonly User[];
   readonly services: readonly (User & { readonly namespace: string })[];
@@ -32,17 +34,20 @@ export function isAboutRoom({ code }: Verdict): boolean {
   return ofKeys.includes(code) || ofMemory.includes(code);
 }
 
-export function withLargestUsers(verdict: Verdict, { services, keys, tokens }: LargestUsers): Verdict {
+export function withLargestUsers(verdict: Verdict, usage: LargestUsers): Verdict {
   if (!isAboutRoom(verdict)) return verdict;
+  const { services, keys, tokens, historyBytes = 0 } = usage;
+  const isOfMemory = ofMemory.includes(verdict.code);
   const users = [
     ...keys.map(({ store, prefix, keys: count, bytes }) => ({
       bytes,
       what: `${counted(count, `${store} key`)}${prefix === "" ? "" : ` under ${prefix}`}`,
     })),
-    ...(ofMemory.includes(verdict.code) ? services : []).map(({ namespace, name, instances, bytes }) => ({
+    ...(isOfMemory ? services : []).map(({ namespace, name, instances, bytes }) => ({
       bytes,
       what: `${counted(instances, "instance")} of ${name} in namespace ${namespace}`,
     })),
+    ...(isOfMemory && historyBytes > 0 ? [{ bytes: historyBytes, what: "the history of all services" }] : []),
   ];
   const named = users
     .toSorted((left, right) => right.bytes - left.bytes)

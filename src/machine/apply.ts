@@ -66,12 +66,14 @@ export function applyBatch(machine: MachineState, batch: CommandBatch): AppliedB
   state.changed.useVersion(state.counters.commandVersion);
   const changes: (RegistryEvent | ServiceChange)[] = [];
   const audited: AuditEntry[] = [];
+  const { historyBytes } = state.usage;
   const results = batch.envelopes.map((envelope) =>
     applyOnce({ machine, state, keyspace, events: changes, audited, envelope }),
   );
   const events = changes.map((change) => (change instanceof ServiceChange ? change.event : change));
   for (const change of changes) window.push(change, state.now, state.counters.commandVersion);
   removeOldData(machine);
+  state.histories.trim(historyBytes);
   state.counters.events = window.size;
   return { results, events, audited };
 }

@@ -59,13 +59,18 @@ export class KeptResult extends Recorded {
     return [this.key, this.at, this.fingerprint, resultToArray(this.result)];
   }
 
-  static read(sequence: number, fields: FieldReader): KeptResult {
+  /** @param share Returns an equal result that takes less memory. */
+  static read(
+    sequence: number,
+    fields: FieldReader,
+    share: (result: CommandResult) => CommandResult,
+  ): KeptResult {
     return new KeptResult({
       sequence,
       key: fields.text(),
       at: fields.integer(),
       fingerprint: fields.text(),
-      result: fields.nested("result", readResult),
+      result: share(fields.nested("result", readResult)),
     });
   }
 }

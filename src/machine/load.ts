@@ -11,7 +11,6 @@ import { compareText, splitNames } from "../lib/names.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import { StoredKey } from "../keyspace/stored-key.ts";
 import { registryLimits } from "../registry/limits.ts";
-import type { Instance } from "../registry/model.ts";
 import type { ServiceEvent } from "../registry/commands.ts";
 import type { HistoryEvent } from "../registry/view.ts";
 import { HistoryLine, readHistoryEvent } from "../registry/state/history.ts";
@@ -20,7 +19,9 @@ import { KeptResult } from "./idempotency.ts";
 import { ParkedOverride } from "../registry/state/parked-overrides.ts";
 import { Registration } from "../registry/state/registration.ts";
 import type { Service } from "../registry/state/service.ts";
+import type { RegistryEvent } from "./commands.ts";
 import { readEvent } from "./event-codec.ts";
+import { Originals } from "./originals.ts";
 import { MachineState } from "./state.ts";
 import { UnknownCommandError } from "./command-codec.ts";
 import { fieldsOf, type StateRecord } from "../state/record-format.ts";
@@ -31,20 +32,18 @@ import { TokenRecord } from "../administration/tokens.ts";
 import { QuotaRecord, readQuota } from "../state/quotas.ts";
 import { Barrier } from "./barrier.ts";
 
-/** @param records In order of their keys. */
+/**
+ * @param records In order of their keys. They are read twice: events and kept results come first but are needed last,
+ * and a list of them would take more of the heap than they do themselves.
+ */
 export function* loadState(records: Iterable<StateRecord>): Generator<undefined, MachineState> {
   const loading = new Loading();
   for (const [key, bytes] of records) {
     loading.read(key, bytes);
     yield;
   }
-  yield* loading.finish();
+  yield* loading.finish(records);
   return loading.state;
-}
-
-interface StoredEvent {
-  readonly revision: number;
-  readonly bytes: Uint8Array;
 }
 
 /** The change that made an instance what it is, from the instance's record. */
@@ -58,13 +57,11 @@ interface ChangeOfInstance {
 
 class Loading {
   readonly state = new MachineState();
-  readonly #events: StoredEvent[] = [];
+  readonly #originals = new Originals(this.state);
   readonly #changesOfInstances: ChangeOfInstance[] = [];
   /** The same for those that the window of events has dropped: the newest of each service, which its history may have. */
   readonly #olderChanges = new Map<Service, ChangeOfInstance[]>();
   readonly #leaseBlocks: StateRecord[] = [];
-  /** By revision: those that an event may have told of. */
-  readonly #instances = new Map<number, Instance>();
   /** Services whose own record has not come yet, and the record that named them. */
   readonly #expected = new Map<Service, string>();
   #isEmpty = true;
@@ -75,7 +72,7 @@ class Loading {
     if (record !== null) this.state.registry.changed.loaded(record, bytes);
   }
 
-  /** Null for events and leases: those are read at the end. */
+  /** Null for events, kept results and leases: those are read at the end. */
   #recordOf(key: string, bytes: Uint8Array): Recorded | null {
     const { state } = this;
     const value = fieldsOf(bytes);
@@ -93,7 +90,7 @@ class Loading {
         const service = this.#serviceOf(namespace, name, key);
         const event = decode(value, key, (fields) => readHistoryEvent(Number(last), fields));
         const line = new HistoryLine(service.namespace, service.name, event);
-        service.history.push(line);
+        state.registry.histories.add(service, line);
         return line;
       }
       case "instance":
@@ -115,13 +112,8 @@ class Loading {
         this.#leaseBlocks.push([key, bytes]);
         return null;
       case "event":
-        this.#events.push({ revision: Number(namespace), bytes });
+      case "idempotency":
         return null;
-      case "idempotency": {
-        const kept = decode(value, key, (fields) => KeptResult.read(Number(namespace), fields));
-        state.keptResults.load(kept);
-        return kept;
-      }
       case "override": {
         const parked = decode(value, key, (fields) => ParkedOverride.read(Number(namespace), fields));
         state.registry.parkedOverrides.load(parked);
@@ -150,7 +142,7 @@ class Loading {
   }
 
   /** The steps that need all records. */
-  *finish(): Generator<undefined> {
+  *finish(records: Iterable<StateRecord>): Generator<undefined> {
     const { state } = this;
     if (this.#isEmpty) return;
     if (!this.#hasCounters) throw broken("meta", "it is missing");
@@ -161,18 +153,37 @@ class Loading {
       yield;
     }
     yield* state.registry.leases.loaded();
-    const inOrder = [
-      ...this.#events,
-      ...this.#changesOfInstances,
-      ...[...this.#olderChanges.values()].flat(),
-    ].sort(byRevision);
-    for (const event of inOrder) {
-      if ("bytes" in event) state.registry.changed.loaded(this.#readEvent(event), event.bytes);
-      else this.#addChangeOfInstance(event);
-      yield;
-    }
+    yield* this.#readChangesAndResults(records);
     const empty = [...state.registry.catalog.services()].filter((service) => service.emptySince !== null);
     for (const service of empty.sort(byEmptiness)) state.registry.catalog.queueIfEmpty(service);
+  }
+
+  /** Merges the changes that have a record of their own with those from the records of instances, by revision. */
+  *#readChangesAndResults(records: Iterable<StateRecord>): Generator<undefined> {
+    const { changed } = this.state.registry;
+    const newestFirst = [...this.#changesOfInstances.splice(0), ...[...this.#olderChanges.values()].flat()]
+      .sort(byRevision)
+      .reverse();
+    this.#olderChanges.clear();
+    for (const [key, bytes] of records) {
+      const [kind, number] = key.split("/", 2) as [string, string];
+      if (kind > "idempotency") break;
+      if (kind === "event") {
+        yield* this.#addChangesOfInstances(newestFirst, Number(number));
+        changed.loaded(this.#readEvent(Number(number), bytes), bytes);
+      }
+      if (kind === "idempotency") changed.loaded(this.#readResult(Number(number), key, bytes), bytes);
+      yield;
+    }
+    yield* this.#addChangesOfInstances(newestFirst, Infinity);
+  }
+
+  #readResult(sequence: number, key: string, bytes: Uint8Array): Recorded {
+    const kept = decode(fieldsOf(bytes), key, (fields) =>
+      KeptResult.read(sequence, fields, (result) => this.#originals.result(result)),
+    );
+    this.state.keptResults.load(kept);
+    return kept;
   }
 
   #readLeases([key, bytes]: StateRecord): void {
@@ -208,16 +219,12 @@ class Loading {
       if (fields.hasMore()) read.owner = this.state.registry.usage.sharedName(fields.text());
       return read;
     });
-    const { instance } = registration;
     service.add(registration);
     if (registration.isProtected) service.protectedCount += 1;
     if (!this.state.registry.leases.load(registration)) throw broken(key, "its lease belongs to another");
     this.state.registry.noteOverrideEnd(registration);
     this.state.registry.noteCheckDeadlines(registration);
     this.state.registry.byNode.add(registration);
-    const [firstEvent] = this.#events;
-    if (firstEvent !== undefined && instance.revision >= firstEvent.revision)
-      this.#instances.set(instance.revision, instance);
     return registration;
   }
 
@@ -235,37 +242,37 @@ class Loading {
     this.#olderChanges.set(service, isTooLong ? older.sort(byRevision).slice(-historyPerService) : older);
   }
 
-  #addChangeOfInstance({ revision, at, line, service, registration }: ChangeOfInstance): void {
-    const event = { type: "put", revision, instance: registration.instance } as const;
-    const kept = this.#isInWindow(revision) ? event : null;
-    this.#addChange(new ServiceChange(service, { at, line, event: kept }, registration), service);
+  /** Takes those before this revision from the list. */
+  *#addChangesOfInstances(newestFirst: ChangeOfInstance[], before: number): Generator<undefined> {
+    while (newestFirst.length > 0 && newestFirst.at(-1)!.revision < before) {
+      const { revision, at, line, service, registration } = newestFirst.pop()!;
+      const event = { type: "put", revision, instance: registration.instance } as const;
+      const kept = this.#isInWindow(revision) ? event : null;
+      this.#addChange(new ServiceChange(service, { at, line, event: kept }, registration), service);
+      yield;
+    }
   }
 
-  #readEvent({ revision, bytes }: StoredEvent): Recorded {
-    const { events } = this.state;
+  #readEvent(revision: number, bytes: Uint8Array): Recorded {
     const fields = new FieldReader(fieldsOf(bytes), `event ${revision}`);
     const at = fields.integer();
-    const decoded = fields.nestedOrNull("event", (inner) => readEvent(revision, inner));
-    // The event of an instance that has not changed since shares it, to save memory.
-    const instance = this.#instances.get(revision);
-    const event = instance === undefined ? decoded : ({ type: "put", revision, instance } as const);
+    const event = fields.nestedOrNull("event", (inner) => readEvent(revision, inner));
     // Events of keys, and those from before version 5 of the commands, have no line of history.
     const record =
       event !== null && !fields.hasMore()
-        ? events.load(event, at)
-        : fields.nested("change", (inner) =>
-            this.#readChange(at, event as ServiceEvent | null, revision, inner),
-          );
+        ? this.state.events.load(this.#originals.event(event), at)
+        : fields.nested("change", (inner) => this.#readChange(at, event, revision, inner));
     fields.end();
     return record;
   }
 
-  #readChange(at: number, event: ServiceEvent | null, revision: number, fields: FieldReader): Recorded {
+  #readChange(at: number, stored: RegistryEvent | null, revision: number, fields: FieldReader): Recorded {
     const [namespace, name] = [fields.text(), fields.text()];
     const service = this.state.registry.catalog.service(namespace, name);
     const line = readHistoryEvent(revision, fields);
-    const kept = this.#isInWindow(revision) ? event : null;
-    const change = new ServiceChange(service ?? { namespace, name }, { at, line, event: kept }, null);
+    const event =
+      stored && (this.#isInWindow(revision) ? (this.#originals.event(stored) as ServiceEvent) : "stored");
+    const change = new ServiceChange(service ?? { namespace, name }, { at, line, event }, null);
     this.#addChange(change, service);
     return change;
   }
@@ -280,8 +287,7 @@ class Loading {
     const { events, registry } = this.state;
     const { revision } = change.line;
     if (this.#isInWindow(revision)) events.load(change, change.at);
-    if (service !== null && revision >= service.firstRevision)
-      service.keepInHistory(change, registry.changed);
+    if (service !== null && revision >= service.firstRevision) registry.histories.add(service, change);
     else change.leaveHistory(registry.changed);
   }
 

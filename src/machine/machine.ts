@@ -61,7 +61,7 @@ export class Machine implements MachineView {
 
   /**
    * The same in steps, a few for each record: there may be millions. The records must come in order of their
-   * keys.
+   * keys, and are read twice.
    */
   static *loadInSteps(records: Iterable<StateRecord>): Generator<undefined, Machine> {
     return new Machine(yield* loadState(records));
@@ -104,7 +104,9 @@ export class Machine implements MachineView {
 
   /** The cluster time at which the leader must propose the next `expire`; null for none. */
   nextDeadline(): number | null {
-    return firstDue(this.#state.registry)?.at ?? null;
+    const { registry } = this.#state;
+    // Only entries shorten the histories, and a cluster whose memory is full may have no others.
+    return registry.histories.isExceeded ? registry.now : (firstDue(registry)?.at ?? null);
   }
 
   /**

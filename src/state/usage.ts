@@ -30,6 +30,8 @@ export const nothing: Amount = { instances: 0, bytes: 0 };
 export interface UsageView {
   /** Of all instances, without keys. */
   readonly instanceBytes: number;
+  /** Of the histories of all services. They count for no namespace and no token. */
+  readonly historyBytes: number;
   of(scope: Scope, name: string): Amount;
   /** Those that have stored something, in no order. */
   accounts(scope: Scope): Iterable<Account>;
@@ -41,6 +43,7 @@ export class Usage implements UsageView {
     token: new Map(),
   };
   instanceBytes = 0;
+  historyBytes = 0;
 
   of(scope: Scope, name: string): Amount {
     return this.#accounts[scope].get(name) ?? nothing;

@@ -76,6 +76,9 @@ export const ruleVersions = {
   administration: 7,
   /** A state that was upgraded has a record that stops older releases with the right advice. */
   barrier: 7,
+
+  /** The histories of all services share one budget, and their records lose the events that the window has dropped. */
+  historyBudget: 8,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

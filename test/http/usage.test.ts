@@ -1,4 +1,7 @@
 import { expect, test } from "vitest";
+import { withLargestUsers } from "../../src/diagnosis/usage.ts";
+import type { Verdict } from "../../src/diagnosis/verdict.ts";
+import { largest } from "../../src/http/routes/usage.ts";
 import { Machine } from "../../src/machine/machine.ts";
 import { rollcall } from "../cli/commands.ts";
 import { servedMember } from "../cli/served-member.ts";
@@ -50,5 +53,20 @@ test("rollcall usage lists the largest first, and keys by the first part of thei
     "service\tdefault/web\t1\t\t1 KiB",
     "etcd\t/jobs/*\t\t4500\t1.2 MiB",
     "zookeeper\t/dubbo/*\t\t1\t294 B",
+    "history\t*\t\t\t264 B",
   ]);
+});
+
+test("equal sizes are listed by name, in whichever order a member holds them", async () => {
+  const services = Array.from({ length: 12 }, (_, i) => ({ namespace: "n", name: `s${10 + i}`, bytes: 1 }));
+  expect(await largest(services.toReversed())).toEqual(services.slice(0, 10));
+});
+
+test("a warning about memory names the history if it is among the largest users", () => {
+  const verdict = { code: "memory_low", problem: "Low." } as Verdict;
+  const services = [{ namespace: "default", name: "web", instances: 1, bytes: 1024 }];
+  const usage = { instanceBytes: 1024, keyBytes: 0, namespaces: [], tokens: [], services, keys: [] };
+  expect(withLargestUsers(verdict, { ...usage, historyBytes: 2048 }).problem).toBe(
+    "Low. The largest users: the history of all services (2 KiB), 1 instance of web in namespace default (1 KiB).",
+  );
 });

@@ -71,6 +71,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Retention: {
     "Changes from which a watch resumes": `the latest ${count(eventLimits.kept)}, or ${size(eventLimits.bytes)}`,
     "History of a service": `${count(registry.historyPerService)} events`,
+    "History of all services": `${size(registry.historyBytes)}; the longest history loses its oldest event first`,
     "Services without instances": `${time(registry.emptyServiceKeptMs)}, for the latest ${count(registry.emptyServicesKept)} services`,
     "Audit trail": `${count(administration.auditEntries)} entries of each kind`,
     "Overrides of instances that are gone": count(registry.overridesParked),

@@ -98,4 +98,5 @@ function instanceIn({ service, id }: Event): string | undefined {
 const help = `
 Instances that left last night:
   ${rollcall} history --since 12h --type expired --type deregistered
-A service keeps its newest 200 events, and an empty service is forgotten after a day.`;
+A service keeps its newest 200 events, or fewer if all services together have more than about 50,000. An empty service is
+forgotten after a day.`;

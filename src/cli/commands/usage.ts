@@ -8,6 +8,7 @@ export function define(command: Command): void {
   command.addHelpText("after", help).action(async () => {
     const { api, printTable } = contextOf(command);
     const usage = await api.get<LargestUsers>("/v1/usage");
+    const { historyBytes = 0 } = usage;
     const rows: readonly Row[] = [
       ...usage.namespaces.map((one) => ({ kind: "namespace", ...one })),
       ...usage.tokens.map((one) => ({ kind: "token", ...one })),
@@ -17,6 +18,7 @@ export function define(command: Command): void {
         name: `${one.namespace}/${writeName(one.name)}`,
       })),
       ...usage.keys.map(({ store, prefix, ...one }) => ({ kind: store, name: `${prefix}*`, ...one })),
+      ...(historyBytes > 0 ? [{ kind: "history", name: "*", bytes: historyBytes }] : []),
     ];
     printTable({
       rows,
@@ -41,4 +43,5 @@ interface Row {
 }
 
 const help = `
-Lists the ten largest namespaces, tokens, services and prefixes of keys. A size is about the memory that they take.`;
+Lists the ten largest namespaces, tokens, services and prefixes of keys, and the history of all services. A size is about
+the memory that they take.`;

@@ -255,6 +255,7 @@ export const examples: Readonly<Record<string, Example>> = {
     answer: {
       instanceBytes: 2_400,
       keyBytes: 0,
+      historyBytes: 530,
       namespaces: [{ name: "default", instances: 2, bytes: 2_400 }],
       tokens: [],
       services: [{ namespace: "default", name: "web", instances: 2, bytes: 2_400 }],

@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
 import type { LargestUsers } from "../../diagnosis/usage.ts";
 import { isUserKey, shownKey } from "../../keyspace/user-keys.ts";
+import { compareText } from "../../lib/names.ts";
 import type { MachineView } from "../../machine/view.ts";
 import { json } from "../../ports/answer.ts";
 import { read, type Endpoint } from "../../ports/endpoint.ts";
@@ -22,6 +23,7 @@ export const usage = z
   .strictObject({
     instanceBytes: bytes,
     keyBytes: bytes,
+    historyBytes: bytes.describe("The approximate memory that the histories of all services take."),
     namespaces: z.array(account).describe("With their instances and configurations."),
     tokens: z.array(account).describe("With the instances, keys and configurations that they have stored."),
     services: z.array(z.strictObject({ namespace: z.string(), name: z.string(), instances, bytes })),
@@ -46,6 +48,7 @@ export const getUsage: Endpoint = read({
     json(200, {
       instanceBytes: registry.usage.instanceBytes,
       keyBytes: registry.keyBytes,
+      historyBytes: registry.usage.historyBytes,
       namespaces: await largest(registry.usage.accounts("namespace")),
       tokens: await largest(registry.usage.accounts("token")),
       services: await largest(registry.serviceSizes()),
@@ -53,14 +56,30 @@ export const getUsage: Endpoint = read({
     } satisfies LargestUsers),
 });
 
-export async function largest<Item extends { readonly bytes: number }>(
-  items: Iterable<Item>,
-): Promise<readonly Item[]> {
+interface Sized {
+  readonly bytes: number;
+  readonly namespace?: string;
+  readonly name?: string;
+  readonly store?: string;
+  readonly prefix?: string;
+}
+
+/** Equal sizes are in order of name, because members hold their items in different orders. */
+function bySize(left: Sized, right: Sized): number {
+  return (
+    right.bytes - left.bytes ||
+    compareText(left.namespace ?? left.store ?? "", right.namespace ?? right.store ?? "") ||
+    compareText(left.name ?? left.prefix ?? "", right.name ?? right.prefix ?? "")
+  );
+}
+
+export async function largest<Item extends Sized>(items: Iterable<Item>): Promise<readonly Item[]> {
   let found: Item[] = [];
   let seen = 0;
   for (const item of items) {
-    if (item.bytes > (found[listedMax - 1]?.bytes ?? 0))
-      found = [...found, { ...item }].sort((left, right) => right.bytes - left.bytes).slice(0, listedMax);
+    const last = found[listedMax - 1];
+    if (item.bytes > 0 && (last === undefined || bySize(item, last) < 0))
+      found = [...found, { ...item }].sort(bySize).slice(0, listedMax);
     seen += 1;
     if (seen % itemsPerTurn === 0) await nextTurn();
   }

@@ -32,5 +32,5 @@ export function forget(state: RegistryState, service: Service): void {
   counters.forgottenRevision = Math.max(counters.forgottenRevision, service.revision);
   catalog.forget(service);
   changed.remove(service);
-  for (const entry of service.history) entry.leaveHistory(changed);
+  state.histories.clear(service);
 }

@@ -3,12 +3,14 @@
 import { DueHeap } from "../../state/due-heap.ts";
 import { SharedState } from "../../state/shared-state.ts";
 import { Catalog } from "./catalog.ts";
+import { HistoryBudget } from "./history-budget.ts";
 import { InstancesByNode } from "./nodes.ts";
 import { ParkedOverrides } from "./parked-overrides.ts";
 import { never, type Registration } from "./registration.ts";
 
 export class RegistryState extends SharedState {
   readonly catalog = new Catalog(this.usage);
+  readonly histories = new HistoryBudget(this.changed, this.usage);
   readonly parkedOverrides = new ParkedOverrides(this.changed);
   /** The slots of instances whose override has an end, by that time. */
   readonly overrideEnds = new DueHeap(

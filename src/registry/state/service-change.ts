@@ -2,7 +2,8 @@
  * One visible change of a service. Its event for watches and its line of history are two views of it.
  *
  * Most changes have made an instance what it still is. Such a change is part of the instance's record. Others have a
- * record of their own, until neither the window of events nor the history has them.
+ * record of their own, until neither the window of events nor the history has them. That record holds the event only
+ * while the window has it.
  */
 
 import { checksBytes } from "../checks.ts";
@@ -19,12 +20,17 @@ interface ChangedInstance extends Recorded {
   change: ServiceChange | null;
 }
 
+/**
+ * Null if the window of events has dropped it. `stored`: the same, but the record still holds it, as before version 8
+ * of the commands.
+ */
+type KeptEvent = ServiceEvent | "stored" | null;
+
 interface ToldChange {
   /** Cluster time. */
   readonly at: number;
   readonly line: HistoryEvent;
-  /** Null if the window of events has dropped it. */
-  readonly event: ServiceEvent | null;
+  readonly event: KeptEvent;
 }
 
 export class ServiceChange extends Recorded implements HistoryEntry {
@@ -32,7 +38,7 @@ export class ServiceChange extends Recorded implements HistoryEntry {
   readonly namespace: string;
   readonly service: string;
   readonly line: HistoryEvent;
-  #event: ServiceEvent | null;
+  #event: KeptEvent;
   /** Null if the change has a record of its own. */
   #partOf: ChangedInstance | null;
   #isInHistory = true;
@@ -53,7 +59,7 @@ export class ServiceChange extends Recorded implements HistoryEntry {
   }
 
   get event(): ServiceEvent {
-    if (this.#event === null)
+    if (this.#event === null || this.#event === "stored")
       throw new Error(`the event of revision ${this.line.revision} is no longer kept`);
     return this.#event;
   }
@@ -69,15 +75,26 @@ export class ServiceChange extends Recorded implements HistoryEntry {
   }
 
   leaveWindow(changed: ChangedRecords): void {
-    // The record stays as it is, and the event need not stay in memory.
-    if (this.#isInHistory) changed.encodeNow(this);
+    const keepsOwnRecord = this.#isInHistory && this.#partOf === null;
+    if (keepsOwnRecord && !isInForce("historyBudget", changed)) {
+      changed.encodeNow(this);
+      this.#event = "stored";
+      return;
+    }
     this.#event = null;
+    if (keepsOwnRecord) changed.put(this);
     if (!this.#isInHistory) this.#remove(changed);
   }
 
   leaveHistory(changed: ChangedRecords): void {
     this.#isInHistory = false;
-    if (this.#event === null) this.#remove(changed);
+    if (this.#event === null || this.#event === "stored") this.#remove(changed);
+  }
+
+  dropStoredEvent(changed: ChangedRecords): void {
+    if (this.#event !== "stored") return;
+    this.#event = null;
+    changed.put(this);
   }
 
   /**
@@ -97,7 +114,7 @@ export class ServiceChange extends Recorded implements HistoryEntry {
   }
 
   override recordValue(): readonly unknown[] {
-    const event = this.#event === null ? null : serviceEventFields(this.#event);
+    const event = this.#event === null ? null : serviceEventFields(this.event);
     return [this.at, event, [this.namespace, this.service, ...historyFields(this.line)]];
   }
 

@@ -9,8 +9,7 @@ import { readSettings, settingsFields } from "../codec.ts";
 import { statusOf, defaultServiceSettings, type Instance, type ServiceSettings } from "../model.ts";
 import { compareText, joinNames } from "../../lib/names.ts";
 import { isHeld, isSuspect } from "../status.ts";
-import { registryLimits } from "../limits.ts";
-import { type ChangedRecords, Recorded } from "../../state/records.ts";
+import { Recorded } from "../../state/records.ts";
 import type { Usage } from "../../state/usage.ts";
 import type { Registration } from "./registration.ts";
 import type { DepartedInstance, InstanceCounts, ServiceSummary } from "../view.ts";
@@ -41,12 +40,14 @@ export class Service extends Recorded {
   /** Instances that stay listed only because of mass-expiry protection. */
   protectedCount = 0;
   /**
-   * The revision of its first change, which its history does not go behind. 0 for services from before version 5 of the
-   * commands.
+   * Its history does not go behind this revision: that of its first change, or the one after the last line that the
+   * budget has dropped. 0 for services from before version 5 of the commands.
    */
   firstRevision = 0;
-  /** Oldest first; bounded by registryLimits.historyPerService. */
+  /** Oldest first; only `HistoryBudget` changes it. */
   readonly history: HistoryEntry[] = [];
+  /** Its place in `HistoryBudget`, while it has a history. It differs between members. */
+  historySlot = 0;
   readonly #registrations = new Map<string, Registration>();
   /** By id; null after a change, until the next query. */
   #sorted: readonly Registration[] | null = null;
@@ -134,12 +135,6 @@ export class Service extends Recorded {
       if (id !== null && (type === "expired" || type === "deregistered")) return { id, reason: type, at };
     }
     return null;
-  }
-
-  /** Adds the newest entry to the history. */
-  keepInHistory(entry: HistoryEntry, changed: ChangedRecords): void {
-    this.history.push(entry);
-    if (this.history.length > registryLimits.historyPerService) this.history.shift()!.leaveHistory(changed);
   }
 
   #count({ instance, owner }: Registration, difference: 1 | -1): void {

@@ -13,7 +13,8 @@ const pageBytes = 1024 * 1024;
 
 export interface LoadedSnapshot {
   readonly summary: SnapshotSummary;
-  readonly records: readonly StateRecord[];
+  /** In order of their keys. They can be read more than once. */
+  readonly records: Iterable<StateRecord>;
 }
 
 /** A snapshot, and the open store that it is in. */
@@ -66,7 +67,7 @@ export function* readSnapshot(store: RecordStore): Steps<LoadedSnapshot | null> 
   try {
     const summary = yield* readSummary(view);
     if (summary === null) return null;
-    const records: StateRecord[] = [];
+    const pages: Buffer[] = [];
     const found = new RecordTotals();
     let last = summaryKey;
     for (;;) {
@@ -77,7 +78,7 @@ export function* readSnapshot(store: RecordStore): Steps<LoadedSnapshot | null> 
         if (!isWhole(record)) throw new DiskError("failed", `the record ${record[0]} is damaged`);
         found.add(checksumOf(record[1]));
       }
-      for (const record of inOnePiece(page)) records.push(record);
+      pages.push(packed(page));
       [last] = end;
     }
     const { totals } = summary;
@@ -85,23 +86,39 @@ export function* readSnapshot(store: RecordStore): Steps<LoadedSnapshot | null> 
       const message = `it has ${found.count} records with the sum ${found.sum}, but should have ${totals.count} with the sum ${totals.sum}`;
       throw new DiskError("failed", message);
     }
-    return { summary, records };
+    return { summary, records: { [Symbol.iterator]: () => unpacked(pages) } };
   } finally {
     view.close();
   }
 }
 
 /**
- * Copies the records of a page into one piece of memory. In LevelDB's answer each has an allocation of its own: a start
- * with 100,000 instances would take 545 MB instead of 475.
+ * Copies the records of a page into one piece of memory outside the heap: the key and the bytes of each, after their
+ * lengths. As objects, small records take as much of the heap as the state that is made of them.
  */
-function inOnePiece(page: readonly StateRecord[]): StateRecord[] {
-  const all = Buffer.concat(page.map(([, bytes]) => bytes));
-  let end = 0;
-  return page.map(([key, { length }]) => {
-    end += length;
-    return [key, all.subarray(end - length, end)];
-  });
+function packed(records: readonly StateRecord[]): Buffer {
+  const size = records.reduce((sum, [key, bytes]) => sum + 8 + Buffer.byteLength(key) + bytes.length, 0);
+  const page = Buffer.allocUnsafe(size);
+  let at = 0;
+  for (const [key, bytes] of records) {
+    const keyLength = page.write(key, at + 8);
+    page.writeUInt32LE(keyLength, at);
+    page.writeUInt32LE(bytes.length, at + 4);
+    page.set(bytes, at + 8 + keyLength);
+    at += 8 + keyLength + bytes.length;
+  }
+  return page;
+}
+
+function* unpacked(pages: readonly Buffer[]): Generator<StateRecord> {
+  for (const page of pages) {
+    for (let at = 0; at < page.length;) {
+      const keyEnd = at + 8 + page.readUInt32LE(at);
+      const end = keyEnd + page.readUInt32LE(at + 4);
+      yield [page.toString("utf8", at + 8, keyEnd), page.subarray(keyEnd, end)];
+      at = end;
+    }
+  }
 }
 
 /** Null when nothing is in the store. Throws a DiskError when the summary is damaged. */
