@@ -3,8 +3,9 @@
 import { constants, PerformanceObserver, type PerformanceEntry } from "node:perf_hooks";
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import type { MemoryUse } from "../diagnosis/capacity.ts";
+import { levelOf, type MemoryUse } from "../diagnosis/capacity.ts";
 import type { MemoryGauge } from "../replica/ports.ts";
+import { cgroupMemoryLimit } from "./cgroup.ts";
 
 const mebibyte = 1024 * 1024;
 
@@ -23,12 +24,18 @@ const containerShare = 0.85;
 /** A forced collection blocks the member. After one, the next waits this many times as long, and at least 10 s. */
 const collectionPause = { times: 300, msMin: 10_000 };
 
+/** A member that only warns waits this many pauses, unless its state has shrunk by this share of its limit. */
+const whileLow = { pauses: 10, shrunkShare: 0.02 };
+
+/** The limit of a container can change while it runs. */
+const containerLimitValidMs = 5_000;
+
 /** What the gauge reads. Tests have a process of their own making. */
 export interface ProcessMemory {
   /** At which V8 ends the process. */
   readonly oldHeapLimitBytes: number;
-  /** Infinity without a container. */
-  readonly containerLimitBytes: number;
+  /** Infinity without a container. Reads files, and throws if it cannot. */
+  containerLimitBytes(): number;
   /** With garbage. */
   oldHeapBytes(): number;
   residentBytes(): number;
@@ -46,32 +53,56 @@ export class ProcessMemoryGauge implements MemoryGauge {
     readonly heapBytes: number;
     readonly stateBytes: number;
   } | null = null;
-  #nextCollectionMs = -Infinity;
+  /** The last forced collection. */
+  #collected = { atMs: -Infinity, pauseMs: 0 };
+  /** Since then. */
+  #largestStateBytes = 0;
+  #container = { readAtMs: -Infinity, limitBytes: Infinity };
 
   constructor(process: ProcessMemory) {
     this.#process = process;
   }
 
-  /** Collects garbage before it reports a limit as reached, unless it has just done so. */
+  /** Collects garbage before it reports a limit as near or reached, unless it has just done so. */
   measure(stateBytes: number): MemoryUse {
     const use = this.#nearest(stateBytes);
-    const startedMs = this.#process.nowMs();
-    if (use.usedBytes < use.limitBytes || startedMs < this.#nextCollectionMs) return use;
+    const atMs = this.#process.nowMs();
+    this.#largestStateBytes = Math.max(this.#largestStateBytes, stateBytes);
+    if (atMs - this.#collected.atMs < this.#pauseMs(use, stateBytes) || !mayWarn(use)) return use;
     this.#process.collect();
-    const tookMs = this.#process.nowMs() - startedMs;
-    this.#nextCollectionMs = startedMs + Math.max(collectionPause.msMin, collectionPause.times * tookMs);
+    const tookMs = this.#process.nowMs() - atMs;
+    this.#collected = { atMs, pauseMs: Math.max(collectionPause.msMin, collectionPause.times * tookMs) };
+    this.#largestStateBytes = stateBytes;
     this.#lastKnown = null;
     return this.#nearest(stateBytes);
   }
 
+  #pauseMs({ usedBytes, limitBytes }: MemoryUse, stateBytes: number): number {
+    const hasShrunk = this.#largestStateBytes - stateBytes >= whileLow.shrunkShare * limitBytes;
+    return this.#collected.pauseMs * (usedBytes >= limitBytes || hasShrunk ? 1 : whileLow.pauses);
+  }
+
   #nearest(stateBytes: number): MemoryUse {
     const heap = this.#heap(stateBytes);
-    if (this.#process.containerLimitBytes === Infinity) return heap;
-    const limitBytes = Math.floor(this.#process.containerLimitBytes * containerShare);
+    const limitBytes = Math.floor(this.#containerLimitBytes() * containerShare);
+    if (limitBytes === Infinity) return heap;
     const usedBytes = this.#process.residentBytes();
     return usedBytes / limitBytes > heap.usedBytes / heap.limitBytes
       ? { kind: "container", usedBytes, limitBytes }
       : heap;
+  }
+
+  #containerLimitBytes(): number {
+    const readAtMs = this.#process.nowMs();
+    if (readAtMs - this.#container.readAtMs >= containerLimitValidMs) {
+      this.#container.readAtMs = readAtMs;
+      try {
+        this.#container.limitBytes = this.#process.containerLimitBytes();
+      } catch {
+        // The process has no file descriptor left, for example. The last limit holds until the next attempt.
+      }
+    }
+    return this.#container.limitBytes;
   }
 
   #heap(stateBytes: number): MemoryUse {
@@ -85,6 +116,11 @@ export class ProcessMemoryGauge implements MemoryGauge {
   }
 }
 
+/** Whether a warning would begin or go on. */
+function mayWarn({ usedBytes, limitBytes }: MemoryUse): boolean {
+  return levelOf(usedBytes / limitBytes, "low") !== "ok";
+}
+
 let majorCollections = 0;
 let collectionObserver: PerformanceObserver | null = null;
 
@@ -95,11 +131,9 @@ export function ownMemory(): ProcessMemory {
     });
     collectionObserver.observe({ type: "gc" });
   }
-  // Without a limit this is 0, or larger than any machine.
-  const constrained = process.constrainedMemory();
   return {
     oldHeapLimitBytes: getHeapStatistics().heap_size_limit - youngBytes,
-    containerLimitBytes: constrained > 0 && Number.isSafeInteger(constrained) ? constrained : Infinity,
+    containerLimitBytes: cgroupMemoryLimit,
     oldHeapBytes: () =>
       getHeapSpaceStatistics()
         .filter(({ space_name: name }) => !name.startsWith("new_"))

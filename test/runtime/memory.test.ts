@@ -6,12 +6,13 @@ const mebibyte = 1024 * 1024;
 /** Sizes in MiB. */
 class MadeProcess implements ProcessMemory {
   readonly oldHeapLimitBytes = 1_000 * mebibyte;
-  containerLimitBytes = Infinity;
+  container = Infinity;
   live = 100;
   garbage = 0;
   outsideHeap = 0;
   collected = 0;
   ms = 0;
+  containerLimitBytes = (): number => this.container * mebibyte;
   oldHeapBytes = (): number => (this.live + this.garbage) * mebibyte;
   residentBytes = (): number => this.oldHeapBytes() + this.outsideHeap * mebibyte;
   collections = (): number => this.collected;
@@ -41,13 +42,46 @@ test("garbage does not count, and between collections the heap follows the size 
 
 test("the container counts when its limit is nearer, and garbage is collected first, but not all the time", () => {
   const process = new MadeProcess();
-  Object.assign(process, { containerLimitBytes: 1_000 * mebibyte, outsideHeap: 600, garbage: 200 });
+  Object.assign(process, { container: 1_000, outsideHeap: 600, garbage: 200 });
   const gauge = new ProcessMemoryGauge(process);
   expect(measured(gauge, 0)).toBe("container 700 of 850");
   process.garbage = 200;
   expect(measured(gauge, 0)).toBe("container 900 of 850");
   process.ms = 10_000;
   expect(measured(gauge, 0)).toBe("container 700 of 850");
+});
+
+test("a warning ends soon after the state has shrunk, and a member that stays as full seldom collects", () => {
+  const process = new MadeProcess();
+  Object.assign(process, { container: 1_000, outsideHeap: 400, live: 300 });
+  const gauge = new ProcessMemoryGauge(process);
+  for (; process.ms < 60_000; process.ms += 1_000) expect(measured(gauge, 250)).toBe("container 700 of 850");
+  expect(process.collected).toBe(1);
+  Object.assign(process, { live: 50, garbage: 250 });
+  expect(measured(gauge, 0)).toBe("container 450 of 850");
+});
+
+test("a warning also ends when only memory outside the heap has become garbage", () => {
+  const process = new MadeProcess();
+  Object.assign(process, { container: 1_000, outsideHeap: 600 });
+  const gauge = new ProcessMemoryGauge(process);
+  expect(measured(gauge, 0)).toBe("container 700 of 850");
+  Object.assign(process, { outsideHeap: 300, garbage: 300, ms: 100_000 });
+  expect(measured(gauge, 0)).toBe("container 400 of 850");
+});
+
+test("a container that is resized has its new limit, and keeps it while the files cannot be read", () => {
+  const process = new MadeProcess();
+  Object.assign(process, { container: 1_000, outsideHeap: 400 });
+  const gauge = new ProcessMemoryGauge(process);
+  expect(measured(gauge, 0)).toBe("container 500 of 850");
+  Object.assign(process, { container: 2_000, ms: 5_000 });
+  expect(measured(gauge, 0)).toBe("container 500 of 1700");
+  process.ms = 10_000;
+  process.containerLimitBytes = () => {
+    throw new Error("EMFILE");
+  };
+  expect(measured(gauge, 0)).toBe("container 500 of 1700");
 });
 
 test("this process sees its own collections", async () => {
