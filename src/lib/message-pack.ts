@@ -74,6 +74,7 @@ export class FieldReader {
   #what: string;
   /** Fields of the present array that have not been read. */
   #left = 1;
+  #acceptsAnyNumber = false;
 
   constructor(bytes: Uint8Array, what: string) {
     this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -94,8 +95,14 @@ export class FieldReader {
   /** A whole number that a JavaScript number holds exactly, at least `min`. */
   integer(min: number = Number.MIN_SAFE_INTEGER): number {
     const value = this.#number();
-    if (!Number.isSafeInteger(value)) return this.refuse(`expected an integer, found ${value}`);
+    if (!Number.isSafeInteger(value))
+      return this.#acceptsAnyNumber ? value : this.refuse(`expected an integer, found ${value}`);
     return value >= min ? value : this.refuse(`expected an integer of at least ${min}, found ${value}`);
+  }
+
+  /** From here on, `integer` also returns fractions and numbers beyond 2^53. */
+  acceptAnyNumber(): void {
+    this.#acceptsAnyNumber = true;
   }
 
   /** A finite number, at least `min`. */

@@ -17,7 +17,7 @@ import type {
   SetOverride,
   SetSettings,
 } from "../registry/commands.ts";
-import { decode, encode, type FieldReader } from "../lib/message-pack.ts";
+import { decode, DecodeError, encode, type FieldReader } from "../lib/message-pack.ts";
 import {
   leaseFields,
   readLease,
@@ -41,7 +41,8 @@ import {
   upToLastSet,
 } from "../registry/codec.ts";
 import { instanceStatuses, type ServiceSettings } from "../registry/model.ts";
-import { commandVersion } from "../state/versions.ts";
+import { failure, type Failure } from "../state/failure.ts";
+import { commandVersion, isInForce } from "../state/versions.ts";
 import { administrationFields, readAdministration } from "../administration/codec.ts";
 import { administrationKinds } from "../administration/commands.ts";
 
@@ -99,11 +100,54 @@ export function encodeCommands(batch: CommandBatch): Buffer {
  * written.
  */
 export function decodeCommands(bytes: Uint8Array): CommandBatch {
+  return decode(bytes, "commands", (fields) => ({
+    version: readVersion(fields),
+    envelopes: readEnvelopes(fields),
+  }));
+}
+
+/**
+ * The same for an entry that is in the log already. Earlier releases appended commands without decoding them, such as
+ * a check with a port of 20 digits. The state machine refuses that command, as it did on the leader of that release.
+ */
+export function decodeEntry(bytes: Uint8Array): CommandBatch {
   return decode(bytes, "commands", (fields) => {
-    const version = fields.integer(1);
-    if (version > commandVersion) throw new UnknownCommandError(`commands of version ${version}`);
-    return { version, envelopes: fields.list("envelopes", (item) => item.nested("envelope", readEnvelope)) };
+    const version = readVersion(fields);
+    if (!isInForce("checkedCommands", { commandVersion: version })) fields.acceptAnyNumber();
+    return { version, envelopes: readEnvelopes(fields) };
   });
+}
+
+/**
+ * The bytes that the envelope takes in a log entry. Fails if decoding would change or refuse a value. Such an envelope
+ * must not reach the log, where it would stop every member.
+ */
+export function measureEnvelope(envelope: Envelope): { readonly ok: true; readonly bytes: number } | Failure {
+  const fields = envelopeFields(envelope);
+  if (!isWellFormed(fields)) return failure("invalid_argument", "a text of the request is not valid Unicode");
+  const encoded = encode(fields);
+  try {
+    decode(encoded, "envelope", readEnvelope);
+    return { ok: true, bytes: encoded.length };
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    return failure("invalid_argument", `a value of the request cannot be stored: ${error.message}`);
+  }
+}
+
+function isWellFormed(value: unknown): boolean {
+  if (typeof value === "string") return value.isWellFormed();
+  return !Array.isArray(value) || value.every(isWellFormed);
+}
+
+function readVersion(fields: FieldReader): number {
+  const version = fields.integer(1);
+  if (version > commandVersion) throw new UnknownCommandError(`commands of version ${version}`);
+  return version;
+}
+
+function readEnvelopes(fields: FieldReader): Envelope[] {
+  return fields.list("envelopes", (item) => item.nested("envelope", readEnvelope));
 }
 
 function envelopeFields(envelope: Envelope): unknown[] {

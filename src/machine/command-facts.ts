@@ -1,10 +1,8 @@
-/** Facts about commands for the path of a write: size, priority, and a name for people. */
+/** Facts about commands for the path of a write: growth, priority, and a name for people. */
 
 import type { Command } from "./commands.ts";
-import type { KeyRange, Operation, TransactionParts } from "../keyspace/model.ts";
-import { definitionLength } from "../registry/checks.ts";
-import { textLength } from "../registry/declaration.ts";
-import type { Declaration } from "../registry/model.ts";
+import type { Operation, TransactionParts } from "../keyspace/model.ts";
+import type { Patch } from "../registry/commands.ts";
 import { transactionFault } from "../keyspace/transaction-fault.ts";
 import type { Failure } from "../state/failure.ts";
 import type { MachineView } from "./view.ts";
@@ -12,10 +10,6 @@ import { bytesOfInstance, bytesToRegister } from "../registry/size.ts";
 import { isAction, mayBeAudited } from "../administration/audited.ts";
 import { isInForce } from "../state/versions.ts";
 import type { Origin } from "../state/shared-state.ts";
-
-/** Estimated bytes of a command besides its strings: names, numbers, framing. */
-const baseBytes = 128;
-const incarnationBytes = 6;
 
 const names: Readonly<Record<Command["kind"], string>> = {
   register: "registration",
@@ -90,7 +84,7 @@ function grows(command: Command, registry: Stored, freeBytes: number): boolean {
     const present = registry.instance(command);
     return present === null || bytesToRegister(command) > bytesOfInstance(present) + freeBytes;
   }
-  if (kind === "patch") return patchBytes(command.changes) > 0;
+  if (kind === "patch") return addsLabels(command.changes);
   if (kind === "transaction") return operationsOf(command).some((one) => growsKeys(one, registry, freeBytes));
   return kind === "setOverride";
 }
@@ -146,82 +140,6 @@ function returnsKeys(operation: Operation): boolean {
   return (operation.kind === "put" || operation.kind === "delete") && operation.withBefore === true;
 }
 
-/** Estimated bytes of the command in a log entry: enough to bound queues and entries, never exact. */
-export function commandBytes(command: Command): number {
-  switch (command.kind) {
-    case "register":
-      return (
-        baseBytes +
-        declarationBytes(command.declared) +
-        sumOf(
-          command.monitoring?.checks ?? [],
-          ({ definition, initial }) =>
-            baseBytes + definitionLength(definition) + (initial?.output.length ?? 0),
-        )
-      );
-    case "reportChecks":
-      return sumOf(command.reports, ({ check, output }) => baseBytes + check.length + output.length);
-    case "renew":
-      return baseBytes + command.incarnations.length * incarnationBytes + (command.loadPercents?.length ?? 0);
-    case "patch":
-      return baseBytes + patchBytes(command.changes);
-    case "batch":
-      return command.operations.reduce((sum, operation) => sum + commandBytes(operation), baseBytes);
-    case "presence":
-      return baseBytes * (1 + command.instances.length);
-    case "setOverride":
-      return 2 * baseBytes + stringsBytes(command.override?.tags ?? []);
-    case "transaction":
-      return baseBytes + transactionBytes(command);
-    case "addToken":
-    case "changeToken":
-      return baseBytes + sumOf(command.grants ?? [], ({ prefix }) => baseBytes + prefix.length);
-    case "rotateToken":
-    case "removeToken":
-    case "setQuota":
-    case "recordAction":
-      return 2 * baseBytes;
-    case "grantLease":
-      return baseBytes + command.data.length;
-    case "renewLease":
-    case "revokeLease":
-    case "renewOne":
-    case "deregister":
-    case "expire":
-    case "setSettings":
-    case "removeService":
-      return baseBytes;
-  }
-}
-
-function transactionBytes({ compare, success, failure }: TransactionParts): number {
-  return sumOf(compare, rangeBytes) + sumOf([...success, ...failure], operationBytes);
-}
-
-function operationBytes(operation: Operation): number {
-  if (operation.kind === "branch") return transactionBytes(operation);
-  if (operation.kind === "check") return sumOf(operation.comparisons, rangeBytes);
-  const described = operation.kind === "put" ? operation.instance : undefined;
-  return rangeBytes(operation) + (described === undefined ? 0 : declarationBytes(described.declared));
-}
-
-/** With the value that is compared or written. A character of a name takes up to two bytes. */
-function rangeBytes({ name, end = "", value }: KeyRange & { readonly value?: unknown }): number {
-  return baseBytes + 2 * (name.length + end.length) + (value instanceof Uint8Array ? value.length : 0);
-}
-
-function declarationBytes(declared: Declaration): number {
-  return declared.host.length + textLength(declared);
-}
-
-function patchBytes({ tags, metadata }: Extract<Command, { kind: "patch" }>["changes"]): number {
-  return stringsBytes(tags ?? []) + stringsBytes((metadata ?? []).flat());
-}
-
-function stringsBytes(strings: readonly (string | null)[]): number {
-  return sumOf(strings, (each) => each?.length ?? 0);
-}
-
-function sumOf<Item>(items: readonly Item[], bytesOf: (item: Item) => number): number {
-  return items.reduce((sum, item) => sum + bytesOf(item), 0);
+function addsLabels({ tags, metadata }: Patch["changes"]): boolean {
+  return [...(tags ?? []), ...(metadata ?? []).flat()].some((text) => text !== null && text !== "");
 }

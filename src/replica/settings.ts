@@ -59,11 +59,11 @@ export interface ReplicaSettings {
   // Writes
   /** Commands in one log entry. */
   readonly entryCommandsMax: number;
-  /** Estimated bytes of the commands in one log entry. A single larger command still makes an entry. */
+  /** Bytes of the commands in one log entry. A single larger command still makes an entry. */
   readonly entryBytesMax: number;
   /** Beyond this many unanswered writes, new ones are refused. */
   readonly pendingWritesMax: number;
-  /** The same in estimated bytes. */
+  /** The same in bytes. */
   readonly pendingBytesMax: number;
   /**
    * The most writes of one member that are in flight, without renewals and deregistrations, which have no limit.

@@ -1,18 +1,15 @@
 import { expect, test } from "vitest";
 import { Proposals, type ProposalOutcome } from "../../src/replica/writes/proposals.ts";
 
-const batch = { version: 1, envelopes: [] };
-
 function open(proposals: Proposals, deadlineMs = 1000): { context: number; ends: ProposalOutcome[] } {
   const ends: ProposalOutcome[] = [];
-  return { context: proposals.open({ batch, deadlineMs, decided: (outcome) => ends.push(outcome) }), ends };
+  return { context: proposals.open({ deadlineMs, decided: (outcome) => ends.push(outcome) }), ends };
 }
 
 test("an entry applied with the term of its proposal is committed", () => {
   const proposals = new Proposals();
   const { context, ends } = open(proposals);
   proposals.appended(context, { term: 2, index: 5 });
-  expect(proposals.batchOf({ term: 2, index: 5 })).toBe(batch);
   proposals.applied({ term: 2, index: 5 }, []);
   expect(ends).toEqual([{ kind: "committed", entry: { term: 2, index: 5 }, results: [] }]);
   expect(proposals.size).toBe(0);
@@ -22,7 +19,6 @@ test("another term applied at its index means that the proposal never took effec
   const proposals = new Proposals();
   const { context, ends } = open(proposals);
   proposals.appended(context, { term: 2, index: 5 });
-  expect(proposals.batchOf({ term: 3, index: 5 })).toBeNull();
   proposals.applied({ term: 3, index: 5 }, []);
   expect(ends).toEqual([{ kind: "rejected", reason: "termChanged" }]);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { commandBytes } from "../../src/machine/command-facts.ts";
+import { encodeCommands } from "../../src/machine/command-codec.ts";
 import type { Command } from "../../src/machine/commands.ts";
 import { WriteQueue, type PendingWrite } from "../../src/replica/writes/write-queue.ts";
 import { deregister, register, renewOne } from "../support/commands.ts";
@@ -14,9 +14,10 @@ const limits = {
 };
 
 function write(command: Command, deadlineMs = 1000): PendingWrite {
+  const envelope = { command, member: "n1", at: 0, idempotencyKey: null, by: null };
   return {
-    envelope: { command, member: "n1", at: 0, idempotencyKey: null, by: null },
-    bytes: commandBytes(command),
+    envelope,
+    bytes: encodeCommands({ version: 1, envelopes: [envelope] }).length,
     deadlineMs,
     startedMs: 0,
     isClientWrite: true,
@@ -83,7 +84,7 @@ test("a queue with pendingWritesMax writes takes no more, and keeps its last ten
 });
 
 test("a queue with pendingBytesMax bytes takes no more", () => {
-  const queue = new WriteQueue({ ...limits, pendingBytesMax: 300 });
+  const queue = new WriteQueue({ ...limits, pendingBytesMax: 2 * write(register("a")).bytes });
   expect(["a", "b", "c"].map((id) => queue.add(write(register(id))))).toEqual([true, true, false]);
 });
 

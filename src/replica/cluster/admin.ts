@@ -18,8 +18,6 @@ export type AdminDone = (error: RollcallError | null) => void;
 /** How long a member waits for the leader's status, milliseconds. The command line waits one second. */
 const clusterStatusWaitMs = 400;
 
-const noCommands = { version: 1, envelopes: [] };
-
 export class Admin {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
@@ -193,7 +191,6 @@ export class Admin {
 
   #proposeMembership(change: MembershipChange, timeoutMs: number, reply: (reply: PeerReply) => void): void {
     const ctx = this.#proposals.open({
-      batch: noCommands,
       deadlineMs: this.#nowMs + timeoutMs,
       decided: (outcome) => {
         if (outcome.kind === "committed") reply({ kind: "done", index: outcome.entry.index });

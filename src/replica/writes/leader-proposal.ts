@@ -39,7 +39,6 @@ export class LeaderProposal {
   propose(batch: CommandBatch, committed: () => void = () => {}): void {
     this.#isUndecided = true;
     const ctx = this.#proposals.open({
-      batch,
       deadlineMs: this.#clock.monotonicMs() + decisionWaitMs,
       decided: ({ kind }) => {
         this.#isUndecided = false;

@@ -10,7 +10,7 @@
 import { Bag, type InBag } from "../../lib/bag.ts";
 import type { RejectReason } from "../../raft/io.ts";
 import type { EntryId, Index } from "../../raft/types.ts";
-import type { CommandBatch, CommandResult } from "../../machine/commands.ts";
+import type { CommandResult } from "../../machine/commands.ts";
 
 export type ProposalOutcome =
   | { readonly kind: "committed"; readonly entry: EntryId; readonly results: readonly CommandResult[] }
@@ -20,7 +20,6 @@ export type ProposalOutcome =
   | { readonly kind: "unknown" };
 
 export interface Proposal {
-  readonly batch: CommandBatch;
   /** When nobody waits for the outcome any more, on the monotonic clock. */
   readonly deadlineMs: number;
   /** Called exactly once. */
@@ -58,12 +57,6 @@ export class Proposals {
 
   rejected(context: number, reason: RejectReason): void {
     this.#decide(this.#proposed(context), { kind: "rejected", reason });
-  }
-
-  /** The batch of an entry that this member proposed, so that it need not be decoded again. */
-  batchOf({ index, term }: EntryId): CommandBatch | null {
-    const proposal = this.#at(index);
-    return proposal?.entry?.term === term ? proposal.batch : null;
   }
 
   /** An entry was applied, which decides the proposal at its index. `results`: one for each command. */

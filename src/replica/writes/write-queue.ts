@@ -18,7 +18,7 @@ export type WriteAnswer =
 
 export interface PendingWrite extends InBag {
   readonly envelope: Envelope;
-  /** Estimated, in a log entry. */
+  /** In a log entry. */
   readonly bytes: number;
   /** On the monotonic clock, as is `startedMs`. */
   readonly deadlineMs: number;

@@ -6,7 +6,7 @@
 
 import * as fs from "node:fs";
 import { join } from "node:path";
-import { decodeCommands } from "../../machine/command-codec.ts";
+import { decodeEntry } from "../../machine/command-codec.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { Command } from "../../machine/commands.ts";
 import { readBackup } from "./backup-file.ts";
@@ -186,7 +186,7 @@ function summaryOf(entry: Entry): string {
 
 function commandsInWords(payload: Uint8Array): string {
   try {
-    return decodeCommands(payload)
+    return decodeEntry(payload)
       .envelopes.map(({ command }) => commandInWords(command))
       .join(", ");
   } catch (error) {

@@ -5,7 +5,7 @@
 import { cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { decodeCommands } from "../../machine/command-codec.ts";
+import { decodeEntry } from "../../machine/command-codec.ts";
 import type { StateRecord } from "../../state/record-format.ts";
 import { Machine } from "../../machine/machine.ts";
 import { NodeDisk } from "../disk/node-disk.ts";
@@ -81,7 +81,7 @@ export function replayedState({ recovery, search }: FolderContents): ReplayedSta
     const registry = Machine.load(snapshot?.records ?? []);
     for (const entry of entries) {
       if (entry.index <= (snapshot?.summary.base.last.index ?? 0)) continue;
-      if (entry.kind === "command") registry.apply(decodeCommands(entry.payload), entry.clusterTime);
+      if (entry.kind === "command") registry.apply(decodeEntry(entry.payload), entry.clusterTime);
       else registry.advance(entry.clusterTime);
     }
     const { instanceCount: instances, revision } = registry;
