@@ -18,3 +18,14 @@ export function shorten(chars: number, text: string): string {
     .slice(0, chars)
     .join("")}…`;
 }
+
+/** An escaped backslash, an escaped surrogate pair, or (captured) half of such a pair. */
+const jsonEscape = /\\(?:\\|ud[89ab]\w\w\\ud[c-f]\w\w|(ud[89a-f][\da-f]{2}))/gi;
+
+/**
+ * JSON in which half of a surrogate pair is replaced by U+FFFD, as Go's parser does it. Java and JavaScript programs
+ * send such halves when they cut a text to a length, and UTF-8 cannot express them.
+ */
+export function withWholeCharacters(json: string): string {
+  return json.replaceAll(jsonEscape, (escape, half?: string) => (half === undefined ? escape : "\\ufffd"));
+}

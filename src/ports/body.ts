@@ -42,19 +42,20 @@ interface JsonOptions {
   readonly bytesMax?: number;
   /** Empty: any. */
   readonly mediaTypes?: readonly string[];
+  readonly parse?: (text: string) => unknown;
 }
 
 /** A JSON body that must be there. */
 export function body<Schema extends z.ZodType>(
   schema: Schema,
-  { bytesMax = bodyLimits.bytesMax, mediaTypes = ["application/json"] }: JsonOptions = {},
+  { bytesMax = bodyLimits.bytesMax, mediaTypes = ["application/json"], parse = parseJson }: JsonOptions = {},
 ): BodyRule<z.output<Schema>> {
   return {
     schema,
     mediaTypes,
     isRequired: true,
     read: async (exchange, limits) => {
-      const given = await readJson(exchange, { bytesMax, mediaTypes, ...limits });
+      const given = await readJson(exchange, { bytesMax, mediaTypes, parse, ...limits });
       if (given === undefined)
         throw invalidArgument([{ pointer: "", detail: "is missing; it must be JSON" }]);
       return parseWith(schema, given);
@@ -65,14 +66,14 @@ export function body<Schema extends z.ZodType>(
 /** A JSON body that may be left out, which means `{}`. */
 export function optionalBody<Schema extends z.ZodType>(
   schema: Schema,
-  { bytesMax = bodyLimits.bytesMax, mediaTypes = ["application/json"] }: JsonOptions = {},
+  { bytesMax = bodyLimits.bytesMax, mediaTypes = ["application/json"], parse = parseJson }: JsonOptions = {},
 ): BodyRule<z.output<Schema>> {
   return {
     schema,
     mediaTypes,
     isRequired: false,
     read: async (exchange, limits) =>
-      parseWith(schema, (await readJson(exchange, { bytesMax, mediaTypes, ...limits })) ?? {}),
+      parseWith(schema, (await readJson(exchange, { bytesMax, mediaTypes, parse, ...limits })) ?? {}),
   };
 }
 
@@ -107,7 +108,7 @@ async function readJson(exchange: Exchange, options: ReadOptions): Promise<unkno
   checkMediaType(request, isUnlabelled ? [] : options.mediaTypes);
   const text = decodeUtf8(await receive(exchange, options));
   if (isUnlabelled && /^\s*[^\s[{]/.test(text)) checkMediaType(request, options.mediaTypes);
-  return text === "" ? undefined : parseJson(text);
+  return text === "" ? undefined : options.parse(text);
 }
 
 /** Resolves with a body of any media type, and with "" when there is none. */

@@ -121,3 +121,22 @@ test("maintenance mode of a service ends when the service deregisters", async ()
   await put("/agent/service/register", { Name: "web" });
   expect(await health()).toBe("passing");
 });
+
+test("half a character in the output of a check is stored as U+FFFD, as in Consul", async () => {
+  const { member, ask } = await serveConsul();
+  await ask("PUT", "/agent/service/register", {
+    ID: "a",
+    Name: "web",
+    Check: { CheckID: "beat", TTL: "1m" },
+  });
+  const { status } = await ask("PUT", "/agent/check/update/beat", {
+    Status: "warning",
+    Output: "disk \ud83d",
+  });
+  expect(status).toBe(200);
+  expect(member.registry.instance(aKey("a"))?.checks[0]?.result.output).toBe("disk \ufffd");
+});
+
+test.each(["TCP", "GRPC"])("a %s check with a port of 20 digits is refused, and says why", async (kind) => {
+  expect(await definitionOf({ [kind]: "127.0.0.1:80808080808080808080" })).toContain("a port up to 65535");
+});

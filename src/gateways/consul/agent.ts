@@ -16,13 +16,12 @@ import { overrideStatusOf } from "../call.ts";
 import { hasFlag, inNamespace, type ConsulCall } from "./call.ts";
 import { checkFields, checkOf, serviceChecks } from "./check-definitions.ts";
 import { anyNode } from "./directory.ts";
-import { fields, textField } from "./fields.ts";
+import { fields, lenientBody, textField } from "./fields.ts";
 import { goFlag } from "./go-values.ts";
 import { findOn, mustFindAtAgent, nodeRecord } from "./lookup.ts";
 import { changeChecks, keyOf, putNode, putService, whileChanged } from "./registration.ts";
 import { describeService, hostOfNode, serviceFields, type Described } from "./service-definitions.ts";
 
-const anyType = { mediaTypes: [] };
 const serviceBody = body(
   fields({
     ...serviceFields,
@@ -30,15 +29,15 @@ const serviceBody = body(
     Check: checkFields.nullish(),
     Checks: z.array(checkFields.nullable()).nullish(),
   }),
-  anyType,
+  lenientBody,
 );
-const checkBody = body(checkFields, anyType);
+const checkBody = body(checkFields, lenientBody);
 const updateBody = body(
   fields({
     Status: z.enum(checkStatuses, { error: "must be passing, warning or critical" }),
     Output: textField,
   }),
-  anyType,
+  lenientBody,
 );
 
 const done = text(200, "");

@@ -177,7 +177,8 @@ function requestOf(given: CheckFields, tls: ProbeTls, machine: string): Request 
 
 function endpointOf(field: string, address: string, machine: string): { host: string; port: number } {
   const [, host, port] = /^(\[[\da-f:.]+\]|[^\s:/[\]]*):(\d+)$/i.exec(address) ?? [];
-  if (host === undefined) throw wrong(field, `must be HOST:PORT, not ${preview(address)}`);
+  if (host === undefined || Number(port) > 65_535)
+    throw wrong(field, `must be HOST:PORT with a port up to 65535, not ${preview(address)}`);
   return { host: seenFrom(withoutBrackets(host), machine), port: Number(port) };
 }
 

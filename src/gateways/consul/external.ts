@@ -17,7 +17,16 @@ import { givenMetadata } from "../given-metadata.ts";
 import { checkDatacenter, inNamespace, type ConsulCall } from "./call.ts";
 import { statusField } from "./check-definitions.ts";
 import { factsOf, nodeAddressesOf } from "./facts.ts";
-import { fields, flagField, isZero, pairsField, partitionField, textField, unsupported } from "./fields.ts";
+import {
+  fields,
+  lenientBody,
+  flagField,
+  isZero,
+  pairsField,
+  partitionField,
+  textField,
+  unsupported,
+} from "./fields.ts";
 import { allOn, findOn, nodeRecord } from "./lookup.ts";
 import { isSameName } from "./machine.ts";
 import {
@@ -67,7 +76,7 @@ const registrationBody = body(
     Check: check.nullish(),
     Checks: z.array(check).nullish(),
   }),
-  { mediaTypes: [] },
+  lenientBody,
 );
 type Registration = Awaited<ReturnType<typeof registrationBody.read>>;
 
@@ -185,9 +194,7 @@ function changesOf(given: readonly Check[] = []): CheckChanges {
   return { checks, definitions };
 }
 
-const deregistrationBody = body(fields({ ...place, ServiceID: textField, CheckID: textField }), {
-  mediaTypes: [],
-});
+const deregistrationBody = body(fields({ ...place, ServiceID: textField, CheckID: textField }), lenientBody);
 
 /** One service, one check, or the node with everything on it. What does not exist counts as deregistered. */
 export async function deregisterInCatalog(request: ConsulCall): Promise<Answer> {

@@ -1,6 +1,10 @@
 /** Schemas for the fields of a body, as lenient as Consul's. */
 
 import { z } from "zod";
+import { parseForeignJson } from "../../serving/input/json.ts";
+
+/** Options for a JSON body. Consul ignores its media type. */
+export const lenientBody = { mediaTypes: [], parse: parseForeignJson };
 
 /** An object as Consul reads it: `ServiceID`, `serviceid` and `service_id` are the same field. Others are ignored. */
 export function fields<Shape extends z.core.$ZodLooseShape>(shape: Shape, error?: string) {

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { withoutBrackets } from "../../lib/host-and-port.ts";
 import { effective, type Declaration, type Instance } from "../../registry/model.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
-import { parseJson, parseWith } from "../../serving/input/json.ts";
+import { parseForeignJson, parseWith } from "../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { oneOf } from "../../serving/input/schema-parts.ts";
 import { endpointsOf, isEndpoint, storedEndpoints, usualEndpoint } from "../endpoints-of.ts";
@@ -39,7 +39,7 @@ export function declarationIn(fields: URLSearchParams): Declaration {
   }
   const place = { host: withoutBrackets(host), port: Number(digits) };
   const endpoints = addresses.join(" ");
-  const own = Object.entries((metadata && parseWith(metadataField, parseJson(metadata))) || {});
+  const own = Object.entries((metadata && parseWith(metadataField, parseForeignJson(metadata))) || {});
   return toDeclaration(
     parseWith(registration, {
       ...place,

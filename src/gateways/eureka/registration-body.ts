@@ -5,7 +5,7 @@ import { hasAtMost } from "../../lib/characters.ts";
 import { withoutBrackets } from "../../lib/host-and-port.ts";
 import { registryLimits } from "../../registry/limits.ts";
 import type { Declaration, InstanceStatus } from "../../registry/model.ts";
-import { parseJson, parseWith } from "../../serving/input/json.ts";
+import { parseForeignJson, parseWith } from "../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { withPrefix, withReservedKeysMoved } from "../private-metadata.ts";
 import { fieldPatterns, impliedId, metadataFor, prefixes, type Field, type Fields } from "./fields.ts";
@@ -95,7 +95,7 @@ export interface PostedInstance {
 export function readInstance(content: string, service: string): PostedInstance {
   const { instance } = parseWith(
     body,
-    content.trimStart().startsWith("<") ? readXml(content) : parseJson(content),
+    content.trimStart().startsWith("<") ? readXml(content) : parseForeignJson(content),
   );
   const fields = fieldsIn(instance);
   const amazon = fields.dataCenter === "Amazon" ? (instance.dataCenterInfo?.metadata ?? []) : [];

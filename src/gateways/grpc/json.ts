@@ -7,7 +7,7 @@ import type { ServerResponse } from "node:http";
 import { json, type Answer } from "../../ports/answer.ts";
 import type { Route } from "../../ports/endpoint.ts";
 import { arrivalOf, ClientGone, type Exchange } from "../../ports/exchange.ts";
-import { parseJson } from "../../serving/input/json.ts";
+import { parseForeignJson } from "../../serving/input/json.ts";
 import { readText } from "../../ports/body.ts";
 import { arrivalLimits, type ServerState } from "../../ports/server-state.ts";
 import type { Calls, IncomingCall } from "./calls.ts";
@@ -98,7 +98,7 @@ function jsonValuesIn(body: string): readonly string[] {
 }
 
 function decode<Value>(type: Message<Value>, body: string): Value {
-  const value = body === "" ? {} : parseJson(body);
+  const value = body === "" ? {} : parseForeignJson(body);
   try {
     return type.fromJson(value);
   } catch (error) {

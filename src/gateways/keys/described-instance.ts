@@ -3,6 +3,7 @@
  * state machine: a key that cannot be parsed is an ordinary key.
  */
 
+import { withWholeCharacters } from "../../lib/characters.ts";
 import { isServiceName } from "../../lib/names.ts";
 import { declarationFault } from "../../registry/declaration.ts";
 import { keyRoots, type DescribedInstance, type Key } from "../../keyspace/model.ts";
@@ -70,7 +71,7 @@ function namesIn(key: readonly string[], pattern: readonly string[]): KeyNames |
 
 function parsed(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return JSON.parse(withWholeCharacters(text));
   } catch {
     return null;
   }

@@ -5,7 +5,7 @@ import { RollcallError } from "../../lib/errors.ts";
 import { isCopy } from "../../lib/link-marks.ts";
 import { json, type Answer } from "../../ports/answer.ts";
 import { effective, type Instance, type InstanceKey } from "../../registry/model.ts";
-import { parseJson, parseWith } from "../../serving/input/json.ts";
+import { parseForeignJson, parseWith } from "../../serving/input/json.ts";
 import { absent, failure, placeIn, success, type HttpCall } from "./http-call.ts";
 import type { Update } from "./instance-update.ts";
 import {
@@ -34,7 +34,7 @@ export function metadataIn(parameters: Parameters): Record<string, string> | und
   if (given === "" || given === "null") return undefined;
   const schema = z.object({ metadata: givenMetadataSchema });
   if (given.startsWith("{"))
-    return parseWith(schema, { metadata: parseJson(given, numberAsWritten) }).metadata;
+    return parseWith(schema, { metadata: parseForeignJson(given, numberAsWritten) }).metadata;
   const pairs = given.split(",").map((pair) => pair.split("="));
   if (pairs.some((pair) => pair.length !== 2))
     throw invalidParameter("metadata", "must be a JSON object, or a=b,c=d");
@@ -151,7 +151,9 @@ async function updateMetadata(
   const place = placeIn(call);
   parameters.required("metadata");
   const given = metadataIn(parameters) ?? {};
-  const { instances } = parseWith(addresses, { instances: parseJson(parameters.text("instances") || "[]") });
+  const { instances } = parseWith(addresses, {
+    instances: parseForeignJson(parameters.text("instances") || "[]"),
+  });
   const ids = new Set(instances.map(idOf));
   await caller.read({ consistency: "linearizable" });
   const { namespace, service } = registryPlace(place);
@@ -181,7 +183,7 @@ const beatCodes = { ok: 10_200, notFound: 20_404 } as const;
 export async function beat(call: HttpCall): Promise<Answer> {
   const { parameters, caller } = call;
   const info = parameters.text("beat");
-  const given = info === "" ? null : parseWith(beatInfo, parseJson(info, numberAsWritten));
+  const given = info === "" ? null : parseWith(beatInfo, parseForeignJson(info, numberAsWritten));
   const key = keyAt(placeIn(call), given ?? addressIn(parameters));
   let instance = await keepAlive(call, key);
   // A full heartbeat is a registration too.

@@ -1,7 +1,7 @@
 /** The one message of Nacos' gRPC: the name of a type, and its fields in JSON. */
 
 import { z } from "zod";
-import { parseJson } from "../../serving/input/json.ts";
+import { parseForeignJson } from "../../serving/input/json.ts";
 import type { Stream } from "../grpc/method.ts";
 import { bytes, embedded, message, repeated, text, type Decoded, type Sendable } from "../grpc/protobuf.ts";
 
@@ -23,7 +23,7 @@ export function typeOf({ metadata: described }: Payload): string {
 
 /** Throws `invalid_argument` if it is not JSON. */
 export function fieldsOf({ body: given }: Payload): unknown {
-  return parseJson(Buffer.from(given?.value ?? []).toString());
+  return parseForeignJson(Buffer.from(given?.value ?? []).toString());
 }
 
 /** Null if the client has not logged in. As over HTTP, it may send its password instead of an access token. */

@@ -1,6 +1,7 @@
 /** Parses and validates JSON from clients, within bounds. */
 
 import type { z } from "zod";
+import { withWholeCharacters } from "../../lib/characters.ts";
 import { fieldErrors, invalidArgument } from "./invalid.ts";
 import { scanJson } from "./json-scan.ts";
 
@@ -29,4 +30,9 @@ export function parseJson(text: string, revive?: Parameters<typeof JSON.parse>[1
   }
   if (badKey !== null) throw invalidArgument([badKey]);
   return value;
+}
+
+/** The same for other registries' protocols, whose servers accept half a character. */
+export function parseForeignJson(text: string, revive?: Parameters<typeof JSON.parse>[1]): unknown {
+  return parseJson(withWholeCharacters(text), revive);
 }

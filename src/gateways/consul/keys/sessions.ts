@@ -11,7 +11,7 @@ import { registryLimits } from "../../../registry/limits.ts";
 import { preview } from "../../../serving/input/invalid.ts";
 import { queryHeaders, waitUntil } from "../blocking.ts";
 import type { ConsulCall } from "../call.ts";
-import { durationField, fields, textField } from "../fields.ts";
+import { durationField, fields, lenientBody, textField } from "../fields.ts";
 import { durationMs } from "../go-values.ts";
 import { aliveCheckId } from "../instances.ts";
 import { nodeNamed } from "../lookup.ts";
@@ -33,7 +33,7 @@ const sessionBody = optionalBody(
     NodeChecks: ids,
     ServiceChecks: z.array(fields({ ID: z.string() })).nullish(),
   }),
-  { mediaTypes: [] },
+  lenientBody,
 );
 
 export async function createSession(call: ConsulCall): Promise<Answer> {

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { json, type Answer } from "../../../ports/answer.ts";
 import { bodyLimits, readBytes } from "../../../ports/body.ts";
-import { parseJson, parseWith } from "../../../serving/input/json.ts";
+import { parseForeignJson, parseWith } from "../../../serving/input/json.ts";
 import type { ConsulCall } from "../call.ts";
 import { fields, textField } from "../fields.ts";
 import { changeKeys, revisionOf, verbs, type Change } from "./change.ts";
@@ -33,7 +33,7 @@ const operations = z
 
 export async function transact(call: ConsulCall): Promise<Answer> {
   const limits = { bytesMax: bodyLimits.bulkBytesMax, ...call.arrival };
-  const body = parseJson((await readBytes(call.exchange, limits)).toString(), keepFlags);
+  const body = parseForeignJson((await readBytes(call.exchange, limits)).toString(), keepFlags);
   const changes = parseWith(operations, body).map(({ KV }): Change => ({
     verb: KV.Verb,
     name: Buffer.from(KV.Key).toString("latin1"),
