@@ -1,0 +1,147 @@
+/**
+ * Puts odd values into each field of every kind of write, and sends it to the leader and to a follower. The member may
+ * accept or refuse it, but all members must live and agree. SEED changes the order of the writes.
+ */
+
+import { createHash } from "node:crypto";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { defaultConfig } from "../../src/config/options.ts";
+import { consulRoutes } from "../../src/gateways/consul/routes.ts";
+import { methods } from "../../src/gateways/etcd/methods.ts";
+import { jsonPaths } from "../../src/gateways/etcd/pages.ts";
+import { configurationRequests } from "../../src/gateways/nacos/configuration-requests.ts";
+import { namingRequests } from "../../src/gateways/nacos/naming-requests.ts";
+import { nacosRoutes } from "../../src/gateways/nacos/routes.ts";
+import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
+import { endpoints } from "../../src/http/endpoints.ts";
+import { accessRights } from "../../src/lib/access-token.ts";
+import { gatewayRoutes } from "../../src/member/gateways.ts";
+import { steadyLeader, TestCluster } from "../support/cluster.ts";
+import { freePortRun, freePorts } from "../support/free-ports.ts";
+import { seededRandom } from "../support/random.ts";
+import { sendValid, Target, type Write } from "./odd-values/senders.ts";
+import { variantsOf, type Fields } from "./odd-values/variants.ts";
+import { writeLists } from "./odd-values/writes.ts";
+
+const token = "the-secret-of-the-administrator";
+
+/** Routes that need no write of their own in `writes.ts`. */
+const leftOut = [
+  // Other paths for the same handlers.
+  /\/(?:eureka\/v2|nacos\/v[23]|v3alpha|v3beta)\/|\/v3\/kv\/lease\/|\/_geerpc_\/|\/_rpc_\/registry$/,
+  // They change the membership or nothing, and make no command from their fields.
+  /\/v1\/cluster\/|\/v1\/backup|\/v3\/maintenance\//,
+  // It unpacks a ZIP file, and publishes each configuration like the other routes.
+  /\/configurations\/import/,
+];
+
+test("every route that writes has a valid write in the list", async () => {
+  const etcd = Object.entries(jsonPaths).map(([path, name]) => ({
+    title: `POST ${path}`,
+    ...methods.get(name)!,
+  }));
+  const nacosGrpc = [...namingRequests, ...configurationRequests].map(([title, { policy }]) => ({
+    title,
+    policy,
+  }));
+  const routes = [
+    ...endpoints,
+    ...storeEndpoints,
+    ...consulRoutes("dc1"),
+    ...nacosRoutes,
+    ...(await gatewayRoutes(defaultConfig())),
+  ];
+  const http = routes.map(({ method, path, policy }) => ({ title: `${method} ${path}`, policy }));
+  const listed = new Set(writeLists.flat().map(({ title }) => title));
+  const missing = [...http, ...etcd, ...nacosGrpc]
+    .filter(({ title, policy }) => !title.startsWith("GET") && !["open", "read"].includes(policy.right))
+    .map(({ title }) => title)
+    .filter((title) => !listed.has(title) && !leftOut.some((pattern) => pattern.test(title)));
+  expect(missing).toEqual([]);
+});
+
+async function startWithGateways(cluster: TestCluster): Promise<ReadonlyMap<string, Target>> {
+  const tokensFile = join(cluster.folder, "tokens.json");
+  const sha256 = createHash("sha256").update(token).digest("hex");
+  writeFileSync(tokensFile, JSON.stringify({ tokens: [{ name: "admin", sha256, rights: accessRights }] }));
+  cluster.token = token;
+  const targets = new Map<string, Target>();
+  for (const member of cluster.members) {
+    const [consul = 0, etcd = 0, zookeeper = 0] = await freePorts(3);
+    const ports = { consul, etcd, zookeeper, nacos: await freePortRun([0, 1_000]) };
+    const listen = Object.entries(ports).map(
+      ([name, port]) => [`${name}-listen`, `127.0.0.1:${port}`] as const,
+    );
+    member.start({
+      ...Object.fromEntries(listen),
+      "auth-tokens-file": tokensFile,
+      "check-networks": "127.0.0.0/8",
+    });
+    targets.set(member.id, new Target({ ...ports, native: Number(new URL(member.clientUrl).port) }, token));
+  }
+  return targets;
+}
+
+/** Resolves with the number of odd writes that were accepted. */
+async function sendVariants(write: Write, targets: readonly Target[], random: () => number): Promise<number> {
+  const positions = variantsOf(await write.prepare(targets[0]!)).map((_, position) => ({
+    position,
+    order: random(),
+  }));
+  let accepted = 0;
+  for (const { position } of positions.sort((left, right) => left.order - right.order)) {
+    const odd = variantsOf(await write.prepare(targets[0]!))[position] as Fields;
+    // The second one repeats the first. Members that stored different values differ on whether that is a change.
+    for (const at of targets) if ((await write.send(at, odd)).isAccepted) accepted += 1;
+  }
+  return accepted;
+}
+
+test(
+  "no odd value in any field of any write ends a member or makes members differ, also after restarts",
+  { timeout: 900_000 },
+  async () => {
+    const cluster = await TestCluster.prepare({ flags: { ...steadyLeader, "retain-entries": "1000000" } });
+    const targets = await startWithGateways(cluster);
+    const leader = await cluster.ready();
+    const [follower, bystander] = cluster.others(leader);
+    const both = [targets.get(leader)!, targets.get(follower!.id)!];
+
+    for (const write of writeLists.flat())
+      expect.soft(await sendValid(both[0]!, write), write.title).toMatchObject({ isAccepted: true });
+    await cluster.sameState();
+
+    const seed = Number(process.env["SEED"] ?? 1);
+    const lists = writeLists.map(async (writes, number) => {
+      const random = seededRandom(seed + number);
+      let accepted = 0;
+      for (const write of writes) accepted += await sendVariants(write, both, random);
+      expect(accepted, `odd writes accepted in the list of ${writes[0]!.title}`).toBeGreaterThan(20);
+    });
+    await Promise.all(lists);
+    await cluster.sameState();
+
+    await bystander!.kill("SIGKILL");
+    // Without its snapshot, it applies the whole log again.
+    const { dataFolder } = bystander!.settings;
+    for (const name of readdirSync(dataFolder).filter((one) => one.startsWith("state.")))
+      rmSync(join(dataFolder, name), { recursive: true });
+    bystander!.start();
+    await cluster.ready();
+    await cluster.sameState();
+    expect(bystander!.log).not.toContain("installed snapshot");
+
+    // It writes everything to its snapshot when it stops.
+    await cluster.member(leader).kill("SIGTERM");
+    cluster.member(leader).start();
+    await cluster.ready();
+    await cluster.sameState();
+
+    const errors = cluster.members.flatMap(({ log }) =>
+      log.split("\n").filter((line) => /"level":"(?:error|fatal)"/.test(line)),
+    );
+    expect(errors).toEqual([]);
+  },
+);
