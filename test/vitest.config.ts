@@ -1,11 +1,13 @@
-// Five projects: unit (fast), simulation (fixed seeds), and with real processes, one file at a time, cluster, console
-// (in a browser) and compatibility (clients of other registries). `npm run unit -- raft` runs the files whose path
-// contains "raft".
+// The projects: unit (in one process), simulation (fixed seeds), and with real processes cluster, console (in a browser)
+// and compatibility (clients of other registries). `npm run unit -- raft` runs the files whose path contains "raft".
 
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { defineConfig, type Plugin } from "vitest/config";
+import { configDefaults, defineConfig, type Plugin } from "vitest/config";
 import { plant } from "./simulation/mutants/plant.ts";
 import { mutants } from "./simulation/mutants/mutants.ts";
+import { HonestReporter } from "./support/reporter.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
@@ -19,12 +21,30 @@ const planting: Plugin = {
   },
 };
 
+const unitFiles = globSync("test/**/*.test.ts", { cwd: root }).filter(
+  (file) => !/^test\/(?:simulation|cluster|browser|compatibility|fixtures)\//.test(file),
+);
+
+/**
+ * Unit test files share processes, which halves their time. A file gets its own process if it fakes the clock, or
+ * changes or measures the whole process: timers and garbage of earlier files would disturb it.
+ */
+const wholeProcess =
+  /useFakeTimers|spyOn\((?:performance|Date|process)\b|stubEnv|stubGlobal|vi\.mock|globalThis|process\.(?:on|once)\(|memoryUsage|[cC]puUsage|HeapStatistics|runtime\/(?:memory|event-loop)\.ts/;
+const isolatedFiles = unitFiles.filter(
+  (file) =>
+    /^test\/(?:cli|guarantees)\//.test(file) || wholeProcess.test(readFileSync(join(root, file), "utf8")),
+);
+
+/** Ports are claimed across processes (support/free-ports.ts), and each test has its own folders. */
+const twoAtATime = { maxWorkers: 2, globalSetup: "test/support/build-console.ts" };
+
 export default defineConfig({
   root,
   plugins: [planting],
   test: {
     root,
-    passWithNoTests: true,
+    reporters: [...configDefaults.reporters, new HonestReporter()],
     // The default leaves one core unused.
     maxWorkers: "100%",
     // Another run must not get a planted bug from the cache.
@@ -39,20 +59,8 @@ export default defineConfig({
     hookTimeout: 60_000,
     expect: { poll: { timeout: 60_000, interval: 20 } },
     projects: [
-      {
-        extends: true,
-        test: {
-          name: "unit",
-          include: ["test/**/*.test.ts"],
-          exclude: [
-            "test/simulation/**",
-            "test/cluster/**",
-            "test/browser/**",
-            "test/compatibility/**",
-            "test/fixtures/**",
-          ],
-        },
-      },
+      { extends: true, test: { name: "unit", include: unitFiles, exclude: isolatedFiles, isolate: false } },
+      { extends: true, test: { name: "unit-isolated", include: isolatedFiles } },
       {
         extends: true,
         test: {
@@ -67,7 +75,7 @@ export default defineConfig({
         test: {
           name: "cluster",
           include: ["test/cluster/**/*.test.ts"],
-          fileParallelism: false,
+          ...twoAtATime,
           testTimeout: 300_000,
         },
       },
@@ -76,7 +84,7 @@ export default defineConfig({
         test: {
           name: "console",
           include: ["test/browser/**/*.test.ts"],
-          fileParallelism: false,
+          ...twoAtATime,
         },
       },
       {

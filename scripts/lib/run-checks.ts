@@ -1,203 +1,207 @@
-// What ./scripts/test runs: every check in turn, with one line each. If a check fails, its output and the
+// What ./scripts/test runs: every step in turn, with one line each. If a step fails, its output and the
 // command that repeats or repairs it are shown, and the others still run.
 
 import { spawn } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs, stripVTControlCharacters } from "node:util";
+import type { FileReport } from "../../test/support/reporter.ts";
+
+/** `named` is a step of --only without --all. */
+type Tier = "quick" | "all" | "named";
 
 type Step = {
   readonly name: string;
   readonly what: string;
-  readonly command: readonly string[];
-  /** The command to run after a failure. */
-  readonly remedy: string;
+  /** In package.json, if it is not the name. */
+  readonly script?: string;
+  /** The command that repairs a failure. */
+  readonly repair?: string;
   /** Counts its tests instead of counting as one check. */
   readonly isVitest?: true;
-  /** Runs only if it is named. */
-  readonly isExtra?: true;
+  /** It only computes, so it runs beside the other steps, in the time that they spend waiting. */
+  readonly isBackground?: true;
+  /** The tiers that have this step, with what they add to its command. Without it, both have the whole step. */
+  readonly tiers?: { readonly [Name in Tier]?: { readonly args?: readonly string[]; readonly env?: object } };
 };
 
-type Result = {
-  readonly passed: number;
-  readonly failed: number;
-  readonly output: string;
-  /** One line for each test that could not run. */
-  readonly notRun?: readonly string[];
-};
-
-const check = (name: string, what: string, script: string, remedy: string): Step => ({
-  name,
-  what,
-  command: ["npm", "run", "--silent", script],
-  remedy,
-});
-
-const vitest = (name: string, what: string): Step => ({
-  name,
-  what,
-  command: ["npm", "run", "--silent", name, "--"],
-  remedy: `repeat: ./scripts/test --only ${name}`,
-  isVitest: true,
-});
+const quickClusters = ["contract", "leases", "readme", "restart"].map((name) => `cluster/${name}.test.ts`);
 
 const steps: readonly Step[] = [
-  check("format", "formatting", "format:check", "repair: npm run format"),
-  check("types", "types", "types", "repeat: ./scripts/test --only types"),
-  check("lint", "lint: imports, purity, promises", "lint", "repeat: ./scripts/test --only lint"),
-  check("dead-code", "dead code and dependencies", "dead-code", "repeat: ./scripts/test --only dead-code"),
-  vitest("unit", "unit tests"),
-  vitest("simulation", "simulation"),
-  vitest("cluster", "real processes"),
-  vitest("console", "the console in a browser"),
-  { ...vitest("compatibility", "clients of other registries"), isExtra: true },
+  { name: "format", what: "formatting", script: "format:check", repair: "npm run format" },
+  { name: "types", what: "types" },
+  { name: "lint", what: "lint: imports, purity, promises" },
+  { name: "dead-code", what: "dead code and dependencies" },
+  // With a process for each file, --all proves that no test depends on what another file left behind.
+  { name: "unit", what: "unit tests", isVitest: true, tiers: { quick: {}, all: { args: ["--isolate"] } } },
+  {
+    name: "simulation",
+    what: "simulation",
+    isVitest: true,
+    isBackground: true,
+    tiers: { quick: { env: { SHORT_SIMULATION: "1" } }, all: {} },
+  },
+  {
+    name: "cluster",
+    what: "real processes",
+    isVitest: true,
+    tiers: { quick: { args: quickClusters }, all: {} },
+  },
+  { name: "console", what: "the console in a browser", isVitest: true, tiers: { all: {} } },
+  { name: "compatibility", what: "clients of other registries", isVitest: true, tiers: {} },
 ];
 
-const names = steps.map((step) => step.name);
-const help = `Usage: ./scripts/test [--only STEP] ...
+function isIn(tier: Tier, { tiers }: Step): boolean {
+  return tiers === undefined || tier in tiers;
+}
 
-Runs every check and test. The last line is \`N passed, N failed\`.
+function whenOf(step: Step): string {
+  if (isIn("quick", step)) return "";
+  return isIn("all", step) ? " (with --all)" : " (only with --only)";
+}
+
+const help = `Usage: ./scripts/test [--all] [--only STEP] ...
+
+Runs the static checks, the unit tests, a short simulation and a few real clusters. That needs only Node and npm.
+A test that lacks something on this machine is listed as "not run". The last line is \`N passed, N failed\`.
+
+  --all         what CI runs: the whole of each step. Needs the git history, and the programs that .ci/run installs
+  --only STEP   run only this step, and the whole of it. Can be repeated
+  --help        this text
 
 Steps:
-${steps.map((step) => `  ${step.name.padEnd(15)}${step.what}${step.isExtra ? " (only with --only)" : ""}`).join("\n")}
-
-  --only STEP   run only this step. Can be repeated
-  --help        this text
+${steps.map((step) => `  ${step.name.padEnd(15)}${step.what}${whenOf(step)}`).join("\n")}
 
 To run single test files: npm run unit -- raft (all files whose path contains "raft").
 To record golden files: npm run unit -- -u`;
 
-function readOptions(): readonly Step[] {
-  let only: readonly string[];
-  try {
-    const options = { only: { type: "string", multiple: true }, help: { type: "boolean" } } as const;
-    const { values } = parseArgs({ options });
-    if (values.help === true) {
-      console.log(help);
-      process.exit(0);
-    }
-    only = values.only ?? steps.filter(({ isExtra }) => isExtra !== true).map(({ name }) => name);
-  } catch (error) {
-    console.error(`test: ${(error as Error).message.split(". ")[0]}. See ./scripts/test --help.`);
-    process.exit(2);
-  }
-  const unknown = only.find((name) => !names.includes(name));
-  if (unknown !== undefined) {
-    console.error(`test: there is no step "${unknown}". The steps are ${names.join(", ")}.`);
-    process.exit(2);
-  }
-  return steps.filter((step) => only.includes(step.name));
+function refuse(message: string): never {
+  console.error(`test: ${message}`);
+  process.exit(2);
 }
 
-/** Running child processes, so that Ctrl-C ends them too. */
-const children = new Set<ReturnType<typeof spawn>>();
+function readOptions(): { readonly tier: Tier; readonly chosen: readonly Step[] } {
+  const flag = { type: "boolean" } as const;
+  const options = { only: { type: "string", multiple: true }, all: flag, help: flag } as const;
+  let values;
+  try {
+    ({ values } = parseArgs({ options }));
+  } catch (error) {
+    refuse(`${(error as Error).message.split(". ")[0]}. See ./scripts/test --help.`);
+  }
+  if (values.help === true) {
+    console.log(help);
+    process.exit(0);
+  }
+  const { only, all = false } = values;
+  const names = steps.map((step) => step.name);
+  const unknown = only?.find((name) => !names.includes(name));
+  if (unknown !== undefined) refuse(`there is no step "${unknown}". The steps are ${names.join(", ")}.`);
+  const tier = all ? "all" : only === undefined ? "quick" : "named";
+  return { tier, chosen: steps.filter((step) => only?.includes(step.name) ?? isIn(tier, step)) };
+}
 
+const { tier, chosen } = readOptions();
+const { isTTY } = process.stdout;
+const reportFolder = mkdtempSync(join(tmpdir(), "rollcall-test-"));
+const running = new Map<Step, ReturnType<typeof spawn>>();
+
+process.on("exit", () => rmSync(reportFolder, { recursive: true, force: true }));
 for (const signal of ["SIGINT", "SIGTERM"] as const) {
   process.on(signal, () => {
-    for (const child of children) child.kill(signal);
+    for (const child of running.values()) child.kill(signal);
     process.exit(signal === "SIGINT" ? 130 : 143);
   });
 }
 
-function execute(command: readonly string[]): Promise<{ status: number; output: string }> {
+/** The test files of a step that have ended. */
+function reportsOf({ name }: Step): readonly FileReport[] {
+  const lines = readFileSync(join(reportFolder, name), "utf8").split("\n").slice(0, -1);
+  return lines.map((line) => JSON.parse(line) as FileReport);
+}
+
+function execute(step: Step): Promise<{ status: number; output: string }> {
+  const { args = [], env: ofTier = {} } = step.tiers?.[tier] ?? {};
+  const report = join(reportFolder, step.name);
+  writeFileSync(report, "");
+  const colors = isTTY ? { FORCE_COLOR: "1" } : { NO_COLOR: "1" };
   // With CI set, a missing golden file fails the test instead of being written.
-  const env = {
-    ...process.env,
-    CI: "1",
-    ...(process.stdout.isTTY ? { FORCE_COLOR: "1" } : { NO_COLOR: "1" }),
-  };
+  const env = { ...process.env, ...ofTier, ...colors, CI: "1", TEST_REPORT: report };
+  const niceness = step.isBackground ? "10" : "0";
+  const command = ["-n", niceness, "npm", "run", "--silent", step.script ?? step.name, "--", ...args];
   return new Promise((resolve) => {
-    const [program = "", ...args] = command;
-    const child = spawn(program, args, { env, stdio: ["ignore", "pipe", "pipe"] });
-    children.add(child);
+    const child = spawn("nice", command, { env, stdio: ["ignore", "pipe", "pipe"] });
+    running.set(step, child);
     let output = "";
     const take = (chunk: Buffer): void => {
       output += chunk.toString();
     };
     child.stdout.on("data", take);
     child.stderr.on("data", take);
-    child.on("error", (error) => {
-      children.delete(child);
-      resolve({ status: 1, output: `${output}${error.message}\n` });
-    });
+    child.on("error", (error) => resolve({ status: 1, output: `${output}${error.message}\n` }));
     child.on("close", (code, signal) => {
-      children.delete(child);
       const end = signal === null ? "" : `ended by ${signal}\n`;
       resolve({ status: code ?? 1, output: output + end });
     });
   });
 }
 
-async function runCheck(step: Step): Promise<Result> {
-  const { status, output } = await execute(step.command);
-  return { passed: status === 0 ? 1 : 0, failed: status === 0 ? 0 : 1, output };
-}
+const secondsSince = (startMs: number): string =>
+  ((performance.now() - startMs) / 1000).toFixed(1).padStart(6);
 
-type VitestReport = {
-  readonly numPassedTests: number;
-  readonly numFailedTests: number;
-  readonly testResults: readonly {
-    readonly status: string;
-    readonly assertionResults: readonly {
-      readonly fullName: string;
-      /** Set by test/compatibility/ and test/browser/browser.ts. */
-      readonly meta: { readonly missing?: string; readonly leftOut?: readonly string[] };
-    }[];
-  }[];
-};
+/** On a terminal the next line replaces the line of progress. */
+const clearLine = isTTY ? "\r\u001B[K" : "";
 
-async function runVitest(step: Step): Promise<Result> {
-  const folder = mkdtempSync(join(tmpdir(), "rollcall-test-"));
-  const file = join(folder, "report.json");
-  const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${file}`];
-  const { status, output } = await execute([...step.command, ...reporters]);
-  let passed = 0;
-  let failed = 0;
-  let notRun: readonly string[] = [];
-  try {
-    const report = JSON.parse(readFileSync(file, "utf8")) as VitestReport;
-    passed = report.numPassedTests;
-    // A file that cannot be loaded has no tests, and counts as one.
-    const broken = report.testResults.filter(
-      (one) => one.status === "failed" && one.assertionResults.length === 0,
-    );
-    failed = report.numFailedTests + broken.length;
-    notRun = report.testResults
-      .flatMap(({ assertionResults }) => assertionResults)
-      .flatMap(({ fullName, meta: { missing, leftOut = [] } }) =>
-        (missing === undefined ? leftOut : [`${missing} is not on the PATH`]).map(
-          (reason) => `${fullName}: ${reason}`,
-        ),
-      );
-  } catch {
-    // There is no report if vitest itself failed, or had nothing to run. Its exit status tells which.
-  }
-  rmSync(folder, { recursive: true, force: true });
-  // An unhandled error fails the run although every test passed.
-  if (status !== 0 && failed === 0) failed = 1;
-  return { passed, failed, notRun, output: output.replace(/^JSON report written to .*$/m, "") };
+function showProgress(): void {
+  const parts = [...running.keys()].map((step) => {
+    const reports = reportsOf(step);
+    const failed = reports.filter((report) => report.failed > 0).length;
+    const files = reports[0] === undefined ? "" : ` ${reports.length}/${reports[0].files} files`;
+    return `${step.name}${files}${failed === 0 ? "" : ` (${failed} FAILED)`}`;
+  });
+  process.stdout.write(
+    `${clearLine}...    after ${secondsSince(0).trim()} s: ${parts.join(", ")}${isTTY ? "" : "\n"}`,
+  );
 }
 
 const total = { passed: 0, failed: 0 };
 
-for (const step of readOptions()) {
-  const start = performance.now();
-  const result = await (step.isVitest === true ? runVitest(step) : runCheck(step));
-  const seconds = ((performance.now() - start) / 1000).toFixed(1).padStart(6);
-  total.passed += result.passed;
-  total.failed += result.failed;
+async function run(step: Step): Promise<void> {
+  const startMs = performance.now();
+  const { status, output } = await execute(step);
+  running.delete(step);
+  const reports = reportsOf(step);
+  const sum = (count: "passed" | "failed"): number => reports.reduce((all, one) => all + one[count], 0);
+  const passed = step.isVitest ? sum("passed") : Number(status === 0);
+  // An unhandled error fails the run although every test passed.
+  const failed = Math.max(sum("failed"), Number(status !== 0));
+  total.passed += passed;
+  total.failed += failed;
 
-  const tests = step.isVitest === true ? `, ${result.passed} passed, ${result.failed} failed` : "";
+  const verdict = failed === 0 ? "ok    " : "FAILED";
+  const tests = step.isVitest ? `, ${passed} passed, ${failed} failed` : "";
   console.log(
-    `${result.failed === 0 ? "ok    " : "FAILED"} ${step.name.padEnd(13)} ${seconds} s  ${step.what}${tests}`,
+    `${clearLine}${verdict} ${step.name.padEnd(13)} ${secondsSince(startMs)} s  ${step.what}${tests}`,
   );
-  for (const line of result.notRun ?? []) console.log(`       not run: ${line}`);
-  if (result.failed > 0) {
-    const output = process.stdout.isTTY ? result.output : stripVTControlCharacters(result.output);
-    console.log(`\n${output.trim().replaceAll(/^/gm, "    ")}\n\n    ${step.remedy}\n`);
-  }
+  for (const note of reports.flatMap(({ notes }) => notes)) console.log(`       ${note}`);
+  if (failed === 0) return;
+  const shown = (isTTY ? output : stripVTControlCharacters(output)).trim().replaceAll(/^/gm, "    ");
+  const repeat = `repeat: ./scripts/test ${tier === "all" ? "--all " : ""}--only ${step.name}`;
+  console.log(`\n${shown}\n\n    ${step.repair === undefined ? repeat : `repair: ${step.repair}`}\n`);
 }
 
+const progress = setInterval(showProgress, isTTY ? 1_000 : 20_000);
+const background = chosen.filter((step) => step.isBackground).map(run);
+for (const step of chosen) if (!step.isBackground) await run(step);
+await Promise.all(background);
+clearInterval(progress);
+
+const slowest = chosen
+  .flatMap(reportsOf)
+  .toSorted((a, b) => b.seconds - a.seconds)
+  .slice(0, 10);
+if (slowest.length > 0) console.log("The slowest files:");
+for (const { file, seconds } of slowest) console.log(`${seconds.toFixed(1).padStart(27)} s  ${file}`);
 console.log(`${total.passed} passed, ${total.failed} failed`);
 process.exitCode = total.failed === 0 ? 0 : 1;

@@ -3,20 +3,12 @@
  * do not run, and `./scripts/test` says so.
  */
 
-import { execFileSync } from "node:child_process";
-import { existsSync } from "node:fs";
-import { delimiter, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import axe from "axe-core";
 import { chromium, type Browser, type Locator, type Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, type TestContext } from "vitest";
-import { needs } from "../compatibility/clients.ts";
+import { findProgram, needs } from "../support/needs.ts";
 
-const programs = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
-const program = (process.env["PATH"] ?? "")
-  .split(delimiter)
-  .flatMap((folder) => programs.map((name) => join(folder, name)))
-  .find(existsSync);
+const program = findProgram("chromium", "chromium-browser", "google-chrome", "google-chrome-stable");
 
 let browser: Browser | null = null;
 
@@ -24,7 +16,6 @@ let browser: Browser | null = null;
 export function useBrowser(): void {
   beforeAll(async () => {
     if (program === undefined) return;
-    execFileSync(fileURLToPath(new URL("../../scripts/build-console", import.meta.url)));
     browser = await chromium.launch({
       executablePath: program,
       args: [

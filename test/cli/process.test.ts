@@ -7,10 +7,10 @@ import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { earlyOptimization } from "../../src/cli/member-process.ts";
 import { watchEvent } from "../../src/http/schema/answer-schemas.ts";
-import { needs } from "../compatibility/clients.ts";
 import { register } from "../support/commands.ts";
 import { freePorts } from "../support/free-ports.ts";
 import type { LocalMember } from "../support/local-member.ts";
+import { needs } from "../support/needs.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { servedMember } from "./served-member.ts";
 
@@ -135,7 +135,8 @@ test("run registers a program once it answers, and deregisters it before it ends
   expect(statusOf(member)).toBeUndefined();
 });
 
-test("run --restart starts a program again that was killed, and registers it again", async () => {
+test("run --restart starts a program again that was killed, and registers it again", async (context) => {
+  needs(context, "pkill");
   const { url, member } = await servedMember();
   const port = (await freePorts(1))[0] ?? 0;
   const child = runProgram(url, port, "--restart");

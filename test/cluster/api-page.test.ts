@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
+import { needs } from "../support/needs.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { MemberProcess } from "../support/member-process.ts";
 
@@ -39,7 +40,8 @@ const before: Readonly<Record<string, string>> = {
   "GET /v1/configurations": "PUT /v1/configurations/{group}/{dataId}",
 };
 
-test("every example in http-api.md prints what the page shows", async () => {
+test("every example in http-api.md prints what the page shows", async (context) => {
+  needs(context, "curl");
   const cluster = await TestCluster.start({ flags: steadyLeader });
   // Only a leader measures how long a commit takes.
   const leader = cluster.member(await cluster.leader());

@@ -2,8 +2,10 @@ import { expect, test } from "vitest";
 import { gatewayLines, gatewayPortsOf, usualBasePort } from "../../src/cli/local-gateways.ts";
 import { isPortFree } from "../../src/cli/is-port-free.ts";
 import { runPage } from "../support/manual-page.ts";
+import { needs } from "../support/needs.ts";
 
-test("dev --gateways opens every gateway at every member, where it says", async () => {
+test("dev --gateways opens every gateway at every member, where it says", async (context) => {
+  needs(context, "curl");
   const page = await runPage("existing-programs.md");
   const ports = [0, 1, 2].flatMap((index) => gatewayPortsOf(usualBasePort, index));
   for (const port of ports) {

@@ -1,13 +1,13 @@
-// Members whose disks are really full: each has a small tmpfs. Skipped where the user may not mount one.
+// Members whose disks are really full: each has a small tmpfs.
 
 import { execFileSync } from "node:child_process";
-import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, statfsSync, writeSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, mkdirSync, openSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { rollcall } from "../support/command.ts";
 import type { MemberProcess } from "../support/member-process.ts";
+import { needsMounts } from "../support/needs.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const instances = "/v1/services/web/instances";
@@ -21,19 +21,6 @@ function mount(folder: string): void {
 
 function unmount(folder: string): void {
   execFileSync("umount", ["-l", folder], { stdio: "ignore" });
-}
-
-function canMount(): boolean {
-  const folder = mkdtempSync(join(tmpdir(), "rollcall-mount-"));
-  try {
-    mount(folder);
-    unmount(folder);
-    return true;
-  } catch {
-    return false;
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
 }
 
 /** Writes a file until only this many bytes are free. */
@@ -57,73 +44,71 @@ function fillerOf(dataFolder: string): string {
   return join(dataFolder, "filler");
 }
 
-test.skipIf(!canMount())(
-  "when free disk space is low only new registrations are refused, when it is gone all writes wait, and then the cluster recovers by itself",
-  async () => {
-    const flags = { ...steadyLeader, "disk-soft-bytes": String(8 * megabyte), "segment-bytes": "65536" };
-    const cluster = await TestCluster.prepare({ flags });
-    for (const { settings } of cluster.members) {
-      mount(settings.dataFolder);
-      onTestFinished(() => unmount(settings.dataFolder));
-    }
-    for (const member of cluster.members) member.start();
-    await cluster.ready();
-    const [one, two] = cluster.members as [MemberProcess, MemberProcess];
-    const ask = async (method: string, path: string, body?: unknown): Promise<number> =>
-      (await cluster.request(one, method, path, body)).status;
-    for (const id of ["a", "b", "c"]) expect(await ask("PUT", `${instances}/${id}`, registration)).toBe(201);
+test("when free disk space is low only new registrations are refused, when it is gone all writes wait, and then the cluster recovers by itself", async (context) => {
+  needsMounts(context);
+  const flags = { ...steadyLeader, "disk-soft-bytes": String(8 * megabyte), "segment-bytes": "65536" };
+  const cluster = await TestCluster.prepare({ flags });
+  for (const { settings } of cluster.members) {
+    mount(settings.dataFolder);
+    onTestFinished(() => unmount(settings.dataFolder));
+  }
+  for (const member of cluster.members) member.start();
+  await cluster.ready();
+  const [one, two] = cluster.members as [MemberProcess, MemberProcess];
+  const ask = async (method: string, path: string, body?: unknown): Promise<number> =>
+    (await cluster.request(one, method, path, body)).status;
+  for (const id of ["a", "b", "c"]) expect(await ask("PUT", `${instances}/${id}`, registration)).toBe(201);
 
-    for (const member of cluster.members) fill(member, 6 * megabyte);
-    // The members measure their free disk space once in a while, so the first new ones may be accepted.
-    let more = 0;
-    const grow = (): Promise<number> => ask("PUT", `${instances}/more${(more += 1)}`, registration);
-    await waitFor(async () => (await grow()) === 507, { what: "growth is refused" });
-    expect(await ask("DELETE", `${instances}/a`)).toBe(200);
-    // A process that restarts registers again, with another session.
-    expect(await ask("PUT", `${instances}/c`, { ...registration, session: "restarted" })).toBe(200);
-    expect(await ask("POST", `${instances}/b/renew`, {})).toBe(200);
-    const warned = await waitFor(
-      async () => {
-        const { status, body } = await cluster.request<string>(two, "GET", "/readyz");
-        return body.includes("[+]disk ok, but the disk of n") ? status : null;
-      },
-      { what: "/readyz reports that free disk space is low" },
-    );
-    expect(warned).toBe(200);
+  for (const member of cluster.members) fill(member, 6 * megabyte);
+  // The members measure their free disk space once in a while, so the first new ones may be accepted.
+  let more = 0;
+  const grow = (): Promise<number> => ask("PUT", `${instances}/more${(more += 1)}`, registration);
+  await waitFor(async () => (await grow()) === 507, { what: "growth is refused" });
+  expect(await ask("DELETE", `${instances}/a`)).toBe(200);
+  // A process that restarts registers again, with another session.
+  expect(await ask("PUT", `${instances}/c`, { ...registration, session: "restarted" })).toBe(200);
+  expect(await ask("POST", `${instances}/b/renew`, {})).toBe(200);
+  const warned = await waitFor(
+    async () => {
+      const { status, body } = await cluster.request<string>(two, "GET", "/readyz");
+      return body.includes("[+]disk ok, but the disk of n") ? status : null;
+    },
+    { what: "/readyz reports that free disk space is low" },
+  );
+  expect(warned).toBe(200);
 
-    // A member that cannot write makes some space, so it takes more than one attempt.
-    const renewOnFullDisks = (): Promise<number> => {
-      for (const member of cluster.members) fill(member, 0);
-      return ask("POST", `${instances}/b/renew?timeoutMs=500`, {});
-    };
-    await waitFor(async () => (await renewOnFullDisks()) !== 200, { what: "not even a renewal succeeds" });
-    expect(cluster.running).toHaveLength(3);
-    expect(await ask("GET", "/livez")).toBe(200);
-    const advice = await waitFor(
-      async () => {
-        await renewOnFullDisks();
-        const { stdout } = await rollcall(["doctor", "--server", one.clientUrl]);
-        return stdout.includes("the disk is full") ? stdout : null;
-      },
-      { what: "doctor names the cause" },
-    );
-    expect(advice).toContain("df -h");
+  // A member that cannot write makes some space, so it takes more than one attempt.
+  const renewOnFullDisks = (): Promise<number> => {
+    for (const member of cluster.members) fill(member, 0);
+    return ask("POST", `${instances}/b/renew?timeoutMs=500`, {});
+  };
+  await waitFor(async () => (await renewOnFullDisks()) !== 200, { what: "not even a renewal succeeds" });
+  expect(cluster.running).toHaveLength(3);
+  expect(await ask("GET", "/livez")).toBe(200);
+  const advice = await waitFor(
+    async () => {
+      await renewOnFullDisks();
+      const { stdout } = await rollcall(["doctor", "--server", one.clientUrl]);
+      return stdout.includes("the disk is full") ? stdout : null;
+    },
+    { what: "doctor names the cause" },
+  );
+  expect(advice).toContain("df -h");
 
-    for (const { settings } of cluster.members) rmSync(fillerOf(settings.dataFolder));
-    await waitFor(async () => (await ask("PUT", `${instances}/d`, registration)) < 300, {
-      what: "the registry grows again",
-    });
-    await cluster.ready();
-    for (const member of cluster.members) await member.kill();
-    for (const member of cluster.members) member.start();
-    await cluster.ready();
-    await cluster.sameState();
-    const { body } = await cluster.request<{ instances: { id: string }[] }>(
-      two,
-      "GET",
-      `${instances}?consistency=linearizable`,
-    );
-    expect(body.instances.map(({ id }) => id)).toEqual(expect.arrayContaining(["b", "c", "d"]));
-    expect(body.instances.map(({ id }) => id)).not.toContain("a");
-  },
-);
+  for (const { settings } of cluster.members) rmSync(fillerOf(settings.dataFolder));
+  await waitFor(async () => (await ask("PUT", `${instances}/d`, registration)) < 300, {
+    what: "the registry grows again",
+  });
+  await cluster.ready();
+  for (const member of cluster.members) await member.kill();
+  for (const member of cluster.members) member.start();
+  await cluster.ready();
+  await cluster.sameState();
+  const { body } = await cluster.request<{ instances: { id: string }[] }>(
+    two,
+    "GET",
+    `${instances}?consistency=linearizable`,
+  );
+  expect(body.instances.map(({ id }) => id)).toEqual(expect.arrayContaining(["b", "c", "d"]));
+  expect(body.instances.map(({ id }) => id)).not.toContain("a");
+});

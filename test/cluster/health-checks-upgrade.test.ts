@@ -1,20 +1,18 @@
 // Checks that the last release stored, while its members are upgraded one by one, and afterwards.
 
-import { afterAll, beforeAll, expect, test } from "vitest";
-import { releases, unpackRelease, type Release } from "../release/releases.ts";
+import { expect, onTestFinished, test } from "vitest";
+import { releases, unpackRelease } from "../release/releases.ts";
 import { CheckTargets } from "../support/check-targets.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { freePortRun } from "../support/free-ports.ts";
 import type { MemberProcess } from "../support/member-process.ts";
+import { needsCommits } from "../support/needs.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-let last: Release;
-beforeAll(async () => {
-  last = await unpackRelease(releases.last);
-}, 300_000);
-afterAll(() => last.remove());
-
-test("checks of Consul and Nacos clients keep running through a rolling upgrade, and become typed", async () => {
+test("checks of Consul and Nacos clients keep running through a rolling upgrade, and become typed", async (context) => {
+  needsCommits(context, releases.last);
+  const last = await unpackRelease(releases.last);
+  onTestFinished(last.remove);
   const targets = await CheckTargets.start(3);
   const cluster = await TestCluster.prepare();
   const ports = new Map<MemberProcess, number>();

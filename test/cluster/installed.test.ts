@@ -16,15 +16,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeEach, expect, test } from "vitest";
+import { releases } from "../release/releases.ts";
 import { freePortRun } from "../support/free-ports.ts";
+import { needs, needsCommits } from "../support/needs.ts";
 import { ShellProcess } from "../support/shell-process.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const version = "9.8.7";
 const env = {
-  // Without what `npm run` has set for the checkout.
-  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^npm_/i.test(name))),
+  // Without what `npm run` and ./scripts/test have set for the checkout.
+  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^npm_|^TEST_REPORT$/i.test(name))),
   GIT_AUTHOR_NAME: "test",
   GIT_AUTHOR_EMAIL: "test@example.com",
   GIT_COMMITTER_NAME: "test",
@@ -39,7 +41,15 @@ async function run(command: string, args: readonly string[], cwd = app): Promise
   return (await promisify(execFile)(command, args, { cwd, env, maxBuffer: 1e8 })).stdout;
 }
 
-beforeAll(async () => {
+let installation: Promise<void> | undefined;
+beforeEach((context) => {
+  // The release lists the changes since then.
+  needsCommits(context, releases.first);
+  needs(context, "ps");
+  return (installation ??= install());
+}, 600_000);
+
+async function install(): Promise<void> {
   folder = mkdtempSync(join(tmpdir(), "rollcall-installed-"));
   [clone, app] = [join(folder, "clone"), join(folder, "app")];
   installed = join(app, "node_modules/rollcall");
@@ -53,7 +63,7 @@ beforeAll(async () => {
   writeFileSync(join(app, "package.json"), `{ "name": "app", "private": true }`);
   const tarball = join(clone, "release", version, `rollcall-${version}.tgz`);
   await run("npm", ["install", "--prefer-offline", "--no-audit", "--no-fund", tarball]);
-}, 600_000);
+}
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 

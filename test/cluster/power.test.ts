@@ -7,14 +7,15 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { UnsyncedNames } from "../../scripts/lib/torture/power-names.ts";
 import { compileShim, PowerSupply } from "../../scripts/lib/torture/power.ts";
-import { hasCompiler } from "../support/has-compiler.ts";
+import { needsPowerShim } from "../support/needs.ts";
 
 const durablePath = new URL("../../src/storage/disk/durable-path.ts", import.meta.url);
 
 let root = "";
 let data = "";
 
-beforeEach(() => {
+beforeEach((context) => {
+  needsPowerShim(context);
   root = fs.mkdtempSync(join(tmpdir(), "rollcall-names-"));
   data = join(root, "data");
 });
@@ -74,7 +75,7 @@ function prepare(): void {
   expect(filesBelow(data)).toEqual(before);
 }
 
-test.skipIf(!hasCompiler())("bytes are lost unless their file was synced after they were written", () => {
+test("bytes are lost unless their file was synced after they were written", () => {
   fs.mkdirSync(data);
   const power = new PowerSupply(data);
   const shim = compileShim(root);
@@ -89,7 +90,7 @@ test.skipIf(!hasCompiler())("bytes are lost unless their file was synced after t
   expect(filesBelow(data)).toEqual([`synced: ${"x".repeat(20_000)}`, "unsynced: "]);
 });
 
-test.skipIf(!hasCompiler())("changes of names are lost if their folder was not synced", () => {
+test("changes of names are lost if their folder was not synced", () => {
   prepare();
   const names = new UnsyncedNames(data);
   runAndKill(compileShim(root), names.environment(), changes);
@@ -99,7 +100,7 @@ test.skipIf(!hasCompiler())("changes of names are lost if their folder was not s
   expect(names.cut(losesAll)).toBe(0);
 });
 
-test.skipIf(!hasCompiler())("a synced folder keeps its names, and loses later changes", () => {
+test("a synced folder keeps its names, and loses later changes", () => {
   prepare();
   const names = new UnsyncedNames(data);
   const syncs = `for (const path of ["made", "other", ""]) sync(path);`;
@@ -112,7 +113,7 @@ test.skipIf(!hasCompiler())("a synced folder keeps its names, and loses later ch
   expect(filesBelow(data)).toEqual(after);
 });
 
-test.skipIf(!hasCompiler())("syncing a folder does not sync the folders below or above it", () => {
+test("syncing a folder does not sync the folders below or above it", () => {
   const names = new UnsyncedNames(data);
   const shim = compileShim(root);
   const make = `fs.mkdirSync(at("")); fs.mkdirSync(at("below")); fs.writeFileSync(at("below/file"), "file");`;
@@ -126,22 +127,19 @@ test.skipIf(!hasCompiler())("syncing a folder does not sync the folders below or
   expect(fs.existsSync(data)).toBe(false);
 });
 
-test.skipIf(!hasCompiler())(
-  "a folder whose name was never synced is durable once the next process has opened it",
-  () => {
-    const names = new UnsyncedNames(data);
-    const shim = compileShim(root);
-    const make = `fs.mkdirSync(at("")); fs.mkdirSync(at("below"));`;
-    runAndKill(shim, names.environment(), make);
-    names.cut(losesAll);
-    expect(fs.existsSync(data)).toBe(false);
-    runAndKill(shim, names.environment(), make);
-    runAndKill(
-      shim,
-      names.environment(),
-      `await (await import(${JSON.stringify(durablePath.href)})).makeDurablePath(at("below"));`,
-    );
-    names.cut(losesAll);
-    expect(fs.existsSync(join(data, "below"))).toBe(true);
-  },
-);
+test("a folder whose name was never synced is durable once the next process has opened it", () => {
+  const names = new UnsyncedNames(data);
+  const shim = compileShim(root);
+  const make = `fs.mkdirSync(at("")); fs.mkdirSync(at("below"));`;
+  runAndKill(shim, names.environment(), make);
+  names.cut(losesAll);
+  expect(fs.existsSync(data)).toBe(false);
+  runAndKill(shim, names.environment(), make);
+  runAndKill(
+    shim,
+    names.environment(),
+    `await (await import(${JSON.stringify(durablePath.href)})).makeDurablePath(at("below"));`,
+  );
+  names.cut(losesAll);
+  expect(fs.existsSync(join(data, "below"))).toBe(true);
+});

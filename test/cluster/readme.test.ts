@@ -21,6 +21,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { freePortRun } from "../support/free-ports.ts";
+import { needs } from "../support/needs.ts";
 import { ShellProcess } from "../support/shell-process.ts";
 import { waitFor } from "../support/wait-for.ts";
 
@@ -78,7 +79,8 @@ test("every block of commands says how it is run", () => {
   expect(kinds).toEqual(new Set(["checkout", "install", "start", "try", "example", "develop"]));
 });
 
-test("what the README has people try does what it shows", async () => {
+test("what the README has people try does what it shows", async (context) => {
+  needs(context, "curl");
   const base = await freePortRun([1, 2, 3, 101, 102, 103]);
   const data = mkdtempSync(join(tmpdir(), "rollcall-readme-"));
   onTestFinished(() => rmSync(data, { recursive: true, force: true }));

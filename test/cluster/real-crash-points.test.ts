@@ -21,7 +21,7 @@ import { saveBackup } from "../../src/storage/disaster/backup-file.ts";
 import { readSurvivor } from "../../src/storage/disaster/survivors.ts";
 import { baseAt, membership } from "../storage/machine.ts";
 import { register } from "../support/commands.ts";
-import { hasCompiler } from "../support/has-compiler.ts";
+import { needsPowerShim } from "../support/needs.ts";
 import { seededRandom } from "../support/random.ts";
 import { memberLimits, memberSteps, partsOf, type Step } from "../support/real-history.ts";
 import { changesOf, numberIn, recordOf } from "../support/records.ts";
@@ -36,9 +36,10 @@ const minutes = 60_000;
 let root = "";
 let shim = "";
 
-beforeEach(() => {
+beforeEach((context) => {
+  needsPowerShim(context);
   root = fs.mkdtempSync(join(tmpdir(), "rollcall-points-"));
-  if (hasCompiler()) shim = compileShim(root);
+  shim = compileShim(root);
 });
 
 afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
@@ -92,7 +93,7 @@ async function crashEverywhere(
   }
 }
 
-test.skipIf(!hasCompiler())(
+test(
   "after a power failure a member still has everything that it acknowledged",
   { timeout: 10 * minutes },
   async () => {
@@ -106,7 +107,7 @@ test.skipIf(!hasCompiler())(
   },
 );
 
-test.skipIf(!hasCompiler())(
+test(
   "after a power failure during a restore there is a complete new cluster, or none",
   { timeout: 10 * minutes },
   async () => {
@@ -122,7 +123,7 @@ test.skipIf(!hasCompiler())(
   },
 );
 
-test.skipIf(!hasCompiler())(
+test(
   "after a power failure during a backup there is a complete file, or none",
   { timeout: 10 * minutes },
   async () => {

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeEach, expect, test } from "vitest";
 import type * as Client from "../../src/client/registry.ts";
 import { mustStillWork, readAll, storeOneOfEach, type Addresses } from "../release/contents.ts";
 import { releases, unpackRelease, type Release } from "../release/releases.ts";
@@ -12,6 +12,7 @@ import { Load } from "../release/load.ts";
 import { steadyLeader, TestCluster, type Answer, type ClusterSettings } from "../support/cluster.ts";
 import { freePortRun, freePorts } from "../support/free-ports.ts";
 import { compileCache, type MemberProcess } from "../support/member-process.ts";
+import { needsCommits } from "../support/needs.ts";
 import { listAt } from "../support/registrations.ts";
 import { waitFor } from "../support/wait-for.ts";
 
@@ -24,8 +25,10 @@ type ReleaseName = keyof typeof releases;
 
 const releaseNames = Object.keys(releases) as ReleaseName[];
 const unpacked = new Map<ReleaseName, Release>();
-beforeAll(async () => {
-  for (const name of releaseNames) unpacked.set(name, await unpackRelease(releases[name]));
+beforeEach(async (context) => {
+  needsCommits(context, ...Object.values(releases));
+  for (const name of releaseNames)
+    if (!unpacked.has(name)) unpacked.set(name, await unpackRelease(releases[name]));
 }, 300_000);
 afterAll(() => unpacked.forEach(({ remove }) => remove()));
 

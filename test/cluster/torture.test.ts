@@ -4,7 +4,7 @@
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { hasCompiler } from "../support/has-compiler.ts";
+import { needsPowerShim } from "../support/needs.ts";
 
 const script = fileURLToPath(new URL("../../scripts/lib/torture/main.ts", import.meta.url));
 
@@ -22,16 +22,12 @@ test("members that cannot reach each other, or are paused, lose nothing and serv
   expect(await torture("network", 3)).toMatch(/^3 done, 3 noticed, 3 healed, 0 lost, 0 wrong$/m);
 });
 
-test.skipIf(!hasCompiler())(
-  "killed members and power failures lose nothing that was acknowledged",
-  async () => {
-    expect(await torture("power", 3)).toMatch(/done, .* 0 lost, 0 wrong$/m);
-  },
-);
+test("killed members and power failures lose nothing that was acknowledged", async (context) => {
+  needsPowerShim(context);
+  expect(await torture("power", 3)).toMatch(/done, .* 0 lost, 0 wrong$/m);
+});
 
-test.skipIf(!hasCompiler())(
-  "a member whose disk fails says so, and recovers on a repaired disk",
-  async () => {
-    expect(await torture("broken", 1)).toMatch(/^1 done, 1 noticed, 1 healed, 0 lost, 0 wrong$/m);
-  },
-);
+test("a member whose disk fails says so, and recovers on a repaired disk", async (context) => {
+  needsPowerShim(context);
+  expect(await torture("broken", 1)).toMatch(/^1 done, 1 noticed, 1 healed, 0 lost, 0 wrong$/m);
+});

@@ -15,23 +15,8 @@ import { accessRights, type GrantsJson } from "../../src/lib/access-token.ts";
 import { steadyLeader, TestCluster, type ClusterSettings } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";
 import type { MemberProcess } from "../support/member-process.ts";
+import { needs } from "../support/needs.ts";
 import { ShellProcess } from "../support/shell-process.ts";
-
-declare module "vitest" {
-  interface TaskMeta {
-    /** The program without which the test could not run. `./scripts/test` prints it. */
-    missing?: string;
-  }
-}
-
-/** Ends the test here if a program is not on the PATH, and has `./scripts/test` say so. */
-export function needs({ task, skip }: TestContext, ...programs: readonly string[]): void {
-  const folders = (process.env["PATH"] ?? "").split(":");
-  const missing = programs.find((program) => !folders.some((folder) => existsSync(join(folder, program))));
-  if (missing === undefined) return;
-  task.meta.missing = missing;
-  skip(`${missing} is not on the PATH`);
-}
 
 interface Language {
   /** The file by which it is recognised. It pins the versions of the libraries. */

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { readConfig } from "../../src/config/read-config.ts";
-import { needs } from "./clients.ts";
+import { needs } from "../support/needs.ts";
 
 const deploy = fileURLToPath(new URL("../../scripts/deploy", import.meta.url));
 

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { optionNames, variableOf } from "../../src/config/options.ts";
 import { readConfig } from "../../src/config/read-config.ts";
+import { needs } from "../support/needs.ts";
 
 function read(file: string): string {
   return readFileSync(new URL(`../../scripts/deploy/${file}`, import.meta.url), "utf8");
@@ -34,7 +35,8 @@ test("a member takes rollcall.json as it is", () => {
   expect(readConfig({ flags: {}, env: {}, file }).insecure).toBe("no");
 });
 
-test("the commands in the manual make every certificate, key and token that it and compose.yml name", () => {
+test("the commands in the manual make every certificate, key and token that it and compose.yml name", (context) => {
+  needs(context, "openssl");
   const folder = mkdtempSync(join(tmpdir(), "rollcall-deploy-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const readme = read("../../src/manual/security.md") + read("../../src/manual/deployment.md");

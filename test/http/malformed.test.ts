@@ -3,10 +3,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { endpoints, pathsOf } from "../../src/http/endpoints.ts";
+import { checkAsyncProperty } from "../support/property.ts";
 import { serve, type Served } from "./harness.ts";
-
-const replay = "npm run unit -- test/http/malformed";
-const seed = Number(process.env["SEED"] ?? 1);
 
 const part = fc.oneof(
   {
@@ -140,7 +138,7 @@ test("no malformed request ends in a 500, and what is refused changes nothing", 
   const served = await serve();
   await served.register("a1");
   let refused = 0;
-  const property = fc.asyncProperty(request, async (input) => {
+  await checkAsyncProperty("http/malformed", 1_500, request, async (input) => {
     const { registry, submitted } = served.member;
     const before = { hash: registry.stateHash(), revision: registry.revision, submitted: submitted.length };
     const reply = await send(served, input);
@@ -155,17 +153,6 @@ test("no malformed request ends in a 500, and what is refused changes nothing", 
     const isUntouched = submitted.length === before.submitted;
     expect(isUntouched ? registry.stateHash() : before.hash).toBe(before.hash);
   });
-  try {
-    await fc.assert(property, {
-      seed,
-      numRuns: 1_500,
-      interruptAfterTimeLimit: 20_000,
-      markInterruptAsFailure: false,
-    });
-  } catch (error) {
-    console.error(`replay: SEED=${seed} ${replay}`);
-    throw error;
-  }
   expect(refused).toBeGreaterThan(200);
   expect((await served.get("/readyz")).status).toBe(200);
 });

@@ -104,8 +104,8 @@ test("a clock that is set forward by 300 years does not block the process", asyn
   const measured = metrics();
   const now = Date.now();
   vi.spyOn(Date, "now").mockReturnValue(now + 300 * 365 * 86_400_000);
-  const startedMs = performance.now();
+  const before = process.cpuUsage();
   await measured.render();
-  // Steps of a minute took 130 s here, steps of a year 0.03 s.
-  expect(performance.now() - startedMs).toBeLessThan(5_000);
+  // Steps of a minute took 130 s of processor time here, steps of a year 0.03 s.
+  expect(process.cpuUsage(before).user / 1e6).toBeLessThan(5);
 });

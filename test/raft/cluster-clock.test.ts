@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ClusterClock, electionGraceMs, isClockEntryDue } from "../../src/raft/cluster-clock.ts";
 import { defaultRaftConfig } from "../../src/raft/config.ts";
+import { checkProperty } from "../support/property.ts";
 import { RaftNetwork, text } from "../support/raft-network.ts";
 
 function newClock(graceMs = 0): ClusterClock {
@@ -36,22 +37,20 @@ test("reading the clock gives the next stamp", () => {
 
 test("cluster time is an integer, never decreases, and never advances more than real time", () => {
   const waits = fc.array(fc.double({ min: 0, max: 3000, noNaN: true }), { maxLength: 50 });
-  fc.assert(
-    fc.property(waits, fc.nat(500), (gaps, graceMs) => {
-      const clock = newClock(graceMs);
-      let nowMs = 100;
-      let last = 5000;
-      for (const gap of gaps) {
-        nowMs += gap;
-        const stamp = clock.advance(nowMs);
-        expect(Number.isInteger(stamp)).toBe(true);
-        expect(stamp).toBeGreaterThanOrEqual(last);
-        expect(stamp - last).toBeLessThanOrEqual(1000);
-        expect(stamp - 5000).toBeLessThanOrEqual(nowMs - 100);
-        last = stamp;
-      }
-    }),
-  );
+  checkProperty("raft/cluster-clock", 100, fc.tuple(waits, fc.nat(500)), ([gaps, graceMs]) => {
+    const clock = newClock(graceMs);
+    let nowMs = 100;
+    let last = 5000;
+    for (const gap of gaps) {
+      nowMs += gap;
+      const stamp = clock.advance(nowMs);
+      expect(Number.isInteger(stamp)).toBe(true);
+      expect(stamp).toBeGreaterThanOrEqual(last);
+      expect(stamp - last).toBeLessThanOrEqual(1000);
+      expect(stamp - 5000).toBeLessThanOrEqual(nowMs - 100);
+      last = stamp;
+    }
+  });
 });
 
 test.each([

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { hasQuorum, quorumSize, quorumValue, voteResult } from "../../src/raft/quorum.ts";
 import type { Voters } from "../../src/raft/quorum.ts";
 import type { NodeId } from "../../src/raft/types.ts";
+import { checkProperty } from "../support/property.ts";
 
 const ids = ["a", "b", "c", "d", "e", "f", "g"];
 
@@ -30,21 +31,20 @@ const values = fc
   .map((numbers) => new Map(ids.map((id, i) => [id, numbers[i] ?? 0])));
 
 test("the value of a quorum is the one that counting finds", () => {
-  fc.assert(
-    fc.property(memberships, values, (voters, map) => {
-      expect(quorumValue(voters, (id) => map.get(id) ?? 0)).toBe(countedQuorumValue(voters, map));
-    }),
-    { numRuns: 5000 },
-  );
+  checkProperty("raft/quorum", 5000, fc.tuple(memberships, values), ([voters, map]) => {
+    expect(quorumValue(voters, (id) => map.get(id) ?? 0)).toBe(countedQuorumValue(voters, map));
+  });
 });
 
 test("any two quorums of a membership share a member", () => {
-  fc.assert(
-    fc.property(memberships, fc.subarray(ids), fc.subarray(ids), (voters, one, other) => {
+  checkProperty(
+    "raft/quorum",
+    5000,
+    fc.tuple(memberships, fc.subarray(ids), fc.subarray(ids)),
+    ([voters, one, other]) => {
       fc.pre(hasQuorum(voters, (id) => one.includes(id)) && hasQuorum(voters, (id) => other.includes(id)));
       expect(one.some((id) => other.includes(id))).toBe(true);
-    }),
-    { numRuns: 5000 },
+    },
   );
 });
 
@@ -53,17 +53,14 @@ test("an election is lost once those who have not refused are no quorum", () => 
     minLength: ids.length,
     maxLength: ids.length,
   });
-  fc.assert(
-    fc.property(memberships, ballots, (voters, drawn) => {
-      const cast = new Map(ids.flatMap((id, i) => (drawn[i] === undefined ? [] : [[id, drawn[i]] as const])));
-      const granted = (id: NodeId): boolean => cast.get(id) === true;
-      const possible = (id: NodeId): boolean => cast.get(id) !== false;
-      const result = voteResult(voters, cast);
-      expect(result === "won").toBe(hasQuorum(voters, granted));
-      expect(result === "lost").toBe(!hasQuorum(voters, possible));
-    }),
-    { numRuns: 5000 },
-  );
+  checkProperty("raft/quorum", 5000, fc.tuple(memberships, ballots), ([voters, drawn]) => {
+    const cast = new Map(ids.flatMap((id, i) => (drawn[i] === undefined ? [] : [[id, drawn[i]] as const])));
+    const granted = (id: NodeId): boolean => cast.get(id) === true;
+    const possible = (id: NodeId): boolean => cast.get(id) !== false;
+    const result = voteResult(voters, cast);
+    expect(result === "won").toBe(hasQuorum(voters, granted));
+    expect(result === "lost").toBe(!hasQuorum(voters, possible));
+  });
 });
 
 test.each([

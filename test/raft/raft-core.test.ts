@@ -12,6 +12,7 @@ import type { Effect, Input, MembershipChange } from "../../src/raft/io.ts";
 import type { Message } from "../../src/raft/messages.ts";
 import { RaftCore } from "../../src/raft/raft-core.ts";
 import type { Entry, MembershipEntry, NodeId } from "../../src/raft/types.ts";
+import { checkProperty } from "../support/property.ts";
 import { incarnationOf, membershipOf, RaftNetwork, testConfig, text } from "../support/raft-network.ts";
 
 function newCluster(config: Partial<RaftConfig>, ...ids: NodeId[]): RaftNetwork {
@@ -634,10 +635,9 @@ test("no message makes the core throw or breaks an invariant", () => {
     fc.record({ type: fc.constant("removed"), ...head, membershipIndex: small }),
   );
   const item = fc.oneof(message, fc.constant("tick" as const), fc.constant("store" as const));
-  const survives = fc.property(fc.array(item, { maxLength: 60 }), (script) =>
-    runScript(newCore().core, script),
-  );
-  expect(() => fc.assert(survives, { numRuns: 1500 })).not.toThrow();
+  checkProperty("raft/raft-core", 1500, fc.array(item, { maxLength: 60 }), (script) => {
+    expect(() => runScript(newCore().core, script)).not.toThrow();
+  });
 });
 
 /**

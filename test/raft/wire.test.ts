@@ -11,6 +11,7 @@ import {
   readMembership,
   readMessage,
 } from "../../src/raft/wire.ts";
+import { checkProperty } from "../support/property.ts";
 import { membershipOf } from "../support/raft-network.ts";
 
 const number = fc.nat(Number.MAX_SAFE_INTEGER);
@@ -117,10 +118,9 @@ test("entries, memberships and all messages come back as they were written", () 
     toArray: (value: Value) => unknown[],
     read: (fields: FieldReader) => Value,
   ): void => {
-    const property = fc.property(values, (value) => {
+    checkProperty("raft/wire", 500, values, (value) => {
       expect(plain(fromArray(toArray(value), read))).toEqual(value);
     });
-    fc.assert(property, { numRuns: 500 });
   };
   survives(entry, entryToArray, readEntry);
   survives(membership, membershipToArray, readMembership);
@@ -136,13 +136,11 @@ function plain(value: unknown): unknown {
 }
 
 test("a message with a field too few or too many is refused", () => {
-  fc.assert(
-    fc.property(message, (value) => {
-      const array = messageToArray(value);
-      expect(() => fromArray(array.slice(0, -1), readMessage)).toThrow(DecodeError);
-      expect(() => fromArray([...array, 0], readMessage)).toThrow(DecodeError);
-    }),
-  );
+  checkProperty("raft/wire", 100, message, (value) => {
+    const array = messageToArray(value);
+    expect(() => fromArray(array.slice(0, -1), readMessage)).toThrow(DecodeError);
+    expect(() => fromArray([...array, 0], readMessage)).toThrow(DecodeError);
+  });
 });
 
 test("a message with any field replaced is read or refused with a DecodeError", () => {
@@ -155,14 +153,11 @@ test("a message with any field replaced is read or refused with a DecodeError", 
       return error instanceof DecodeError ? "refused" : String(error);
     }
   };
-  fc.assert(
-    fc.property(message, fc.nat(12), junk, (value, at, replacement) => {
-      const array = messageToArray(value);
-      array[at % array.length] = replacement;
-      expect(["read", "refused"]).toContain(outcomeOf(() => fromArray(array, readMessage)));
-    }),
-    { numRuns: 2000 },
-  );
+  checkProperty("raft/wire", 2000, fc.tuple(message, fc.nat(12), junk), ([value, at, replacement]) => {
+    const array = messageToArray(value);
+    array[at % array.length] = replacement;
+    expect(["read", "refused"]).toContain(outcomeOf(() => fromArray(array, readMessage)));
+  });
 });
 
 test.each([

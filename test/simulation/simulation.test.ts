@@ -6,7 +6,7 @@ import { violationReport } from "./report.ts";
 import { rareMarks } from "./rare-marks.ts";
 import { runSeedsInParallel, type SeedRun } from "./run-in-parallel.ts";
 import { runSeed, type Totals } from "./run-seeds.ts";
-import { fixedSeeds, seedsFrom } from "./seeds.ts";
+import { fixedSeeds, isShort, seedsFrom } from "./seeds.ts";
 
 async function mustHold(runs: readonly SeedRun[]): Promise<Totals> {
   const left = [...runs];
@@ -21,8 +21,9 @@ async function mustHold(runs: readonly SeedRun[]): Promise<Totals> {
   return totals;
 }
 
-test("the fixed seeds hold, and runs reach every rare situation", async () => {
+test(`the fixed seeds hold${isShort ? "" : ", and runs reach every rare situation"}`, async () => {
   const reached = new Set((await mustHold(fixedSeeds)).marks.keys());
+  if (isShort) return;
   const missing = (): readonly string[] => rareMarks.filter((mark) => !reached.has(mark));
   // When the code changes, these seeds do something else and may miss a situation. Then more seeds run,
   // always the same ones.

@@ -3,9 +3,10 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { onTestFinished } from "vitest";
+import { onTestFinished, TestRunner } from "vitest";
 import { makeCertificates } from "../../src/cli/certificates.ts";
 import type { TlsCredentials } from "../../src/lib/tls-credentials.ts";
+import { needs } from "./needs.ts";
 
 export interface TestCertificates {
   readonly folder: string;
@@ -15,6 +16,7 @@ export interface TestCertificates {
 }
 
 export function certificatesFor(...ids: readonly string[]): TestCertificates {
+  needs(TestRunner.getCurrentTest()!.context, "openssl");
   const folder = mkdtempSync(join(tmpdir(), "rollcall-certificates-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   makeCertificates(

@@ -19,9 +19,12 @@ const attempts = 100;
 
 const claims = join(tmpdir(), `rollcall-ports-${process.getuid?.() ?? "all"}`);
 const claimed = new Set<number>();
-process.once("exit", () => {
-  for (const port of claimed) rmSync(join(claims, String(port)), { force: true });
-});
+process.once("exit", () => claimed.forEach(release));
+
+function release(port: number): void {
+  rmSync(join(claims, String(port)), { force: true });
+  claimed.delete(port);
+}
 
 /** Returns this many different ports that are free now. */
 export async function freePorts(number: number): Promise<readonly number[]> {
@@ -34,8 +37,11 @@ export async function freePorts(number: number): Promise<readonly number[]> {
 export async function freePortRun(distances: readonly number[]): Promise<number> {
   for (let attempt = 1; attempt <= attempts; attempt += 1) {
     const first = lowest + Math.floor(Math.random() * (highest - lowest - Math.max(...distances)));
-    const ports = distances.map((distance) => first + distance);
-    if (ports.every(claim) && (await Promise.all(ports.map(isPortFree))).every(Boolean)) return first;
+    const ports = [...new Set(distances)].map((distance) => first + distance);
+    const mine = ports.filter(claim);
+    if (mine.length === ports.length && (await Promise.all(ports.map(isPortFree))).every(Boolean))
+      return first;
+    for (const port of mine) release(port);
   }
   throw new Error(`no free ports at the distances ${distances.join(", ")} in ${attempts} attempts`);
 }

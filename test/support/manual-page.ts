@@ -20,9 +20,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { expect, onTestFinished } from "vitest";
+import { expect, onTestFinished, TestRunner } from "vitest";
 import { gatewayPortsOf, usualBasePort } from "../../src/cli/local-gateways.ts";
 import { freePortRun } from "./free-ports.ts";
+import { needs } from "./needs.ts";
 import { ShellProcess } from "./shell-process.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -41,6 +42,9 @@ export interface PageRun {
 /** Members that the page has started still run when this returns. */
 export async function runPage(name: string): Promise<PageRun> {
   const page = readFileSync(join(root, "src/manual", name), "utf8");
+  const { context } = TestRunner.getCurrentTest()!;
+  if (page.includes("curl ")) needs(context, "curl");
+  if (page.includes("rollcall certificates")) needs(context, "openssl");
   const folder = mkdtempSync(join(tmpdir(), "rollcall-page-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const bin = join(folder, "bin");

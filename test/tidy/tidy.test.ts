@@ -1,18 +1,21 @@
 // Rules for the repository that no other tool checks.
 
-import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync, statSync } from "node:fs";
-import { basename, join } from "node:path";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { basename, join, matchesGlob } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { renderPage } from "../../scripts/lib/manual.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** All files that are tracked, or would be after `git add`. Paths from the root, with forward slashes. */
-const files = git("ls-files", "-z", "--cached", "--others", "--exclude-standard")
-  .split("\0")
-  .filter((file) => file !== "" && existsSync(join(root, file)));
+/** The patterns of .gitignore as globs. Git itself is not asked, because an unpacked archive has none. */
+const ignored = [".git", ...linesOf(".gitignore").filter((line) => line !== "")].map((line) => {
+  const pattern = line.replace(/\/$/, "");
+  return pattern.includes("/") ? pattern.replace(/^\//, "") : `**/${pattern}`;
+});
+
+/** All files that are not ignored. Paths from the root, with forward slashes. */
+const files = filesIn("");
 
 /** TypeScript files, without the planted violations and this file, which contains what it looks for. */
 const sources = files.filter(
@@ -22,9 +25,14 @@ const sources = files.filter(
     file !== "test/tidy/tidy.test.ts",
 );
 
-function git(...args: readonly string[]): string {
-  // In a container the checkout may belong to another user.
-  return execFileSync("git", ["-c", "safe.directory=*", ...args], { cwd: root, encoding: "utf8" });
+const tests = sources.filter((file) => file.startsWith("test/"));
+
+function filesIn(folder: string): readonly string[] {
+  return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
+    const path = folder + entry.name;
+    if (ignored.some((glob) => matchesGlob(path, glob))) return [];
+    return entry.isDirectory() ? filesIn(`${path}/`) : [path];
+  });
 }
 
 function linesOf(file: string): readonly string[] {
@@ -74,9 +82,22 @@ test("src has no index files that only export others", () => {
   ).toEqual([]);
 });
 
-test("no test is skipped", () => {
-  const tests = sources.filter((file) => file.startsWith("test/"));
-  expect(find(tests, /\b(?:test|it|describe|suite)\s*\.(?:\w+\.)*(?:only|skip|todo)\b/)).toEqual([]);
+test("no test is skipped, except through test/support/needs.ts, which gives the reason", () => {
+  const others = tests.filter((file) => file !== "test/support/needs.ts");
+  expect(
+    find(others, /\b(?:test|it|describe|suite)\s*\.(?:\w+\.)*(?:only|skip|skipIf|runIf|todo|fails)\b/),
+  ).toEqual([]);
+  expect(find(others, /(?:\bcontext\.|(?<![.\w]))skip\(/)).toEqual([]);
+});
+
+test("every property test has a fixed seed, through test/support/property.ts", () => {
+  const others = tests.filter((file) => file !== "test/support/property.ts");
+  expect(find(others, /\bfc\.(?:assert|check|sample)\((?!.*\bseed\b)/)).toEqual([]);
+});
+
+test("no helper adds a hook when it is imported, because test files share their modules", () => {
+  const helpers = tests.filter((file) => !file.endsWith(".test.ts"));
+  expect(find(helpers, /^(?:before|after)(?:Each|All)\(/)).toEqual([]);
 });
 
 test("every TODO gives a reason: `TODO(when or who): what` or `TODO: what and why`", () => {

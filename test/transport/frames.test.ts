@@ -4,13 +4,17 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { DecodeError } from "../../src/lib/message-pack.ts";
 import { decodeFrames, encodeFrame, FrameDecoder } from "../../src/transport/wire/frames.ts";
+import { checkProperty } from "../support/property.ts";
 
 const limit = 1000;
 
 test("frames come back whole and in order, wherever the stream is cut", () => {
   const bodies = fc.array(fc.uint8Array({ maxLength: limit }), { maxLength: 10 });
-  fc.assert(
-    fc.property(bodies, fc.infiniteStream(fc.integer({ min: 1, max: 300 })), (sent, sizes) => {
+  checkProperty(
+    "transport/frames",
+    100,
+    fc.tuple(bodies, fc.infiniteStream(fc.integer({ min: 1, max: 300 }))),
+    ([sent, sizes]) => {
       const stream = Buffer.concat(sent.map(encodeFrame));
       const decoder = new FrameDecoder(limit);
       const received: Uint8Array[] = [];
@@ -23,19 +27,22 @@ test("frames come back whole and in order, wherever the stream is cut", () => {
       }
       expect(received).toEqual(sent);
       expect(decoder.isWithinFrame).toBe(false);
-    }),
+    },
   );
 });
 
 test("a flipped bit anywhere but in the length is noticed", () => {
   const body = fc.uint8Array({ minLength: 1, maxLength: 50 });
-  fc.assert(
-    fc.property(body, fc.nat(), fc.integer({ min: 0, max: 7 }), (sent, place, bit) => {
+  checkProperty(
+    "transport/frames",
+    100,
+    fc.tuple(body, fc.nat(), fc.integer({ min: 0, max: 7 })),
+    ([sent, place, bit]) => {
       const frame = encodeFrame(sent);
       const position = 4 + (place % (frame.byteLength - 4));
       frame.writeUInt8(frame.readUInt8(position) ^ (1 << bit), position);
       expect(() => decodeFrames(frame, limit)).toThrow(/does not match its checksum/);
-    }),
+    },
   );
 });
 

@@ -8,6 +8,7 @@ import { Authenticator } from "../../src/transport/authenticator.ts";
 import { encodeFrame } from "../../src/transport/wire/frames.ts";
 import { messageFrame } from "../../src/transport/wire/stream-frames.ts";
 import { noEntry, type Member } from "../../src/raft/types.ts";
+import { checkProperty } from "../support/property.ts";
 import { eventually } from "./support/eventually.ts";
 import {
   areConnected,
@@ -358,11 +359,9 @@ test("a handshake survives its headers", () => {
     commands: fc.record({ inForce: version, known: version }),
     membershipAt: fc.record({ term: version, index: version }),
   });
-  fc.assert(
-    fc.property(handshake, (sent) => {
-      expect(readHandshake(handshakeHeaders(sent))).toEqual(sent);
-    }),
-  );
+  checkProperty("transport/identity", 100, handshake, (sent) => {
+    expect(readHandshake(handshakeHeaders(sent))).toEqual(sent);
+  });
 });
 
 const ranges = [

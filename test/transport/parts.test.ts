@@ -12,6 +12,7 @@ import { FrameQueue, OutgoingChannel, type ChannelOwner } from "../../src/transp
 import { PeerAddresses } from "../../src/transport/peer-link.ts";
 import { Problems } from "../../src/transport/problems.ts";
 import { TokenBucket } from "../../src/transport/snapshots.ts";
+import { checkProperty } from "../support/property.ts";
 import { eventually } from "./support/eventually.ts";
 import { handshakeOf } from "./support/raw.ts";
 
@@ -45,18 +46,16 @@ function total(frames: readonly Buffer[]): number {
 
 test("an outbox drops its oldest frames to stay within its bounds", () => {
   const step = fc.record({ kind: fc.constantFrom("add", "take"), bytes: fc.integer({ min: 1, max: 60 }) });
-  fc.assert(
-    fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-      const [outbox, list] = [new FrameQueue(bounds), new PlainList()];
-      for (const { kind, bytes } of steps) {
-        const added = Buffer.alloc(bytes);
-        const moved = [outbox, list].map((one) => (kind === "add" ? one.add(added) : one.take(bytes)));
-        expect(moved[0]).toEqual(moved[1]);
-      }
-      expect(outbox.clear()).toBe(list.frames.length);
-      expect(outbox.take(100)).toEqual([]);
-    }),
-  );
+  checkProperty("transport/parts", 100, fc.array(step, { maxLength: 60 }), (steps) => {
+    const [outbox, list] = [new FrameQueue(bounds), new PlainList()];
+    for (const { kind, bytes } of steps) {
+      const added = Buffer.alloc(bytes);
+      const moved = [outbox, list].map((one) => (kind === "add" ? one.add(added) : one.take(bytes)));
+      expect(moved[0]).toEqual(moved[1]);
+    }
+    expect(outbox.clear()).toBe(list.frames.length);
+    expect(outbox.take(100)).toEqual([]);
+  });
 });
 
 test("a frame larger than the whole outbox is dropped itself", () => {

@@ -4,9 +4,10 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../support/free-ports.ts";
+import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { build, comeAndGo, needs, startServers } from "../clients.ts";
+import { build, comeAndGo, startServers } from "../clients.ts";
 
 test("hashicorp/consul/api 1.32.1, with an HTTP check that the cluster runs", async (context) => {
   const command = build(context, "consul/go");

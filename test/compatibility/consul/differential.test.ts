@@ -7,9 +7,9 @@ import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { steadyLeader, TestCluster } from "../../support/cluster.ts";
 import { freePorts } from "../../support/free-ports.ts";
+import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { needs } from "../clients.ts";
 import { externalNodes, machines, requests, type Request } from "./random-requests.ts";
 
 const runs = Number(process.env["RUNS"] ?? 40);

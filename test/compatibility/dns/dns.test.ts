@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../support/free-ports.ts";
+import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { build, comeAndGo, needs, startServers } from "../clients.ts";
+import { build, comeAndGo, startServers } from "../clients.ts";
 
 test("Node's resolver", async (context) => {
   const command = build(context, "dns/node");

@@ -7,9 +7,10 @@ import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { EtcdClient, EtcdError, type Asked } from "../../support/etcd-client.ts";
 import { freePorts } from "../../support/free-ports.ts";
+import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { needs, startServers } from "../clients.ts";
+import { startServers } from "../clients.ts";
 import { requests } from "../../support/etcd-requests.ts";
 
 const runs = Number(process.env["RUNS"] ?? 300);

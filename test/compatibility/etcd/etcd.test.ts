@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
+import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
-import { build, comeAndGo, needs, startServers } from "../clients.ts";
+import { build, comeAndGo, startServers } from "../clients.ts";
 
 test("npm `etcd3` 1.1.2", async (context) => {
   const command = build(context, "etcd/node");

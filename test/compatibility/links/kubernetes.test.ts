@@ -10,9 +10,9 @@ import { parseAllDocuments } from "yaml";
 import { HttpTransport, type MemberRequest } from "../../../src/client/transport.ts";
 import { startRollcall } from "../../links/move.ts";
 import { freePorts } from "../../support/free-ports.ts";
+import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { needs } from "../clients.ts";
 import { startEtcd, temporaryFolder } from "./servers.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- a test looks into it freely

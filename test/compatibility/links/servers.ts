@@ -6,10 +6,11 @@ import { join } from "node:path";
 import { onTestFinished, type TestContext } from "vitest";
 import type { OldRegistry } from "../../links/move.ts";
 import { freePorts } from "../../support/free-ports.ts";
+import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { ZooKeeperClient } from "../../support/zookeeper-client.ts";
-import { build, needs } from "../clients.ts";
+import { build } from "../clients.ts";
 
 export function temporaryFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "rollcall-link-"));

@@ -6,16 +6,10 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
+import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
-import { build, needs, startServers, type Servers } from "../clients.ts";
+import { build, startServers, type Servers } from "../clients.ts";
 import { suites } from "./table.ts";
-
-declare module "vitest" {
-  interface TaskMeta {
-    /** Tests of a suite that did not run, with the reason. `./scripts/test` prints them. */
-    leftOut?: readonly string[];
-  }
-}
 
 /** For `package_tests.py`, which the programs in Python share. */
 const folderOfSuites = fileURLToPath(new URL(".", import.meta.url));

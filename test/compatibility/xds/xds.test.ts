@@ -13,9 +13,10 @@ import { TestCluster } from "../../support/cluster.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { startProvider } from "../../support/http-provider.ts";
 import type { MemberProcess } from "../../support/member-process.ts";
+import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { build, needs, startServers } from "../clients.ts";
+import { build, startServers } from "../clients.ts";
 
 const answer = message({ name: [1, text] });
 

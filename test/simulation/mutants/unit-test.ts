@@ -8,18 +8,10 @@ const root = fileURLToPath(new URL("../../..", import.meta.url));
 
 /** Whether a test fails because of the bug. Without the bug they pass, as every run of the unit tests shows. */
 export function unitTestFinds({ name, unitTest = "" }: Mutant): boolean {
-  const vitest = [
-    "node_modules/vitest/vitest.mjs",
-    "run",
-    "--config",
-    "test/vitest.config.ts",
-    "--project",
-    "unit",
-  ];
-  const { stdout } = spawnSync(process.execPath, [...vitest, unitTest], {
+  const { stdout } = spawnSync("npm", ["run", "unit", "--", unitTest], {
     cwd: root,
     encoding: "utf8",
-    env: { ...process.env, NO_COLOR: "1", PLANTED_MUTANT: name },
+    env: { ...process.env, NO_COLOR: "1", PLANTED_MUTANT: name, TEST_REPORT: undefined },
   });
   return /Tests +\d+ failed/.test(stdout);
 }

@@ -2,19 +2,13 @@
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { afterEach } from "vitest";
+import { onTestFinished } from "vitest";
 import type { Member } from "../../../src/raft/types.ts";
 import { eventually } from "./eventually.ts";
 import type { PeerProcessSettings } from "./peer-process.ts";
 import { clusterId, quickLimits } from "./peers.ts";
 
 const script = fileURLToPath(new URL("peer-process.ts", import.meta.url));
-const children = new Set<ChildProcess>();
-
-afterEach(() => {
-  for (const child of children) child.kill("SIGKILL");
-  children.clear();
-});
 
 export interface ChildPeer {
   readonly child: ChildProcess;
@@ -34,7 +28,7 @@ export async function startChild(
   const child = spawn(process.execPath, [script, JSON.stringify(settings)], {
     stdio: ["pipe", "pipe", "inherit"],
   });
-  children.add(child);
+  onTestFinished(() => void child.kill("SIGKILL"));
   const lines: string[] = [];
   child.stdout.on("data", (text: Buffer) => lines.push(...text.toString("utf8").trim().split("\n")));
   await eventually("the child listens", () => lines.some((line) => line.startsWith("listening ")));

@@ -1,6 +1,6 @@
 // Peer networks on free ports of this machine, with handlers that write down what they hear.
 
-import { afterEach } from "vitest";
+import { onTestFinished } from "vitest";
 import { loggerTo } from "../../../src/observability/logger.ts";
 import type { Append, Heartbeat, Message } from "../../../src/raft/messages.ts";
 import type { Member, NodeId, SnapshotMeta } from "../../../src/raft/types.ts";
@@ -79,10 +79,10 @@ export type PeerSettings = Partial<Omit<PeerNetworkOptions, "self" | "logger" | 
 
 const running = new Set<HttpPeerNetwork>();
 
-afterEach(async () => {
+async function stopAll(): Promise<void> {
   await Promise.all([...running].map((network) => network.stop()));
   running.clear();
-});
+}
 
 /** Listens, and has started unless `clusterId` is null. It knows no peers: see `introduce`. */
 export async function startPeer(id: NodeId, settings: PeerSettings = {}): Promise<TestPeer> {
@@ -100,6 +100,7 @@ export async function startPeer(id: NodeId, settings: PeerSettings = {}): Promis
     ...(settings.protocol === undefined ? {} : { protocol: settings.protocol }),
   });
   running.add(network);
+  onTestFinished(stopAll);
   const { port } = await network.listen();
   network.answerBootstrap(settings.bootstrap ?? emptyBootstrap(id, incarnation));
   const handler = new RecordingHandler();

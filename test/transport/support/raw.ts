@@ -8,7 +8,7 @@ import {
   type ServerResponse,
 } from "node:http";
 import type { AddressInfo } from "node:net";
-import { afterEach } from "vitest";
+import { onTestFinished } from "vitest";
 import { Authenticator } from "../../../src/transport/authenticator.ts";
 import { headerNames, protocolRange, type Handshake } from "../../../src/transport/handshake.ts";
 import { noEntry } from "../../../src/raft/types.ts";
@@ -78,16 +78,6 @@ export function call(
   });
 }
 
-const servers = new Set<ReturnType<typeof createServer>>();
-
-afterEach(() => {
-  for (const server of servers) {
-    server.close();
-    server.closeAllConnections();
-  }
-  servers.clear();
-});
-
 /** A server that introduces itself as `as` (to whoever asks) with status 200, and then does as it is told. */
 export async function startImpostor(
   as: Partial<Handshake>,
@@ -101,7 +91,10 @@ export async function startImpostor(
     response.writeHead(200, new Authenticator(null).answerHeaders(handshakeOf({ ...as, ...asker }), nonce));
     act(request.url ?? "", response);
   });
-  servers.add(server);
+  onTestFinished(() => {
+    server.close();
+    server.closeAllConnections();
+  });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
   return { port, url: `http://127.0.0.1:${port}` };

@@ -1,0 +1,53 @@
+/** What a test needs from the machine. Without it the test ends there, and the result lists it as "not run". */
+
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, join } from "node:path";
+import type { TestContext } from "vitest";
+
+/** The path of the first of these programs that is on the PATH. */
+export function findProgram(...names: readonly string[]): string | undefined {
+  return (process.env["PATH"] ?? "")
+    .split(delimiter)
+    .flatMap((folder) => names.map((name) => join(folder, name)))
+    .find(existsSync);
+}
+
+/** If CI runs the test, `.ci/run` must install these programs. */
+export function needs({ skip }: TestContext, ...programs: readonly string[]): void {
+  const missing = programs.find((program) => findProgram(program) === undefined);
+  if (missing !== undefined) skip(`${missing} is not on the PATH`);
+}
+
+/** Power failures are simulated by a C library that Linux loads into the process. */
+export function needsPowerShim(context: TestContext): void {
+  if (process.platform !== "linux") context.skip("power failures are simulated only on Linux");
+  needs(context, "gcc");
+}
+
+export function needsMounts({ skip }: TestContext): void {
+  const folder = mkdtempSync(join(tmpdir(), "rollcall-mount-"));
+  try {
+    execFileSync("mount", ["-t", "tmpfs", "tmpfs", folder], { stdio: "ignore" });
+    execFileSync("umount", ["-l", folder], { stdio: "ignore" });
+  } catch {
+    skip("this user cannot mount a tmpfs");
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+/** A shallow clone and an unpacked archive lack the commits of earlier releases. */
+export function needsCommits(context: TestContext, ...commits: readonly string[]): void {
+  needs(context, "git");
+  for (const commit of commits) {
+    try {
+      // In a container the checkout may belong to another user.
+      const args = ["-c", "safe.directory=*", "cat-file", "-e", commit];
+      execFileSync("git", args, { cwd: import.meta.dirname, stdio: "ignore" });
+    } catch {
+      context.skip(`the git history lacks ${commit.slice(0, 7)}: clone it, or run \`git fetch --unshallow\``);
+    }
+  }
+}
