@@ -65,6 +65,13 @@ groups:
           summary: One more failure stops all writes, if they have not stopped already.
           action: "Bring back the members that are down or cannot write: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/one_failure_left"
+      - alert: RollcallStateDiffers
+        expr: max by (job) (rollcall_problems{job="rollcall", code="state_differs"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: Members hold different data after the same log entry.
+          action: "See which member, and how to replace it: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/state_differs"
       - alert: RollcallMemberDown
         expr: up{job="rollcall"} == 0
         for: 1m

@@ -298,6 +298,7 @@ const fewerKeys = `Delete the keys that are no longer needed. To see who stores 
 const adviceOn: Partial<Record<Code, string>> = {
   disk_full:
     "On its machine, df -h shows which disk is full. Instances that are listed are not affected. New ones can register again as soon as there is more free disk space than --disk-soft-bytes.",
+  state_differs: `A member that differs from the majority exits. Keep a copy of its data folder, start it with an empty one, and run: ${rollcall} member replace ID. If no majority agrees: ${rollcall} recover --help`,
   memory_full: lessMemory,
   memory_low: lessMemory,
   keys_full: fewerKeys,

@@ -16,6 +16,7 @@ export const codes = {
   no_leader: "critical",
   no_quorum: "critical",
   one_failure_left: "critical",
+  state_differs: "critical",
   versions_differ: "info",
   clocks_differ: "warning",
   other_cluster: "warning",

@@ -215,7 +215,7 @@ export class LogEvents implements ReplicaObserver {
   stateDiffers({ index, own, others, members, isOddOneOut }: Disagreement): void {
     const message = isOddOneOut
       ? "this member's state differs from the majority's"
-      : "members have different states, and no majority agrees";
+      : "the state of another member differs from this member's";
     this.#logger.error({ index, own, others, members }, message);
   }
 

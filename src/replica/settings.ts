@@ -127,7 +127,7 @@ export interface ReplicaSettings {
   readonly diskReserveBytes: number;
   /** How often members report their health to each other. */
   readonly reportIntervalMs: number;
-  /** Members compare their state hashes after every this many entries. */
+  /** Members hash their states after every this many entries, and at least every two seconds. */
   readonly hashEveryEntries: number;
 }
 

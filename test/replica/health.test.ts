@@ -336,6 +336,60 @@ test("a member whose state differs from the majority's ends, and names the entry
   cluster.mustSubmit(leader, register("z"));
 });
 
+const stateChecksAt = (id: string): readonly object[] =>
+  cluster
+    .replica(id)
+    .readiness()
+    .filter(({ name }) => name === "state");
+
+function plantDifference(id: string, instance = "planted"): void {
+  const { registry } = cluster.replica(id);
+  registry.apply(
+    { version: 1, envelopes: [{ ...envelope(), command: register(instance) }] },
+    registry.clusterTime,
+  );
+}
+
+test.each([
+  { load: "no entries at all", hasLeases: false, role: "follower" },
+  { load: "no entries at all", hasLeases: false, role: "leader" },
+  { load: "only the entries of the clock", hasLeases: true, role: "follower" },
+])(
+  "with $load, a $role that differs ends within 10 s, and the others go on reporting it",
+  ({ hasLeases, role }) => {
+    cluster = new VirtualCluster({ members: 3, random: seededRandom(11) });
+    const leader = cluster.waitForLeader();
+    if (hasLeases) cluster.mustSubmit(leader, register("a", { ttlMs: 600_000 }));
+    cluster.time.runFor(20_000);
+    expect(cluster.ids.flatMap(stateChecksAt)).toEqual([]);
+
+    const odd = cluster.ids.find((id) => (id === leader) === (role === "leader"))!;
+    cluster.onFatal = (member) => cluster.crash(member);
+    const { registry } = cluster.replica(odd);
+    const command = { kind: "setSettings", ...aKey("a"), changes: { protectionMinInstances: 9 } } as const;
+    registry.apply({ version: 1, envelopes: [{ ...envelope(), command }] }, registry.clusterTime);
+    cluster.time.runUntil(() => !cluster.running.includes(odd), 10_000, "the odd one ends");
+    cluster.time.runFor(60_000);
+    const reported = [{ ok: true, code: "state_differs", member: odd }];
+    expect(cluster.running.map(stateChecksAt)).toMatchObject([reported, reported]);
+
+    // Its disk never had the difference.
+    cluster.start(odd);
+    cluster.time.runUntil(() => cluster.ids.flatMap(stateChecksAt).length === 0, 10_000, "the report ends");
+  },
+);
+
+test("if no majority agrees, all members keep running and report it", () => {
+  cluster.waitForLeader();
+  cluster.time.runFor(2_000);
+  for (const id of ["n1", "n2"]) plantDifference(id, `only-at-${id}`);
+  cluster.time.runFor(10_000);
+  expect(stateChecksAt("n3")).toMatchObject([
+    { ok: true, detail: "the states of n1 and n3 differ" },
+    { ok: true, detail: "the states of n2 and n3 differ" },
+  ]);
+});
+
 function envelope(): Parameters<
   ReturnType<VirtualCluster["replica"]>["registry"]["apply"]
 >[0]["envelopes"][0] {

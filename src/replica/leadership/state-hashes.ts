@@ -1,13 +1,19 @@
 /**
  * Compares this member's state with the others'. All members have equal state hashes at equal indexes. If one
- * differs, a bug or a broken machine has changed its state, and the member ends before it spreads the error.
+ * differs, a bug or a broken machine has changed its state. The member ends before it spreads the error, and the others
+ * report it until it is replaced.
+ *
+ * Members hash their states after the same entries: by number, and by cluster time where entries are few. A cluster
+ * without any entries compares the state after the last one.
  *
  * The hash is kept up to date a little behind the state: encoding many changed records now and then costs less
  * than encoding each change, because leases change often.
  */
 
+import type { ReadinessCheck } from "../../diagnosis/member.ts";
+import { stateChecks } from "../../diagnosis/states.ts";
 import { quorumSize } from "../../raft/quorum.ts";
-import type { Index, NodeId } from "../../raft/types.ts";
+import type { Entry, Index, NodeId } from "../../raft/types.ts";
 import type { Machine } from "../../machine/machine.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { Disagreement } from "../observer.ts";
@@ -30,12 +36,24 @@ const unencodedMax = 10_000;
 /** How many checkpoints are kept and sent: members are seldom further apart. */
 const checkpointsMax = 8;
 
+/** Members hash their states whenever cluster time passes a multiple of this, milliseconds. */
+const hashEveryMs = 2_000;
+
+/** A member with a wrong state ends after this many intervals of reports, so that the others have seen its hash. */
+const intervalsBeforeEnd = 2;
+
 export class StateHashes {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
   #checkpoints: readonly Checkpoint[] = [];
+  /** The newest applied entry. The state is that after this entry. */
+  #last: { readonly index: Index; readonly registry: Machine } | null = null;
+  /** Whether each member had this member's hash at the newest index that they have in common. */
+  readonly #isSame = new Map<NodeId, boolean>();
   /** The newest index at which a disagreement was reported. */
   #reportedIndex: Index = 0;
+  /** Set once a quorum agrees on another state. */
+  #end: { readonly atMs: number; readonly error: Error } | null = null;
 
   constructor(options: ReplicaOptions, driver: RaftDriver) {
     this.#options = options;
@@ -44,36 +62,81 @@ export class StateHashes {
 
   /** The newest hashes of this member, oldest first. */
   get checkpoints(): readonly Checkpoint[] {
-    return this.#checkpoints;
+    const present = this.#present();
+    const isNew = present !== null && present.index !== this.#checkpoints.at(-1)?.index;
+    return isNew ? [...this.#checkpoints, present] : this.#checkpoints;
   }
 
-  /** To be called right after each entry was applied. */
-  applied(index: Index, registry: Machine): void {
-    if (index % this.#options.settings.hashEveryEntries !== 0) return;
-    if (this.#driver.isReplaying || !isHashCheap(registry)) return;
-    this.#checkpoints = [...this.#checkpoints, { index, hash: registry.stateHash() }].slice(-checkpointsMax);
+  /** To be called when the state was loaded from a snapshot at this index. */
+  loaded(index: Index, registry: Machine): void {
+    this.#last = { index, registry };
   }
 
-  /** Encodes some of the changed records. Once a turn. */
+  /** To be called right after each entry was applied. `timeBefore`: the cluster time of the entry before it. */
+  applied({ index, clusterTime }: Entry, timeBefore: number, registry: Machine): void {
+    this.#last = { index, registry };
+    const isDue =
+      index % this.#options.settings.hashEveryEntries === 0 ||
+      Math.floor(clusterTime / hashEveryMs) > Math.floor(timeBefore / hashEveryMs);
+    if (isDue) this.#checkpoints = this.checkpoints.slice(-checkpointsMax);
+  }
+
+  #present(): Checkpoint | null {
+    if (this.#last === null || this.#driver.isReplaying || !isHashCheap(this.#last.registry)) return null;
+    return { index: this.#last.index, hash: this.#last.registry.stateHash() };
+  }
+
+  /** Encodes some of the changed records, and ends a member whose state is wrong. Once a turn. */
   tick(registry: Pick<Machine, "settle">): void {
+    if (this.#end !== null && this.#driver.nowMs >= this.#end.atMs) return this.#driver.fail(this.#end.error);
     const kept = this.#driver.isReplaying ? unencodedKeptInReplay : unencodedKept;
     if (registry.settle(0) > kept && registry.settle(encodedPerTurn) > unencodedMax) this.#driver.wake();
   }
 
-  /** Ends this member if a quorum agrees on another state than it has. */
+  /** `others`: the newest checkpoints of each member. */
   compare(others: ReadonlyMap<NodeId, readonly Checkpoint[]>): void {
-    const disagreement = disagreementOf(this.#checkpoints, others, this.#driver.core.membership.voters);
-    if (disagreement === null) return;
-    const { index, own, members, isOddOneOut } = disagreement;
-    if (index > this.#reportedIndex || isOddOneOut) this.#options.observer.stateDiffers(disagreement);
+    const { self, settings, ports, observer } = this.#options;
+    const { members, voters } = this.#driver.core.membership;
+    const own = this.checkpoints;
+    for (const [id, theirs] of others) {
+      const isSame = isSameAtNewest(own, theirs);
+      if (isSame !== null) this.#isSame.set(id, isSame);
+    }
+    for (const id of this.#isSame.keys()) if (!members.some((one) => one.id === id)) this.#isSame.delete(id);
+
+    const disagreement = disagreementOf(own, others, voters);
+    if (disagreement === null || this.#end !== null) return;
+    const { index, isOddOneOut } = disagreement;
+    if (index > this.#reportedIndex || isOddOneOut) observer.stateDiffers(disagreement);
     this.#reportedIndex = Math.max(this.#reportedIndex, index);
     if (!isOddOneOut) return;
-    this.#driver.fail(
-      new Error(
-        `the state after entry ${index} has the hash ${own} here, and another one at ${members.join(" and ")}: this member's state is wrong. Replace it: ${rollcall} member replace ${this.#options.self.id}`,
-      ),
-    );
+    const atMs = ports.clock.monotonicMs() + intervalsBeforeEnd * settings.reportIntervalMs;
+    this.#end = { atMs, error: wrongState(self.id, disagreement) };
   }
+
+  checks(): readonly ReadinessCheck[] {
+    const { id } = this.#options.self;
+    const { members, voters } = this.#driver.core.membership;
+    const differing = members.map((one) => one.id).filter((other) => this.#isSame.get(other) === false);
+    const agreeing = voters.filter((voter) => voter === id || this.#isSame.get(voter) === true);
+    const isConfirmed = agreeing.length >= quorumSize(voters.length);
+    return stateChecks({ id, differing, isWithMajority: this.#end === null ? isConfirmed || null : false });
+  }
+}
+
+/** Null if the two have no index in common. */
+function isSameAtNewest(own: readonly Checkpoint[], theirs: readonly Checkpoint[]): boolean | null {
+  for (const { index, hash } of own.toReversed()) {
+    const other = theirs.find((checkpoint) => checkpoint.index === index);
+    if (other !== undefined) return other.hash === hash;
+  }
+  return null;
+}
+
+function wrongState(id: NodeId, { index, own, members }: Disagreement): Error {
+  return new Error(
+    `the state after entry ${index} has the hash ${own} here, and another one at ${members.join(" and ")}: this member's state is wrong. Move its data folder aside, start it with an empty one, and run: ${rollcall} member replace ${id}`,
+  );
 }
 
 /** Whether the hash can be asked for without holding up the event loop. */

@@ -87,6 +87,11 @@ test.for<[string, Record<string, string>, readonly string[]]>([
   ],
   ["a member was upgraded", { "process_start_time_seconds n2": "1+0x60 2+0x59" }, []],
   ["a disk is nearly full", { [problem("n1", "disk_full", "n2")]: steady(1) }, ["RollcallDiskSpaceLow"]],
+  [
+    "a member's state differs",
+    { [problem("n1", "state_differs", "n2")]: steady(1) },
+    ["RollcallStateDiffers"],
+  ],
   ["memory is full", { [problem("n1", "memory_full", "n2")]: steady(1) }, ["RollcallMemoryFull"]],
   ["memory is low", { [problem("n1", "memory_low", "n1")]: steady(1) }, ["RollcallMemoryLow"]],
   ["the keyspace is full", { [problem("n1", "keys_full")]: steady(1) }, ["RollcallKeysFull"]],
