@@ -373,11 +373,28 @@ test.each([
     const reported = [{ ok: true, code: "state_differs", member: odd }];
     expect(cluster.running.map(stateChecksAt)).toMatchObject([reported, reported]);
 
-    // Its disk never had the difference.
-    cluster.start(odd);
-    cluster.time.runUntil(() => cluster.ids.flatMap(stateChecksAt).length === 0, 10_000, "the report ends");
+    cluster
+      .replica(cluster.waitForLeader())
+      .admin.changeMembership({ kind: "remove", id: odd }, 5_000, () => {});
+    cluster.time.runUntil(
+      () => cluster.running.flatMap(stateChecksAt).length === 0,
+      10_000,
+      "the report ends",
+    );
   },
 );
+
+test("the report of a difference ends when the member has the same state again", () => {
+  cluster.waitForLeader();
+  cluster.time.runFor(20_000);
+  cluster.onFatal = (member) => cluster.crash(member);
+  const { registry } = cluster.replica("n1");
+  registry.advance(registry.clusterTime + 1);
+  cluster.time.runUntil(() => stateChecksAt("n2").length > 0, 10_000, "n2 reports it");
+  // The difference was only in its memory.
+  cluster.restart("n1");
+  cluster.time.runUntil(() => cluster.ids.flatMap(stateChecksAt).length === 0, 10_000, "the report ends");
+});
 
 test("if no majority agrees, all members keep running and report it", () => {
   cluster.waitForLeader();
