@@ -42,7 +42,12 @@ export class InstanceFeed<Index extends InstanceIndex> {
   #build(registry: MachineView, namespace: string): Index {
     const index = this.#newIndex();
     for (const instance of instancesIn(registry, namespace)) index.put(instance);
-    this.#indexes.set(namespace, { index, revision: registry.revision });
+    // An index that cannot catch up any more only keeps old instances in memory.
+    for (const [name, { revision }] of this.#indexes)
+      if (revision < registry.compactedRevision) this.#indexes.delete(name);
+    // A request can name any namespace.
+    if (registry.serviceCount(namespace) > 0)
+      this.#indexes.set(namespace, { index, revision: registry.revision });
     return index;
   }
 }

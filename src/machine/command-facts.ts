@@ -2,7 +2,8 @@
 
 import type { Command } from "./commands.ts";
 import type { Operation, TransactionParts } from "../keyspace/model.ts";
-import type { Patch } from "../registry/commands.ts";
+import { shorten } from "../lib/characters.ts";
+import type { Patch, ReportChecks } from "../registry/commands.ts";
 import { transactionFault } from "../keyspace/transaction-fault.ts";
 import type { Failure } from "../state/failure.ts";
 import type { MachineView } from "./view.ts";
@@ -73,7 +74,18 @@ export function isGrowth(command: Command, registry: Stored): boolean {
 
 /** Whether the command adds anything at all. Leases and slightly larger values add up too, if they never end. */
 export function addsAnything(command: Command, registry: Stored): boolean {
-  return command.kind === "grantLease" || command.kind === "setSettings" || grows(command, registry, 0);
+  const { kind } = command;
+  return (
+    kind === "grantLease" || kind === "setSettings" || kind === "addToken" || grows(command, registry, 0)
+  );
+}
+
+const shortOutputChars = 100;
+
+/** For a cluster without memory. The results of checks are never refused, and their outputs would add up. */
+export function withShortOutputs(command: ReportChecks): ReportChecks {
+  const reports = command.reports.map((one) => ({ ...one, output: shorten(shortOutputChars, one.output) }));
+  return { ...command, reports };
 }
 
 /** `freeBytes`: by how much an instance or a key that exists may grow without counting. */

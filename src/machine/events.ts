@@ -14,7 +14,7 @@ import { bytesOf, ServiceChange } from "../registry/state/service-change.ts";
 import { type ChangedRecords, numberKey, Recorded } from "../state/records.ts";
 import type { EventsSince } from "./view.ts";
 import { isInForce } from "../state/versions.ts";
-import { labelBytes } from "../registry/size.ts";
+import { labelBytes, overrideBytes } from "../registry/size.ts";
 
 /** Part of the state machine: changing one raises commandVersion. */
 export const eventLimits = {
@@ -66,6 +66,7 @@ export class EventWindow {
   #keyBytes = 0;
   #instanceBytes = 0;
   #labelBytes = 0;
+  #overrideBytes = 0;
 
   constructor(changed: ChangedRecords) {
     this.#changed = changed;
@@ -82,8 +83,12 @@ export class EventWindow {
     if (kept instanceof KeptEvent) this.#changed.put(kept);
     const countsInstances = isInForce("eventsOfAnyAge", { commandVersion });
     const countsLabels = isInForce("labelsCountInEvents", { commandVersion });
+    const countsOverrides = isInForce("overridesCount", { commandVersion });
     const bytes = (): number =>
-      this.#keyBytes + (countsInstances ? this.#instanceBytes : 0) + (countsLabels ? this.#labelBytes : 0);
+      this.#keyBytes +
+      (countsInstances ? this.#instanceBytes : 0) +
+      (countsLabels ? this.#labelBytes : 0) +
+      (countsOverrides ? this.#overrideBytes : 0);
     while (this.size > eventLimits.kept || bytes() > eventLimits.bytes) this.#dropOldest();
   }
 
@@ -161,6 +166,9 @@ export class EventWindow {
   #count(kept: KeptEvent | ServiceChange, sign: 1 | -1): void {
     if (kept.event.type === "keys") this.#keyBytes += sign * kept.bytes;
     else this.#instanceBytes += sign * kept.bytes;
-    if (kept.event.type === "put") this.#labelBytes += sign * labelBytes(kept.event.instance.declared);
+    if (kept.event.type !== "put") return;
+    const { declared, override, health } = kept.event.instance;
+    this.#labelBytes += sign * labelBytes(declared);
+    this.#overrideBytes += sign * (overrideBytes(override) + (health?.checks.length ?? 0));
   }
 }

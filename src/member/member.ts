@@ -26,7 +26,7 @@ import { Replica } from "../replica/replica.ts";
 import { defaultReplicaSettings, type ReplicaSettings } from "../replica/settings.ts";
 import { loadRegistry } from "../replica/snapshots/load-registry.ts";
 import { eventLoop } from "../runtime/event-loop.ts";
-import { ownMemory, ProcessMemoryGauge } from "../runtime/memory.ts";
+import { oldHeapLimitBytes, ownMemory, ProcessMemoryGauge } from "../runtime/memory.ts";
 import { every, nodeClock, nodeScheduler } from "../runtime/node-runtime.ts";
 import { NodeDiskVolume } from "../storage/disk/disk-space.ts";
 import { openMemberStorage, type OpenedStorage } from "../storage/open-member.ts";
@@ -141,7 +141,7 @@ export class Member {
       tokens: access.tokens,
       warnings: () => [...certificates.checks(), ...(this.#backups?.checks() ?? [])],
       rates: { reads: config.readsPerSecondMax, writes: config.writesPerSecondMax },
-      watchLimits: { streamsMax: limits.watches },
+      watchLimits: { streamsMax: limits.watches, namesBytesMax: oldHeapLimitBytes() / 4 },
       presenceLimits: { sessionsMax: limits.presences },
       admissionLimits: {
         ...defaultAdmissionLimits,

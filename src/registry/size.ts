@@ -3,7 +3,7 @@
 import { definitionLength, serviceCheckId, type DeclaredCheck } from "./checks.ts";
 import type { Register } from "./commands.ts";
 import { textLength } from "./declaration.ts";
-import type { Declaration, Instance } from "./model.ts";
+import type { Declaration, Instance, Override } from "./model.ts";
 import type { Amount } from "../state/usage.ts";
 
 /** Only what its client has declared counts: an operator's override or check must not use up a team's quota. */
@@ -23,6 +23,11 @@ export function bytesOfInstance({
 /** What V8 needs to hold the tags and the pairs of metadata, besides their text. */
 export function labelBytes({ tags, metadata }: Pick<Declaration, "tags" | "metadata">): number {
   return 32 * tags.length + 96 * metadata.length;
+}
+
+export function overrideBytes(override: Override | null): number {
+  if (override === null) return 0;
+  return (override.tags ?? []).reduce((sum, tag) => sum + 32 + tag.length, 128 + override.reason.length);
 }
 
 /** Of the instance that the command makes. */

@@ -132,7 +132,7 @@ export function ownMemory(): ProcessMemory {
     collectionObserver.observe({ type: "gc" });
   }
   return {
-    oldHeapLimitBytes: getHeapStatistics().heap_size_limit - youngBytes,
+    oldHeapLimitBytes: oldHeapLimitBytes(),
     containerLimitBytes: cgroupMemoryLimit,
     oldHeapBytes: () =>
       getHeapSpaceStatistics()
@@ -143,6 +143,11 @@ export function ownMemory(): ProcessMemory {
     collect: collectGarbage,
     nowMs: () => performance.now(),
   };
+}
+
+/** What --max-old-space-size sets. */
+export function oldHeapLimitBytes(): number {
+  return getHeapStatistics().heap_size_limit - youngBytes;
 }
 
 function isMajorCollection(entry: PerformanceEntry): boolean {

@@ -3,6 +3,8 @@
 export interface WatchLimits {
   /** Open watches and long polls together. */
   readonly streamsMax: number;
+  /** The estimated memory of all names that they follow. A member allows a quarter of its heap. */
+  readonly namesBytesMax: number;
   /** A stream with more unsent bytes than this is behind. */
   readonly bufferBytesMax: number;
   /** A client that reads nothing for this long is disconnected. */
@@ -25,6 +27,7 @@ export interface WatchLimits {
 
 export const defaultWatchLimits: WatchLimits = {
   streamsMax: 20_000,
+  namesBytesMax: 256 * 1024 * 1024,
   bufferBytesMax: 1024 * 1024,
   stalledMsMax: 120_000,
   syncEveryMs: 2_000,

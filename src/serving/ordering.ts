@@ -1,28 +1,27 @@
 /** The orders in which discovery can list instances. */
 
-import { AgedMap } from "../lib/aged-map.ts";
+import { LRUCache } from "lru-cache";
 import { effective, type Instance } from "../registry/model.ts";
 
 export const orders = ["id", "random", "weighted", "roundRobin", "near"] as const;
 export type Order = (typeof orders)[number];
 
 /**
- * The turns of this many lists are remembered. The list that was not asked for longest is forgotten, and
+ * The turns of this many lists are remembered, with filters of this length. The list that was not asked for longest is forgotten, and
  * starts again.
  */
-const listsRememberedMax = 10_000;
+const remembered = { lists: 10_000, characters: 4 * 1024 * 1024 };
 
 /**
  * Counts how often each list was asked for, so that `order=roundRobin` starts one instance further each time.
  */
 export class Rotation {
-  readonly #next = new AgedMap<string, number>();
+  readonly #next = new LRUCache<string, number>({ max: remembered.lists, maxSize: remembered.characters });
 
   /** 0, 1, 2, ... for each list. */
   turn(list: string): number {
     const turn = this.#next.get(list) ?? 0;
-    this.#next.set(list, turn + 1);
-    if (this.#next.size > listsRememberedMax) this.#next.deleteOldest();
+    this.#next.set(list, turn + 1, { size: 1 + list.length });
     return turn;
   }
 }

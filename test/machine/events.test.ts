@@ -4,7 +4,7 @@ import { registryLimits } from "../../src/registry/limits.ts";
 import { numberKey } from "../../src/state/records.ts";
 import { aKey, register, renewOne } from "../support/commands.ts";
 import { anEnvelope, Harness } from "./harness.ts";
-import { commandVersion } from "../../src/state/versions.ts";
+import { commandVersion, versionBefore } from "../../src/state/versions.ts";
 
 const { ttlMsMax, textChars, tagChars } = registryLimits;
 const { kept: eventsKept, keptMsBefore4: eventsKeptMs } = eventLimits;
@@ -83,6 +83,20 @@ test("events of instances with many short pairs of metadata are fewer too, from 
   write(0);
   const kept = Math.floor(eventLimits.bytes / (512 + 500 * (4 + 96)));
   expect(harness.registry.eventsSince(harness.registry.compactedRevision)).toHaveLength(kept);
+});
+
+test("events of an instance with a large override are fewer too, from the upgrade on", () => {
+  const harness = new Harness(versionBefore("overridesCount"));
+  const tags = Array.from({ length: 8 }, (_, i) => String(i).padEnd(tagChars));
+  harness.ok(register("a"));
+  const override = { weight: null, tags, status: null, reason: "", endsInMs: null };
+  harness.ok({ kind: "setOverride", ...aKey("a"), override });
+  for (let i = 0; i < 600; i += 1) harness.ok(register("a", { weight: i }));
+  expect(harness.registry.compactedRevision).toBe(0);
+  harness.version = commandVersion;
+  harness.ok(register("a"));
+  const kept = harness.registry.revision - harness.registry.compactedRevision;
+  expect(kept).toBe(Math.floor(eventLimits.bytes / (512 + 128 + 8 * (32 + tagChars))));
 });
 
 test("before version 4 events are kept for ten minutes, and an older cursor needs a snapshot", () => {

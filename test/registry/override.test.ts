@@ -153,3 +153,18 @@ test.each(refused)("an override beyond a limit is refused: %j", (changes) => {
   expect(harness.fails(layer(changes)).code).toBe("invalid_argument");
   expect(harness.find(aKey("a")).override).toBeNull();
 });
+
+test("large overrides of instances that are gone are kept within a size, the same ones after a restart", () => {
+  const tags = Array.from({ length: 8 }, (_, i) => String(i).padEnd(registryLimits.tagChars));
+  const override = { weight: null, tags, status: null, reason: "", endsInMs: null };
+  const harness = new Harness();
+  for (let i = 0; i < 70; i += 1) {
+    harness.ok(register(`i${i}`));
+    harness.ok({ kind: "setOverride", ...aKey(`i${i}`), override });
+    harness.ok(deregister(`i${i}`));
+    if (i === 40) harness.restart();
+  }
+  // 63 of them fit.
+  expect(harness.ok(register("i6")).instance.override).toBeNull();
+  expect(harness.ok(register("i7")).instance.override).not.toBeNull();
+});

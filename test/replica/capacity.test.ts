@@ -3,7 +3,7 @@
 import { beforeEach, expect, test } from "vitest";
 import type { Command } from "../../src/machine/commands.ts";
 import { put, transaction } from "../keyspace/keys.ts";
-import { deregister, register } from "../support/commands.ts";
+import { aKey, deregister, register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";
 
@@ -77,6 +77,34 @@ test("far beyond the limit, leases are refused too", () => {
   cluster.time.runFor(3_000);
   expect(outcome(lease)).toContain("storage_full");
   expect(outcome({ ...register("a1"), session: "restarted" })).toBe("ok");
+});
+
+test("far beyond the limit, checks still report, but their outputs are cut", () => {
+  const definition = {
+    id: "c",
+    name: "",
+    notes: "",
+    kind: "ttl",
+    ttlMs: 60_000,
+    deregisterAfterMs: null,
+  } as const;
+  const monitoring = { checks: [{ definition }], hasLease: true, node: null };
+  cluster.mustSubmit(leader, { ...register("checked"), monitoring });
+  const outputAfter = (output: string): string | undefined => {
+    const report = {
+      ...aKey("checked"),
+      incarnation: null,
+      check: "c",
+      outcome: "critical",
+      output,
+    } as const;
+    cluster.mustSubmit(leader, { kind: "reportChecks", reports: [report], voters: [] });
+    return cluster.replica(leader).registry.instance(aKey("checked"))?.checks[0]?.result.output;
+  };
+  expect(outputAfter("a".repeat(4_000))).toHaveLength(4_000);
+  cluster.memoryBytes = () => instanceBytes;
+  cluster.time.runFor(3_000);
+  expect(outputAfter("b".repeat(4_000))).toMatch(/^b{100}…$/);
 });
 
 test("the limit of a voter counts while it restarts, but not for ever", () => {

@@ -7,6 +7,7 @@ import type { TrackedStream } from "../../serving/propagation.ts";
 import { readKeys } from "../keys/consumer-keys.ts";
 import { allWatchesTold, KeyWatch, toldRevision } from "../keys/key-watch.ts";
 import { drained, isBlocked, type GrpcCall, type Stream } from "../grpc/method.ts";
+import { tooManyNames, WatchedNames } from "../../serving/watched-names.ts";
 import { firstWatchable } from "./compaction.ts";
 import { headerOf } from "./header.ts";
 import {
@@ -95,10 +96,15 @@ const fragmentBytes = 1.5 * 1024 * 1024;
 /** The most watches on one stream. */
 const watchesMax = 10_000;
 
+function nameOf({ name, end = "" }: KeyRange): string {
+  return name + end;
+}
+
 class Watches implements TrackedStream {
   readonly #caller: Caller;
   readonly #stream: WatchStream;
   readonly #open = new Map<number, Watch>();
+  readonly #names: WatchedNames;
   readonly #timer: NodeJS.Timeout;
   #nextId = 0;
   /** The client has asked for the revision up to which it has received everything. */
@@ -107,12 +113,13 @@ class Watches implements TrackedStream {
   constructor(caller: Caller, stream: WatchStream) {
     this.#caller = caller;
     this.#stream = stream;
+    this.#names = caller.core.shared(WatchedNames);
     this.#timer = setInterval(() => void this.#notifyProgress(), progressEveryMs).unref();
   }
 
   create(request: WatchCreateRequest): void {
     const range = rangeOf(request.key.length === 0 ? { ...request, key: Uint8Array.of(0) } : request);
-    const reason = this.#refusal(request, range);
+    const reason = this.#refusal(request, range) ?? (this.#names.take([nameOf(range)]) ? null : tooManyNames);
     if (reason !== null) {
       this.#send({ watchId: noWatch, created: true, canceled: true, cancelReason: reason });
       return;
@@ -207,7 +214,7 @@ class Watches implements TrackedStream {
   }
 
   #forget(watch: Watch): void {
-    this.#open.delete(watch.id);
+    if (this.#open.delete(watch.id)) this.#names.giveBack([nameOf(watch.range)]);
     watch.source?.close();
   }
 

@@ -8,6 +8,7 @@ import { connectionSession, type Declaration } from "../../registry/model.ts";
 import type { Caller, Core, Subscription } from "../../serving/contract.ts";
 import { Presence, type PresentClient, type PresentInstance } from "../../serving/presence.ts";
 import { GrpcError } from "../grpc/errors.ts";
+import { WatchedNames } from "../../serving/watched-names.ts";
 import { nameOf, type GivenName } from "./configuration-fields.ts";
 import { onKeyChange } from "./key-changes.ts";
 import { registryPlace, serviceOf, type Place } from "./names.ts";
@@ -73,7 +74,7 @@ export class Client implements PresentClient {
     };
     const feed = this.#core.shared(ServiceLists).subscribe(caller, wanted, subscriber);
     this.#unsubscribe(topic);
-    this.#subscriptions.set(topic, () => feed.unsubscribe(subscriber));
+    this.#keep(topic, () => feed.unsubscribe(subscriber));
     const list = feed.value;
     list.renewTime();
     // A client that has reconnected ignores the response, and waits for a push.
@@ -92,19 +93,27 @@ export class Client implements PresentClient {
     if (this.#subscriptions.has(topic)) return;
     const notify = (): void =>
       this.pushes.push(topic, notificationOf("ConfigChangeNotifyRequest", { ...given, module: "config" }));
-    this.#subscriptions.set(
-      topic,
-      onKeyChange(this.#core, configurationKeyName(nameOf(caller, given)), notify),
-    );
+    this.#keep(topic, onKeyChange(this.#core, configurationKeyName(nameOf(caller, given)), notify));
   }
 
   ignore(given: GivenName): void {
     this.#unsubscribe(JSON.stringify(given));
   }
 
+  /** Ends the subscription at once, and throws, if the member has no room for it. */
+  #keep(topic: string, end: () => void): void {
+    try {
+      this.#core.shared(WatchedNames).mustTake([topic]);
+      this.#subscriptions.set(topic, end);
+    } catch (error) {
+      end();
+      throw error;
+    }
+  }
+
   #unsubscribe(topic: string): void {
     this.#subscriptions.get(topic)?.();
-    this.#subscriptions.delete(topic);
+    if (this.#subscriptions.delete(topic)) this.#core.shared(WatchedNames).giveBack([topic]);
     this.pushes.cancel(topic);
   }
 

@@ -6,6 +6,7 @@ import { RollcallError } from "../../lib/errors.ts";
 import { json, text, type Answer } from "../../ports/answer.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { holdForKeys } from "../keys/hold-for-keys.ts";
+import { WatchedNames } from "../../serving/watched-names.ts";
 import { listenedMax, readName, readPublication } from "./configuration-fields.ts";
 import { always, findConfiguration, hasChanged, ifCasMd5, publish, remove } from "./configurations.ts";
 import { absent, consoleSuccess, failure, success, type HttpCall } from "./http-call.ts";
@@ -97,7 +98,10 @@ export async function waitForChange(call: HttpCall): Promise<Answer> {
   const isPatient = headers["long-pulling-timeout-no-hangup"] !== "true" && waitMs > 0;
   if (isPatient && changed().length === 0) {
     const ranges = awaited.map(({ name }) => ({ name: configurationKeyName(name) }));
-    const end = await holdForKeys(call, ranges, { after: caller.registry.revision, waitMs });
+    const [watched, names] = [caller.core.shared(WatchedNames), ranges.map(({ name }) => name)];
+    watched.mustTake(names);
+    const held = holdForKeys(call, ranges, { after: caller.registry.revision, waitMs });
+    const end = await held.finally(() => watched.giveBack(names));
     // After a 503, clients poll another member.
     if (end === "sentAway")
       throw new RollcallError("unavailable", "This member stops, or knows no leader. Ask another member.");

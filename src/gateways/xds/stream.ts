@@ -13,6 +13,7 @@ import { policies } from "../../serving/policy.ts";
 import type { TrackedStream } from "../../serving/propagation.ts";
 import { GrpcError } from "../grpc/errors.ts";
 import { drained, isBlocked, type GrpcCall, type Stream } from "../grpc/method.ts";
+import { WatchedNames } from "../../serving/watched-names.ts";
 import { Answers, type Answer } from "./answers.ts";
 import { encodeAssignment, type Assignment, type Assignments } from "./assignments.ts";
 import { servicesTopic, type ServiceNames } from "./clusters.ts";
@@ -130,7 +131,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
   async answer({ typeUrl, resourceNames, responseNonce, errorDetail }: DiscoveryRequest): Promise<void> {
     const type = typeOf.get(typeUrl);
     // There are no resources of other types, such as secrets.
-    if (type === undefined) return;
+    if (type === undefined || this.#hasLeft) return;
     if (resourceNames.length > namesMax[type])
       throw new GrpcError("resourceExhausted", `a request for type ${type} can have ${namesMax[type]} names`);
     const asked = this.#asked.get(type) ?? { names: new Set(), hasNamed: false, nonce: "" };
@@ -147,6 +148,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
     if (requested.length === asked.names.size && requested.every((name) => asked.names.has(name))) return;
     const names = new Set(requested);
     const added = [...names].filter((name) => !asked.names.has(name));
+    this.#caller.core.shared(WatchedNames).mustTake(names, asked.names);
     asked.names = names;
     if (type === "endpoints") return this.#answerEndpoints(names, added);
     if (added.length === 0) return;
@@ -184,6 +186,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
 
   leave(): void {
     this.#hasLeft = true;
+    for (const { names } of this.#asked.values()) this.#caller.core.shared(WatchedNames).giveBack(names);
     this.#unfollow(() => true);
     this.#services?.unsubscribe(this.#servicesSubscriber);
   }

@@ -6,6 +6,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Key } from "../../keyspace/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
+import { WatchedNames } from "../../serving/watched-names.ts";
 import type { ListChange } from "../keys/drained-providers.ts";
 import { KeyWatch } from "../keys/key-watch.ts";
 import { allNodes, parentOf, pathOf, rpcxRange } from "./tree.ts";
@@ -39,6 +40,7 @@ const clientsPerTurn = 500;
 
 export class Watches {
   readonly #own: Caller;
+  readonly #names: WatchedNames;
   readonly #byPath = new Map<string, Map<Watcher, number>>();
   readonly #byWatcher = new Map<Watcher, Set<string>>();
   /** The watched paths where consumers of rpcx may look for instances. */
@@ -47,6 +49,7 @@ export class Watches {
 
   constructor(core: Core) {
     this.#own = core.own;
+    this.#names = core.shared(WatchedNames);
     this.#follow();
   }
 
@@ -64,13 +67,16 @@ export class Watches {
     new KeyWatch(this.#own, allNodes, next, watcher).start();
   }
 
-  add(watcher: Watcher, path: string, what: number): void {
+  /** False if the member has no room for it. */
+  add(watcher: Watcher, path: string, what: number): boolean {
+    if (this.of(watcher, path) === 0 && !this.#names.take([path])) return false;
     const watchers = this.#byPath.get(path) ?? new Map<Watcher, number>();
     watchers.set(watcher, (watchers.get(watcher) ?? 0) | what);
     this.#byPath.set(path, watchers);
     if (this.#ofRpcx.get(path)?.isClosed !== false) this.#followInstances(path);
     const paths = this.#byWatcher.get(watcher) ?? new Set();
     this.#byWatcher.set(watcher, paths.add(path));
+    return true;
   }
 
   /** The bits for the parts that the client watches. */
@@ -96,7 +102,7 @@ export class Watches {
       this.#ofRpcx.get(path)?.close();
       this.#ofRpcx.delete(path);
     }
-    this.#byWatcher.get(watcher)?.delete(path);
+    if (this.#byWatcher.get(watcher)?.delete(path) === true) this.#names.giveBack([path]);
   }
 
   forget(watcher: Watcher): void {

@@ -12,6 +12,7 @@ import { serviceName, text } from "../../serving/input/schema-parts.ts";
 import { coveredBy } from "../watch/filter.ts";
 import { WatchHub } from "../watch/hub.ts";
 import { mediaTypes, type WatchFormat } from "../watch/frames.ts";
+import { WatchedNames } from "../../serving/watched-names.ts";
 
 /** How many services and prefixes one watch may name. */
 const namesMax = 1_000;
@@ -54,6 +55,9 @@ export const watchServices: Endpoint = watch({
     const filter = coveredBy(caller, { namespace, services, prefixes });
     // Each `sync` event tells the client how old its data is.
     const subscription = caller.subscribe({ staysWithoutLeader: true });
+    const [watched, names] = [core.shared(WatchedNames), [...filter.services, ...filter.prefixes]];
+    watched.mustTake(names);
+    subscription.onEnd(() => watched.giveBack(names));
     const followed = [
       ...filter.services.map((service) => ({ namespace, service })),
       ...(filter.services.length + filter.prefixes.length === 0 ? [""] : filter.prefixes).map((prefix) => ({

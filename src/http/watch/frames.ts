@@ -3,8 +3,9 @@
  * event.
  */
 
-import { AgedMap } from "../../lib/aged-map.ts";
+import { LRUCache } from "lru-cache";
 import type { ServiceEvent } from "../../registry/commands.ts";
+import { bytesOf } from "../../registry/state/service-change.ts";
 import { instanceJson, splitField } from "../schema/render.ts";
 import type { Loads } from "./loads.ts";
 
@@ -45,16 +46,18 @@ export class EventFrames {
  */
 const framesKeptMax = 10_000;
 
+/** Of their events. The frame of each format takes about as much again. */
+const eventBytesMax = 8 * 1024 * 1024;
+
 /** The frames of recent changes. */
 export class RecentFrames {
-  readonly #byRevision = new AgedMap<number, EventFrames>();
+  readonly #byRevision = new LRUCache<number, EventFrames>({ max: framesKeptMax, maxSize: eventBytesMax });
 
   of(event: ServiceEvent): EventFrames {
-    const known = this.#byRevision.get(event.revision);
-    if (known !== null) return known;
+    const known = this.#byRevision.peek(event.revision);
+    if (known !== undefined) return known;
     const frames = new EventFrames(event);
-    this.#byRevision.set(event.revision, frames);
-    if (this.#byRevision.size > framesKeptMax) this.#byRevision.deleteOldest();
+    this.#byRevision.set(event.revision, frames, { size: bytesOf(event) });
     return frames;
   }
 }

@@ -5,6 +5,7 @@
  * nothing: the member takes 0.4 GB instead of 3.5 GB.
  */
 
+import { LRUCache } from "lru-cache";
 import type { Instance } from "../../registry/model.ts";
 import type { RegistryView } from "../../registry/view.ts";
 import { instanceJson } from "../schema/render.ts";
@@ -54,7 +55,7 @@ export class Snapshot {
     const known = this.#cache.get(key);
     if (known !== undefined) return known;
     const piece = this.#encode(from);
-    this.#cache.add(key, piece);
+    this.#cache.set(key, piece);
     return piece;
   }
 
@@ -75,26 +76,9 @@ export class Snapshot {
  * The newest pieces, of all snapshots together. Watches with the same filter that begin together, as after
  * the loss of a member, then cost the encoding of one.
  */
-export class PieceCache {
-  readonly #bytesMax: number;
-  readonly #pieces = new Map<string, SnapshotPiece>();
-  #bytes = 0;
-
+export class PieceCache extends LRUCache<string, SnapshotPiece> {
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
-  }
-
-  get(key: string): SnapshotPiece | undefined {
-    return this.#pieces.get(key);
-  }
-
-  add(key: string, piece: SnapshotPiece): void {
-    this.#pieces.set(key, piece);
-    this.#bytes += piece.bytes.length;
-    for (const [oldest, { bytes }] of this.#pieces) {
-      if (this.#bytes <= this.#bytesMax) break;
-      this.#pieces.delete(oldest);
-      this.#bytes -= bytes.length;
-    }
+    // The key has the whole filter, and can be much larger than the piece.
+    super({ maxSize: bytesMax, sizeCalculation: ({ bytes }, key) => 512 + key.length + bytes.length });
   }
 }

@@ -3,7 +3,7 @@
  * deregisters and comes back must not lose what an operator has set for it. The drain of an instance that
  * has expired waits here too, for registryLimits.drainKeptMs.
  *
- * They are kept as long as empty services, and at most registryLimits.overridesParked of them.
+ * They are kept as long as empty services, within registryLimits.overridesParked and overridesParkedBytes.
  */
 
 import type { FieldReader } from "../../lib/message-pack.ts";
@@ -12,6 +12,8 @@ import { registryLimits } from "../limits.ts";
 import type { Drain, InstanceKey, Override } from "../model.ts";
 import { type ChangedRecords, numberKey, Recorded } from "../../state/records.ts";
 import { AgedMap } from "../../lib/aged-map.ts";
+import { isInForce } from "../../state/versions.ts";
+import { overrideBytes } from "../size.ts";
 import { keyText } from "./registration.ts";
 
 /** What operators had decided about an instance, and the session of its last registration. */
@@ -37,6 +39,11 @@ export class ParkedOverride extends Recorded {
     this.revision = revision;
   }
 
+  /** About how much memory it takes: the same on every member. */
+  get bytes(): number {
+    return 256 + this.key.length + overrideBytes(this.decisions.override);
+  }
+
   override get recordKey(): string {
     return `override/${numberKey(this.revision)}`;
   }
@@ -60,6 +67,7 @@ export class ParkedOverride extends Recorded {
 export class ParkedOverrides {
   readonly #changed: ChangedRecords;
   readonly #byKey = new AgedMap<string, ParkedOverride>();
+  #bytes = 0;
 
   constructor(changed: ChangedRecords) {
     this.#changed = changed;
@@ -70,6 +78,10 @@ export class ParkedOverrides {
     this.#changed.put(parked);
     const oldest = this.#byKey.oldest();
     if (this.#byKey.size > registryLimits.overridesParked && oldest !== null) this.#drop(oldest);
+    if (!isInForce("overridesCount", this.#changed)) return;
+    // An earlier release may have left more. Then this only keeps it from growing, and age does the rest.
+    const bytesMax = Math.max(registryLimits.overridesParkedBytes, this.#bytes - parked.bytes);
+    while (this.#bytes > bytesMax) this.#drop(this.#byKey.oldest()!);
   }
 
   /** Takes the decisions for an instance that comes back, without those that have ended meanwhile. */
@@ -88,6 +100,7 @@ export class ParkedOverrides {
   /** At load: in order of revision. */
   load(parked: ParkedOverride): void {
     this.#byKey.set(parked.key, parked);
+    this.#bytes += parked.bytes;
   }
 
   /** Drops up to `limit` overrides that are too old. */
@@ -97,6 +110,7 @@ export class ParkedOverrides {
 
   #drop(parked: ParkedOverride): void {
     this.#byKey.delete(parked.key);
+    this.#bytes -= parked.bytes;
     this.#changed.remove(parked);
   }
 }

@@ -19,7 +19,8 @@ export function isDelayed(
   nowMs = performance.now(),
 ): boolean {
   if (session !== "" || lockDelayMs < shortestMs) return false;
-  const key = `${modRevision} ${name}`;
+  // Keys of one revision were released together, so those with long names may share their time.
+  const key = `${modRevision} ${name.slice(0, 256)}`;
   const sinceMs = refusedAtMs.get(key) ?? nowMs;
   refusedAtMs.delete(key);
   if (nowMs - sinceMs >= lockDelayMs) return false;

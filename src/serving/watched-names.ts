@@ -1,0 +1,45 @@
+/**
+ * The services, keys and paths that the clients of this member watch, in all protocols together. Each protocol limits
+ * the names of one connection, but thousands of connections would still fill the heap. Get it with `core.shared`.
+ */
+
+import { RollcallError } from "../lib/errors.ts";
+import type { Core } from "./contract.ts";
+
+/** What a watch needs beside its name: its places in the tables of its connection and of its protocol. */
+const overheadBytes = 256;
+
+export const tooManyNames =
+  "This member's clients watch as many names as its memory allows. Ask another member.";
+
+export class WatchedNames {
+  #freeBytes: number;
+
+  constructor(core: Core) {
+    this.#freeBytes = core.limits.watch.namesBytesMax;
+  }
+
+  /** All or none of them. `instead`: names that are given back if these are taken. */
+  take(names: Iterable<string>, instead: Iterable<string> = []): boolean {
+    const bytes = bytesOf(names) - bytesOf(instead);
+    if (bytes > this.#freeBytes) return false;
+    this.#freeBytes -= bytes;
+    return true;
+  }
+
+  /** The same, but throws `overloaded`. */
+  mustTake(names: Iterable<string>, instead: Iterable<string> = []): void {
+    if (!this.take(names, instead)) throw new RollcallError("overloaded", tooManyNames);
+  }
+
+  /** Once for each name that was taken. */
+  giveBack(names: Iterable<string>): void {
+    this.#freeBytes += bytesOf(names);
+  }
+}
+
+function bytesOf(names: Iterable<string>): number {
+  let bytes = 0;
+  for (const name of names) bytes += overheadBytes + name.length;
+  return bytes;
+}

@@ -1,0 +1,93 @@
+/** The clients of all protocols share one budget for the names that they watch, and give their part back. */
+
+import { expect, test } from "vitest";
+import { etcdServer } from "../../src/gateways/etcd/server.ts";
+import { xdsServer } from "../../src/gateways/xds/server.ts";
+import { zooKeeperServer } from "../../src/gateways/zookeeper/server.ts";
+import { WatchedNames } from "../../src/serving/watched-names.ts";
+import { listen, serveHttp } from "../gateways/serve-nacos.ts";
+import { EtcdClient } from "../support/etcd-client.ts";
+import { XdsClient } from "../support/xds-client.ts";
+import { ZooKeeperClient } from "../support/zookeeper-client.ts";
+
+const namesBytesMax = 700;
+
+/** Two short names fit. `isUnused`: whether exactly the whole budget is free. */
+async function serveSmall() {
+  const served = await serveHttp({ watchLimits: { namesBytesMax } });
+  const watched = served.core.shared(WatchedNames);
+  const fits = (bytes: number): boolean => {
+    const names = ["x".repeat(bytes - 256)];
+    const isTaken = watched.take(names);
+    if (isTaken) watched.giveBack(names);
+    return isTaken;
+  };
+  return { ...served, isUnused: () => fits(namesBytesMax) && !fits(namesBytesMax + 1) };
+}
+
+test("a ZooKeeper watch counts once, until it has fired or its client has gone", async () => {
+  const { server, isUnused } = await serveSmall();
+  const client = await new ZooKeeperClient(await server.openProtocol(listen, zooKeeperServer)).start();
+  for (const path of ["/a", "/b", "/c"]) await client.create(path);
+  for (const path of ["/a", "/b", "/b"]) await client.data(path, true);
+  await expect(client.data("/c", true)).rejects.toThrow("quotaExceeded");
+  await client.set("/a", "new");
+  await client.untilEvents(1);
+  await client.data("/c", true);
+  client.disconnect();
+  await expect.poll(isUnused).toBe(true);
+});
+
+test("an etcd watch beyond the budget is canceled, and the others go on", async () => {
+  const { server, isUnused } = await serveSmall();
+  const port = await server.openProtocol(listen, (shared) => etcdServer(shared, []));
+  const watch = new EtcdClient(`http://127.0.0.1:${port}`).watch();
+  for (const key of ["a", "b", "c"]) watch.send({ create: { key: Buffer.from(key) } });
+  expect([await watch.next(), await watch.next(), await watch.next()]).toMatchObject([
+    { canceled: false },
+    { canceled: false },
+    { canceled: true, cancelReason: expect.stringContaining("Ask another member") },
+  ]);
+  for (const watchId of [0, 1]) watch.send({ cancel: { watchId } });
+  await expect.poll(isUnused).toBe(true);
+});
+
+test("the names of an xDS request replace those of the one before, and too many end the stream", async () => {
+  const { server, isUnused } = await serveSmall();
+  const client = new XdsClient(await server.openProtocol(listen, xdsServer));
+  client.ask("endpoints", ["a", "b"]);
+  client.ask("endpoints", ["b", "c"], await client.next());
+  client.ask("endpoints", ["a", "b", "c"], await client.next());
+  await expect(client.next()).rejects.toThrow("Ask another member");
+  await expect.poll(isUnused).toBe(true);
+});
+
+test("Nacos' subscriptions, listeners and long polls count", async () => {
+  const { connect, ask, isUnused } = await serveSmall();
+  const client = connect();
+  const subscribe = async (serviceName: string): Promise<string> =>
+    (await client.ask("SubscribeServiceRequest", { serviceName, groupName: "G", subscribe: true }))[0];
+  const listenTo = async (dataId: string): Promise<string> => {
+    const configListenContexts = [{ dataId, group: "G", md5: "" }];
+    return (await client.ask("ConfigBatchListenRequest", { listen: true, configListenContexts }))[0];
+  };
+  const poll = async (): Promise<number> => {
+    const listening = { "Listening-Configs": "d\u0002G\u0002\u0001" };
+    return (await ask("POST", "cs/configs/listener", listening, { "Long-Pulling-Timeout": "800" })).status;
+  };
+  expect(await poll()).toBe(200);
+  expect([await subscribe("a"), await listenTo("a"), await subscribe("a")]).not.toContain("ErrorResponse");
+  expect([await subscribe("b"), await listenTo("b")]).toEqual(["ErrorResponse", "ErrorResponse"]);
+  expect(await poll()).toBe(503);
+  client.kill();
+  await expect.poll(isUnused).toBe(true);
+});
+
+test("the services of a watch of the HTTP API count", async () => {
+  const { url, get, isUnused } = await serveSmall();
+  expect((await get("/v1/watch?service=a&service=b&service=c")).json.code).toBe("overloaded");
+  const { body } = await fetch(`${url}/v1/watch?service=a&service=b`);
+  expect(isUnused()).toBe(false);
+  await body?.cancel();
+  await expect.poll(isUnused).toBe(true);
+});
