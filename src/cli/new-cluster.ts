@@ -4,7 +4,7 @@
  */
 
 import type { Command } from "commander";
-import { createCluster, type CreatedCluster } from "../storage/disaster/new-cluster.ts";
+import { createCluster, type CreatedCluster, type NewCluster } from "../storage/disaster/new-cluster.ts";
 import { memberUrl } from "./arguments.ts";
 import { Progress } from "./progress.ts";
 import { rollcall } from "../lib/own-command.ts";
@@ -28,13 +28,19 @@ export function addAddressOptions(command: Command): Command {
     .option("--client-url <url>", "the member's client URL", memberUrl, usualUrls.client);
 }
 
+export interface SavedState extends Omit<NewCluster["restoration"], "nowMs"> {
+  readonly records: NewCluster["records"];
+}
+
 export async function makeCluster(
   { data, id, peerUrl, clientUrl }: NewMember,
-  records: readonly (readonly [string, Uint8Array])[],
+  { records, term, savedAtMs }: SavedState,
 ): Promise<CreatedCluster> {
   const progress = new Progress("Writing");
   const onWritten = (count: number): void => progress.tell(`${count} of ${records.length} records`);
-  const founded = await createCluster({ dir: data, member: { id, peerUrl, clientUrl }, records, onWritten });
+  const member = { id, peerUrl, clientUrl };
+  const restoration = { term, savedAtMs, nowMs: Date.now() };
+  const founded = await createCluster({ dir: data, member, records, restoration, onWritten });
   progress.end();
   return founded;
 }
@@ -46,7 +52,26 @@ export function clusterInWords(founded: CreatedCluster, member: NewMember): stri
 Start its first member:
   ${rollcall} serve --id ${id} --data ${data}${listenFlags(member)}
 Then start others with empty data folders and --join ${clientUrl}
-Members of the old cluster are refused, and clients resynchronize.`;
+Members of the old cluster are refused, and clients resynchronize.
+
+Of what was written after this state, instances with heartbeats or a session register again by themselves. These do not:
+  Consul services whose checks are HTTP, TCP or gRPC, or that have none: register them again, or restart their programs
+  Nacos' persistent instances, Consul's catalog registrations, and other instances without heartbeats
+  keys, configurations, settings, overrides, drains, tokens and quotas
+What was removed after this state is back.${tokensInWords(founded.tokens)}`;
+}
+
+/** With `-o json` all are listed. */
+const tokensNamed = 20;
+
+function tokensInWords(tokens: readonly string[]): string {
+  if (tokens.length === 0) return "";
+  const more = tokens.length > tokensNamed ? `, and ${tokens.length - tokensNamed} more` : "";
+  return `
+
+These tokens are valid with the secrets and grants of this state, even if they were removed, rotated or changed later:
+  ${tokens.slice(0, tokensNamed).join(", ")}${more}
+Repeat those changes before clients can reach the cluster: ${rollcall} tokens --help`;
 }
 
 /** Those that serve needs to be where the new cluster says that its member is. */

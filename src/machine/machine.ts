@@ -82,15 +82,17 @@ export class Machine implements MachineView {
   }
 
   /**
-   * For a state that was restored and may be older than one that clients have seen. Raises the revision to
-   * the next multiple of 2^40, which no earlier state can have reached, and drops all events, so that every
-   * older cursor gets a snapshot. All services get the new revision too, even unknown ones: clients may wait
-   * for a revision of a service that was lost.
+   * For a state that was restored and may be older than one that clients have seen. Raises the revision to `byClock`.
+   * If the clock is behind, it takes the next multiple of 2^40, which no later state of the old cluster has reached.
+   *
+   * Drops all events, so that every older cursor gets a snapshot. All services get the new revision too, even unknown
+   * ones: clients may wait for a revision of a service that was lost.
    */
-  leapAhead(): void {
+  leapAhead(byClock = 0): void {
     const { registry, events } = this.#state;
     const { counters, changed, catalog } = registry;
-    const revision = (Math.floor(counters.revision / revisionLeap) + 1) * revisionLeap;
+    const nextMultiple = (Math.floor(counters.revision / revisionLeap) + 1) * revisionLeap;
+    const revision = byClock > Math.max(counters.revision, revisionLeap) ? byClock : nextMultiple;
     counters.revision = revision;
     counters.forgottenRevision = revision;
     events.clear();

@@ -20,6 +20,7 @@ import { rollcall } from "./commands.ts";
 import { servedMember } from "./served-member.ts";
 import { quota } from "../../src/http/routes/quotas.ts";
 import { auditEntry } from "../../src/http/routes/audit.ts";
+import { restoration } from "../support/records.ts";
 
 const problem = z.strictObject({
   problem: z.string(),
@@ -33,6 +34,7 @@ const newCluster = z.strictObject({
   revisionBefore: z.int(),
   revision: z.int(),
   instances: z.int(),
+  tokens: z.array(z.string()),
 });
 const survivor = z.strictObject({
   member: z.string(),
@@ -73,7 +75,7 @@ const address = ["--host", "10.0.0.1", "--port", "80"];
 beforeAll(async () => {
   writeFileSync(at("instances.json"), '[{"service": "web", "id": "a2", "host": "h", "port": 1}]');
   const member = { id: "n1", peerUrl: "http://127.0.0.1:1", clientUrl: "http://127.0.0.1:2" };
-  await createCluster({ dir: at("n1"), member, records: [] });
+  await createCluster({ restoration, dir: at("n1"), member, records: [] });
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 

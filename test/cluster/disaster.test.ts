@@ -1,6 +1,6 @@
 // Backup, restore and recovery, with real members and the commands that an operator types.
 
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync, type SpawnSyncReturns } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -10,6 +10,7 @@ import { steadyLeader, TestCluster, type ClusterAnswer } from "../support/cluste
 import type { MemberProcess } from "../support/member-process.ts";
 import { waitFor } from "../support/wait-for.ts";
 
+const program = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 const instances = "/v1/services/web/instances";
 const body = { host: "10.0.0.1", port: 80, ttlMs: 600_000 };
 
@@ -76,6 +77,7 @@ test("a backup of a running cluster can be restored as a new cluster, and a dama
   expect(await command("inspect", `${file}.damaged`)).toMatchObject({ status: 1 });
   const restored = await command("restore", file, ...to);
   expect(restored.status, restored.said).toBe(0);
+  expect(restored.said).toContain("Consul services whose checks are HTTP, TCP or gRPC");
   expect((await command("restore", file, ...to)).said).toContain("is not empty");
 
   const member = await serve(cluster, "m1");
@@ -88,6 +90,11 @@ test("a backup of a running cluster can be restored as a new cluster, and a dama
   // The new log begins after the backup, so a member that joins needs a snapshot.
   const joining = await serve(cluster, "m2", { join: member.clientUrl });
   expect(await idsAt(cluster, joining)).toEqual(["a1", "a2", "a3", "a4"]);
+
+  const seen = await cluster.request<ClusterAnswer>(member, "GET", "/v1/cluster");
+  const again = await rollcall("restore", file, "--data", `${data}-again`, "--id", "m1", "--output", "json");
+  const { revision } = JSON.parse(again.printed) as ClusterAnswer;
+  expect(revision, "a second restore").toBeGreaterThan(seen.body.revision);
 });
 
 test("after a majority is lost, a new cluster can be made from the data folder of one member", async () => {
@@ -122,4 +129,61 @@ test("after a majority is lost, a new cluster can be made from the data folder o
   const { body: picture } = await cluster.request<ClusterAnswer>(member, "GET", "/v1/cluster");
   expect(picture.members.map(({ id }) => id)).toEqual(["m1"]);
   expect(picture.revision).toBeGreaterThanOrEqual(2 ** 40);
+});
+
+/** For `node --import`: a release with a bug, in which an entry that names the service `poison` cannot be applied. */
+const withBug = `data:text/javascript,${encodeURIComponent(`
+  import { Machine } from ${JSON.stringify(new URL("../../src/machine/machine.ts", import.meta.url).href)};
+  const { apply } = Machine.prototype;
+  Machine.prototype.apply = function (batch, clusterTime) {
+    if (JSON.stringify(batch).includes("poison")) throw new TypeError("a planted bug");
+    return apply.call(this, batch, clusterTime);
+  };`)}`;
+
+test("an entry that stops every member is skipped as the manual says, and nothing else is lost", async () => {
+  const cluster = await TestCluster.prepare({ flags: steadyLeader });
+  const environment = { NODE_OPTIONS: `--import ${withBug}` };
+  for (const member of cluster.members) {
+    member.settings = { ...member.settings, environment };
+    member.start();
+  }
+  const leader = cluster.member(await cluster.ready());
+  await register(cluster, leader, ["a1", "a2"]);
+  const poisoned = await cluster
+    .request(leader, "PUT", "/v1/services/poison/instances/a", body)
+    .catch(() => null);
+  expect(poisoned?.status).not.toBe(201);
+  await leader.ended();
+  // The next leader ends too. Its follower may be left without learning that the entry is committed.
+  await Promise.race(cluster.others(leader.id).map((member) => member.ended()));
+  for (const member of cluster.members) if (member.isRunning) await member.kill();
+  const [, index = ""] = /log entry (\d+) cannot be applied/.exec(leader.log) ?? [];
+  expect(leader.log).toContain("a planted bug");
+
+  const folders = cluster.members.map(({ settings }) => settings.dataFolder);
+  const recover = (...args: readonly string[]): SpawnSyncReturns<string> =>
+    spawnSync(process.execPath, ["--import", withBug, program, "recover", ...folders, ...args], {
+      encoding: "utf8",
+    });
+  expect(recover().stdout).toContain(`log entry ${index} cannot be applied: a planted bug`);
+  expect(recover("--skip-entry", "999").stdout).toContain("log entry 999 cannot be skipped");
+  expect((await command("inspect", leader.settings.dataFolder)).said).toContain("register default/poison/a");
+  const recovered = recover(
+    "--skip-entry",
+    index,
+    "--i-accept-data-loss",
+    "--data",
+    join(cluster.folder, "m1"),
+    "--id",
+    "m1",
+  );
+  expect(recovered.status, recovered.stderr).toBe(0);
+
+  const member = await cluster.add("m1", {});
+  member.settings = { ...member.settings, environment };
+  member.start();
+  await waitFor(async () => (await cluster.request(member, "GET", "/readyz")).status === 200, {
+    what: "m1 is ready",
+  });
+  expect(await idsAt(cluster, member)).toEqual(["a1", "a2"]);
 });

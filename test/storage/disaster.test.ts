@@ -19,6 +19,7 @@ import { mostKnowing, readSurvivor } from "../../src/storage/disaster/survivors.
 import { register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { membership } from "./machine.ts";
+import { restoration } from "../support/records.ts";
 
 let root = "";
 const member = { id: "m1", peerUrl: "http://peer", clientUrl: "http://client" };
@@ -104,7 +105,7 @@ test("a restored backup is a new cluster with the same instances and a much high
   expect(header).toMatchObject({ clusterId: "c1", member: "n1" });
   const before = Machine.load(records);
   const dir = join(root, "restored");
-  const founded = await createCluster({ dir, member, records });
+  const founded = await createCluster({ restoration, dir, member, records });
   expect(founded).toMatchObject({ instances: 30, revisionBefore: before.revision, revision: 2 ** 40 });
   expect(founded.clusterId).not.toBe("c1");
 
@@ -120,6 +121,7 @@ test("a restored backup is a new cluster with the same instances and a much high
   // A second restore leaps again.
   const again = await readSurvivor(dir);
   const second = await createCluster({
+    restoration,
     dir: join(root, "again"),
     member,
     records: must(again.records(), "a state"),
@@ -132,7 +134,7 @@ test("a restore into a folder with data is refused", async () => {
   await storage.close();
   const dir = join(root, "n1");
   const before = fs.readdirSync(dir);
-  await expect(createCluster({ dir, member, records: [] })).rejects.toThrow(/is not empty/);
+  await expect(createCluster({ restoration, dir, member, records: [] })).rejects.toThrow(/is not empty/);
   expect(fs.readdirSync(dir)).toEqual(before);
 });
 
@@ -175,7 +177,7 @@ test("a new cluster begins with the state and the log of the survivor that has m
     { last: { term: 3, index: 11 }, appliedIndex: 11, state: { instances: 10, revision: 10 }, damage: [] },
   ]);
   const dir = join(root, "new");
-  const founded = await createCluster({ dir, member, records: must(best.records(), "a state") });
+  const founded = await createCluster({ restoration, dir, member, records: must(best.records(), "a state") });
   expect(founded).toMatchObject({ instances: 12, revisionBefore: 12, revision: 2 ** 40 });
   expect((await registryIn(dir)).instanceCount).toBe(12);
   // The existing data is unchanged.

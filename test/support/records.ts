@@ -52,3 +52,6 @@ export function recordsIn(store: StateStore): Promise<readonly StateRecord[]> {
 export function contentsOf(records: Iterable<StateRecord>): ReadonlyMap<string, string> {
   return new Map(Array.from(records, ([key, value]) => [key, Buffer.from(value).toString("latin1")]));
 }
+
+/** For `createCluster`, on a machine whose clock is so far behind that revisions leap to the next multiple of 2^40. */
+export const restoration = { term: 1, savedAtMs: 0, nowMs: 0 };

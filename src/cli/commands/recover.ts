@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { mostKnowing, readSurvivor, type Survivor } from "../../storage/disaster/survivors.ts";
+import { wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import {
@@ -14,9 +15,10 @@ import { asText, forPeople, print, type Column } from "../output.ts";
 import { orFailure } from "../storage-failures.ts";
 
 /** The options for the new cluster are needed only once the operator has agreed. */
-type Recovery =
+type Recovery = { readonly skipEntry?: readonly number[] } & (
   | (NewMember & { readonly iAcceptDataLoss: true })
-  | (Partial<NewMember> & { readonly iAcceptDataLoss?: undefined });
+  | (Partial<NewMember> & { readonly iAcceptDataLoss?: undefined })
+);
 
 export function define(command: Command): void {
   command
@@ -24,6 +26,11 @@ export function define(command: Command): void {
     .option(
       "--i-accept-data-loss",
       "accepts that writes which only the lost members had are gone; needs --data and --id",
+    )
+    .option(
+      "--skip-entry <index>",
+      "leaves out the commands of a log entry that cannot be applied; can be repeated",
+      (text, earlier: readonly number[] = []) => [...earlier, wholeNumber(text)],
     )
     .option(...dataOption)
     .option(...idOption);
@@ -34,7 +41,7 @@ export function define(command: Command): void {
       const { iAcceptDataLoss, data, id } = options;
       if (iAcceptDataLoss === true && (data === undefined || id === undefined))
         command.error("error: --i-accept-data-loss needs --data and --id: where the new cluster begins");
-      const { survivors, best } = await orFailure(() => look(dirs));
+      const { survivors, best } = await orFailure(() => look(dirs, options.skipEntry));
       const rows = survivors.map((survivor) => rowOf(survivor, survivor === best));
       if (!context.isJson) {
         // For the operator, also when the output goes to a log.
@@ -44,13 +51,16 @@ export function define(command: Command): void {
       if (best === null)
         throw new CommandFailure(
           exitCodes.failed,
-          "None of these folders has a complete state. Is there a backup?",
+          "None of these folders has a complete state. If a log entry cannot be applied, name it with --skip-entry. Otherwise restore a backup.",
         );
       if (iAcceptDataLoss !== true) {
         if (context.isJson) context.printDone("", { survivors: rows });
         throw new CommandFailure(exitCodes.conflict, consentInWords(best));
       }
-      const founded = await orFailure(() => makeCluster(options, best.records() ?? []));
+      const saved = { term: best.last.term, savedAtMs: best.writtenAtMs };
+      const founded = await orFailure(() =>
+        makeCluster(options, { ...saved, records: best.records() ?? [] }),
+      );
       const sentence = `Recovered from ${best.dir}. ${clusterInWords(founded, options)}`;
       context.printDone(sentence, { ...founded, survivors: rows });
     });
@@ -109,8 +119,9 @@ function consentInWords({ dir }: Survivor): string {
 /** Reads one folder after the other, because reading locks a folder, and it may have been named twice. */
 async function look(
   dirs: readonly string[],
+  skipped?: readonly number[],
 ): Promise<{ readonly survivors: readonly Survivor[]; readonly best: Survivor | null }> {
   const survivors: Survivor[] = [];
-  for (const dir of dirs) survivors.push(await readSurvivor(dir));
+  for (const dir of dirs) survivors.push(await readSurvivor(dir, skipped));
   return { survivors, best: mostKnowing(survivors) };
 }

@@ -1,3 +1,4 @@
+import { statSync } from "node:fs";
 import type { Command } from "commander";
 import { readBackup } from "../../storage/disaster/backup-file.ts";
 import { contextOf } from "../context.ts";
@@ -17,7 +18,11 @@ export function define(command: Command): void {
     .requiredOption(...dataOption)
     .requiredOption(...idOption);
   addAddressOptions(command).action(async (file: string, member: NewMember) => {
-    const founded = await orFailure(async () => makeCluster(member, (await readBackup(file)).records));
+    const founded = await orFailure(async () => {
+      const { records, header } = await readBackup(file);
+      const { term, savedAtMs = statSync(file).mtimeMs } = header;
+      return makeCluster(member, { records, term, savedAtMs });
+    });
     contextOf(command).printDone(`Restored ${file}. ${clusterInWords(founded, member)}`, founded);
   });
 }

@@ -5,24 +5,17 @@
  * grows.
  */
 
-import { z } from "zod";
-import { nacosKeyName } from "../../keyspace/configuration-keys.ts";
+import {
+  aheadMs,
+  listClockKey,
+  perTermMs,
+  putListClock,
+  readListClock,
+} from "../../keyspace/list-clock-key.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { changeKeys } from "./change-keys.ts";
-import { putRecord, recordIn } from "./records.ts";
 
-const keyName = nacosKeyName(".clock");
-const record = z.object({ offsetMs: z.number() });
-
-/** The offset runs this far ahead of the wall clock, so that drift rarely causes a write. */
-const aheadMs = 5_000;
 const raiseEveryMsMin = 5_000;
-
-/**
- * A new leader continues cluster time from the last entry in its log, so that time goes back by what has passed since.
- * This step covers it. Where an election takes less from cluster time, lists get further ahead of the wall clock.
- */
-const perTermMs = 3_000;
 
 /** A member without a leader gives its lists the time of its data, so that clients keep newer ones from elsewhere. */
 export function listTime(core: Core): number {
@@ -64,13 +57,13 @@ class ListClock {
   }
 
   get #offsetMs(): number {
-    return recordIn(record, this.#own.registry.key(keyName))?.offsetMs ?? 0;
+    return readListClock(this.#own.registry.key(listClockKey)).offsetMs;
   }
 
   #raise(): Promise<null> {
-    return changeKeys({ caller: this.#own }, [keyName], () => {
+    return changeKeys({ caller: this.#own }, [listClockKey], () => {
       const offsetMs = Date.now() - this.#withoutOffsetMs;
-      const raised = putRecord(keyName, { offsetMs: offsetMs + aheadMs });
+      const raised = putListClock({ offsetMs: offsetMs + aheadMs });
       return { operations: offsetMs > this.#offsetMs ? [raised] : [], result: null };
     });
   }

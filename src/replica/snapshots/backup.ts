@@ -4,7 +4,7 @@
  *
  * | Frame | Body |
  * |---|---|
- * | 1 header | JSON: format, cluster, member, position, version |
+ * | 1 header | JSON: format, cluster, member, position, version, time |
  * | 2 chunk | of the snapshot, as snapshots have it, with its own checksum |
  * | 3 end | SHA-256 of all bytes before this frame |
  *
@@ -28,6 +28,8 @@ export interface BackupHeader {
   readonly term: number;
   /** The version of the program that wrote it. */
   readonly version: string;
+  /** Wall clock, ms since 1970. Absent in backups of earlier releases. */
+  readonly savedAtMs?: number;
 }
 
 /** Throws when the snapshot cannot be read to its end; closes the source in any case. */

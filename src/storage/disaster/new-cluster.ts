@@ -12,6 +12,7 @@ import { must } from "../../raft/assert.ts";
 import type { LogBase, Member, Membership } from "../../raft/types.ts";
 import { checksumOf, RecordTotals, type StateRecord } from "../../state/record-format.ts";
 import { Machine } from "../../machine/machine.ts";
+import { continueAfterRestore, validTokens, type Restoration } from "../../machine/restore.ts";
 import { syncPath } from "../disk/durable-path.ts";
 import { openMemberStorage, type OpenedStorage } from "../open-member.ts";
 import { StorageRefusal } from "../refusal.ts";
@@ -25,6 +26,7 @@ export interface NewCluster {
   readonly dir: string;
   readonly member: Omit<Member, "incarnation">;
   readonly records: readonly StateRecord[];
+  readonly restoration: Restoration;
   /** Called after each batch with the number of records written so far. */
   readonly onWritten?: ((count: number) => void) | undefined;
 }
@@ -34,6 +36,8 @@ export interface CreatedCluster {
   readonly revisionBefore: number;
   readonly revision: number;
   readonly instances: number;
+  /** The names of the stored tokens that have not expired. */
+  readonly tokens: readonly string[];
 }
 
 /**
@@ -43,12 +47,13 @@ export async function createCluster({
   dir,
   member,
   records,
+  restoration,
   onWritten,
 }: NewCluster): Promise<CreatedCluster> {
   mustBeEmpty(dir);
   const registry = Machine.load(records);
   const revisionBefore = registry.revision;
-  registry.leapAhead();
+  continueAfterRestore(registry, restoration);
   const clusterId = randomUUID();
   const unfinished = `${dir}.unfinished`;
   await fs.rm(unfinished, { recursive: true, force: true });
@@ -71,7 +76,8 @@ export async function createCluster({
   await fs.rm(dir, { recursive: true, force: true });
   await fs.rename(unfinished, dir);
   await syncPath(dirname(dir));
-  return { clusterId, revisionBefore, revision: registry.revision, instances: registry.instanceCount };
+  const { revision, instanceCount: instances } = registry;
+  return { clusterId, revisionBefore, revision, instances, tokens: validTokens(registry, restoration.nowMs) };
 }
 
 function mustBeEmpty(dir: string): void {
@@ -85,7 +91,7 @@ function membershipOf(member: Member): Membership {
   return { voters: [member.id], outgoing: [], learners: [], members: [member] };
 }
 
-/** First the records, then what the leap of the revision has changed. Then the log begins after them. */
+/** First the records, then what the restore has changed. Then the log begins after them. */
 function* writeSnapshot(
   storage: OpenedStorage,
   registry: Machine,

@@ -6,6 +6,7 @@ import { cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { decodeEntry } from "../../machine/command-codec.ts";
+import type { Index } from "../../raft/types.ts";
 import type { StateRecord } from "../../state/record-format.ts";
 import { Machine } from "../../machine/machine.ts";
 import { NodeDisk } from "../disk/node-disk.ts";
@@ -70,24 +71,35 @@ export interface ReplayedState extends StateSize {
 
 /**
  * The state after the whole log was applied. Entries count whether or not they were committed, since each may
- * have been acknowledged. Returns a sentence when the folder does not hold a whole state.
+ * have been acknowledged. The commands of the entries at `skipped` are left out. Returns a sentence when the folder does
+ * not hold a whole state.
  */
-export function replayedState({ recovery, search }: FolderContents): ReplayedState | string {
+export function replayedState(
+  { recovery, search }: FolderContents,
+  skipped: readonly Index[] = [],
+): ReplayedState | string {
   const { base, entries, usesSnapshot } = recovery;
   const snapshot = usesSnapshot ? search.snapshot : null;
   if (snapshot === null && (base.last.index > 0 || entries[0]?.index !== 1))
     return "there is no state snapshot, and the log does not reach back to its beginning";
+  const unapplied = entries.filter(({ index }) => index > (snapshot?.summary.base.last.index ?? 0));
+  const absent = skipped.find(
+    (index) => !unapplied.some((one) => one.index === index && one.kind === "command"),
+  );
+  if (absent !== undefined)
+    return `log entry ${absent} cannot be skipped: no such entry with commands follows its snapshot`;
+  let what = "what the folder holds";
   try {
     const registry = Machine.load(snapshot?.records ?? []);
-    for (const entry of entries) {
-      if (entry.index <= (snapshot?.summary.base.last.index ?? 0)) continue;
-      if (entry.kind === "command") registry.apply(decodeEntry(entry.payload), entry.clusterTime);
-      else registry.advance(entry.clusterTime);
+    for (const entry of unapplied) {
+      what = `log entry ${entry.index}`;
+      if (entry.kind !== "command" || skipped.includes(entry.index)) registry.advance(entry.clusterTime);
+      else registry.apply(decodeEntry(entry.payload), entry.clusterTime);
     }
     const { instanceCount: instances, revision } = registry;
     return { instances, revision, records: () => changed(snapshot?.records ?? [], registry) };
   } catch (error) {
-    return `what the folder holds cannot be applied: ${(error as Error).message}`;
+    return `${what} cannot be applied: ${(error as Error).message}`;
   }
 }
 

@@ -4,11 +4,13 @@
  */
 
 import { statSync } from "node:fs";
-import type { EntryId } from "../../raft/types.ts";
+import { join } from "node:path";
+import type { EntryId, Index } from "../../raft/types.ts";
 import type { StateRecord } from "../../state/record-format.ts";
 import { lockFolder } from "../disk/folder-lock.ts";
 import { findOwner, type Owner } from "../identity.ts";
 import { StorageRefusal } from "../refusal.ts";
+import { watermarkPath } from "../watermark.ts";
 import { type FolderContents, readFolder, replayedState, type StateSize } from "./read-folder.ts";
 
 export interface Survivor {
@@ -17,6 +19,8 @@ export interface Survivor {
   readonly clusterId: string;
   /** The last entry that it holds. */
   readonly last: EntryId;
+  /** About when it was written last, ms since 1970. */
+  readonly writtenAtMs: number;
   /** Up to where its state snapshot has applied the log; 0 when it has none. */
   readonly appliedIndex: number;
   /** At its last entry; null when it does not hold a whole state. */
@@ -30,8 +34,11 @@ export interface Survivor {
   readonly records: () => readonly StateRecord[] | null;
 }
 
-/** Throws StorageRefusal when the folder does not belong to a member, or is in use. */
-export async function readSurvivor(dir: string): Promise<Survivor> {
+/**
+ * `skipped`: log entries whose commands are left out. Throws StorageRefusal when the folder does not belong to a member,
+ * or is in use.
+ */
+export async function readSurvivor(dir: string, skipped: readonly Index[] = []): Promise<Survivor> {
   if (statSync(dir, { throwIfNoEntry: false })?.isDirectory() !== true)
     throw new StorageRefusal(`there is no folder ${dir}`);
   const release = await lockIfPossible(dir);
@@ -40,12 +47,13 @@ export async function readSurvivor(dir: string): Promise<Survivor> {
     const { memberId, clusterId } = ownerOf(dir, folder);
     const { identity, search, recovery } = folder;
     const { term, index } = recovery.entries.at(-1) ?? recovery.base.last;
-    const state = replayedState(folder);
+    const state = replayedState(folder, skipped);
     return {
       dir,
       memberId,
       clusterId,
       last: { term, index },
+      writtenAtMs: statSync(join(dir, watermarkPath), { throwIfNoEntry: false })?.mtimeMs ?? Date.now(),
       appliedIndex: recovery.usesSnapshot ? (search.snapshot?.summary.base.last.index ?? 0) : 0,
       state: typeof state === "string" ? null : { instances: state.instances, revision: state.revision },
       damage: [
@@ -55,7 +63,7 @@ export async function readSurvivor(dir: string): Promise<Survivor> {
         ...(typeof state === "string" ? [state] : []),
       ],
       records: () => {
-        const again = replayedState(folder);
+        const again = replayedState(folder, skipped);
         return typeof again === "string" ? null : again.records();
       },
     };

@@ -1,0 +1,42 @@
+/**
+ * What changes in a state that begins a new cluster. Clients have seen later states of the old cluster, and maybe of an
+ * earlier restore of the same backup. Nothing that they compare may go back.
+ */
+
+import { hasExpired } from "../administration/view.ts";
+import { listClockKey, perTermMs, putListClock, readListClock } from "../keyspace/list-clock-key.ts";
+import type { Machine } from "./machine.ts";
+
+/** Where a state comes from, and when it is restored. Times are on the wall clock, ms since 1970. */
+export interface Restoration {
+  /** The term of the old cluster when the state was saved. */
+  readonly term: number;
+  readonly savedAtMs: number;
+  readonly nowMs: number;
+}
+
+/** No cluster makes this many changes in a millisecond for long. Revisions keep 15 digits until the year 2286. */
+const revisionsPerMs = 100;
+
+/** Elections after the state was saved are unknown. This allows for 100 of them, and one more every 30 s. */
+const unknownTerms = { atOnce: 100, everyMs: 30_000 };
+
+export function continueAfterRestore(machine: Machine, { term, savedAtMs, nowMs }: Restoration): void {
+  const terms = term + unknownTerms.atOnce + Math.max(0, nowMs - savedAtMs) / unknownTerms.everyMs;
+  const leadMs = readListClock(machine.key(listClockKey)).leadMs + Math.ceil(terms * perTermMs);
+  const put = putListClock({ offsetMs: nowMs + leadMs - machine.clusterTime, leadMs });
+  const command = { kind: "transaction", compare: [], success: [put], failure: [] } as const;
+  const envelope = { command, member: "", at: nowMs, idempotencyKey: null, by: null };
+  machine.apply({ version: machine.commandVersion, envelopes: [envelope] }, machine.clusterTime);
+  machine.leapAhead(nowMs * revisionsPerMs);
+}
+
+/** The names of the stored tokens that work in the new cluster, whatever happened to them in the old one since. */
+export function validTokens({ administration }: Machine, nowMs: number): readonly string[] {
+  return [...administration.tokens.all()]
+    .filter(({ secret, previous }) =>
+      [secret, previous].some((one) => one !== null && !hasExpired(one, nowMs)),
+    )
+    .map(({ name }) => name)
+    .sort();
+}
