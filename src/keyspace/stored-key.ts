@@ -57,10 +57,11 @@ export class StoredKey extends Recorded implements Key {
     return [this.incarnation, keyFields(this), ...(this.#owner === null ? [] : [this.#owner])];
   }
 
-  static read(fields: FieldReader, usage: Usage): StoredKey {
+  /** @param share Returns an equal key whose name and value are in memory already, if there is one. */
+  static read(fields: FieldReader, usage: Usage, share: (key: Key) => Key): StoredKey {
     const incarnation = fields.integer();
     const key = new StoredKey(
-      fields.nested("key", readKey),
+      share(fields.nested("key", readKey)),
       fields.hasMore() ? usage.sharedName(fields.text()) : null,
     );
     key.incarnation = incarnation;

@@ -130,6 +130,12 @@ export class EventWindow {
     return this.#events.slice(this.#events.length - missed).map((kept) => kept!.event);
   }
 
+  /** Null if the window does not have it. */
+  find(revision: number): RegistryEvent | null {
+    const age = this.#newest - revision;
+    return age >= 0 && age < this.size ? this.#ofRevision(revision).event : null;
+  }
+
   /** At load, in order of revision. */
   load(event: RegistryEvent | ServiceChange, at: number): Recorded {
     const kept = event instanceof ServiceChange ? event : new KeptEvent(event, at);

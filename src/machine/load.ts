@@ -35,9 +35,13 @@ import { Barrier } from "./barrier.ts";
 /**
  * @param records In order of their keys. They are read twice: events and kept results come first but are needed last,
  * and a list of them would take more of the heap than they do themselves.
+ * @param earlier The state that the new one will replace.
  */
-export function* loadState(records: Iterable<StateRecord>): Generator<undefined, MachineState> {
-  const loading = new Loading();
+export function* loadState(
+  records: Iterable<StateRecord>,
+  earlier: MachineState | null,
+): Generator<undefined, MachineState> {
+  const loading = new Loading(earlier);
   for (const [key, bytes] of records) {
     loading.read(key, bytes);
     yield;
@@ -57,7 +61,7 @@ interface ChangeOfInstance {
 
 class Loading {
   readonly state = new MachineState();
-  readonly #originals = new Originals(this.state);
+  readonly #originals: Originals;
   readonly #changesOfInstances: ChangeOfInstance[] = [];
   /** The same for those that the window of events has dropped: the newest of each service, which its history may have. */
   readonly #olderChanges = new Map<Service, ChangeOfInstance[]>();
@@ -66,6 +70,10 @@ class Loading {
   readonly #expected = new Map<Service, string>();
   #isEmpty = true;
   #hasCounters = false;
+
+  constructor(earlier: MachineState | null) {
+    this.#originals = new Originals(this.state, earlier);
+  }
 
   read(key: string, bytes: Uint8Array): void {
     const record = this.#recordOf(key, bytes);
@@ -98,7 +106,9 @@ class Loading {
         return this.#readInstance(this.#serviceOf(namespace, name, key), last, key, value);
       case "key":
       case "owned-key": {
-        const stored = decode(value, key, (fields) => StoredKey.read(fields, state.registry.usage));
+        const stored = decode(value, key, (fields) =>
+          StoredKey.read(fields, state.registry.usage, (copy) => this.#originals.storedKey(copy)),
+        );
         state.keyspace.load(stored);
         return stored;
       }
@@ -214,6 +224,7 @@ class Loading {
     const registration = decode(value, key, (fields) => {
       const holdsChange = key.startsWith("registration/");
       const read = Registration.read({ namespace, service: name, id: copyOf(id) }, holdsChange, fields);
+      read.instance = this.#originals.storedInstance(read.instance);
       if (fields.hasMore())
         fields.nestedOrNull("change", (inner) => this.#readChangeOfInstance(service, read, inner));
       if (fields.hasMore()) read.owner = this.state.registry.usage.sharedName(fields.text());

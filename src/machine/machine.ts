@@ -61,10 +61,10 @@ export class Machine implements MachineView {
 
   /**
    * The same in steps, a few for each record: there may be millions. The records must come in order of their
-   * keys, and are read twice.
+   * keys, and are read twice. `earlier`: the machine that the new one will replace, to share memory with.
    */
-  static *loadInSteps(records: Iterable<StateRecord>): Generator<undefined, Machine> {
-    return new Machine(yield* loadState(records));
+  static *loadInSteps(records: Iterable<StateRecord>, earlier?: Machine): Generator<undefined, Machine> {
+    return new Machine(yield* loadState(records, earlier === undefined ? null : earlier.#state));
   }
 
   /**

@@ -190,6 +190,30 @@ test("events and kept results share their instances and keys after a restart, as
   expect(newer?.after).toBe(harness.registry.key("etcd/k"));
 });
 
+test("a state shares with the one that it replaces what is equal in both, and nothing else", () => {
+  const [earlier, later] = [new Harness(), new Harness()];
+  const metadata = [["long", "x".repeat(1_000)]] as const;
+  for (const harness of [earlier, later]) {
+    const differs = harness === earlier ? "wrong" : "right";
+    for (const id of ["same", "deployed"]) harness.ok(register(id, { metadata }));
+    harness.ok(register("differs", { version: differs }));
+    harness.ok(transaction([put("etcd/same", "1"), put("etcd/differs", differs)]));
+  }
+  later.ok(register("deployed", { metadata, version: "2" }));
+  later.save();
+  const loaded = takeSteps(Machine.loadInSteps(later.records(), earlier.registry), Infinity)!;
+  expect(loaded.instance(aKey("same"))).toBe(earlier.find(aKey("same")));
+  expect(loaded.instance(aKey("deployed"))?.declared.metadata).toBe(
+    earlier.find(aKey("deployed")).declared.metadata,
+  );
+  expect(loaded.key("etcd/same")?.value).toBe(earlier.registry.key("etcd/same")?.value);
+  const [old, shared] = [earlier.registry, loaded].map((machine) => machine.eventsSince(1)?.[0]);
+  expect(shared?.type === "put" && shared.instance).toBe(old?.type === "put" && old.instance);
+  expect(loaded.instances("default", "web")).toEqual(later.registry.instances("default", "web"));
+  expect(loaded.key("etcd/differs")).toEqual(later.registry.key("etcd/differs"));
+  expect(loaded.eventsSince(0)).toEqual(later.registry.eventsSince(0));
+});
+
 type Damage = readonly [title: string, damage: (snapshot: Map<string, Uint8Array>) => void, message: string];
 
 const damages: readonly Damage[] = [

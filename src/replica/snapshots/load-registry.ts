@@ -6,6 +6,8 @@ import type { StateSnapshot } from "../ports.ts";
 
 export interface RegistryLoad {
   readonly snapshot: StateSnapshot;
+  /** The registry that the new one will replace. */
+  readonly earlier?: Machine;
   /** `loadStepsPerTurn` of the settings. */
   readonly stepsPerTurn: number;
   /** Runs a task in a later turn. */
@@ -14,8 +16,8 @@ export interface RegistryLoad {
   readonly done: (registry: Machine) => void;
 }
 
-export function loadInTurns({ snapshot, stepsPerTurn, inTurn, done }: RegistryLoad): void {
-  const loading = Machine.loadInSteps(snapshot.records);
+export function loadInTurns({ snapshot, earlier, stepsPerTurn, inTurn, done }: RegistryLoad): void {
+  const loading = Machine.loadInSteps(snapshot.records, earlier);
   const next = (): void => {
     const registry = takeSteps(loading, stepsPerTurn);
     if (registry === null) inTurn(next);

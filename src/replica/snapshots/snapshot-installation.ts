@@ -80,6 +80,7 @@ export class SnapshotInstallation {
       if (failure !== null || snapshot === null) return this.#commitFailed(offer.meta, failure);
       loadInTurns({
         snapshot,
+        earlier: this.#applier.registry,
         stepsPerTurn: this.#options.settings.loadStepsPerTurn,
         inTurn: (task) => this.#driver.inTurn(task),
         done: (registry) => this.#install(offer, snapshot.base, registry),
