@@ -11,6 +11,7 @@ import { healthCommand } from "./checks.ts";
 import { isStable } from "./history.ts";
 import { isOfKeyspace, keyCommand, keyService } from "./keys.ts";
 import { administrationCommand } from "./administration.ts";
+import { sometimesOdd } from "./odd-values.ts";
 
 export interface WriteTask {
   readonly kind: "write";
@@ -114,9 +115,9 @@ export class Workload {
           status: null,
         });
       case "health":
-        return this.#write(random, name, healthCommand(random, name));
+        return this.#write(random, name, sometimesOdd(healthCommand(random, name), name));
       case "other":
-        return this.#write(random, name, this.#other(random, name));
+        return this.#write(random, name, sometimesOdd(this.#other(random, name), name));
     }
   }
 
