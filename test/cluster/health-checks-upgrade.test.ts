@@ -1,4 +1,4 @@
-// Checks that the last release stored, while its members are upgraded one by one, and afterwards.
+// Checks that the second release stored, while its members are upgraded one by one, and afterwards.
 
 import { expect, onTestFinished, test } from "vitest";
 import { releases, unpackRelease } from "../release/releases.ts";
@@ -10,16 +10,16 @@ import { needsCommits } from "../support/needs.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 test("checks of Consul and Nacos clients keep running through a rolling upgrade, and become typed", async (context) => {
-  needsCommits(context, releases.last);
-  const last = await unpackRelease(releases.last);
-  onTestFinished(last.remove);
+  needsCommits(context, releases.second);
+  const earlier = await unpackRelease(releases.second);
+  onTestFinished(earlier.remove);
   const targets = await CheckTargets.start(3);
   const cluster = await TestCluster.prepare();
   const ports = new Map<MemberProcess, number>();
   for (const member of cluster.members) {
     const port = await freePortRun([0, 1, 1001]);
     ports.set(member, port);
-    member.settings = { ...member.settings, program: last.program };
+    member.settings = { ...member.settings, program: earlier.program };
     member.start({ "consul-listen": `127.0.0.1:${port}`, "nacos-listen": `127.0.0.1:${port + 1}` });
   }
   await cluster.ready();

@@ -3,8 +3,7 @@
  * accept or refuse it, but all members must live and agree. SEED changes the order of the writes.
  */
 
-import { createHash } from "node:crypto";
-import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { defaultConfig } from "../../src/config/options.ts";
@@ -16,7 +15,6 @@ import { namingRequests } from "../../src/gateways/nacos/naming-requests.ts";
 import { nacosRoutes } from "../../src/gateways/nacos/routes.ts";
 import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
 import { endpoints } from "../../src/http/endpoints.ts";
-import { accessRights } from "../../src/lib/access-token.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { freePortRun, freePorts } from "../support/free-ports.ts";
@@ -24,8 +22,6 @@ import { seededRandom } from "../support/random.ts";
 import { sendValid, Target, type Write } from "./odd-values/senders.ts";
 import { variantsOf, type Fields } from "./odd-values/variants.ts";
 import { writeLists } from "./odd-values/writes.ts";
-
-const token = "the-secret-of-the-administrator";
 
 /** Routes that need no write of their own in `writes.ts`. */
 const leftOut = [
@@ -63,10 +59,7 @@ test("every route that writes has a valid write in the list", async () => {
 });
 
 async function startWithGateways(cluster: TestCluster): Promise<ReadonlyMap<string, Target>> {
-  const tokensFile = join(cluster.folder, "tokens.json");
-  const sha256 = createHash("sha256").update(token).digest("hex");
-  writeFileSync(tokensFile, JSON.stringify({ tokens: [{ name: "admin", sha256, rights: accessRights }] }));
-  cluster.token = token;
+  const tokens = cluster.useTokens();
   const targets = new Map<string, Target>();
   for (const member of cluster.members) {
     const [consul = 0, etcd = 0, zookeeper = 0] = await freePorts(3);
@@ -76,10 +69,13 @@ async function startWithGateways(cluster: TestCluster): Promise<ReadonlyMap<stri
     );
     member.start({
       ...Object.fromEntries(listen),
-      "auth-tokens-file": tokensFile,
+      ...tokens,
       "check-networks": "127.0.0.0/8",
     });
-    targets.set(member.id, new Target({ ...ports, native: Number(new URL(member.clientUrl).port) }, token));
+    targets.set(
+      member.id,
+      new Target({ ...ports, native: Number(new URL(member.clientUrl).port) }, cluster.token!),
+    );
   }
   return targets;
 }

@@ -8,6 +8,7 @@ import { afterAll, beforeEach, expect, test } from "vitest";
 import type * as Client from "../../src/client/registry.ts";
 import { mustStillWork, readAll, storeOneOfEach, type Addresses } from "../release/contents.ts";
 import { releases, unpackRelease, type Release } from "../release/releases.ts";
+import { run, untilUpgraded } from "../release/members.ts";
 import { Load } from "../release/load.ts";
 import { steadyLeader, TestCluster, type Answer, type ClusterSettings } from "../support/cluster.ts";
 import { freePortRun, freePorts } from "../support/free-ports.ts";
@@ -32,10 +33,10 @@ beforeEach(async (context) => {
 }, 300_000);
 afterAll(() => unpacked.forEach(({ remove }) => remove()));
 
-/** For each release a write that it does not know. */
-const news: Readonly<Record<ReleaseName, { readonly path: string; readonly body: object }>> = {
+/** For each release a write that it does not know. The last one knows all. */
+const news: Partial<Record<ReleaseName, { readonly path: string; readonly body: object }>> = {
   first: { path: "/v1/services/Größe/instances/a", body: { host: "10.0.0.1", port: 1 } },
-  last: { path: "/v1/quotas/namespace/staging", body: { instances: 100 } },
+  second: { path: "/v1/quotas/namespace/staging", body: { instances: 100 } },
 };
 
 /** Members of an earlier release, with all its protocols. */
@@ -67,13 +68,6 @@ async function startRelease(
   }
   await cluster.ready();
   return { cluster, addressesOf: (member) => addresses.get(member)! };
-}
-
-/** `program`: undefined for today's release. */
-function run(member: MemberProcess, program?: string, flags: Readonly<Record<string, string>> = {}): void {
-  const { program: _, ...settings } = member.settings;
-  member.settings = program === undefined ? settings : { ...settings, program };
-  member.start(flags);
 }
 
 /** `client`: the main file of a release's client library. */
@@ -121,10 +115,16 @@ test.each(releaseNames)(
       for (const one of cluster.members)
         expect(await readAll(addressesOf(one), holders), `${step}: what ${one.id} has`).toMatchObject(stored);
     };
-    const writeNews = (): Promise<Answer> => cluster.request(n1, "PUT", news[name].path, news[name].body);
+    const unknown = news[name];
+    const writeNews = async (): Promise<Answer | null> =>
+      unknown === undefined ? null : cluster.request(n1, "PUT", unknown.path, unknown.body);
 
     await change("n1 is upgraded", n1);
-    expect((await writeNews()).body["detail"], "what is new has to wait").toMatch(/upgrade n[23]/);
+    const early = await writeNews();
+    expect(
+      early === null || /upgrade n[23]/.test(String(early.body["detail"])),
+      "what is new has to wait",
+    ).toBe(true);
     await change("n1 goes back", n1, { program: earlier.program });
     await change("n1 is upgraded again", n1, { bySnapshot: true });
     await change("n2 is upgraded", n2);
@@ -139,7 +139,8 @@ test.each(releaseNames)(
     expect((await listAt(cluster, "n1", "written")).ids).toEqual(load.registered.toSorted());
     await mustStillWork(addressesOf(n1), holders);
 
-    await waitFor(async () => (await writeNews()).status < 300, { what: "what is new works" });
+    await untilUpgraded(cluster);
+    expect((await writeNews())?.status ?? 200, "what is new works").toBeLessThan(300);
     await cluster.sameState();
     const last = await readAll(addressesOf(n1), holders);
     await n1.kill("SIGTERM");
@@ -163,6 +164,8 @@ async function command(program: string, ...args: readonly string[]): Promise<str
 test.each([
   { clients: "first", members: "today" },
   { clients: "today", members: "first" },
+  { clients: "second", members: "today" },
+  { clients: "today", members: "second" },
   { clients: "last", members: "today" },
   { clients: "today", members: "last" },
 ] as const)(

@@ -12,7 +12,8 @@ import { promisify } from "node:util";
 
 export const releases = {
   first: "4a5cbc3710f4899692347c624acd9b4326123066",
-  last: "e047a1e8361c1fa1f2841d5362660d441202cd72",
+  second: "e047a1e8361c1fa1f2841d5362660d441202cd72",
+  last: "b311610cbafa28616b2f2e89d361e3287d22c5c3",
 } as const;
 
 const root = fileURLToPath(new URL("../..", import.meta.url));

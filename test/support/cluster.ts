@@ -3,10 +3,12 @@
  * the members' logs are printed.
  */
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { hash } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, onTestFailed, onTestFinished } from "vitest";
+import { accessRights } from "../../src/lib/access-token.ts";
 import { freePorts } from "./free-ports.ts";
 import { MemberProcess } from "./member-process.ts";
 import { waitFor } from "./wait-for.ts";
@@ -132,6 +134,15 @@ export class TestCluster {
     });
     afterAll(() => cluster?.end());
     return get;
+  }
+
+  /** Returns the flags for members that ask for tokens. From now on, requests carry one that has all rights. */
+  useTokens(): Readonly<Record<string, string>> {
+    this.token = "the-secret-of-the-administrator";
+    const file = join(this.folder, "tokens.json");
+    const tokens = [{ name: "admin", sha256: hash("sha256", this.token), rights: accessRights }];
+    writeFileSync(file, JSON.stringify({ tokens }));
+    return { "auth-tokens-file": file };
   }
 
   member(id: string): MemberProcess {

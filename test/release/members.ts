@@ -1,0 +1,31 @@
+/** Members that change their release. */
+
+import { join } from "node:path";
+import { Machine } from "../../src/machine/machine.ts";
+import { commandVersion } from "../../src/state/versions.ts";
+import { saveBackup } from "../../src/storage/disaster/backup-file.ts";
+import type { TestCluster } from "../support/cluster.ts";
+import type { MemberProcess } from "../support/member-process.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+/** `program`: undefined for today's release. */
+export function run(
+  member: MemberProcess,
+  program?: string,
+  flags: Readonly<Record<string, string>> = {},
+): void {
+  const { program: _, ...settings } = member.settings;
+  member.settings = program === undefined ? settings : { ...settings, program };
+  member.start(flags);
+}
+
+/** Waits until today's command version is in force at the first member, as its backup shows. */
+export async function untilUpgraded({ members: [member], token, folder }: TestCluster): Promise<void> {
+  const isUpgraded = async (): Promise<boolean> => {
+    const headers = token === null ? {} : { authorization: `Bearer ${token}` };
+    const { body } = await fetch(`${member!.clientUrl}/v1/cluster/backup`, { headers });
+    const { records } = await saveBackup(body!, join(folder, "upgraded.backup"));
+    return Machine.load(records).commandVersion === commandVersion;
+  };
+  await waitFor(isUpgraded, { what: "today's command version is in force" });
+}
