@@ -138,10 +138,15 @@ export function createHttpServer(core: MemberCore, options: HttpServerOptions): 
 
   const servers: Server[] = [];
   const protocols: ProtocolServer[] = [];
-  const serverFor = (protocol: string, endpoints: readonly Route[], names = ["http/1.1"]): Server => {
+  const serverFor = (
+    protocol: string,
+    endpoints: readonly Route[],
+    names = ["http/1.1"],
+    find = routing(endpoints),
+  ): Server => {
     const hasDocs = endpoints.some(({ path }) => path === "/docs");
     const app = createApp({ server: state, hasDocs, pipelining });
-    const gate = admissionGate(state, { connections, backpressure, find: routing(endpoints), protocol }, app);
+    const gate = admissionGate(state, { connections, backpressure, find, protocol }, app);
     const server = newServer(timeouts, tls, names);
     server.on("request", gate);
     // Node would refuse an unknown `Expect`, without a reason. It may be ignored (RFC 9110, 10.1.1).
@@ -153,7 +158,10 @@ export function createHttpServer(core: MemberCore, options: HttpServerOptions): 
     return server;
   };
   const open = (listen: Listen, endpoints: readonly Route[], protocol: string): Promise<AddressInfo> => {
-    const opened = Array.from({ length: listenersDefault }, () => serverFor(protocol, endpoints));
+    const find = routing(endpoints);
+    const opened = Array.from({ length: listenersDefault }, () =>
+      serverFor(protocol, endpoints, undefined, find),
+    );
     for (const server of opened) server.on("connection", (socket) => connections.opened(socket));
     return listenAtOnePort(opened, listen);
   };
