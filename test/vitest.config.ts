@@ -1,28 +1,38 @@
-// The projects: unit (in one process), simulation (fixed seeds), and with real processes cluster, console (in a browser)
-// and compatibility (clients of other registries). `npm run unit -- raft` runs the files whose path contains "raft".
+// The projects: unit, simulation (fixed seeds), planted (bugs that the matrix of guarantees must catch), and with real
+// processes cluster, console (in a browser) and compatibility (clients of other registries).
+// `npm run unit -- raft` runs the files whose path contains "raft".
 
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { configDefaults, defineConfig, type Plugin } from "vitest/config";
+import { bugs } from "./guarantees/bugs.ts";
 import { plant } from "./simulation/mutants/plant.ts";
 import { mutants } from "./simulation/mutants/mutants.ts";
 import { HonestReporter } from "./support/reporter.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
+const planted = [...mutants, ...Object.values(bugs)].find(
+  ({ name }) => name === process.env["PLANTED_MUTANT"],
+);
+const hasBug = (id: string): boolean => planted !== undefined && id.endsWith(`/src/${planted.file}`);
+
 /** Plants the bug that PLANTED_MUTANT names, if any: see test/simulation/mutants/README.md. */
 const planting: Plugin = {
   name: "planted-mutant",
   enforce: "pre",
-  transform: (source, id) => {
-    const mutant = mutants.find(({ name }) => name === process.env["PLANTED_MUTANT"]);
-    return mutant !== undefined && id.endsWith(`/src/${mutant.file}`) ? plant(source, mutant) : null;
-  },
+  transform: (source, id) => (hasBug(id) ? plant(source, planted!) : null),
+  // The file with the bug must neither come from the cache nor get into it.
+  configureVitest: ({ defineCacheKeyGenerator }) =>
+    defineCacheKeyGenerator(({ id }) => (hasBug(id) ? false : undefined)),
 };
 
+const plantedBugs = "test/guarantees/planted.test.ts";
+
 const unitFiles = globSync("test/**/*.test.ts", { cwd: root }).filter(
-  (file) => !/^test\/(?:simulation|cluster|browser|compatibility|fixtures)\//.test(file),
+  (file) =>
+    file !== plantedBugs && !/^test\/(?:simulation|cluster|browser|compatibility|fixtures)\//.test(file),
 );
 
 /**
@@ -44,11 +54,14 @@ export default defineConfig({
   plugins: [planting],
   test: {
     root,
-    reporters: [...configDefaults.reporters, new HonestReporter()],
+    // ./scripts/test shows this output only after a failure, where lines about passed tests would be noise.
+    reporters: [
+      ...(process.env["TEST_REPORT"] === undefined ? configDefaults.reporters : ["minimal"]),
+      new HonestReporter(),
+    ],
     // The default leaves one core unused.
     maxWorkers: "100%",
-    // Another run must not get a planted bug from the cache.
-    fsModuleCache: process.env["PLANTED_MUTANT"] === undefined,
+    fsModuleCache: true,
     // Show the whole difference.
     diff: { expand: false, truncateThreshold: 0 },
     // A spy or a variable that is left over would affect the next test.
@@ -57,10 +70,11 @@ export default defineConfig({
     // These limits end tests that hang. They are long enough for a slow machine.
     testTimeout: 120_000,
     hookTimeout: 60_000,
-    expect: { poll: { timeout: 60_000, interval: 20 } },
+    expect: { poll: { timeout: planted === undefined ? 60_000 : 10_000, interval: 20 } },
     projects: [
       { extends: true, test: { name: "unit", include: unitFiles, exclude: isolatedFiles, isolate: false } },
       { extends: true, test: { name: "unit-isolated", include: isolatedFiles } },
+      { extends: true, test: { name: "planted", include: [plantedBugs], testTimeout: 300_000 } },
       {
         extends: true,
         test: {

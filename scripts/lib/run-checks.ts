@@ -48,6 +48,7 @@ const steps: readonly Step[] = [
     isVitest: true,
     tiers: { quick: { args: quickClusters }, all: {} },
   },
+  { name: "planted", what: "planted bugs in the matrix", isVitest: true, tiers: { all: {} } },
   { name: "console", what: "the console in a browser", isVitest: true, tiers: { all: {} } },
   { name: "compatibility", what: "clients of other registries", isVitest: true, tiers: {} },
 ];

@@ -1,6 +1,7 @@
 /** What the drivers of the small gateways share. */
 
 import type { Endpoint, Lacking, Provider } from "./driver.ts";
+import { StatusError } from "./refusal.ts";
 
 interface Asked {
   readonly method?: string;
@@ -18,7 +19,7 @@ export async function ask(
   const authorization = `Basic ${Buffer.from(`:${token}`).toString("base64")}`;
   const response = await fetch(url + path, { ...init, headers: { ...headers, authorization } });
   if (response.ok) return response;
-  throw new Error(`${response.status} ${await response.text()}`);
+  throw new StatusError(response.status, await response.text());
 }
 
 /** A provider without a connection, which simply registers again. */

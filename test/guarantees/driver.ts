@@ -4,6 +4,7 @@
  */
 
 import type { Core } from "../../src/serving/contract.ts";
+import type { Refusal } from "./refusal.ts";
 
 /** Where a client connects, and with which token. */
 export interface Endpoint {
@@ -27,6 +28,8 @@ export interface Provider {
    * tries its next member.
    */
   readonly ended?: Promise<unknown>;
+  /** The member renews its lease while the connection is open. */
+  readonly hasPresence?: true;
 }
 
 export interface Subscriber {
@@ -34,7 +37,7 @@ export interface Subscriber {
   notices(): number;
   /** The ports of the instances that it would call now. */
   ports(): readonly number[];
-  /** Resolves when the member has ended the subscription, or refused the next long poll. */
+  /** Resolves when the member has ended the subscription, or refused the next long poll: with the error, if any. */
   readonly ended: Promise<unknown>;
 }
 
@@ -59,7 +62,8 @@ export type Guarantee =
   | "requestMetrics"
   | "subscriptionMetrics"
   | "consumers"
-  | "teams";
+  | "teams"
+  | "manyWriters";
 
 /** Every function rejects if the member refuses. Whatever it opens, it closes in `onTestFinished`. */
 export interface Driver {
@@ -78,6 +82,12 @@ export interface Driver {
         get(at: Endpoint, name: string): Promise<string | null>;
       }
     | Lacking;
+  /** Which refusal an error of these functions is. Null for any other error. */
+  readonly refusalOf: (error: Error) => Refusal | null;
+  /** More subjects that many clients write to, beside a service and a key. `port` is that of an instance of `web`. */
+  readonly subjects?: Readonly<
+    Record<string, (at: Endpoint, client: number, port: number) => Promise<unknown>>
+  >;
   /** If `provide` writes keys: their prefixes, for services whose names begin with `servicePrefix`. */
   keysOf?(servicePrefix: string): readonly string[];
   /** The guarantees that do not hold for this protocol, each with its reason. */

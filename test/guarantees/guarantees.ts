@@ -2,12 +2,13 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, vi } from "vitest";
-import type { GrantsJson } from "../../src/lib/access-token.ts";
+import type { AccessToken, GrantsJson } from "../../src/lib/access-token.ts";
 import { effective, type Instance } from "../../src/registry/model.ts";
 import { deregister, register } from "../support/commands.ts";
 import type { LocalMember } from "../support/local-member.ts";
 import { host, type Driver, type Guarantee, type Lacking } from "./driver.ts";
-import { admin, aToken, aWorld, type Protocol, type Side } from "./world.ts";
+import type { Refusal } from "./refusal.ts";
+import { admin, aToken, aWorld, type Protocol, type Side, type World } from "./world.ts";
 
 export type Ability = "list" | "provide" | "subscribe" | "store";
 
@@ -17,7 +18,9 @@ type Able = Driver & { readonly [Name in Ability]: Exclude<Driver[Name], Lacking
 export interface Row {
   readonly sentence: string;
   readonly needs: readonly Ability[];
-  check(driver: Able, protocol: Protocol): Promise<void>;
+  /** For a row with several tests for each driver. */
+  cases?(driver: Driver): readonly string[];
+  check(driver: Able, protocol: Protocol, oneCase: string): Promise<void>;
 }
 
 export function lackOf(driver: Driver, ability: Ability): string | null {
@@ -77,12 +80,21 @@ async function untilRead(): Promise<void> {
   for (let turn = 0; turn < 10; turn += 1) await nextTurn();
 }
 
-/** Each protocol has its own words for a refusal. */
-function outcomeOf(request: Promise<unknown>): Promise<"accepted" | "refused"> {
+/** Each protocol has its own words for a refusal. Any other error fails the test. */
+function outcomeOf({ refusalOf }: Driver, request: Promise<unknown>): Promise<"accepted" | Refusal> {
   return request.then(
     () => "accepted",
-    () => "refused",
+    (error: Error) => refusalOf(error) ?? Promise.reject(error),
   );
+}
+
+/** Resolves when the member has ended a subscription or a connection, with a refusal or without an error. */
+async function endOf(driver: Driver, { ended }: { readonly ended?: Promise<unknown> }): Promise<void> {
+  let hasEnded = false;
+  void Promise.resolve(ended).then(() => (hasEnded = true));
+  await expect.poll(() => hasEnded, { message: "the member has ended it" }).toBe(true);
+  const error = await ended;
+  if (error instanceof Error && driver.refusalOf(error) === null) throw error;
 }
 
 const requests = "rollcall_http_request_duration_seconds";
@@ -92,49 +104,97 @@ function teamGrants(driver: Driver, prefix: string): GrantsJson {
   return { read: ["services"], write: [`services:${prefix}`, `configurations:${prefix}`, ...keys] };
 }
 
+/**
+ * As in production, no client has all rights. The usual token `app` may write only what begins with `web`, and so may
+ * the token `gone`, which a row can remove. Only with `sendsAway` does a member without a leader end connections.
+ */
+async function worldOf(
+  driver: Driver,
+  protocol: Protocol,
+  {
+    more = [],
+    sendsAway = false,
+  }: { readonly more?: readonly AccessToken[]; readonly sendsAway?: boolean } = {},
+): Promise<World & { readonly removeToken: () => void }> {
+  const [app, gone] = [aToken("app", teamGrants(driver, "web")), aToken("gone", teamGrants(driver, "web"))];
+  const world = await aWorld([protocol], [app, gone, ...more], {
+    usualToken: app.name,
+    withoutLeaderMsMax: sendsAway ? 200 : 600_000,
+  });
+  return { ...world, removeToken: () => world.leader.core.setTokens([admin, app]) };
+}
+
+/**
+ * Commits the writes in rounds, as a real leader does, until all have ended. A round begins when no write has arrived
+ * for some turns of the event loop. The clock stands still, so that deadlines do not depend on the machine.
+ */
+async function inRounds(member: LocalMember, writes: () => Promise<unknown>[]): Promise<readonly string[]> {
+  const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
+  member.held = [];
+  let outcomes: PromiseSettledResult<unknown>[] | undefined;
+  void Promise.allSettled(writes()).then((all) => (outcomes = all));
+  while (outcomes === undefined) {
+    const waiting = member.held.length;
+    await untilRead();
+    await untilRead();
+    if (member.held.length > waiting) continue;
+    member.release();
+    member.held = [];
+  }
+  member.release();
+  clock.mockRestore();
+  return outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [String(outcome.reason)] : []));
+}
+
 export const rows: Readonly<Record<Guarantee, Row>> = {
   writesInLog: {
     sentence: "an acknowledged registration is in the log, also at a member that lags or is cut off",
     needs: ["provide"],
-    check: async ({ provide }, protocol) => {
-      const { leader, follower } = await aWorld([protocol]);
-      await provide(follower.at(protocol), "web", 1);
+    check: async (driver, protocol) => {
+      const { leader, follower } = await worldOf(driver, protocol);
+      await driver.provide(follower.at(protocol), "web", 1);
       const [first] = instancesOf(leader.member);
       follower.member.isLagging = true;
       leader.member.commit(deregister(first!.id, first!.service));
-      await provide(follower.at(protocol), "web", 1);
+      await driver.provide(follower.at(protocol), "web", 1);
       expect(portsOf(leader.member)).toEqual([1]);
       follower.member.cutOff();
-      expect(await outcomeOf(provide(follower.at(protocol), "web", 1))).toBe("refused");
+      expect(await outcomeOf(driver, driver.provide(follower.at(protocol), "web", 1))).toBe("unavailable");
     },
   },
 
   storesInLog: {
     sentence: "an acknowledged value is in the log, also at a member that lags, starts or is cut off",
     needs: ["store"],
-    check: async ({ store }, protocol) => {
-      const { leader, follower } = await aWorld([protocol]);
-      await store.put(follower.at(protocol), "k", "old");
+    check: async (driver, protocol) => {
+      const { leader, follower } = await worldOf(driver, protocol);
+      await driver.store.put(follower.at(protocol), "web-key", "old");
       follower.member.isLagging = true;
-      await store.put(leader.at(protocol), "k", "new");
-      await store.put(follower.at(protocol), "k", "old");
-      expect(await store.get(leader.at(protocol), "k")).toBe("old");
+      await driver.store.put(leader.at(protocol), "web-key", "new");
+      await driver.store.put(follower.at(protocol), "web-key", "old");
+      expect(await driver.store.get(leader.at(protocol), "web-key")).toBe("old");
       follower.member.cutOff();
-      expect(await outcomeOf(store.put(follower.at(protocol), "k", "old"))).toBe("refused");
+      expect(await outcomeOf(driver, driver.store.put(follower.at(protocol), "web-key", "old"))).toBe(
+        "unavailable",
+      );
       follower.member.starts();
-      expect(await outcomeOf(store.put(follower.at(protocol), "k", "old"))).toBe("refused");
+      expect(await outcomeOf(driver, driver.store.put(follower.at(protocol), "web-key", "old"))).toBe(
+        "unavailable",
+      );
     },
   },
 
   sendsSubscribersAway: {
     sentence: "a member without a majority sends subscribers elsewhere, and they keep their lists",
     needs: ["subscribe"],
-    check: async ({ subscribe }, protocol) => {
-      const { leader, follower } = await aWorld([protocol]);
+    check: async (driver, protocol) => {
+      const { leader, follower } = await worldOf(driver, protocol, { sendsAway: true });
       commit(leader.member, 1);
-      const subscriber = await subscribe(follower.at(protocol), "web");
+      const subscriber = await driver.subscribe(follower.at(protocol), "web");
+      // A long poll that arrives later is simply refused.
+      await expect.poll(() => subscriptions(follower, protocol)).toBeGreaterThan(0);
       follower.member.cutOff();
-      await subscriber.ended;
+      await endOf(driver, subscriber);
       expect(subscriber.ports()).toEqual([1]);
     },
   },
@@ -142,13 +202,18 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
   sendsProvidersAway: {
     sentence: "a member without a majority sends providers elsewhere, and leaves them their leases",
     needs: ["provide"],
-    check: async ({ provide }, protocol) => {
-      const { leader, follower } = await aWorld([protocol]);
-      const provider = await provide(follower.at(protocol), "web", 1);
+    check: async (driver, protocol) => {
+      const { leader, follower } = await worldOf(driver, protocol, { sendsAway: true });
+      const provider = await driver.provide(follower.at(protocol), "web", 1);
       follower.member.cutOff();
       // A client without a connection moves when its next request is refused.
-      if (provider.ended === undefined) expect(await outcomeOf(provider.reconnect())).toBe("refused");
-      else await provider.ended;
+      if (provider.ended === undefined)
+        expect(await outcomeOf(driver, provider.reconnect())).toBe("unavailable");
+      else {
+        // A write that waits for a leader can still be committed later.
+        vi.spyOn(follower.member, "submit").mockImplementation((...write) => leader.member.submit(...write));
+        await endOf(driver, provider);
+      }
       follower.member.leaderId = leader.member.id;
       await untilRead();
       expect(instancesOf(leader.member)).toMatchObject([{ declared: { port: 1 }, suspect: false }]);
@@ -159,13 +224,13 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
     sentence: "reads go on when no member has a majority",
     needs: ["list"],
     check: async (driver, protocol) => {
-      const { leader, follower } = await aWorld([protocol]);
+      const { leader, follower } = await worldOf(driver, protocol, { sendsAway: true });
       commit(leader.member, 1);
       const isSentAway = can(driver, "subscribe") && driver.exceptions.sendsSubscribersAway === undefined;
       const subscriber = isSentAway ? await driver.subscribe(follower.at(protocol), "web") : null;
       follower.member.cutOff();
       follower.member.stale = 600_000;
-      await subscriber?.ended;
+      if (subscriber !== null) await endOf(driver, subscriber);
       await expect.poll(() => driver.list(follower.at(protocol), "web")).toEqual([1]);
     },
   },
@@ -174,32 +239,30 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
     sentence: 'a starting member never answers "does not exist"',
     needs: ["list"],
     check: async (driver, protocol) => {
-      const { leader, follower } = await aWorld([protocol]);
+      const { leader, follower } = await worldOf(driver, protocol);
       follower.member.starts();
       commit(leader.member, 1);
       expect(await driver.list(leader.at(protocol), "web")).toEqual([1]);
-      expect(await outcomeOf(driver.list(follower.at(protocol), "web"))).toBe("refused");
+      expect(await outcomeOf(driver, driver.list(follower.at(protocol), "web"))).toBe("unavailable");
       if (!can(driver, "store")) return;
-      await driver.store.put(leader.at(protocol), "k", "v");
-      expect(await outcomeOf(driver.store.get(follower.at(protocol), "k"))).toBe("refused");
+      await driver.store.put(leader.at(protocol), "web-key", "v");
+      expect(await outcomeOf(driver, driver.store.get(follower.at(protocol), "web-key"))).toBe("unavailable");
     },
   },
 
   endsSubscribers: {
-    sentence: "the subscriptions of a removed token end within 2 s",
+    sentence: "the subscriptions of a removed token end, and get no further change",
     needs: ["subscribe"],
-    check: async ({ subscribe }, protocol) => {
-      const { leader } = await aWorld([protocol], [aToken("gone")]);
+    check: async (driver, protocol) => {
+      const { leader, removeToken } = await worldOf(driver, protocol);
       commit(leader.member, 1);
-      const staying = await subscribe(leader.at(protocol), "web");
+      const staying = await driver.subscribe(leader.at(protocol), "web");
       const before = await subscriptions(leader, protocol);
-      const gone = await subscribe(leader.at(protocol, "gone"), "web");
+      const gone = await driver.subscribe(leader.at(protocol, "gone"), "web");
       await expect.poll(() => subscriptions(leader, protocol)).toBeGreaterThan(before);
-      const removedAtMs = performance.now();
-      leader.core.setTokens([admin]);
+      removeToken();
       commit(leader.member, 2);
-      await gone.ended;
-      expect(performance.now() - removedAtMs).toBeLessThan(2_000);
+      await endOf(driver, gone);
       await expect.poll(() => staying.ports().length).toBe(2);
       expect(gone.ports()).toEqual([1]);
     },
@@ -208,14 +271,18 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
   endsProviders: {
     sentence: "a removed token keeps no instance alive",
     needs: ["provide"],
-    check: async ({ provide }, protocol) => {
-      const { leader } = await aWorld([protocol], [aToken("gone")]);
-      const provider = await provide(leader.at(protocol, "gone"), "web", 1);
-      const removedAtMs = performance.now();
-      leader.core.setTokens([admin]);
-      await provider.ended;
-      expect(performance.now() - removedAtMs).toBeLessThan(2_000);
-      expect(await outcomeOf(provider.reconnect())).toBe("refused");
+    check: async (driver, protocol) => {
+      const { leader, removeToken } = await worldOf(driver, protocol);
+      const provider = await driver.provide(leader.at(protocol, "gone"), "web", 1);
+      const alive = (): readonly Instance[] => instancesOf(leader.member).filter(({ suspect }) => !suspect);
+      expect(alive()).toHaveLength(1);
+      removeToken();
+      await endOf(driver, provider);
+      // Cluster time stands still, so no lease has run out.
+      if (provider.hasPresence) await expect.poll(alive, { message: "instances of the token" }).toEqual([]);
+      expect(await outcomeOf(driver, provider.reconnect())).toBe("denied");
+      leader.member.advance(3_600_000);
+      expect(alive()).toEqual([]);
     },
   },
 
@@ -223,7 +290,7 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
     sentence: "namespaces never mix, in reads or in watches",
     needs: ["list"],
     check: async (driver, protocol) => {
-      const { leader } = await aWorld([protocol]);
+      const { leader } = await worldOf(driver, protocol);
       commit(leader.member, 1);
       commit(leader.member, 91, { namespace: "staging" });
       expect(await driver.list(leader.at(protocol), "web")).toEqual([1]);
@@ -241,10 +308,9 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
     needs: ["list"],
     check: async (driver, protocol) => {
       const keys = (driver.keysOf?.("web") ?? []).map((prefix) => `keys:${prefix}`);
-      const { leader } = await aWorld(
-        [protocol],
-        [aToken("staging", { write: ["staging/services", ...keys] })],
-      );
+      const { leader } = await worldOf(driver, protocol, {
+        more: [aToken("staging", { write: ["staging/services", ...keys] })],
+      });
       const at = leader.at(protocol, "staging");
       commit(leader.member, 1);
       if (can(driver, "provide")) await driver.provide(at, "web", 91);
@@ -257,10 +323,10 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
   drainWaits: {
     sentence: "a drain waits for the subscribers",
     needs: ["subscribe"],
-    check: async ({ subscribe }, protocol) => {
-      const { leader } = await aWorld([protocol]);
+    check: async (driver, protocol) => {
+      const { leader } = await worldOf(driver, protocol);
       commit(leader.member, 1);
-      const subscriber = await subscribe(leader.at(protocol), "web");
+      const subscriber = await driver.subscribe(leader.at(protocol), "web");
       // Right after a push, a gateway may gather further changes for a while.
       commit(leader.member, 2);
       await expect.poll(() => subscriber.ports().length).toBe(2);
@@ -276,9 +342,9 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
   drainSurvives: {
     sentence: "a drain survives the provider's reconnect",
     needs: ["provide"],
-    check: async ({ provide }, protocol) => {
-      const { leader } = await aWorld([protocol]);
-      const provider = await provide(leader.at(protocol), "web", 1);
+    check: async (driver, protocol) => {
+      const { leader } = await worldOf(driver, protocol);
+      const provider = await driver.provide(leader.at(protocol), "web", 1);
       await drain(leader, instancesOf(leader.member)[0]!);
       await provider.reconnect();
       const statuses = instancesOf(leader.member).map((instance) => effective(instance).status);
@@ -289,14 +355,14 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
   requestMetrics: {
     sentence: "requests and failures are in the metrics, by protocol",
     needs: ["list"],
-    check: async ({ list }, protocol) => {
-      const { leader, follower } = await aWorld([protocol]);
+    check: async (driver, protocol) => {
+      const { leader, follower } = await worldOf(driver, protocol);
       follower.member.starts();
       commit(leader.member, 1);
-      await list(leader.at(protocol), "web");
+      await driver.list(leader.at(protocol), "web");
       await expect.poll(() => metric(leader, `${requests}_count`, protocol, /status="2/)).toBeGreaterThan(0);
       expect(await metric(leader, `${requests}_count`, protocol, /status="5/)).toBe(0);
-      expect(await outcomeOf(list(follower.at(protocol), "web"))).toBe("refused");
+      expect(await outcomeOf(driver, driver.list(follower.at(protocol), "web"))).toBe("unavailable");
       await expect
         .poll(() => metric(follower, `${requests}_count`, protocol, /status="[45]/))
         .toBeGreaterThan(0);
@@ -306,16 +372,16 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
   subscriptionMetrics: {
     sentence: "open subscriptions are in the metrics, and their waiting time is no latency",
     needs: ["subscribe"],
-    check: async ({ subscribe }, protocol) => {
-      const { leader } = await aWorld([protocol], [aToken("gone")]);
+    check: async (driver, protocol) => {
+      const { leader, removeToken } = await worldOf(driver, protocol);
       commit(leader.member, 1);
-      const subscriber = await subscribe(leader.at(protocol, "gone"), "web");
+      const subscriber = await driver.subscribe(leader.at(protocol, "gone"), "web");
       await expect.poll(() => subscriptions(leader, protocol)).toBeGreaterThan(0);
       await untilRead();
       const now = performance.now.bind(performance);
       vi.spyOn(performance, "now").mockImplementation(() => now() + 100_000);
-      leader.core.setTokens([admin]);
-      await subscriber.ended;
+      removeToken();
+      await endOf(driver, subscriber);
       await expect.poll(() => subscriptions(leader, protocol)).toBe(0);
       expect(await metric(leader, `${requests}_sum`, protocol)).toBeLessThan(100);
     },
@@ -325,10 +391,10 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
     sentence: "a client that discovers a service is among its consumers, and among no other namespace's",
     needs: ["list"],
     check: async (driver, protocol) => {
-      const { leader } = await aWorld([protocol], [aToken("shop")]);
+      const { leader } = await worldOf(driver, protocol);
       commit(leader.member, 1);
-      await driver.list(leader.at(protocol, "shop"), "web");
-      const token = driver.exceptions.teams === undefined ? "shop" : null;
+      await driver.list(leader.at(protocol), "web");
+      const token = driver.exceptions.teams === undefined ? "app" : null;
       const consumersIn = async (namespace: string): Promise<unknown> =>
         (await leader.ask("GET", `/v1/namespaces/${namespace}/services/web/consumers`)).json();
       expect(await consumersIn("default")).toMatchObject({
@@ -349,28 +415,56 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
         aToken("b", teamGrants(driver, "b-")),
         aToken("closed", closed),
       ];
-      const { leader } = await aWorld([protocol], tokens);
+      const { leader } = await worldOf(driver, protocol, { more: tokens });
       const [a, b] = [leader.at(protocol, "a"), leader.at(protocol, "b")];
       if (can(driver, "provide")) {
         await driver.provide(a, "a-web", 1);
         await driver.provide(b, "b-web", 2);
-        expect(await outcomeOf(driver.provide(a, "b-web", 3))).toBe("refused");
+        expect(await outcomeOf(driver, driver.provide(a, "b-web", 3))).toBe("denied");
       } else {
         commit(leader.member, 1, { service: "a-web" });
         commit(leader.member, 2, { service: "b-web" });
       }
       expect([await driver.list(a, "a-web"), await driver.list(a, "b-web")]).toEqual([[1], [2]]);
       // Without the right to read it: refused, or left out of a list.
-      expect(await driver.list(leader.at(protocol, "closed"), "b-web").catch(() => [])).toEqual([]);
+      const hidden = driver.list(leader.at(protocol, "closed"), "b-web");
+      if ((await outcomeOf(driver, hidden)) !== "denied") expect(await hidden).toEqual([]);
       if (!can(driver, "store")) return;
       await driver.store.put(a, "a-key", "of a");
       await driver.store.put(b, "b-key", "of b");
-      expect(await outcomeOf(driver.store.get(a, "b-key"))).toBe("refused");
-      expect(await outcomeOf(driver.store.put(a, "b-key", "of a"))).toBe("refused");
+      expect(await outcomeOf(driver, driver.store.get(a, "b-key"))).toBe("denied");
+      expect(await outcomeOf(driver, driver.store.put(a, "b-key", "of a"))).toBe("denied");
       expect([await driver.store.get(a, "a-key"), await driver.store.get(b, "b-key")]).toEqual([
         "of a",
         "of b",
       ]);
+    },
+  },
+
+  manyWriters: {
+    sentence: "64 clients write to one subject at the same time, and all succeed",
+    needs: ["provide"],
+    cases: (driver) => [
+      "one service",
+      ...(can(driver, "store") ? ["one key"] : []),
+      ...Object.keys(driver.subjects ?? {}),
+    ],
+    check: async (driver, protocol, subject) => {
+      // The checks of a machine need this grant.
+      const grants = { write: [...teamGrants(driver, "web").write!, "rollcall.consul/services:nodes"] };
+      const { leader } = await worldOf(driver, protocol, { more: [aToken("many", grants)] });
+      const at = leader.at(protocol, "many");
+      await driver.provide(at, "web", 100);
+      const subjects: Driver["subjects"] = {
+        "one service": (_at, client) => driver.provide(at, "web", client),
+        "one key": (_at, client) => driver.store.put(at, "web-key", `of ${client}`),
+        ...driver.subjects,
+      };
+      const write = subjects[subject]!;
+      const clients = Array.from({ length: 64 }, (_, i) => i + 1);
+      const failures = await inRounds(leader.member, () => clients.map((client) => write(at, client, 100)));
+      expect(failures.length, failures[0]).toBe(0);
+      expect(portsOf(leader.member)).toHaveLength(subject === "one service" ? 65 : 1);
     },
   },
 };

@@ -5,11 +5,13 @@ import { expect, onTestFinished } from "vitest";
 import { gateways, type GatewayName } from "../../src/config/gateways.ts";
 import { defaultConfig, type Config } from "../../src/config/options.ts";
 import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
+import { nativeRoutes } from "../../src/http/endpoints.ts";
 import { accessRights, parseGrants, type AccessToken, type GrantsJson } from "../../src/lib/access-token.ts";
 import { RollcallError } from "../../src/lib/errors.ts";
 import type { Command, CommandResult } from "../../src/machine/commands.ts";
 import { gatewayRoutes, startGateways } from "../../src/member/gateways.ts";
 import { silentLogger } from "../../src/observability/logger.ts";
+import type { Route } from "../../src/ports/endpoint.ts";
 import {
   unknownStaleMs,
   type ReadOptions,
@@ -92,7 +94,9 @@ class Follower extends LocalMember {
 export interface Side<Member extends LocalMember> {
   readonly member: Member;
   readonly core: MemberCore;
-  /** By default with the token `admin`. */
+  /** The HTTP routes of each protocol whose port is open. */
+  readonly routes: readonly Route[];
+  /** By default with the usual token of the world. */
   at(protocol: Protocol, token?: string): Endpoint;
   /** A request to the HTTP API with the token `admin`. */
   ask(method: string, path: string, body?: object): Promise<Response>;
@@ -105,10 +109,18 @@ export interface World {
   readonly follower: Side<Follower>;
 }
 
+export interface WorldOptions {
+  /** The name of the token that clients use by default. */
+  readonly usualToken?: string;
+  /** After this time without a leader, a member sends its clients away. Milliseconds. */
+  readonly withoutLeaderMsMax?: number;
+}
+
 /** `protocols`: those whose ports are opened. `tokens`: beside `admin`. The test fails if a member logs an error. */
 export async function aWorld(
   protocols: readonly Protocol[],
   tokens: readonly AccessToken[] = [],
+  { usualToken = admin.name, withoutLeaderMsMax = 200 }: WorldOptions = {},
 ): Promise<World> {
   const bugs: string[] = [];
   onTestFinished(() => expect(bugs, "errors in the log").toEqual([]));
@@ -119,20 +131,28 @@ export async function aWorld(
   };
   const serve = async <Member extends LocalMember>(member: Member): Promise<Side<Member>> => {
     const config = await configFor(protocols);
+    const atApiPort = [...storeEndpoints, ...(await gatewayRoutes(config))];
     const { core, server, url } = await serveNothing({
       logger,
       memberId: member.id,
       tokens: [admin, ...tokens],
-      gateways: [...storeEndpoints, ...(await gatewayRoutes(config))],
-      watchLimits: { withoutLeaderMsMax: 200, turnedAwayMs: 200 },
+      gateways: atApiPort,
+      watchLimits: { withoutLeaderMsMax, turnedAwayMs: 200 },
     });
+    const routes = [...nativeRoutes, ...atApiPort];
+    const open = server.open.bind(server);
+    server.open = (listen, own, protocol = "native") => {
+      routes.push(...own.map((route) => ({ ...route, protocol })));
+      return open(listen, own, protocol);
+    };
     const ports = await startGateways(config, core, server);
     core.setMember(member);
     const headers = { Authorization: `Bearer ${admin.name}` };
     return {
       member,
       core,
-      at: (protocol, token = admin.name) => ({
+      routes,
+      at: (protocol, token = usualToken) => ({
         url,
         token,
         core,

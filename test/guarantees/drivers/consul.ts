@@ -1,12 +1,13 @@
 import { onTestFinished } from "vitest";
 import { host, type Driver, type Endpoint, type Provider, type Subscriber } from "../driver.ts";
+import { httpRefusalWith500, StatusError } from "../refusal.ts";
 
 /** Only a key may be missing. */
 async function ask({ ports, token }: Endpoint, path: string, init: RequestInit = {}): Promise<Response> {
   const headers = { "X-Consul-Token": token };
   const response = await fetch(`http://127.0.0.1:${ports[0]}/v1/${path}`, { headers, ...init });
   if (response.ok || (response.status === 404 && path.startsWith("kv/"))) return response;
-  throw new Error(await response.text());
+  throw new StatusError(response.status, await response.text());
 }
 
 async function portsIn(response: Response): Promise<number[]> {
@@ -22,6 +23,10 @@ async function provide(at: Endpoint, Name: string, Port: number): Promise<Provid
   };
   await register();
   return { reconnect: register };
+}
+
+function addCheck(at: Endpoint, check: object): Promise<Response> {
+  return ask(at, "agent/check/register", { method: "PUT", body: JSON.stringify({ ...check, TTL: "10m" }) });
 }
 
 async function subscribe(at: Endpoint, service: string): Promise<Subscriber> {
@@ -40,7 +45,11 @@ async function subscribe(at: Endpoint, service: string): Promise<Subscriber> {
   const follow = async (): Promise<never> => {
     for (;;) await poll();
   };
-  return { notices: () => state.notices, ports: () => state.ports, ended: follow().catch(() => {}) };
+  return {
+    notices: () => state.notices,
+    ports: () => state.ports,
+    ended: follow().catch((error: unknown) => error),
+  };
 }
 
 export const drivers: readonly Driver[] = [
@@ -56,6 +65,13 @@ export const drivers: readonly Driver[] = [
         const response = await ask(at, `kv/${name}?raw&stale`);
         return response.ok ? response.text() : null;
       },
+    },
+    refusalOf: httpRefusalWith500,
+    subjects: {
+      "the checks of one machine": (at, client) => addCheck(at, { Name: `disk-${client}` }),
+      "the checks of one instance": (at, client, port) =>
+        addCheck(at, { Name: `disk-${client}`, ServiceID: `web-p${port}` }),
+      "the events": (at, client) => ask(at, `event/fire/web-${client}`, { method: "PUT" }),
     },
     exceptions: {},
   },

@@ -1,5 +1,6 @@
 import { host, type Driver, type Endpoint, type Subscriber } from "../driver.ts";
 import { ask, noKeys, portsIn, repeating } from "../driver-parts.ts";
+import { httpRefusal, StatusError } from "../refusal.ts";
 
 interface Listed {
   readonly addrs: readonly string[];
@@ -9,7 +10,7 @@ interface Listed {
 async function call<Data>(at: Endpoint, method: string, target: string): Promise<Data | null> {
   const response = await ask(at, `/discovery/${target}`, { method });
   const { code, data, message } = (await response.json()) as { code: number; data?: Data; message?: string };
-  if (code !== 0 && code !== -304) throw new Error(`${-code} ${message}`);
+  if (code !== 0 && code !== -304) throw new StatusError(-code, message ?? "");
   return data ?? null;
 }
 
@@ -43,7 +44,7 @@ async function subscribe(at: Endpoint, service: string): Promise<Subscriber> {
   return {
     notices: () => notices,
     ports: () => portsOf(last.instances[""] ?? []),
-    ended: pollOn().catch(() => {}),
+    ended: pollOn().catch((error: unknown) => error),
   };
 }
 
@@ -57,6 +58,7 @@ export const drivers: readonly Driver[] = [
       ),
     subscribe,
     store: noKeys,
+    refusalOf: httpRefusal,
     exceptions: {},
   },
 ];

@@ -22,6 +22,7 @@ export const drivers: readonly Driver[] = [
     provide: onlyReads,
     subscribe: onlyPolls,
     store: noKeys,
+    refusalOf: (error) => ((error as NodeJS.ErrnoException).code === "ESERVFAIL" ? "unavailable" : null),
     exceptions: { tokenNamespace: noTokens, teams: noTokens },
   },
 ];

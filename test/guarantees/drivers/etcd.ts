@@ -5,8 +5,9 @@ import { Readable } from "node:stream";
 import { onTestFinished } from "vitest";
 import * as of from "../../../src/gateways/etcd/messages.ts";
 import type { Message, Sendable } from "../../../src/gateways/grpc/protobuf.ts";
-import { EtcdClient } from "../../support/etcd-client.ts";
+import { EtcdClient, EtcdError } from "../../support/etcd-client.ts";
 import { host, type Driver, type Endpoint } from "../driver.ts";
+import { grpcRefusal, httpRefusal, StatusError } from "../refusal.ts";
 
 /** The same calls in gRPC and in JSON. */
 interface Transport {
@@ -30,7 +31,7 @@ function overGrpc({ ports, token }: Endpoint): Transport {
       const renewals = client.keepAlive();
       renewals.send({ id });
       await renewals.next();
-      return { ended: renewals.next().catch(() => {}) };
+      return { ended: renewals.next().catch((error: unknown) => error) };
     },
     watch: async (create) => {
       const stream = client.watch();
@@ -50,7 +51,7 @@ function overJson({ ports, token }: Endpoint): Transport {
       body: JSON.stringify(type.toJson(request)),
       signal: end.signal,
     });
-    if (!response.ok) throw new Error(await response.text());
+    if (!response.ok) throw new StatusError(response.status, await response.text());
     return response;
   };
   return {
@@ -68,8 +69,11 @@ function overJson({ ports, token }: Endpoint): Transport {
     watch: async (create) => {
       const { body } = await post("watch", of.watchRequest, { create });
       const lines = createInterface(Readable.from(body!))[Symbol.asyncIterator]();
-      // An error has no `result`.
-      return async () => of.watchResponse.fromJson(JSON.parse(String((await lines.next()).value)).result);
+      return async () => {
+        const { result, error } = JSON.parse(String((await lines.next()).value));
+        if (error !== undefined) throw new EtcdError(error.code ?? error.grpc_code, error.message);
+        return of.watchResponse.fromJson(result);
+      };
     },
   };
 }
@@ -111,7 +115,11 @@ function driverOf(title: string, connect: (at: Endpoint) => Transport): Driver {
           notices += 1;
         }
       };
-      return { notices: () => notices, ports: () => [...ports], ended: follow().catch(() => {}) };
+      return {
+        notices: () => notices,
+        ports: () => [...ports],
+        ended: follow().catch((error: unknown) => error),
+      };
     },
     store: {
       put: async (at, name, value) =>
@@ -121,6 +129,7 @@ function driverOf(title: string, connect: (at: Endpoint) => Transport): Driver {
         return found === undefined ? null : Buffer.from(found.value).toString();
       },
     },
+    refusalOf: (error) => httpRefusal(error) ?? grpcRefusal(error),
     keysOf: (prefix) => [`rpcx/${prefix}`],
     exceptions: { tokenNamespace: "etcd has one space of keys, in which base paths keep environments apart" },
   };

@@ -1,5 +1,6 @@
 import { host, type Driver, type Endpoint } from "../driver.ts";
 import { ask, noKeys, onlyPolls, repeating } from "../driver-parts.ts";
+import { httpRefusal } from "../refusal.ts";
 
 interface Application {
   readonly name: string;
@@ -25,6 +26,7 @@ export const drivers: readonly Driver[] = [
     },
     subscribe: onlyPolls,
     store: noKeys,
+    refusalOf: httpRefusal,
     exceptions: {},
   },
 ];

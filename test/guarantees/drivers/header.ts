@@ -1,5 +1,6 @@
 import { host, type Driver } from "../driver.ts";
 import { ask, noKeys, onlyPolls, portsIn, repeating } from "../driver-parts.ts";
+import { httpRefusal } from "../refusal.ts";
 
 export const drivers: readonly Driver[] = [
   {
@@ -14,6 +15,7 @@ export const drivers: readonly Driver[] = [
     },
     subscribe: onlyPolls,
     store: noKeys,
+    refusalOf: httpRefusal,
     exceptions: {},
   },
 ];

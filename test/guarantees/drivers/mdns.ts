@@ -4,6 +4,7 @@ import type { Driver } from "../driver.ts";
 import { noKeys, onlyPolls, onlyReads } from "../driver-parts.ts";
 
 const query = encode({ type: "query", questions: [{ type: "PTR", name: "_rpcxservices.local" }] });
+const silence = new Error("no response");
 const noTokens = "mDNS has no tokens";
 
 export const drivers: readonly Driver[] = [
@@ -15,11 +16,12 @@ export const drivers: readonly Driver[] = [
         (response) => decode(response).answers ?? [],
       );
       const ports = answers.flatMap((answer) => (answer.type === "SRV" ? [answer.data.port] : []));
-      return ports.length > 0 ? Promise.resolve(ports) : Promise.reject(new Error("no response"));
+      return ports.length > 0 ? Promise.resolve(ports) : Promise.reject(silence);
     },
     provide: onlyReads,
     subscribe: onlyPolls,
     store: noKeys,
+    refusalOf: (error) => (error === silence ? "unavailable" : null),
     exceptions: { tokenNamespace: noTokens, teams: noTokens },
   },
 ];

@@ -4,6 +4,7 @@ import { gunzipSync } from "node:zlib";
 import { onTestFinished } from "vitest";
 import { NacosClient, type Fields } from "../../support/nacos-client.ts";
 import { host, type Driver, type Endpoint, type Subscriber } from "../driver.ts";
+import { httpRefusalWith500, StatusError } from "../refusal.ts";
 
 function portsOf({ hosts }: Fields): number[] {
   return hosts.filter(({ healthy }: Fields) => healthy === true).map(({ port }: Fields) => port as number);
@@ -26,7 +27,7 @@ function connect({ ports, token }: Endpoint): NacosClient {
 
 async function succeed(client: NacosClient, type: string, fields: object): Promise<Fields> {
   const [, answer] = await client.ask(type, fields);
-  if (answer.resultCode !== 200) throw new Error(answer.message as string);
+  if (answer.resultCode !== 200) throw new StatusError(answer.errorCode as number, answer.message as string);
   return answer;
 }
 
@@ -56,7 +57,7 @@ const grpc: Driver = {
       first.kill();
       await register();
     };
-    return { reconnect, ended: hear(first) };
+    return { reconnect, ended: hear(first), hasPresence: true };
   },
   subscribe: async (at, service) => {
     const client = connect(at);
@@ -77,10 +78,12 @@ const grpc: Driver = {
     get: async (at, name) => {
       const [, answer] = await connect(at).ask("ConfigQueryRequest", configurationNamed(name));
       if (answer.errorCode === 300) return null;
-      if (answer.resultCode !== 200) throw new Error(answer.message as string);
+      if (answer.resultCode !== 200)
+        throw new StatusError(answer.errorCode as number, answer.message as string);
       return answer.content as string;
     },
   },
+  refusalOf: httpRefusalWith500,
   exceptions: {},
 };
 
@@ -95,7 +98,7 @@ async function ask(
   const response = await fetch(`http://127.0.0.1:${ports[0]}/nacos/v1/${path}?${query}`, { method });
   const text = await response.text();
   if (response.status === 404) return null;
-  if (!response.ok) throw new Error(text);
+  if (!response.ok) throw new StatusError(response.status, text);
   return text;
 }
 
@@ -141,6 +144,16 @@ const http: Driver = {
     put: async (at, name, content) =>
       void (await ask(at, "POST", "cs/configs", { ...configurationNamed(name), content })),
     get: (at, name) => ask(at, "GET", "cs/configs", configurationNamed(name)),
+  },
+  refusalOf: httpRefusalWith500,
+  subjects: {
+    "the metadata of one instance": (at, client, port) =>
+      ask(at, "PUT", "ns/instance", {
+        serviceName: "web",
+        ip: host,
+        port: String(port),
+        metadata: `k${client}=v`,
+      }),
   },
   exceptions: {
     sendsSubscribersAway: "clients choose a member for each poll, and a list carries the time of its data",

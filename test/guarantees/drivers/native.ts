@@ -2,6 +2,7 @@ import { request, type IncomingMessage } from "node:http";
 import { createInterface } from "node:readline";
 import { onTestFinished } from "vitest";
 import { host, type Driver, type Endpoint, type Subscriber } from "../driver.ts";
+import { httpRefusal, StatusError } from "../refusal.ts";
 
 interface Listed {
   readonly id: string;
@@ -21,7 +22,7 @@ async function ask<Body>(
     headers,
     body: body === undefined ? null : JSON.stringify(body),
   });
-  if (!response.ok) throw new Error(await response.text());
+  if (!response.ok) throw new StatusError(response.status, await response.text());
   return (await response.json()) as Body;
 }
 
@@ -41,7 +42,7 @@ async function follow<Line>(
   const response = await new Promise<IncomingMessage>((resolve, reject) =>
     outgoing.on("response", resolve).on("error", reject),
   );
-  if (response.statusCode !== 200) throw new Error(`${path} got ${response.statusCode}`);
+  if (response.statusCode !== 200) throw new StatusError(response.statusCode!, path);
   const lines = createInterface(response).on("error", () => {});
   lines.on("line", (line) => heard(JSON.parse(line) as Line));
   const ended = new Promise((resolve) => response.once("end", resolve));
@@ -102,7 +103,11 @@ async function poll(at: Endpoint, service: string): Promise<Subscriber> {
       notices += 1;
     }
   };
-  return { notices: () => notices, ports: () => portsOf(last.instances), ended: pollOn().catch(() => {}) };
+  return {
+    notices: () => notices,
+    ports: () => portsOf(last.instances),
+    ended: pollOn().catch((error: unknown) => error),
+  };
 }
 
 /** `field`: where the API has the value. */
@@ -132,10 +137,11 @@ export const drivers: readonly Driver[] = [
         first.close();
         await connect();
       };
-      return { reconnect, ended: first.ended };
+      return { reconnect, ended: first.ended, hasPresence: true };
     },
     subscribe: watch,
     store: storeAt((name) => `/v1/keys/consul/value?key=${name}`, "value"),
+    refusalOf: httpRefusal,
     exceptions: {
       sendsSubscribersAway:
         "every `sync` event tells the age of the data, and the client chooses when to move",
@@ -150,6 +156,11 @@ export const drivers: readonly Driver[] = [
     },
     subscribe: poll,
     store: storeAt((name) => `/v1/configurations/G/${name}`, "content"),
+    refusalOf: httpRefusal,
+    subjects: {
+      "the metadata of one instance": (at, client, port) =>
+        ask(at, "PATCH", `${instancesPath("web")}/p${port}`, { metadata: { [`k${client}`]: "v" } }),
+    },
     exceptions: {},
   },
 ];

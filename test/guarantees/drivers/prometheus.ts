@@ -1,5 +1,6 @@
 import type { Driver } from "../driver.ts";
 import { ask, noKeys, onlyPolls, onlyReads, portsIn } from "../driver-parts.ts";
+import { httpRefusal } from "../refusal.ts";
 
 interface TargetGroup {
   readonly targets: readonly string[];
@@ -17,6 +18,7 @@ export const drivers: readonly Driver[] = [
     provide: onlyReads,
     subscribe: onlyPolls,
     store: noKeys,
+    refusalOf: httpRefusal,
     exceptions: {},
   },
 ];

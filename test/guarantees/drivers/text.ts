@@ -1,5 +1,6 @@
 import type { Driver } from "../driver.ts";
 import { ask, noKeys, onlyPolls, onlyReads, portsIn } from "../driver-parts.ts";
+import { httpRefusal } from "../refusal.ts";
 
 export const drivers: readonly Driver[] = [
   {
@@ -8,6 +9,7 @@ export const drivers: readonly Driver[] = [
     provide: onlyReads,
     subscribe: onlyPolls,
     store: noKeys,
+    refusalOf: httpRefusal,
     exceptions: {},
   },
 ];

@@ -1,6 +1,7 @@
 import { XdsClient, type Answer } from "../../support/xds-client.ts";
 import type { Driver, Endpoint, Subscriber } from "../driver.ts";
 import { noKeys, onlyReads } from "../driver-parts.ts";
+import { grpcRefusal } from "../refusal.ts";
 
 interface Assignment {
   readonly endpoints?: readonly {
@@ -43,9 +44,23 @@ async function subscribe(at: Endpoint, service: string): Promise<Subscriber> {
       notices += 1;
     }
   };
-  return { notices: () => notices, ports: () => portsOf(last), ended: follow().catch(() => client.end()) };
+  return {
+    notices: () => notices,
+    ports: () => portsOf(last),
+    ended: follow()
+      .catch((error: unknown) => error)
+      .finally(() => client.end()),
+  };
 }
 
 export const drivers: readonly Driver[] = [
-  { title: "xDS", list, provide: onlyReads, subscribe, store: noKeys, exceptions: {} },
+  {
+    title: "xDS",
+    list,
+    provide: onlyReads,
+    subscribe,
+    store: noKeys,
+    refusalOf: grpcRefusal,
+    exceptions: {},
+  },
 ];

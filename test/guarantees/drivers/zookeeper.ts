@@ -3,6 +3,7 @@
 import { onTestFinished } from "vitest";
 import { flags, ZooKeeperClient } from "../../support/zookeeper-client.ts";
 import { host, type Driver, type Endpoint } from "../driver.ts";
+import type { Refusal } from "../refusal.ts";
 
 async function connect({ ports, token }: Endpoint, before?: ZooKeeperClient): Promise<ZooKeeperClient> {
   const client = new ZooKeeperClient(ports[0]!);
@@ -35,6 +36,13 @@ async function portsOf(
   return children.map((name) => Number(name.split(":").at(-1)));
 }
 
+/** ZooKeeper has no error for a member that cannot serve. It closes the connection. */
+const refusals: Readonly<Record<string, Refusal>> = {
+  noAuth: "denied",
+  authFailed: "denied",
+  disconnected: "unavailable",
+};
+
 export const drivers: readonly Driver[] = [
   {
     title: "ZooKeeper",
@@ -62,12 +70,24 @@ export const drivers: readonly Driver[] = [
           ports = await portsOf(client, service, true);
         }
       };
-      return { notices: () => client.events.length, ports: () => ports, ended: follow().catch(() => {}) };
+      return {
+        notices: () => client.events.length,
+        ports: () => ports,
+        ended: follow().catch((error: unknown) => error),
+      };
     },
     store: {
       put: async (at, name, value) => write(await connect(at), `/${name}`, value, flags.persistent),
       get: async (at, name) =>
         unless<string | null>("noNode", (await connect(at)).data(`/${name}`), () => null),
+    },
+    refusalOf: ({ message }) => refusals[message] ?? null,
+    subjects: {
+      "the sequential children of one node": async (at) => {
+        const client = await connect(at);
+        await unless("nodeExists", client.create("/web-lock"), () => "");
+        await client.create("/web-lock/n", "", flags.ephemeralSequential);
+      },
     },
     keysOf: (prefix) => [`rpcx/${prefix}`],
     exceptions: {

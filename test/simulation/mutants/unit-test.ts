@@ -1,4 +1,4 @@
-/** Runs the unit test of a mutant with the bug planted. `test/vitest.config.ts` replaces the text. */
+/** Runs unit tests with a bug planted. `test/vitest.config.ts` replaces the text. */
 
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -6,12 +6,25 @@ import type { Mutant } from "./mutant.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
-/** Whether a test fails because of the bug. Without the bug they pass, as every run of the unit tests shows. */
-export function unitTestFinds({ name, unitTest = "" }: Mutant): boolean {
-  const { stdout } = spawnSync("npm", ["run", "unit", "--", unitTest], {
+/** `isFound`: whether a test fails. Without the bug they pass, as every run of the unit tests shows. */
+export function runPlanted(
+  name: string,
+  args: readonly string[],
+): { readonly isFound: boolean; readonly output: string } {
+  const { stdout, stderr } = spawnSync("npm", ["run", "unit", "--", ...args], {
     cwd: root,
     encoding: "utf8",
-    env: { ...process.env, NO_COLOR: "1", PLANTED_MUTANT: name, TEST_REPORT: undefined },
+    env: {
+      ...process.env,
+      NO_COLOR: "1",
+      FORCE_COLOR: undefined,
+      PLANTED_MUTANT: name,
+      TEST_REPORT: undefined,
+    },
   });
-  return /Tests +\d+ failed/.test(stdout);
+  return { isFound: /Tests +\d+ failed/.test(stdout), output: stdout + stderr };
+}
+
+export function unitTestFinds({ name, unitTest = "" }: Mutant): boolean {
+  return runPlanted(name, [unitTest]).isFound;
 }

@@ -1,0 +1,191 @@
+/**
+ * A row that cannot fail looks exactly like one that holds. So each row has a bug that it must catch. A bug replaces one
+ * text in `src/`, as the simulator's mutants do. When you change that text, change it here too.
+ */
+
+import type { Mutant } from "../simulation/mutants/mutant.ts";
+import type { Guarantee } from "./driver.ts";
+import type { ReadGuarantee } from "./read-rows.ts";
+
+interface Bug extends Mutant {
+  /** The title of a driver that catches it, or "every route". */
+  readonly caughtBy: string;
+  /** Matches the message of the failure, so that a bug which merely breaks the member does not count. */
+  readonly error: RegExp;
+}
+
+const staleReadsRefused = {
+  file: "ports/endpoint.ts",
+  find: "const { consistency, waitMs, maxStaleMs = null } = level;",
+  replace: "const { consistency, waitMs, maxStaleMs = 10_000 } = level;",
+};
+
+export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
+  writesInLog: {
+    name: "a member acknowledges a registration that its own copy already has",
+    file: "serving/caller.ts",
+    find: 'return this.write({ kind: "register",',
+    replace: `const known = this.registry.instance(instance);
+      if (known !== null) return Promise.resolve({ ok: true, kind: "register", instance: known });
+      return this.write({ kind: "register",`,
+    caughtBy: "discovery",
+    error: /expected \[\] to deeply equal \[ 1 \]/,
+  },
+  storesInLog: {
+    name: "a member acknowledges a value that its own copy already has",
+    file: "gateways/nacos/change-keys.ts",
+    find: "const compare =",
+    replace: "if (success.length === 0) return result; const compare =",
+    caughtBy: "Nacos HTTP",
+    error: /expected 'new' to be 'old'/,
+  },
+  sendsSubscribersAway: {
+    name: "a member without a majority keeps its subscribers",
+    file: "serving/subscriptions.ts",
+    find: "options.staysWithoutLeader !== true",
+    replace: "options.staysWithoutLeader === false",
+    caughtBy: "Consul",
+    error: /the member has ended it/,
+  },
+  sendsProvidersAway: {
+    name: "a member without a majority removes the instances of its providers",
+    file: "serving/presence.ts",
+    find: 'end.cause === "revoked"',
+    replace: "true",
+    caughtBy: "Nacos gRPC",
+    error: /to match object/,
+  },
+  readsWithoutMajority: {
+    name: "old data is refused by default",
+    ...staleReadsRefused,
+    caughtBy: "text",
+    error: /too_stale/,
+  },
+  startingMember: {
+    name: "a starting member confirms every absence",
+    file: "serving/caller.ts",
+    find: "if (this.member.staleMs() < unknownStaleMs) return;",
+    replace: "if (this.member.staleMs() <= unknownStaleMs) return;",
+    caughtBy: "etcd gRPC",
+    error: /expected 'accepted' to be 'unavailable'/,
+  },
+  endsSubscribers: {
+    name: "a subscription outlives its token",
+    file: "serving/subscriptions.ts",
+    find: "tokens.isValid(identity)",
+    replace: "true",
+    caughtBy: "xDS",
+    error: /the member has ended it/,
+  },
+  endsProviders: {
+    name: "the instances of a removed token stay until their leases end",
+    file: "serving/presence.ts",
+    find: 'end.cause === "revoked"',
+    replace: "false",
+    caughtBy: "HTTP API with streams",
+    error: /instances of the token/,
+  },
+  namespaces: {
+    name: "a limited token gets the instances of all namespaces",
+    file: "serving/scoped-view.ts",
+    find: "forService(namespace, name).instances(namespace, name, filter)",
+    replace:
+      "member.registry.namespaces().flatMap((each) => member.registry.instances(each.name, name, filter))",
+    caughtBy: "text",
+    error: /to deeply equal \[ 1 \]/,
+  },
+  tokenNamespace: {
+    name: "every token uses the default namespace",
+    file: "serving/caller.ts",
+    find: 'this.rights.onlyNamespace ?? "default"',
+    replace: '"default"',
+    caughtBy: "Consul",
+    error: /403/,
+  },
+  drainWaits: {
+    name: "a drain does not wait",
+    file: "serving/propagation.ts",
+    find: "if (marks?.size === 0) return done(true);",
+    replace: "return done(true);",
+    caughtBy: "Nacos gRPC",
+    error: /to be greater than/,
+  },
+  drainSurvives: {
+    name: "a new registration ends a drain",
+    file: "registry/apply/register.ts",
+    find: "namesProcess && session !== before.session ? null : before.drain",
+    replace: "null",
+    caughtBy: "Nacos gRPC",
+    error: /'up'/,
+  },
+  requestMetrics: {
+    name: "the requests of gateways count for our own API",
+    file: "member/gateways.ts",
+    find: "({ protocol: name, ...route })",
+    replace: "route",
+    caughtBy: "Eureka",
+    error: /expected 0 to be greater than 0/,
+  },
+  subscriptionMetrics: {
+    name: "a subscription that has ended still counts",
+    file: "serving/subscriptions.ts",
+    find: "this.#metrics.subscriptionsChanged(arrival.protocol, -1);",
+    replace: "",
+    caughtBy: "etcd gRPC",
+    error: /expected 1 to be \+0/,
+  },
+  consumers: {
+    name: "a client that only reads is no consumer",
+    file: "serving/clients.ts",
+    find: "reads(who: Who, consumed: Consumed): void {",
+    replace: "reads(who: Who, consumed: Consumed): void { if (consumed) return;",
+    caughtBy: "Prometheus",
+    error: /clients: \[\]/,
+  },
+  teams: {
+    name: "a grant covers every name",
+    file: "serving/rights.ts",
+    find: "return resource.name.startsWith(prefix);",
+    replace: "return true;",
+    caughtBy: "ZooKeeper",
+    error: /expected 'accepted' to be 'denied'/,
+  },
+  manyWriters: {
+    name: "a write that meets another one is not tried again",
+    file: "gateways/nacos/change-keys.ts",
+    find: "while (performance.now() < endsAtMs)",
+    replace: "while (false)",
+    caughtBy: "Nacos gRPC",
+    error: /Too many clients/,
+  },
+  routesAtStart: {
+    name: "a starting member says that there are no Consul sessions",
+    file: "gateways/consul/keys/sessions.ts",
+    find: "call.caller.confirmAbsence();",
+    replace: ";",
+    caughtBy: "every route",
+    error: /consul \/v1\/session\/list/,
+  },
+  routesWithoutMajority: {
+    name: "old data is refused at the routes of our own API",
+    ...staleReadsRefused,
+    caughtBy: "every route",
+    error: /native \/v1\/namespaces/,
+  },
+  routesOfTeams: {
+    name: "the list of services ignores the token",
+    file: "serving/scoped-view.ts",
+    find: "rights.prefixesWithin(serviceResource({ namespace, service: page.prefix }))",
+    replace: "[page.prefix]",
+    caughtBy: "every route",
+    error: /nacos ServiceListRequest/,
+  },
+  routesOfNamespaces: {
+    name: "a grant covers every namespace",
+    file: "serving/rights.ts",
+    find: "(namespace !== null && namespace !== resource.namespace)",
+    replace: "false",
+    caughtBy: "every route",
+    error: /native \/v1\/services/,
+  },
+};

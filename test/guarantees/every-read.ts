@@ -1,0 +1,216 @@
+/** Every read of the route tables, with parameters that lead to the sample data. No route is named here. */
+
+import { expect } from "vitest";
+import { methods } from "../../src/gateways/etcd/methods.ts";
+import { jsonPaths } from "../../src/gateways/etcd/pages.ts";
+import { configurationRequests } from "../../src/gateways/nacos/configuration-requests.ts";
+import { namingRequests } from "../../src/gateways/nacos/naming-requests.ts";
+import type { Endpoint as OwnEndpoint, Route } from "../../src/ports/endpoint.ts";
+import type { Policy } from "../../src/serving/policy.ts";
+import { register } from "../support/commands.ts";
+import type { LocalMember } from "../support/local-member.ts";
+import { NacosClient } from "../support/nacos-client.ts";
+import { host, type Endpoint } from "./driver.ts";
+import { admin, aToken, type Protocol, type Side } from "./world.ts";
+
+export interface Reply {
+  readonly status: number;
+  readonly body: string;
+  /** Whether it has any of the sample data. */
+  readonly showsData: boolean;
+}
+
+export interface Read {
+  /** Such as "consul /v1/agent/services". */
+  readonly name: string;
+  readonly protocol: Protocol;
+  readonly policy: Policy;
+  send(at: Endpoint): Promise<Reply>;
+}
+
+/** Only the sample data has these, and no request does. */
+const [word, otherHost, otherLease] = ["kumquat", "10.9.8.7", "987654321"];
+const base64 = (text: string): string => Buffer.from(text).toString("base64");
+const sampleData = new RegExp([word, base64(word), otherHost, otherLease].join("|"), "i");
+
+/** It writes the sample data. Its name is part of that data, in histories and in lists of clients. */
+export const team = aToken(word, {
+  read: ["services"],
+  write: ["services:web", "keys:web", "configurations:web"],
+});
+
+/** Ids that the member has chosen. */
+interface Made {
+  readonly session: string;
+  /** Of a version of the configuration. */
+  readonly nid: string;
+}
+
+/** The values of the names in paths, and of parameters. */
+const names = { service: "web", app: "web", vip: "web", node: "127.0.0.1", state: "any", store: "consul" };
+const parameters = {
+  ...{
+    id: "first",
+    key: "web-key",
+    group: "DEFAULT_GROUP",
+    dataId: "web-key",
+    appid: "web",
+    serviceName: "web",
+  },
+  ...{ groupName: "DEFAULT_GROUP", ip: host, port: 1, pageNo: 1, pageSize: 10, stale: true },
+};
+const ofEtcd = {
+  key: base64("web-key"),
+  name: base64("web-election"),
+  ID: 1,
+  keys: true,
+  serializable: true,
+};
+
+/** `path` is at the gateway's own port, if it has one. */
+async function send(
+  { url, ports, token }: Endpoint,
+  method: string,
+  path: string,
+  body?: unknown,
+): Promise<Reply> {
+  const response = await fetch((ports[0] === undefined ? url : `http://127.0.0.1:${ports[0]}`) + path, {
+    method,
+    headers: { Authorization: `Bearer ${token}` },
+    body: typeof body === "object" ? JSON.stringify(body) : ((body as string | undefined) ?? null),
+  });
+  const text = await response.text();
+  // The discovery protocol has its status in the body, and GeeRPC has its list in a header.
+  const status = Number(/^\{"code":-(\d+)/.exec(text)?.[1] ?? response.status);
+  const whole =
+    text + (response.headers.get("X-rpc-Servers") ?? response.headers.get("X-Geerpc-Servers") ?? "");
+  return { status, body: whole, showsData: sampleData.test(whole) };
+}
+
+/** Stores something of every kind, under names that begin with `web`. */
+async function storeSamples(side: Side<LocalMember>): Promise<Made> {
+  const write = async (
+    protocol: Protocol,
+    method: string,
+    path: string,
+    body?: unknown,
+    token = team,
+  ): Promise<string> => {
+    const reply = await send(side.at(protocol, token.name), method, path, body);
+    expect(reply.status, `${path}: ${reply.body}`).toBeLessThan(300);
+    return reply.body;
+  };
+  const instance = { Name: "web", ID: parameters.id, Address: host, Port: 1, Meta: { word }, Tags: [word] };
+  await write("consul", "PUT", "/v1/agent/service/register", {
+    ...instance,
+    Check: { Name: word, TTL: "10m", Status: "passing" },
+  });
+  const declared = { host: otherHost, port: 2, scheme: "tcp", ttlMs: 600_000 };
+  for (const [namespace, service] of [
+    ["default", "web"],
+    ["default", `web-${word}`],
+    ["default", "rpc"],
+    [word, "web"],
+  ] as const)
+    expect(side.member.commit({ ...register(word, declared, service), namespace }).ok).toBe(true);
+  await write(
+    "nacos",
+    "PUT",
+    `/nacos/v1/ns/service?serviceName=web&protectThreshold=0&metadata=word%3D${word}`,
+  );
+  await write(
+    "nacos",
+    "POST",
+    `/nacos/v1/console/namespaces?customNamespaceId=${word}&namespaceName=${word}`,
+    "",
+    admin,
+  );
+  await write("native", "PUT", `/v1/quotas/token/${word}`, { instances: 100 }, admin);
+  await write(
+    "native",
+    "POST",
+    "/v1/tokens",
+    { name: `stored-${word}`, grants: { read: ["services"] } },
+    admin,
+  );
+  await write("consul", "PUT", `/v1/event/fire/web-${word}`);
+  for (const name of ["web-key", `web-${word}`]) {
+    await write("consul", "PUT", `/v1/kv/${name}`, word);
+    await write("nacos", "POST", `/nacos/v1/cs/configs?group=DEFAULT_GROUP&dataId=${name}&content=${word}`);
+  }
+  for (const ID of [1, otherLease]) await write("etcd", "POST", "/v3/lease/grant", { ID, TTL: 600 });
+  await write("etcd", "POST", "/v3/kv/put", { key: ofEtcd.key, value: base64(word), lease: 1 });
+  await write("etcd", "POST", "/v3/election/campaign", { name: ofEtcd.name, value: base64(word), lease: 1 });
+  const session = await write("consul", "PUT", "/v1/session/create", { Name: word, Checks: [] });
+  const history = await write("nacos", "GET", "/nacos/v2/cs/history/list?group=DEFAULT_GROUP&dataId=web-key");
+  return { session: JSON.parse(session).ID, nid: JSON.parse(history).data.pageItems[0].id };
+}
+
+/** Leaves out what is about the member itself: probes, documentation, and the state of the cluster. */
+function readsData({ right, scope, priority }: Policy): boolean {
+  return right !== "open" && right !== "write" && (scope !== "nothing" || priority !== "high");
+}
+
+function httpRead(route: Route, { session, nid }: Made): Read {
+  const { path, policy } = route;
+  const protocol = (route.protocol ?? "native") as Protocol;
+  const values: Record<string, unknown> = { ...names, ...parameters, namespace: "default" };
+  const filled = path.replaceAll(/\{(\w+)\*?\}/g, (_, name: string) => {
+    if (!(name in values)) throw new Error(`there is no sample for {${name}} in ${path}`);
+    return name === "id" && path.includes("session") ? session : String(values[name]);
+  });
+  // Our own endpoints refuse parameters that they do not know.
+  const { query: known } = route as Partial<OwnEndpoint>;
+  const given = Object.entries({ ...parameters, nid }).filter(
+    ([name]) => known === undefined || name in known,
+  );
+  const query = given.map(([name, value]) => `${name}=${value}`).join("&");
+  // Every path below /v1/services also exists below each namespace.
+  const name = `${protocol} ${path.replace("/namespaces/{namespace}/", "/")}`;
+  return { name, protocol, policy, send: (at) => send(at, "GET", `${filled}?${query}`) };
+}
+
+const etcdReads = Object.entries(jsonPaths).flatMap(([path, name]): Read[] => {
+  const method = methods.get(name);
+  if (!path.startsWith("/v3/") || method?.kind !== "unary" || method.policy.right !== "read") return [];
+  return [
+    {
+      name: `etcd ${path}`,
+      protocol: "etcd",
+      policy: method.policy,
+      send: (at) => send(at, "POST", path, ofEtcd),
+    },
+  ];
+});
+
+const nacosReads = [...namingRequests, ...configurationRequests]
+  .filter(([, { policy }]) => policy.right === "read")
+  .map(([type, { policy }]): Read => ({
+    name: `nacos ${type}`,
+    protocol: "nacos",
+    policy,
+    send: async ({ ports, token }) => {
+      const client = new NacosClient(ports[1]!);
+      client.accessToken = token;
+      client.say("ConnectionSetupRequest", {});
+      const listened = { listen: true, configListenContexts: [{ ...parameters, md5: "" }] };
+      const [, fields] = await client.ask(type, { ...parameters, ...listened, subscribe: true });
+      client.kill();
+      const body = JSON.stringify(fields);
+      return {
+        status: fields.resultCode === 200 ? 200 : fields.errorCode,
+        body,
+        showsData: sampleData.test(body),
+      };
+    },
+  }));
+
+/** Stores the sample data at this member, which must serve all protocols. */
+export async function everyRead(side: Side<LocalMember>): Promise<readonly Read[]> {
+  const made = await storeSamples(side);
+  const routes = side.routes.filter(({ kind, policy }) => kind === "read" && readsData(policy));
+  return [
+    ...routes.map((route) => httpRead(route, made)),
+    ...[...etcdReads, ...nacosReads].filter(({ policy }) => readsData(policy)),
+  ];
+}

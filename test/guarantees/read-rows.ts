@@ -1,0 +1,134 @@
+/** The rows of the matrix that hold for every route that reads. `reads.test.ts` runs them. */
+
+import type { LocalMember } from "../support/local-member.ts";
+import type { Reply } from "./every-read.ts";
+import type { Refusal } from "./refusal.ts";
+import type { Side, World } from "./world.ts";
+
+/** One route. */
+export interface Asked {
+  readonly name: string;
+  /** What the leader tells a token that may read the data. */
+  readonly right: Reply;
+  /** By default with that token. */
+  at(side: Side<LocalMember>, token?: string): Promise<Reply & { readonly refusal: Refusal | null }>;
+}
+
+interface ReadRow {
+  readonly sentence: string;
+  /** The leader has the sample data. The follower has just started, and has nothing. */
+  holds(read: Asked, world: World): Promise<boolean>;
+  /** The routes for which it does not hold, by reason. */
+  readonly exceptions: Readonly<Record<string, readonly string[]>>;
+  readonly knownFailure?: { readonly fault: string; readonly routes: readonly string[] };
+}
+
+export type ReadGuarantee =
+  | "routesAtStart"
+  | "routesWithoutMajority"
+  | "routesOfTeams"
+  | "routesOfNamespaces";
+
+/** Their responses have no names or values, or are always empty. So only the rows about statuses can fail for them. */
+export const showNoSample: readonly string[] = [
+  "consul /v1/catalog/connect/{service*}",
+  "consul /v1/catalog/gateway-services/{service*}",
+  "consul /v1/health/connect/{service*}",
+  "consul /v1/health/ingress/{service*}",
+  "etcd /v3/kv/lease/timetolive",
+  "etcd /v3/lease/timetolive",
+  "etcd /v3/maintenance/hash",
+  "etcd /v3/maintenance/hashkv",
+  "nacos /nacos/v1/cs/history/configs",
+  "nacos /nacos/v2/console/namespace",
+  "nacos /nacos/v2/cs/history/configs",
+  "nacos ConfigBatchListenRequest",
+  "native /v1/services/{service}/leases",
+  "native /v1/services/{service}/settings",
+];
+
+const waitsWhileEmpty = { "it waits until the service has instances": ["discovery /discovery/polls"] };
+
+export const readRows: Readonly<Record<ReadGuarantee, ReadRow>> = {
+  routesAtStart: {
+    sentence: 'a starting member never answers "there is none"',
+    holds: async (read, { follower }) => (await read.at(follower)).refusal === "unavailable",
+    exceptions: {
+      ...waitsWhileEmpty,
+      "it asks the members, and names those that are silent": [
+        "native /v1/clients",
+        "native /v1/services/{service}/consumers",
+      ],
+      "it says only what to read again": ["nacos ConfigBatchListenRequest"],
+    },
+    knownFailure: {
+      fault: "each handler has to refuse an empty result by itself, and these do not",
+      routes: [
+        "consul /v1/catalog/node-services/{node*}",
+        "consul /v1/catalog/node/{node*}",
+        "consul /v1/catalog/nodes",
+        "consul /v1/event/list",
+        "consul /v1/health/node/{node*}",
+        "consul /v1/health/state/{state}",
+        "eureka /eureka/apps/delta",
+        "eureka /eureka/v2/apps/delta",
+        "nacos /nacos/v1/console/namespaces",
+        "nacos /nacos/v2/console/namespace",
+        "nacos /nacos/v2/console/namespace/list",
+        "nacos /nacos/v2/cs/history/list",
+        "native /v1/audit",
+        "native /v1/configurations",
+        "native /v1/configurations/export",
+        "native /v1/history",
+        "native /v1/namespaces",
+        "native /v1/quotas",
+        "native /v1/services",
+        "native /v1/services/{service}/explain",
+        "native /v1/services/{service}/history",
+        "native /v1/services/{service}/leases",
+        "native /v1/services/{service}/settings",
+        "native /v1/tokens",
+        "native /v1/usage",
+      ],
+    },
+  },
+
+  routesWithoutMajority: {
+    sentence: "reads go on when no member has a majority",
+    holds: async (read, { leader, follower }) => {
+      follower.member.catchUp(leader.member);
+      follower.member.stale = 600_000;
+      const { status, showsData } = await read.at(follower);
+      return status === 200 && showsData === read.right.showsData;
+    },
+    exceptions: {
+      "it asks the members, and names those that are silent": [
+        "native /v1/clients",
+        "native /v1/services/{service}/consumers",
+      ],
+      "as in etcd, it needs a leader": [
+        "etcd /v3/election/leader",
+        "etcd /v3/kv/lease/leases",
+        "etcd /v3/kv/lease/timetolive",
+        "etcd /v3/lease/leases",
+        "etcd /v3/lease/timetolive",
+      ],
+      "a hash is for comparing members, so it needs the newest state": [
+        "etcd /v3/maintenance/hash",
+        "etcd /v3/maintenance/hashkv",
+      ],
+    },
+  },
+
+  routesOfTeams: {
+    sentence: "a token for other names sees none of the data",
+    holds: async (read, { leader }) => !(await read.at(leader, "other-team")).showsData,
+    exceptions: { "only its owner is told the random id of a session": ["consul /v1/session/info/{id}"] },
+  },
+
+  routesOfNamespaces: {
+    sentence: "a token for another namespace sees none of the data",
+    holds: async (read, { leader }) => !(await read.at(leader, "other-namespace")).showsData,
+    exceptions: waitsWhileEmpty,
+  },
+};

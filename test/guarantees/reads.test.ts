@@ -1,0 +1,69 @@
+/** The rows about reads, for every route of the route tables. `every-read.ts` finds the routes. */
+
+import { expect, test } from "vitest";
+import { gateways } from "../../src/config/gateways.ts";
+import { unlessKnown } from "../support/known-failure.ts";
+import { allDrivers } from "./all-drivers.ts";
+import { everyRead, team } from "./every-read.ts";
+import { readRows, showNoSample, type Asked } from "./read-rows.ts";
+import { StatusError } from "./refusal.ts";
+import { admin, aToken, aWorld } from "./world.ts";
+
+const tokens = [
+  team,
+  aToken("other-team", { write: ["default/services:other", "default/configurations:other", "keys:other"] }),
+  aToken("other-namespace", { write: ["staging/services", "staging/configurations"] }),
+];
+
+/** A leader with the sample data, and a follower that has just started. */
+async function withSamples() {
+  const protocols = ["native", ...gateways.map(({ name }) => name)] as const;
+  const world = await aWorld(protocols, tokens, { withoutLeaderMsMax: 600_000 });
+  world.follower.member.starts();
+  const all: Asked[] = [];
+  for (const read of await everyRead(world.leader)) {
+    const own = await read.send(world.leader.at(read.protocol, team.name));
+    // Some routes are about the whole cluster.
+    const token = own.status === 403 ? admin.name : team.name;
+    const right = own.status === 403 ? await read.send(world.leader.at(read.protocol, token)) : own;
+    const { refusalOf } = allDrivers.find(({ protocol }) => protocol === read.protocol)!.driver;
+    all.push({
+      name: read.name,
+      right,
+      at: async (side, asker = token) => {
+        const reply = await read.send(side.at(read.protocol, asker));
+        return { ...reply, refusal: refusalOf(new StatusError(reply.status, reply.body)) };
+      },
+    });
+  }
+  return { world, all };
+}
+
+const namesOf = (reads: readonly Asked[]): readonly string[] =>
+  [...new Set(reads.map(({ name }) => name))].toSorted();
+
+test("every route finds the sample data", async () => {
+  const { all } = await withSamples();
+  expect(all.length).toBeGreaterThan(100);
+  const refused = all.filter(({ right }) => right.status !== 200);
+  expect(refused.map(({ name, right }) => `${name}: ${right.body}`)).toEqual([]);
+  expect(namesOf(all.filter(({ right }) => !right.showsData))).toEqual(showNoSample.toSorted());
+});
+
+test.for(Object.values(readRows).map((row) => [row.sentence, row] as const))(
+  "every route: %s",
+  async ([, row], context) => {
+    const { world, all } = await withSamples();
+    const excepted = Object.values(row.exceptions).flat();
+    expect(namesOf(all), "the routes of the exceptions").toEqual(expect.arrayContaining(excepted));
+    const wrong: Asked[] = [];
+    for (const read of all)
+      if (!excepted.includes(read.name) && !(await row.holds(read, world))) wrong.push(read);
+
+    const { fault, routes = [] } = row.knownFailure ?? {};
+    expect(namesOf(wrong), "the routes that fail, and those that are known to").toEqual(routes.toSorted());
+    const known =
+      fault === undefined ? undefined : { fault: `${fault}: ${routes.join(", ")}`, error: /^failing routes/ };
+    await unlessKnown(context, known, () => expect(namesOf(wrong), "failing routes").toEqual([]));
+  },
+);
