@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { encodeCommands } from "../../../src/machine/command-codec.ts";
 import { must } from "../../../src/raft/assert.ts";
 import type { Entry, LogBase } from "../../../src/raft/types.ts";
-import type { Envelope } from "../../../src/machine/commands.ts";
+import type { Command, Envelope } from "../../../src/machine/commands.ts";
 import { Machine } from "../../../src/machine/machine.ts";
 import type { StorageDone } from "../../../src/replica/ports.ts";
 import { openMemberStorage } from "../../../src/storage/open-member.ts";
@@ -20,22 +20,33 @@ export interface BigMember {
   /** Its data folder is made in this one. */
   readonly root: string;
   readonly instances: number;
+  /** What it stores instead of those instances. */
+  readonly commands?: Iterable<Command>;
   /** The number of log entries after the snapshot. */
   readonly tail?: number;
 }
 
 /** A member that can be started, and then has all instances. */
-export async function bigMember({ root, instances, tail = 0 }: BigMember): Promise<MemberProcess> {
+export async function bigMember({
+  root,
+  instances,
+  commands = registrations(instances),
+  tail = 0,
+}: BigMember): Promise<MemberProcess> {
   const [client, peerPort = 0] = await freePorts(2);
   const dataFolder = join(root, `with-${instances}`);
   const urls = { peerUrl: `http://127.0.0.1:${peerPort}`, clientUrl: `http://127.0.0.1:${client}` };
-  await fill(dataFolder, urls, instances, tail);
+  await fill(dataFolder, urls, { instances, commands, tail });
   const flags = { "disk-reserve-bytes": "0" };
   return new MemberProcess({ id: "n1", dataFolder, clientUrl: urls.clientUrl, peerPort, flags });
 }
 
+function* registrations(count: number): Iterable<Command> {
+  for (let i = 0; i < count; i += 1) yield registration(i, 1);
+}
+
 /** A thousand instances in each service. */
-function registration(i: number, weight: number): Envelope {
+function registration(i: number, weight: number): Command {
   const declared = {
     port: 1_024 + (i % 60_000),
     zone: `zone-${i % 3}`,
@@ -45,7 +56,10 @@ function registration(i: number, weight: number): Envelope {
     weight,
     ttlMs,
   };
-  const command = register(`instance-${i}`, declared, `service-${Math.floor(i / 1_000)}`);
+  return register(`instance-${i}`, declared, `service-${Math.floor(i / 1_000)}`);
+}
+
+function envelopeOf(command: Command): Envelope {
   return { command, member: "n1", at: 0, idempotencyKey: null, by: null };
 }
 
@@ -57,8 +71,7 @@ function entryOf(index: number, envelopes: readonly Envelope[]): Extract<Entry, 
 async function fill(
   dir: string,
   urls: { readonly peerUrl: string; readonly clientUrl: string },
-  instances: number,
-  tail: number,
+  { instances, commands, tail }: Required<Omit<BigMember, "root">>,
 ): Promise<void> {
   const storage = await openMemberStorage({ dir, memberId: "n1" });
   const member = { id: "n1", incarnation: storage.identity.incarnation, ...urls };
@@ -78,10 +91,12 @@ async function fill(
     const base = baseHere();
     await ended((done) => state.write({ ...registry.takeChanges(), base, sync }, done));
   };
-  for (let from = 0; from < instances; from += perEntry) {
-    const envelopes = Array.from({ length: Math.min(perEntry, instances - from) }, (_, i) =>
-      registration(from + i, 1),
-    );
+  const rest = Iterator.from(commands);
+  for (let from = 0; ; from += perEntry) {
+    const envelopes = Array.from({ length: perEntry }, () => rest.next().value as Command | undefined)
+      .filter((command) => command !== undefined)
+      .map(envelopeOf);
+    if (envelopes.length === 0) break;
     index += 1;
     const entry = entryOf(index, envelopes);
     registry.apply({ version: commandVersion, envelopes }, entry.clusterTime);
@@ -93,7 +108,7 @@ async function fill(
   for (let left = tail; left > 0; left -= perEntry) {
     const entries = Array.from({ length: Math.min(perEntry, left) }, () => {
       index += 1;
-      return entryOf(index, [registration(index % instances, 2 + (index % 90))]);
+      return entryOf(index, [envelopeOf(registration(index % instances, 2 + (index % 90)))]);
     });
     await ended((done) => log.persist({ hardState: null, truncateAfter: null, entries }, done));
   }

@@ -13,6 +13,7 @@ import { protocols } from "./protocols/protocols.ts";
 import { sameClient } from "./same-client.ts";
 import { scale } from "./scale/scale.ts";
 import { storage } from "./storage.ts";
+import { turns } from "./turns/turns.ts";
 import { watchers } from "./watchers.ts";
 import { xds } from "./xds.ts";
 
@@ -35,6 +36,8 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
                  --count INSTANCES (200000)  --members N (3)  --seconds N (5)
   protocols    whether register, renew, discover and remove of each protocol cost the same beside 100,000 instances and keys
                  --requests PROTOCOL,... (all)  --rounds N (3)
+  turns        the longest turn of the event loop for every request of every protocol: the ten worst, and all above 100 ms
+                 --count INSTANCES (100000)  --requests REGEXP (all)  --shape many|one (both)
   links        a link that copies from a second cluster: the first copy, the delay of a change, memory, idle cost
                  --count INSTANCES (10000)  --requests consul,rollcall  --seconds N (10)
   nacos        many clients of Nacos at one member: its memory and processor time
@@ -63,6 +66,7 @@ const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> 
   "same-client": sameClient,
   growth,
   protocols,
+  turns,
   links,
   nacos,
   overload,
@@ -89,6 +93,7 @@ const { values, positionals } = parseArgs({
     protocol: text,
     requests: text,
     rounds: text,
+    shape: text,
     connections: text,
     watchers: text,
     count: text,

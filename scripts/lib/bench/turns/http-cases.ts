@@ -1,0 +1,285 @@
+// A request for every HTTP route. It is made from the route's path and from parameters that suit the whole protocol.
+// The tables name only routes that need more, or that have variants with other work.
+
+import { request } from "node:http";
+import { readConfig } from "../../../../src/config/read-config.ts";
+import { consulRoutes } from "../../../../src/gateways/consul/routes.ts";
+import { pages } from "../../../../src/gateways/etcd/pages.ts";
+import { nacosRoutes } from "../../../../src/gateways/nacos/routes.ts";
+import { storeEndpoints } from "../../../../src/gateways/own-endpoints.ts";
+import { allExamples } from "../../../../src/http/docs/store-examples.ts";
+import { nativeRoutes } from "../../../../src/http/endpoints.ts";
+import { gatewayRoutes } from "../../../../src/member/gateways.ts";
+import type { Route } from "../../../../src/ports/endpoint.ts";
+import type { Case, Ports } from "./case.ts";
+import { node, service } from "./shapes.ts";
+
+interface Variant {
+  readonly names?: Readonly<Record<string, string>>;
+  readonly query?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** An object is sent as JSON. */
+  readonly body?: unknown;
+  /** The response is a stream. It is read until it has this text. */
+  readonly until?: string;
+  /** This failure comes after the work. */
+  readonly status?: number;
+}
+
+interface Protocol {
+  readonly port: number;
+  readonly routes: readonly (Route & { readonly id?: string })[];
+  /** For every request. */
+  readonly common?: Variant;
+  /** By the end of `METHOD path`, without the method for GET. */
+  readonly variants?: Readonly<Record<string, readonly Variant[]>>;
+  /** Makes what the requests name, before each of them. */
+  readonly prepare?: (
+    ask: (method: string, path: string, variant?: Variant) => Promise<number>,
+  ) => Promise<unknown>;
+}
+
+const id = "probe";
+const names = {
+  namespace: "default",
+  service,
+  app: service,
+  vip: service,
+  node,
+  id,
+  check: id,
+  state: "any",
+};
+const moreNames = {
+  key: id,
+  event: id,
+  store: "etcd",
+  group: "all",
+  dataId: id,
+  code: "superseded",
+  scope: "token",
+};
+const address = { host: "127.9.9.9", port: 1, ttlMs: 600_000 };
+
+export async function httpCases(ports: Ports): Promise<Case[]> {
+  const flags = { id: "n1", data: "unused", members: "n1=http://127.0.0.1:1" };
+  const config = readConfig({ flags, env: {}, file: null, doubt: () => {} });
+  const protocols: Readonly<Record<string, Protocol>> = {
+    native: native(ports.http),
+    gateways: { ...atOwnPort(ports.http), routes: await gatewayRoutes(config) },
+    consul: consul(ports.consul),
+    nacos: nacos(ports.nacos),
+    etcd: { port: ports.etcd, routes: pages },
+  };
+  return Object.entries(protocols).flatMap(([name, protocol]) =>
+    protocol.routes.flatMap((route) => casesOf(route.protocol ?? name, protocol, route)),
+  );
+}
+
+function casesOf(name: string, protocol: Protocol, route: Protocol["routes"][number]): Case[] {
+  const { port, common = {}, variants = {}, prepare } = protocol;
+  const { method, path } = route;
+  const [, given = [{}]] =
+    Object.entries(variants).find(([key]) => {
+      const [end = "", wanted = "GET"] = key.split(" ").reverse();
+      return wanted === method && path.endsWith(end);
+    }) ?? [];
+  const example = allExamples[route.id ?? ""];
+  return given.map((variant) => {
+    // After `prepare`, which may set a name.
+    const filled = (): string => {
+      const all: Record<string, string> = { ...names, ...moreNames, ...variant.names };
+      return path.replaceAll(/\{(\w+)\*?\}/g, (_, key: string) => all[key] ?? key);
+    };
+    const query = [variant.query, common.query].filter(Boolean).join("&");
+    const label = [variant.query?.slice(0, 40), ...Object.values({ ...variant.names, ...variant.headers })];
+    return {
+      name: [name, method, path, ...label].filter(Boolean).join(" "),
+      isRead: method === "GET",
+      prepare: async () => prepare?.((...asked) => send(port, ...asked)),
+      run: () => send(port, method, filled(), { body: example?.body, ...common, ...variant, query }),
+    };
+  });
+}
+
+function native(port: number): Protocol {
+  const many = Array.from({ length: 1_000 }, (_, i) => ({ service, id: `batch-${i}` }));
+  const check = { kind: "tcp", port, intervalMs: 86_400_000 };
+  return {
+    port,
+    routes: [...nativeRoutes, ...storeEndpoints],
+    variants: {
+      "/instances": ["", "order=weighted", "order=roundRobin", "tag=blue&limit=1"].map((query) => ({
+        query,
+      })),
+      "/explain": [{ query: "zone=zone-1" }],
+      "/watch": [{ until: "}}\n" }],
+      "/keys/{store}": ["etcd", "consul", "zookeeper"].map((store) => ({ names: { store } })),
+      "/value": [{ query: `key=${id}` }],
+      "PUT /value": [{ query: `key=${id}` }],
+      "DELETE /value": [{ query: `key=${id}` }],
+      "/configurations": [{}, { query: "search=nothing" }],
+      "/v1/services": [{ query: "limit=1000" }],
+      "PUT /instances/{id}": [{ body: address }],
+      "POST /renew": [{ body: {} }],
+      "POST /renewals": [{ body: { renewals: many.map((key) => ({ ...key, incarnation: 1 })) } }],
+      // The example would make the member connect to a port that another program may have.
+      "POST /members": [
+        { body: { id, peerUrl: `http://127.0.0.1:${port}`, clientUrl: `http://127.0.0.1:${port}` } },
+      ],
+      "POST /drain": [{ body: { waitMs: 0 } }],
+      "POST /batch": [{ body: { operations: many.map((key) => ({ op: "register", ...key, ...address })) } }],
+      "PUT /settings": [{ query: "timeoutMs=60000", body: { check } }, { body: { check: null } }],
+      "DELETE /services/{service}": [{ names: { service: "empty" } }],
+    },
+    prepare: async (ask) => {
+      await ask("PUT", `/v1/services/${service}/instances/${id}`, { body: address });
+      await ask("PUT", "/v1/services/empty/settings", { body: { protectionMinInstances: 1 } });
+      await ask("PUT", `/v1/keys/etcd/value?key=${id}`, { body: { value: "1" } });
+      await ask("PUT", `/v1/configurations/all/${id}`, { body: { content: "1" } });
+    },
+  };
+}
+
+/** The gateways at the port of the HTTP API. */
+function atOwnPort(port: number): Omit<Protocol, "routes"> {
+  const formats = ["xml", "json"].map((format) => ({ headers: { accept: `application/${format}` } }));
+  const lists = [...formats, { headers: { "accept-encoding": "gzip" } }];
+  const instance = {
+    instanceId: id,
+    hostName: "h",
+    ipAddr: address.host,
+    app: service,
+    secureVipAddress: service,
+  };
+  const ofDiscovery = `appid=${service}&hostname=${id}&addrs=grpc://127.9.9.9:1&status=1`;
+  const headers = { "x-rpc-server": "tcp@127.9.9.9:1", "x-geerpc-server": "tcp@127.9.9.9:1" };
+  return {
+    port,
+    variants: {
+      "/eureka/apps": lists,
+      "/eureka/apps/delta": lists,
+      "POST /apps/{app}": [{ body: { instance } }],
+      "PUT /status": [{ query: "value=DOWN" }],
+      "PUT /metadata": [{ query: "a=b" }],
+      ...Object.fromEntries(["/fetchs", "/polls"].map((end) => [end, [{ query: `appid=${service}` }]])),
+      ...Object.fromEntries(
+        ["register", "renew", "cancel"].map((end) => [`POST /${end}`, [{ query: ofDiscovery }]]),
+      ),
+    },
+    common: { headers },
+    prepare: async (ask) => {
+      await ask("POST", `/discovery/register?${ofDiscovery}`);
+      await ask("POST", `/eureka/apps/${service}`, { body: { instance } });
+    },
+  };
+}
+
+function consul(port: number): Protocol {
+  const registration = { Name: service, ID: id, Check: { CheckID: id, TTL: "1h" } };
+  const external = { Node: "external", Address: address.host, Service: { Service: service, ID: "external" } };
+  const filter = (expression: string): Variant[] => [
+    {},
+    { query: `filter=${encodeURIComponent(expression)}` },
+  ];
+  const session = { id: "" };
+  const ofSession = [{ names: session }];
+  return {
+    port,
+    routes: consulRoutes("dc1"),
+    variants: {
+      "PUT /service/register": [{ body: registration }],
+      "PUT /check/register": [{ body: { Name: "second", ServiceID: id, TTL: "1h" } }],
+      "PUT /check/update/{check*}": [{ body: { Status: "passing" } }],
+      "PUT /maintenance/{id*}": [{ query: "enable=true" }, { query: "enable=false" }],
+      "PUT /agent/maintenance": [{ query: "enable=true" }, { query: "enable=false" }],
+      "PUT /catalog/register": [{ body: external }],
+      "PUT /catalog/deregister": [{ body: { Node: "external" } }],
+      "/catalog/services": filter('"blue" in ServiceTags'),
+      "/health/service/{service*}": [...filter('"blue" in Service.Tags'), { query: "near=_agent&passing" }],
+      "/kv/{key*}": ["recurse", "keys"].map((query) => ({ names: { key: "all/" }, query })),
+      "DELETE /kv/{key*}": [{ names: { key: "some/" }, query: "recurse" }],
+      "PUT /txn": [{ body: [{ KV: { Verb: "get-tree", Key: "all/" } }] }],
+      "PUT /session/renew/{id}": ofSession,
+      "PUT /session/destroy/{id}": ofSession,
+      "/session/info/{id}": ofSession,
+    },
+    prepare: async (ask) => {
+      await ask("PUT", "/v1/agent/service/register", {
+        body: { ...registration, Check: { ...registration.Check, Status: "passing" } },
+      });
+      const created = await fetch(`http://127.0.0.1:${port}/v1/session/create`, { method: "PUT" });
+      session.id = ((await created.json()) as { readonly ID: string }).ID;
+    },
+  };
+}
+
+function nacos(port: number): Protocol {
+  const query = `serviceName=${service}&ip=${address.host}&port=1&metadata=a%3Db&protectThreshold=0&pageNo=1&pageSize=100&dataId=${id}&group=all&content=1&namespaceName=shop`;
+  const searches = ["search=blur&dataId=*a*&group=", "export=true&dataId=&group="].map((one) => ({
+    query: one,
+  }));
+  const instances = `instances=${encodeURIComponent(JSON.stringify([{ ip: address.host, port: 1 }]))}`;
+  return {
+    port,
+    routes: nacosRoutes,
+    common: { query },
+    variants: {
+      "/v1/cs/configs": [{}, ...searches],
+      "/searchDetail": [{ query: "search=blur&dataId=&group=&config_detail=*forty*" }],
+      "/v1/cs/history": [{ query: "search=accurate" }],
+      "/catalog/instances": [{ query: "clusterName=DEFAULT" }],
+      "PUT /metadata/batch": [{ query: instances }],
+      "DELETE /metadata/batch": [{ query: instances }],
+      "POST /ns/service": [{ query: "serviceName=created" }],
+      "DELETE /ns/service": [{ query: "serviceName=created" }],
+      ...Object.fromEntries(
+        ["POST", "PUT", "DELETE"].map((method) => [
+          `${method} /v2/console/namespace`,
+          [{ query: "namespaceId=shop" }],
+        ]),
+      ),
+      "POST /listener": [{ query: `Listening-Configs=${encodeURIComponent(`${id}\x02all\x02old\x01`)}` }],
+    },
+    prepare: async (ask) => {
+      await ask("POST", `/nacos/v1/ns/instance?${query}`);
+      await ask("POST", `/nacos/v1/cs/configs?${query}`);
+    },
+  };
+}
+
+/** Some protocols respond with 200, and have the failure in the body. */
+const failureInBody = /^\{"code":(?!"|0\b|200\b|10200\b)/;
+
+export function send(port: number, method: string, path: string, variant: Variant = {}): Promise<number> {
+  const { query = "", body, until, status } = variant;
+  const headers = { ...(body !== undefined && { "content-type": "application/json" }), ...variant.headers };
+  // The registry in headers has its whole list in one.
+  const options = {
+    port,
+    method,
+    headers,
+    path: query === "" ? path : `${path}?${query}`,
+    maxHeaderSize: 2 ** 26,
+  };
+  return new Promise((resolve, reject) => {
+    const asked = request({ host: "127.0.0.1", agent: false, ...options }, (response) => {
+      let [bytes, beginning] = [0, ""];
+      const end = (): void => {
+        const { statusCode = 0 } = response;
+        if (statusCode === status || (statusCode < 300 && !failureInBody.test(beginning))) resolve(bytes);
+        else reject(new Error(`${statusCode} ${/"detail": "(.*)/.exec(beginning)?.[1] ?? beginning}`));
+      };
+      response.on("end", end).on("error", reject);
+      response.on("data", (chunk: Buffer) => {
+        if (bytes === 0) beginning = chunk.toString("utf8", 0, 600);
+        bytes += chunk.length;
+        if (until === undefined || !chunk.includes(until)) return;
+        end();
+        asked.destroy();
+      });
+    });
+    asked.setTimeout(120_000, () => asked.destroy(new Error("no response")));
+    asked.on("error", reject).end(body === undefined ? undefined : JSON.stringify(body));
+  });
+}

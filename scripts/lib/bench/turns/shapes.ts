@@ -1,0 +1,114 @@
+// What the member stores while it is measured. Both shapes have the same names, so the same requests fit both.
+
+import { packContent } from "../../../../src/gateways/consul/keys/entry.ts";
+import { leaseNameOf } from "../../../../src/gateways/etcd/names.ts";
+import { encodeConfiguration } from "../../../../src/gateways/nacos/stored-configuration.ts";
+import { nodeName } from "../../../../src/gateways/zookeeper/tree.ts";
+import { marks } from "../../../../src/health/untyped-checks.ts";
+import { configurationKeyName } from "../../../../src/keyspace/configuration-keys.ts";
+import { keyRoots } from "../../../../src/keyspace/model.ts";
+import type { Command } from "../../../../src/machine/commands.ts";
+import { register } from "../../../../test/support/commands.ts";
+
+/** The service and the node that requests name. The node is the machine of the benchmark, as Consul sees it. */
+export const service = "web";
+export const node = "127.0.0.1";
+
+/** The keys below `some/`, and those of this lease. One command cannot change many more. */
+const keysOfOneCommand = 9_000;
+export const largeLease = 1n;
+
+export interface Shape {
+  readonly name: string;
+  commands(count: number): Iterable<Command>;
+}
+
+export const shapes: readonly Shape[] = [
+  {
+    name: "many services",
+    *commands(count) {
+      for (let i = 0; i < count; i += 1) {
+        const number = Math.floor(i / 10);
+        yield number === 0 ? instance(i, service, node) : instance(i, `service-${number}`, hostOf(i));
+      }
+      yield* configurations(count);
+      for (let i = 0; i < count; i += 1) yield lease(largeLease + 1n + BigInt(i));
+      yield* keys(count / 100);
+    },
+  },
+  {
+    name: "one service",
+    *commands(count) {
+      for (let i = 0; i < count; i += 1) yield instance(i, service, node);
+      yield* configurations(count / 100);
+      yield* keys(count);
+    },
+  },
+];
+
+function hostOf(i: number): string {
+  return `127.${1 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}`;
+}
+
+/** Not in the order of `i`, because real ids do not arrive sorted. */
+function idOf(i: number): string {
+  return (Math.imul(i, 0x9e3779b1) >>> 0).toString(16);
+}
+
+/** As Consul registers it, because that costs Consul's lists most, and makes no difference to the others. */
+function instance(i: number, name: string, on: string): Command {
+  const id = idOf(i);
+  const metadata = [
+    ["owner", "payments"],
+    ["rack", `r${i % 40}`],
+    [marks.consul, "{}"],
+    [marks.service, JSON.stringify({ id, node: on })],
+  ] as const;
+  const declared = { host: hostOf(i), zone: `zone-${i % 3}`, tags: ["blue"], metadata, ttlMs: 86_400_000 };
+  return { ...register(id, declared, name), monitoring: { checks: [], hasLease: true, node: on } };
+}
+
+const value = Buffer.from("a value of about forty bytes, as is usual");
+
+function put(name: string, bytes: Uint8Array, more: { readonly lease?: string } = {}): Command {
+  return {
+    kind: "transaction",
+    compare: [],
+    success: [{ kind: "put", name, value: bytes, ...more }],
+    failure: [],
+  };
+}
+
+function lease(id: bigint): Command {
+  return {
+    kind: "grantLease",
+    id: leaseNameOf(id),
+    ttlMs: 86_400_000,
+    atEnd: "delete",
+    data: Buffer.alloc(0),
+  };
+}
+
+/** `count` below `all/` in each of etcd, Consul and ZooKeeper. */
+function* keys(count: number): Iterable<Command> {
+  const ofConsul = packContent({ flags: 0n, lockIndex: 0, lockDelayMs: 0, value });
+  yield put(nodeName("/all"), value);
+  for (let i = 0; i < count; i += 1) {
+    yield put(`${keyRoots.etcd}all/${idOf(i)}`, value);
+    yield put(`${keyRoots.consul}all/${idOf(i)}`, ofConsul);
+    yield put(nodeName(`/all/${idOf(i)}`), value);
+  }
+  yield lease(largeLease);
+  for (let i = 0; i < keysOfOneCommand; i += 1) {
+    yield put(`${keyRoots.etcd}some/${i}`, value);
+    yield put(`${keyRoots.consul}some/${i}`, ofConsul);
+    yield put(`${keyRoots.etcd}leased/${i}`, value, { lease: leaseNameOf(largeLease) });
+  }
+}
+
+function* configurations(count: number): Iterable<Command> {
+  const stored = { content: value.toString(), type: "text", encryptedDataKey: "", by: null, earlier: [] };
+  const bytes = encodeConfiguration(stored, true);
+  for (let i = 0; i < count; i += 1)
+    yield put(configurationKeyName({ namespace: "default", group: "all", dataId: idOf(i) }), bytes);
+}
