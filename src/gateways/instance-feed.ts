@@ -1,12 +1,70 @@
 /**
- * Keeps a gateway's index over the instances of a namespace current. It catches up when a request needs the index, from
- * the events since the last request, so an unused gateway costs nothing and a used one scans nothing.
+ * Keeps a gateway's index current. It catches up when a request needs the index, from the events since the last
+ * request, so an unused gateway costs nothing and a used one scans nothing.
  */
 
+import { finish, forEachInSteps, type Steps } from "../lib/steps.ts";
+import type { RegistryEvent } from "../machine/commands.ts";
 import type { MachineView } from "../machine/view.ts";
 import type { Instance, InstanceKey } from "../registry/model.ts";
 import type { Core } from "../serving/contract.ts";
+import { inTurns } from "../serving/long-work.ts";
 import { instancesIn } from "./services.ts";
+
+interface EventReader {
+  /** At the first request, and when the events since the last one are gone. It reads the state in its first step. */
+  rebuild(registry: MachineView): Steps<void>;
+  take(event: RegistryEvent): void;
+}
+
+/** How far an index has read the events. */
+export class EventCursor {
+  readonly #core: Core;
+  readonly #reader: EventReader;
+  /** -1 while the index has to be built. */
+  #revision = -1;
+  #work: Steps<void> | null = null;
+  #waited: Promise<void> | null = null;
+
+  constructor(core: Core, reader: EventReader) {
+    this.#core = core;
+    this.#reader = reader;
+  }
+
+  /** A request waits for this first, so that little is left for `catchUpNow`. */
+  async catchUp(): Promise<void> {
+    if (!this.#isBehind) return;
+    await (this.#waited ??= inTurns((this.#work ??= this.#read())).finally(() => (this.#waited = null)));
+  }
+
+  catchUpNow(): void {
+    if (this.#isBehind) finish((this.#work ??= this.#read()));
+  }
+
+  get hasMissedEvents(): boolean {
+    return this.#work === null && this.#revision < this.#core.own.registry.compactedRevision;
+  }
+
+  get #isBehind(): boolean {
+    return this.#revision !== this.#core.own.registry.revision;
+  }
+
+  *#read(): Steps<void> {
+    try {
+      while (this.#isBehind) {
+        const { registry } = this.#core.own;
+        const { revision } = registry;
+        const events = this.#revision < 0 ? null : registry.eventsSince(this.#revision);
+        this.#revision = -1;
+        if (events === null) yield* this.#reader.rebuild(registry);
+        else yield* forEachInSteps(events, (event) => this.#reader.take(event));
+        this.#revision = revision;
+      }
+    } finally {
+      this.#work = null;
+    }
+  }
+}
 
 export interface InstanceIndex {
   /** A new or changed instance. */
@@ -14,40 +72,46 @@ export interface InstanceIndex {
   delete(key: InstanceKey): void;
 }
 
+/** An index over the instances of each namespace. It has all of them, whatever the token of a request covers. */
 export class InstanceFeed<Index extends InstanceIndex> {
   readonly #core: Core;
   readonly #newIndex: () => Index;
-  readonly #indexes = new Map<string, { readonly index: Index; revision: number }>();
+  readonly #indexes = new Map<string, { index: Index; readonly cursor: EventCursor }>();
 
   constructor(core: Core, newIndex: () => Index) {
     this.#core = core;
     this.#newIndex = newIndex;
   }
 
-  /** The index has all instances, whatever the token of a request covers. */
+  /** A request waits for this first, so that `indexOf` is quick. */
+  catchUp(namespace: string): Promise<void> {
+    return this.#of(namespace).cursor.catchUp();
+  }
+
   indexOf(namespace: string): Index {
-    const { registry } = this.#core.own;
-    const known = this.#indexes.get(namespace);
-    const events = known === undefined ? null : registry.eventsSince(known.revision);
-    if (known === undefined || events === null) return this.#build(registry, namespace);
-    for (const event of events) {
-      if (event.type === "put" && event.instance.namespace === namespace) known.index.put(event.instance);
-      if (event.type === "delete" && event.namespace === namespace) known.index.delete(event);
-    }
-    known.revision = registry.revision;
+    const known = this.#of(namespace);
+    known.cursor.catchUpNow();
     return known.index;
   }
 
-  /** At the first request, and when the events since the last one are gone. */
-  #build(registry: MachineView, namespace: string): Index {
-    const index = this.#newIndex();
-    for (const instance of instancesIn(registry, namespace)) index.put(instance);
+  #of(namespace: string): { readonly index: Index; readonly cursor: EventCursor } {
+    const known = this.#indexes.get(namespace);
+    if (known !== undefined) return known;
+    const cursor = new EventCursor(this.#core, {
+      rebuild: (registry) => {
+        made.index = this.#newIndex();
+        return forEachInSteps(instancesIn(registry, namespace), (instance) => made.index.put(instance));
+      },
+      take: (event) => {
+        if (event.type === "put" && event.instance.namespace === namespace) made.index.put(event.instance);
+        if (event.type === "delete" && event.namespace === namespace) made.index.delete(event);
+      },
+    });
+    const made = { index: this.#newIndex(), cursor };
     // An index that cannot catch up any more only keeps old instances in memory.
-    for (const [name, { revision }] of this.#indexes)
-      if (revision < registry.compactedRevision) this.#indexes.delete(name);
+    for (const [name, other] of this.#indexes) if (other.cursor.hasMissedEvents) this.#indexes.delete(name);
     // A request can name any namespace.
-    if (registry.serviceCount(namespace) > 0)
-      this.#indexes.set(namespace, { index, revision: registry.revision });
-    return index;
+    if (this.#core.own.registry.serviceCount(namespace) > 0) this.#indexes.set(namespace, made);
+    return made;
   }
 }

@@ -8,8 +8,26 @@ export function servicesIn(registry: RegistryView, namespace: string): ServiceSu
   return registry.services(namespace).filter(({ instances }) => instances.total > 0);
 }
 
-export function instancesIn(registry: RegistryView, namespace: string): Instance[] {
-  return servicesIn(registry, namespace).flatMap(({ name }) => registry.instances(namespace, name));
+export interface ListedService {
+  readonly name: string;
+  readonly revision: number;
+  readonly instances: readonly Instance[];
+}
+
+/** The services with their instances as they are now, for a list that is built in turns. */
+export function listedServices(registry: RegistryView, namespace: string): ListedService[] {
+  return servicesIn(registry, namespace).map(({ name, revision }) => ({
+    name,
+    revision,
+    instances: registry.instances(namespace, name),
+  }));
+}
+
+/** As they are now, also if they are read later. */
+export function instancesIn(registry: RegistryView, namespace: string): Iterable<Instance> {
+  return listedServices(registry, namespace)
+    .values()
+    .flatMap(({ instances }) => instances);
 }
 
 /** The instances of a service, whatever the case of its name. */
@@ -17,9 +35,10 @@ export function instancesNamed(
   registry: RegistryView,
   namespace: string,
   service: string,
-  filter: Partial<InstanceFilter> = {},
-): Instance[] {
-  return registry
+  filter?: Partial<InstanceFilter>,
+): readonly Instance[] {
+  const lists = registry
     .spellings(namespace, service)
-    .flatMap((name) => registry.instances(namespace, name, filter));
+    .map((name) => registry.instances(namespace, name, filter));
+  return lists.length === 1 ? lists[0]! : lists.flat();
 }

@@ -6,7 +6,7 @@
  */
 
 import { compareText } from "../lib/names.ts";
-import { takeSteps } from "../lib/take-steps.ts";
+import { takeSteps } from "../lib/steps.ts";
 import { applyBatch, type AppliedBatch } from "./apply.ts";
 import { firstDue } from "./renew-and-expire.ts";
 import type { CommandBatch } from "./commands.ts";
@@ -179,12 +179,9 @@ export class Machine implements MachineView {
   }
 
   instances(namespace: string, service: string, given?: Partial<InstanceFilter>): readonly Instance[] {
+    const all = this.#state.registry.catalog.service(namespace, service)?.instances() ?? [];
     const filter = given && { ...noConditions, ...given };
-    const found: Instance[] = [];
-    for (const { instance } of this.#state.registry.catalog.service(namespace, service)?.sorted() ?? []) {
-      if (filter === undefined || matches(instance, filter)) found.push(instance);
-    }
-    return found;
+    return filter === undefined ? all : all.filter((instance) => matches(instance, filter));
   }
 
   checkedInstances(): readonly Instance[] {
@@ -201,11 +198,12 @@ export class Machine implements MachineView {
   }
 
   explain(namespace: string, service: string, filter: InstanceFilter): ReturnType<MachineView["explain"]> {
-    const registrations = this.#state.registry.catalog.service(namespace, service)?.sorted() ?? [];
-    return registrations.map(({ instance }) => {
-      const reasons = mismatches(instance, filter);
-      return { id: instance.id, returned: reasons.length === 0, reasons };
-    });
+    return this.instances(namespace, service)
+      .values()
+      .map((instance) => {
+        const reasons = mismatches(instance, filter);
+        return { id: instance.id, returned: reasons.length === 0, reasons };
+      });
   }
 
   services(

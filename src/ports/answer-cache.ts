@@ -1,6 +1,7 @@
 /**
  * Encoded lists: one for each query, valid while what it lists has the same revision. Large ones are compressed for
- * clients that accept it. Bounded by size; the list that was not used for longest is dropped first.
+ * clients that accept it. A list of many services is built from pieces, each valid while its service has the same
+ * revision. Lists and pieces share one bound in bytes, and the one that was not used for longest is dropped first.
  *
  * Encoding each time would cost much more processor time a request: 110 µs instead of 40 for a list of 30
  * instances, 690 instead of 65 for 300.
@@ -8,67 +9,127 @@
 
 import { createHash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
-import { gzipSync } from "node:zlib";
 import { LRUCache } from "lru-cache";
+import type { LongText } from "../lib/long-text.ts";
+import type { Steps } from "../lib/steps.ts";
 import type { Caller } from "../serving/contract.ts";
+import { inTurns } from "../serving/long-work.ts";
 import { takesGzip } from "./accept.ts";
+import { lengthOf, type Body } from "./answer.ts";
+import { bodyOf } from "./long-answer.ts";
+
+export interface List {
+  /** Names the list, and everything that decides what is in it. */
+  readonly query: string;
+  /** That of now. */
+  revision(): number;
+  /** Must read the state before the first step of its text has ended. The text then belongs to `revision()`. */
+  encode(piece: Piece): LongText;
+}
+
+/** The text of one service at one revision. `name` has the service, and whatever else decides the text. */
+export type Piece = (name: string, revision: number, encode: () => LongText) => LongText;
 
 interface EncodedList {
-  readonly body: string | Uint8Array;
+  readonly body: Body;
   readonly headers: Readonly<Record<string, string>>;
   /** A strong validator: equal exactly when the bytes are. */
   readonly etag: string;
+  /** Not older than the revision at the time of the request. */
+  readonly revision: number;
 }
 
-/** Smaller lists are sent as they are: the client would spend more time on them than the network saves. */
-const compressedFromBytes = 8 * 1024;
+interface EncodedPiece {
+  readonly body: Buffer;
+  readonly revision: number;
+}
 
-/**
- * Node sends a string in one write with the headers, and bytes in a second one. That is a seventh of the processor
- * time of a request. Beyond 16 KiB with the headers, libuv has to allocate memory for a string, and bytes are faster.
- */
-const stringBytesMax = 15 * 1024;
-
-export const answerCacheBytesMax = 32 * 1024 * 1024;
+export const answerCacheBytesMax = 64 * 1024 * 1024;
 
 /** What an entry costs beside its bytes and its key, roughly: the tag and the map's own memory. */
 const entryOverheadBytes = 512;
 
-interface Entry extends EncodedList {
-  readonly revision: number;
-  readonly cost: number;
-}
+/** A piece is copied in one step. A service with a longer text is encoded each time. */
+const pieceCharsMax = 4 * 1024 * 1024;
 
-/**
- * The response to `query` at `revision`, compressed if the request accepts that. Calls `encode` unless the response is
- * known. Tokens that see different services never share one.
- */
+/** The list, compressed if the request accepts that. Tokens that see different services never share one. */
 export function encodedOnce(
   { caller, exchange }: { readonly caller: Caller; readonly exchange: { readonly request: IncomingMessage } },
-  query: string,
-  revision: number,
-  encode: () => string,
-): EncodedList {
+  list: List,
+): Promise<EncodedList> {
   const { scope } = caller.rights;
-  const key = scope === "" ? query : JSON.stringify([query, scope]);
-  return caller.core.shared(AnswersOfMember).answer(exchange.request, key, revision, encode);
+  const scoped = scope === "" ? list : { ...list, query: JSON.stringify([list.query, scope]) };
+  return caller.core.shared(AnswersOfMember).answer(exchange.request, scoped);
 }
 
 export class AnswerCache {
-  readonly #entries: LRUCache<string, Entry>;
+  readonly #entries: LRUCache<string, EncodedList | EncodedPiece>;
+  readonly #building = new Map<string, Promise<EncodedList>>();
 
   constructor(bytesMax = answerCacheBytesMax) {
-    this.#entries = new LRUCache({ maxSize: bytesMax, sizeCalculation: ({ cost }) => cost });
+    this.#entries = new LRUCache({
+      maxSize: bytesMax,
+      sizeCalculation: ({ body }, key) => costOf(key, body),
+    });
   }
 
-  answer(request: IncomingMessage, query: string, revision: number, encode: () => string): EncodedList {
+  /** A query is built once at a time. All requests that come too late for that build share the next one. */
+  async answer(request: IncomingMessage, list: List): Promise<EncodedList> {
     const mayCompress = takesGzip(request);
-    const key = mayCompress ? `${query} gzip` : query;
+    const key = `${mayCompress ? "gzip" : "plain"} ${list.query}`;
+    const wanted = list.revision();
     const known = this.#entries.get(key);
-    if (known?.revision === revision) return known;
-    const entry = newEntry(key, revision, mayCompress, encode());
-    this.#entries.set(key, entry);
-    return entry;
+    if (known?.revision === wanted) return known as EncodedList;
+    for (let other = this.#building.get(key); other !== undefined; other = this.#building.get(key)) {
+      const built = await other;
+      if (built.revision >= wanted) return built;
+    }
+    const building = inTurns(this.#build(key, list, mayCompress)).finally(() => this.#building.delete(key));
+    this.#building.set(key, building);
+    return building;
+  }
+
+  *#build(key: string, list: List, mayCompress: boolean): Steps<EncodedList> {
+    const revision = list.revision();
+    // A list that is larger than the cache would otherwise push out each of its pieces before it needs it again.
+    const room = { bytes: this.#entries.maxSize * 0.75 };
+    const text = list.encode((name, at, encode) => this.#piece(`piece ${name}`, at, encode, room));
+    const { body, isCompressed } = yield* bodyOf(text, mayCompress);
+    // The digest tells apart two clusters at the same address that have reached the same revision.
+    const digest = createHash("sha256");
+    for (const chunk of [body].flat()) {
+      digest.update(chunk);
+      yield;
+    }
+    const encoded = {
+      body,
+      headers: { Vary: "Accept-Encoding", ...(isCompressed ? { "Content-Encoding": "gzip" } : {}) },
+      etag: `"${revision}-${digest.digest("base64url").slice(0, 22)}"`,
+      revision,
+    };
+    // It does not push out its own pieces either.
+    if (costOf(key, body) <= room.bytes + this.#entries.maxSize * 0.25) this.#entries.set(key, encoded);
+    else this.#entries.delete(key);
+    return encoded;
+  }
+
+  *#piece(key: string, revision: number, encode: () => LongText, room: { bytes: number }): LongText {
+    const known = this.#entries.get(key) as EncodedPiece | undefined;
+    if (known?.revision === revision) {
+      room.bytes -= costOf(key, known.body);
+      return yield known.body.toString();
+    }
+    let text = "";
+    for (const part of encode()) {
+      if (text.length <= pieceCharsMax) text += part ?? "";
+      yield part;
+    }
+    if (text.length > pieceCharsMax || text.length > room.bytes) return;
+    // Outside the heap, and not in a pool that would stay as long as any of its parts.
+    const body = Buffer.allocUnsafeSlow(Buffer.byteLength(text));
+    body.write(text);
+    room.bytes -= costOf(key, body);
+    this.#entries.set(key, { body, revision });
   }
 }
 
@@ -78,18 +139,6 @@ class AnswersOfMember extends AnswerCache {
   }
 }
 
-function newEntry(key: string, revision: number, mayCompress: boolean, json: string): Entry {
-  const plain = Buffer.from(json);
-  const isCompressed = mayCompress && plain.length >= compressedFromBytes;
-  // The default level takes three times as long, for a tenth less.
-  const bytes = isCompressed ? gzipSync(plain, { level: 1 }) : plain;
-  // The digest tells apart two clusters at the same address that have reached the same revision.
-  const digest = createHash("sha256").update(bytes).digest("base64url").slice(0, 22);
-  return {
-    body: !isCompressed && bytes.length <= stringBytesMax ? json : bytes,
-    headers: { Vary: "Accept-Encoding", ...(isCompressed ? { "Content-Encoding": "gzip" } : {}) },
-    etag: `"${revision}-${digest}"`,
-    revision,
-    cost: bytes.length + 2 * key.length + entryOverheadBytes,
-  };
+function costOf(key: string, body: Body): number {
+  return lengthOf(body) + 2 * key.length + entryOverheadBytes;
 }

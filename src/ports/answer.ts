@@ -26,8 +26,14 @@ export type Answer =
 
 interface Content {
   readonly mediaType: string;
-  /** Node sends a string together with the headers in one write, and bytes in a second one. */
-  readonly body: string | Uint8Array;
+  readonly body: Body;
+}
+
+/** Node sends a string together with the headers in one write, and bytes in a second one. A long body is in chunks. */
+export type Body = string | Uint8Array | Uint8Array[];
+
+export function lengthOf(body: Body): number {
+  return Array.isArray(body) ? body.reduce((sum, { length }) => sum + length, 0) : Buffer.byteLength(body);
 }
 
 export function json(status: number, body: unknown, headers: AnswerHeaders = {}): Answer {
@@ -78,14 +84,25 @@ function respondWhole(
   content: Content | null,
 ): void {
   if (response.destroyed) return;
-  const length = content === null ? 0 : Buffer.byteLength(content.body);
+  const length = content === null ? 0 : lengthOf(content.body);
   response.writeHead(status, {
     ...commonHeaders(server, requestId),
     ...headers,
     ...(content === null ? {} : { "Content-Type": content.mediaType, "Content-Length": length }),
   });
-  response.end(content?.body);
+  const body = content?.body;
+  if (Array.isArray(body)) sendChunks(response, body, 0);
+  else response.end(body);
   if (length > smallAnswerBytes) disconnectUnlessTaken(response);
+}
+
+/** One in each turn, because TLS encrypts all that is written at once. */
+function sendChunks(response: ServerResponse, chunks: readonly Uint8Array[], from: number): void {
+  if (response.destroyed) return;
+  if (from === chunks.length - 1) return void response.end(chunks[from]);
+  const next = (): void => void setImmediate(sendChunks, response, chunks, from + 1);
+  if (response.write(chunks[from])) next();
+  else response.once("drain", next);
 }
 
 function disconnectUnlessTaken(response: ServerResponse): void {

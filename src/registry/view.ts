@@ -113,13 +113,13 @@ export interface RegistryView {
   instancesOn(node: string): readonly Instance[];
   /**
    * For each instance whether the filter returns it, and if not, why: one sentence for each condition that it
-   * does not meet.
+   * does not meet. It describes the state of now, also if it is read later.
    */
   explain(
     namespace: string,
     service: string,
     filter: InstanceFilter,
-  ): readonly { readonly id: string; readonly returned: boolean; readonly reasons: readonly string[] }[];
+  ): Iterable<{ readonly id: string; readonly returned: boolean; readonly reasons: readonly string[] }>;
   /**
    * The services with the prefix whose names come after `after`, sorted by name. Includes empty services that
    * are still known. All without options.

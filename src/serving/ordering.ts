@@ -2,6 +2,7 @@
 
 import { LRUCache } from "lru-cache";
 import { effective, type Instance } from "../registry/model.ts";
+import { mapInSteps, sortInSteps, type Steps } from "../lib/steps.ts";
 
 export const orders = ["id", "random", "weighted", "roundRobin", "near"] as const;
 export type Order = (typeof orders)[number];
@@ -37,18 +38,18 @@ export interface OrderInput {
 }
 
 /** @param instances Sorted by id. */
-export function ordered(instances: readonly Instance[], input: OrderInput): readonly Instance[] {
+export function* ordered(instances: readonly Instance[], input: OrderInput): Steps<readonly Instance[]> {
   switch (input.order) {
     case "id":
       return instances;
     case "random":
-      return sortedBy(instances, () => input.random());
+      return yield* sortedBy(instances, () => input.random());
     case "weighted":
-      return weighted(instances, input.random);
+      return yield* weighted(instances, input.random);
     case "roundRobin":
       return rotated(instances, input.turn());
     case "near":
-      return nearFirst(instances, input);
+      return yield* nearFirst(instances, input);
   }
 }
 
@@ -57,7 +58,7 @@ export function ordered(instances: readonly Instance[], input: OrderInput): read
  * / weight does the same in one step (Efraimidis and Spirakis 2006, "Weighted random sampling with a
  * reservoir"). Instances with weight 0 come last.
  */
-function weighted(instances: readonly Instance[], random: () => number): Instance[] {
+function weighted(instances: readonly Instance[], random: () => number): Steps<Instance[]> {
   return sortedBy(instances, (instance) => {
     const { weight } = effective(instance);
     // 1 - random() is in (0, 1], where the logarithm is finite.
@@ -71,14 +72,15 @@ function rotated(instances: readonly Instance[], turn: number): Instance[] {
 }
 
 /** The zone's instances first. Both parts are in random order, or all clients would use the same instance. */
-function nearFirst(instances: readonly Instance[], { nearZone, random }: OrderInput): Instance[] {
+function nearFirst(instances: readonly Instance[], { nearZone, random }: OrderInput): Steps<Instance[]> {
   return sortedBy(instances, (instance) => (effective(instance).zone === nearZone ? 0 : 1) + random());
 }
 
 /** Calls `key` once for each instance. */
-function sortedBy(instances: readonly Instance[], key: (instance: Instance) => number): Instance[] {
-  return instances
-    .map((instance) => ({ instance, rank: key(instance) }))
-    .sort((left, right) => (left.rank < right.rank ? -1 : left.rank > right.rank ? 1 : 0))
-    .map(({ instance }) => instance);
+function* sortedBy(instances: readonly Instance[], key: (instance: Instance) => number): Steps<Instance[]> {
+  const ranked = yield* mapInSteps(instances, (instance) => ({ instance, rank: key(instance) }));
+  const sorted = yield* sortInSteps(ranked, (left, right) =>
+    left.rank < right.rank ? -1 : Number(left.rank > right.rank),
+  );
+  return sorted.map(({ instance }) => instance);
 }

@@ -205,7 +205,7 @@ test("an answer that would be too large is refused", () => {
   const value = Buffer.alloc(1024 * 1024);
   const key = { name: "consul/a", createRevision: 1, modRevision: 1, version: 1, lease: "", value };
   const keys = Array.from({ length: 33 }, () => ({ ...key, createdAt: 0, modifiedAt: 0 }));
-  expect(entriesOf(keys.slice(1))).toHaveLength(32);
+  expect([...entriesOf(keys.slice(1))]).toHaveLength(32);
   expect(() => entriesOf(keys)).toThrow("Ask for a longer prefix");
 });
 

@@ -1,7 +1,8 @@
 /** Consul's API, with the requests that the clients for Go and Node send. */
 
 import { createHash } from "node:crypto";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Directory } from "../../src/gateways/consul/directory.ts";
 import type { AccessRight, AccessToken } from "../../src/lib/access-token.ts";
 import { dial, pauseProcess, statusesIn } from "../http/dial.ts";
 import { until } from "../http/harness.ts";
@@ -276,9 +277,10 @@ test("fields may be written in small letters, as the client for Python does", as
 });
 
 test("the lists of the agent are encoded once for each revision", async () => {
-  const { member, read, put } = await serveConsul();
+  const { read, put } = await serveConsul();
   await put("/agent/service/register", web);
-  const listed = vi.spyOn(member.registry, "instancesOn");
+  const listed = vi.spyOn(Directory.prototype, "on");
+  onTestFinished(() => listed.mockRestore());
   for (const path of ["/agent/services", "/agent/checks"]) {
     listed.mockClear();
     expect((await read(path)).body).toEqual((await read(path)).body);

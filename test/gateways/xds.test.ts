@@ -145,7 +145,7 @@ function localities(
         const port = endpoint?.address?.socketAddress?.portValue;
         return healthStatus === 0 ? port : `${port} (${healthStatus === 3 ? "draining" : "unhealthy"})`;
       });
-      return `${priority} ${locality?.zone} ${loadBalancingWeight?.value}: ${ports.join(", ")}`;
+      return `${priority} ${locality?.zone} ${loadBalancingWeight?.value}: ${[...ports].join(", ")}`;
     },
   );
 }

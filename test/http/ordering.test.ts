@@ -1,10 +1,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { ordered, Rotation, type OrderInput } from "../../src/serving/ordering.ts";
+import { finish } from "../../src/lib/steps.ts";
+import { ordered as orderedInSteps, Rotation, type OrderInput } from "../../src/serving/ordering.ts";
 import { plainHealth, type Instance } from "../../src/registry/model.ts";
 import { aDeclaration, aKey } from "../support/commands.ts";
 import { checkProperty } from "../support/property.ts";
 import { seededRandom } from "../support/random.ts";
+
+const ordered = (...given: Parameters<typeof orderedInSteps>) => finish(orderedInSteps(...given));
 
 function anInstance(id: string, changes: Parameters<typeof aDeclaration>[0] = {}): Instance {
   const declared = aDeclaration(changes);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { decode } from "../../src/lib/message-pack.ts";
-import { takeSteps } from "../../src/lib/take-steps.ts";
+import { takeSteps } from "../../src/lib/steps.ts";
 import { Machine } from "../../src/machine/machine.ts";
 import type { Instance } from "../../src/registry/model.ts";
 import { encodeRecord, fieldsOf } from "../../src/state/record-format.ts";

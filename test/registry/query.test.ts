@@ -32,7 +32,7 @@ test.each(cases)("discovery filters by %s and sorts by id", (_title, filter, ids
   const asked = { ...everything, ...filter };
   const { registry } = shop();
   expect(registry.instances("default", "web", asked).map((instance) => instance.id)).toEqual(ids);
-  const explained = registry.explain("default", "web", asked);
+  const explained = [...registry.explain("default", "web", asked)];
   expect(explained.filter(({ returned }) => returned).map(({ id }) => id)).toEqual(ids);
   for (const { returned, reasons } of explained) expect(reasons.length === 0).toBe(returned);
 });
@@ -51,7 +51,7 @@ test("explain gives one sentence for each condition that is not met", () => {
     zone: "z9",
     metadata: [["team", "y"]],
   };
-  expect(harness.registry.explain("default", "web", filter).find(({ id }) => id === "b")).toEqual({
+  expect([...harness.registry.explain("default", "web", filter)].find(({ id }) => id === "b")).toEqual({
     id: "b",
     returned: false,
     reasons: [
@@ -66,7 +66,7 @@ test("explain gives one sentence for each condition that is not met", () => {
 test("an unknown service is empty, and not an error", () => {
   const { registry } = shop();
   expect(registry.instances("default", "nope", everything)).toEqual([]);
-  expect(registry.explain("nope", "web", everything)).toEqual([]);
+  expect([...registry.explain("nope", "web", everything)]).toEqual([]);
   expect(registry.service("default", "nope")).toEqual({
     namespace: "default",
     name: "nope",

@@ -1,41 +1,66 @@
 /** The reads of Consul's agent API. An agent knows only its own services: here those of the caller's machine. */
 
 import { json, text, type Answer } from "../../ports/answer.ts";
-import type { Instance } from "../../registry/model.ts";
+import { isNode, type Instance } from "../../registry/model.ts";
+import { serviceResource } from "../../serving/rights.ts";
 import { instancesNamed } from "../services.ts";
+import { JsonPairs, jsonText, type LongText } from "../../lib/long-text.ts";
+import {
+  filterInSteps,
+  forEachInSteps,
+  groupInSteps,
+  mapInSteps,
+  sortInSteps,
+  type Steps,
+} from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
+import { longJson } from "../../ports/long-answer.ts";
 import { answerForAll, waitUntil } from "./blocking.ts";
 import { filterOf, type ConsulCall } from "./call.ts";
-import { factsOf, isOfConsul } from "./facts.ts";
+import { factsOf } from "./facts.ts";
 import { shapes } from "./filter/selectors.ts";
 import { aliveCheckId, checksJson, nodeChecksJson, serviceJson, type CheckJson } from "./instances.ts";
-import { findAtAgent, findOn, mustFindAtAgent, servicesOn } from "./lookup.ts";
+import { bestOf, findAtAgent, mustFindAtAgent, withNodesOfNow } from "./lookup.ts";
 
 export function agentServices(call: ConsulCall): Promise<Answer> {
   const isKept = filterOf(call, shapes.service);
-  const list = (): object => {
-    const services = ownServices(call).map((instance) => agentServiceJson(call, instance));
-    return Object.fromEntries(services.filter(isKept).map((service) => [service.ID, service]));
-  };
+  function* list(now: ConsulCall): LongText {
+    const services = (yield* ownServices(now)).values().map((instance) => agentServiceJson(now, instance));
+    yield* jsonText(
+      new JsonPairs(services.map((one) => (isKept(one) ? ([one.ID, one] as const) : undefined))),
+    );
+  }
   return answerForAll(call, list, call.machine);
 }
 
 export function agentChecks(call: ConsulCall): Promise<Answer> {
   const isKept = filterOf(call, shapes.check);
-  const list = (): object => {
-    const checks = [...checksOfNode(call, call.machine), ...ownServices(call).flatMap(checksJson)];
-    return Object.fromEntries(checks.filter(isKept).map((check) => [check.CheckID, check]));
-  };
+  function* list(now: ConsulCall): LongText {
+    // Two services may have a check with the same id.
+    const byId = new Map<string, CheckJson>();
+    const add = (checks: readonly CheckJson[]): void => {
+      for (const check of checks) if (isKept(check)) byId.set(check.CheckID, check);
+    };
+    add(checksOfNode(now, now.machine));
+    yield* forEachInSteps(yield* ownServices(now), (instance) => add(checksJson(instance)));
+    yield* jsonText(new JsonPairs(byId));
+  }
   return answerForAll(call, list, call.machine);
 }
 
-function ownServices(call: ConsulCall): readonly Instance[] {
-  return servicesOn(call, call.machine).filter((instance) => isOwn(call, instance));
-}
-
 /** Tools such as Nomad deregister what they find here and do not run, so copies and other machines stay out. */
-function isOwn(call: ConsulCall, instance: Instance): boolean {
-  const { id, isExternal } = factsOf(instance);
-  return isOfConsul(instance) && !isExternal && findOn(call, "service", call.machine, id) === instance;
+function* ownServices(call: ConsulCall): Steps<readonly Instance[]> {
+  const { directory, machine, namespace, caller } = call;
+  const all = yield* filterInSteps(
+    [...directory.on(machine)],
+    (one) => one.namespace === namespace && !isNode(one),
+  );
+  const byId = yield* groupInSteps(all, (instance) => factsOf(instance).id);
+  const own = yield* mapInSteps(byId, ([id, found]) => {
+    const best = bestOf(call, id, found)!;
+    return !factsOf(best).isExternal && caller.rights.sees(serviceResource(best)) ? best : undefined;
+  });
+  return yield* sortInSteps(own, (left, right) => left.incarnation - right.incarnation);
 }
 
 function checksOfNode(call: ConsulCall, node: string): CheckJson[] {
@@ -90,17 +115,21 @@ export async function agentHealthById(call: ConsulCall): Promise<Answer> {
   return wantsText(call) ? text(status, health.AggregatedStatus) : json(status, health);
 }
 
-export function agentHealthByName(call: ConsulCall): Answer {
+export async function agentHealthByName(call: ConsulCall): Promise<Answer> {
   const { service = "" } = call.names;
-  const all = instancesNamed(call.caller.registry, call.namespace, service)
-    .filter((instance) => isOwn(call, instance))
-    .map((instance) => healthJson(call, instance));
+  const all = await inTurns(healthOfOwn(withNodesOfNow(call), service));
   if (all.length === 0) {
     call.caller.confirmAbsence();
     return wantsText(call) ? text(404, `ServiceName ${service} Not Found`) : json(404, []);
   }
   const worst = worstOf(all.map(({ AggregatedStatus }) => AggregatedStatus));
-  return wantsText(call) ? text(httpStatuses[worst], worst) : json(httpStatuses[worst], all);
+  return wantsText(call) ? text(httpStatuses[worst], worst) : longJson(httpStatuses[worst], all.values());
+}
+
+function* healthOfOwn(call: ConsulCall, service: string): Steps<ReturnType<typeof healthJson>[]> {
+  const named = instancesNamed(call.caller.registry, call.namespace, service);
+  const own = new Set(yield* ownServices(call));
+  return yield* mapInSteps(named, (instance) => (own.has(instance) ? healthJson(call, instance) : undefined));
 }
 
 function wantsText({ query, exchange }: ConsulCall): boolean {

@@ -7,17 +7,18 @@ import { setTimeout } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import { joinNames } from "../../lib/names.ts";
 import { json, type Answer, type AnswerHeaders } from "../../ports/answer.ts";
-import { encodedOnce } from "../../ports/answer-cache.ts";
+import { encodedOnce, type Piece } from "../../ports/answer-cache.ts";
 import { nodesPlace } from "../../registry/model.ts";
 import type { Changing } from "../../serving/changes.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { timeouts } from "../../serving/timeouts.ts";
 import { instancesNamed } from "../services.ts";
 import { silenceMsOf } from "../regions.ts";
+import { type LongText } from "../../lib/long-text.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
 import { durationMs } from "./go-values.ts";
-import { nodeRecord } from "./lookup.ts";
+import { nodeRecord, withNodesOfNow } from "./lookup.ts";
 
 const waitMsDefault = 300_000;
 
@@ -33,12 +34,11 @@ const gatherMs = 250;
 /** The parameters that change what a list has. */
 const listParameters = ["passing", "tag", "node-meta", "filter", "peer", "near"];
 
+/** Reads the services in its first step. Through this call it finds the nodes as they were then. */
+export type MakeList = (call: ConsulCall, piece: Piece) => LongText;
+
 /** Responds with what `make` says about one service. Only a change of it, or of its nodes, ends a blocking query. */
-export async function answerForService(
-  call: ConsulCall,
-  service: string,
-  make: () => object,
-): Promise<Answer> {
+export async function answerForService(call: ConsulCall, service: string, make: MakeList): Promise<Answer> {
   const { namespace, caller } = call;
   const revision = (): number => serviceRevision(call, service);
   if (seenRevision(call) !== null) {
@@ -46,19 +46,15 @@ export async function answerForService(
     const awaited = [...names].map((name) => ({ namespace, service: name }));
     await waitForChange(call, [...awaited, nodesPlace], revision);
   }
-  return encoded(call, revision(), call.query.has("near") ? call.machine : "", make);
+  return encoded(call, revision, call.query.has("near") ? call.machine : "", make);
 }
 
 /** Responds with what `make` says about all services or nodes. Give `machine` if that differs between machines. */
-export async function answerForAll(
-  call: ConsulCall,
-  make: () => object | null,
-  machine = "",
-): Promise<Answer> {
+export async function answerForAll(call: ConsulCall, make: MakeList, machine = ""): Promise<Answer> {
   const revision = (): number => call.directory.servicesRevision;
   const awaited = [{ namespace: call.namespace, service: "" }, nodesPlace];
   if (await waitForChange(call, awaited, revision)) await setTimeout(gatherMs);
-  return encoded(call, revision(), machine, make);
+  return encoded(call, revision, machine, make);
 }
 
 /** For responses that are quick to make, or that change without a revision. */
@@ -66,14 +62,24 @@ export function answerNow(call: ConsulCall, value: object): Answer {
   return json(200, value, queryHeaders(call, call.caller.registry.revision));
 }
 
-function encoded(call: ConsulCall, revision: number, machine: string, make: () => object | null): Answer {
+async function encoded(
+  call: ConsulCall,
+  revision: () => number,
+  machine: string,
+  make: MakeList,
+): Promise<Answer> {
   const { exchange, query, caller, namespace } = call;
   const [path] = exchange.request.url?.split("?", 1) ?? [];
   const parameters = listParameters.map((name) => query.getAll(name));
   const key = JSON.stringify(["consul", path, call.datacenter, namespace, parameters, machine]);
-  const { body, headers: encoding } = encodedOnce(call, key, revision, () => JSON.stringify(make()));
+  const list = await encodedOnce(call, {
+    query: key,
+    revision,
+    encode: (piece) => make(withNodesOfNow(call), piece),
+  });
+  const { body } = list;
   if (["[]", "{}", "null", '{"consul":[]}'].includes(body as string)) caller.confirmAbsence();
-  const headers = { ...encoding, ...queryHeaders(call, revision) };
+  const headers = { ...list.headers, ...queryHeaders(call, list.revision) };
   return { kind: "whole", status: 200, headers, content: { mediaType: "application/json", body } };
 }
 

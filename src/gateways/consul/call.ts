@@ -14,6 +14,7 @@ import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { answerOr, openCall, queryOf, type GatewayCall } from "../call.ts";
 import { regionsOf, type Region } from "../regions.ts";
+import { type Instance } from "../../registry/model.ts";
 import { Directory } from "./directory.ts";
 import { filterFor, type Filter } from "./filter/filter.ts";
 import type { Shape } from "./filter/selectors.ts";
@@ -30,6 +31,8 @@ export interface ConsulCall extends GatewayCall {
   /** The node of the caller. */
   readonly machine: string;
   readonly directory: Directory;
+  /** For a list that is built in turns: the registered nodes as they were at its index, sorted by name. */
+  readonly nodes?: readonly Instance[];
   /** `leader` is Consul's default: the leader confirms that nothing newer is committed. */
   readonly consistency: "leader" | "consistent" | "stale";
 }
@@ -75,6 +78,7 @@ export async function answerCall(
       namespace,
     );
     if (exchange.isRead && !isLocal(call)) await caller.read({ consistency: "linearizable" });
+    await call.directory.catchUp();
     return handle(inDatacenter(call));
   });
 }

@@ -2,18 +2,36 @@
 
 import { compareText } from "../../lib/names.ts";
 import { json, type Answer } from "../../ports/answer.ts";
+import type { Piece } from "../../ports/answer-cache.ts";
 import { checkStatuses } from "../../registry/checks.ts";
 import { nodesPlace, type Instance } from "../../registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { regionsOf } from "../regions.ts";
-import { instancesIn, instancesNamed, servicesIn } from "../services.ts";
+import { instancesIn, instancesNamed, listedServices, type ListedService } from "../services.ts";
+import { jsonItems, JsonPairs, jsonText, withCommas, within, type LongText } from "../../lib/long-text.ts";
+import {
+  filterInSteps,
+  forEachInSteps,
+  groupInSteps,
+  mapInSteps,
+  sortInSteps,
+  type Steps,
+} from "../../lib/steps.ts";
 import { answerForAll, answerForService, answerNow } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
 import { shapes } from "./filter/selectors.ts";
 import { goFlag } from "./go-values.ts";
-import { catalogJson, checksJson, nodeChecksJson, nodeJson, serviceJson, tagsOf } from "./instances.ts";
+import {
+  catalogJson,
+  checksJson,
+  nodeChecksJson,
+  nodeJson,
+  serviceJson,
+  tagsOf,
+  type CheckJson,
+} from "./instances.ts";
 import { nodeNamed, servicesOn } from "./lookup.ts";
 import { isSameName } from "./machine.ts";
 import { consulService } from "./members.ts";
@@ -24,16 +42,35 @@ export async function healthService(call: ConsulCall): Promise<Answer> {
   const isKept = filterOf(call, shapes.health);
   if (isOfServers(call)) return answerNow(call, (await consulService(call)).filter(isKept));
   const isPassingOnly = hasFlag(call, "passing");
-  return answerForService(call, serviceIn(call), () =>
-    instancesFor(call)
-      .map((instance) => {
-        const { node } = factsOf(instance);
-        const Checks = [...nodeChecksJson(call, node), ...checksJson(instance)];
-        return { Node: nodeJson(call, node), Service: serviceJson(instance), Checks };
-      })
-      .filter(({ Checks }) => !isPassingOnly || Checks.every(({ Status }) => Status === "passing"))
-      .filter(isKept),
-  );
+  return answerForInstances(call, (now, instance) => {
+    const { node } = factsOf(instance);
+    const Checks = [...nodeChecksJson(now, node), ...checksJson(instance)];
+    if (isPassingOnly && Checks.some(({ Status }) => Status !== "passing")) return [];
+    return [{ Node: nodeJson(now, node), Service: serviceJson(instance), Checks }].filter(isKept);
+  });
+}
+
+/** Responds with the items that `describe` makes of each instance of the service in the path. */
+function answerForInstances(
+  call: ConsulCall,
+  describe: (now: ConsulCall, instance: Instance) => readonly object[],
+): Promise<Answer> {
+  return answerForService(call, serviceIn(call), function* (now) {
+    const instances = yield* instancesFor(now);
+    yield* jsonText(itemsOf(instances, (instance) => describe(now, instance)));
+  });
+}
+
+/** For `jsonText`. A source without items still counts towards the length of a step. */
+function* itemsOf<Source, Item>(
+  sources: Iterable<Source>,
+  describe: (source: Source) => readonly Item[],
+): Generator<Item | undefined> {
+  for (const source of sources) {
+    const items = describe(source);
+    if (items.length === 0) yield;
+    else yield* items;
+  }
 }
 
 export async function catalogService(call: ConsulCall): Promise<Answer> {
@@ -42,11 +79,7 @@ export async function catalogService(call: ConsulCall): Promise<Answer> {
     const servers = (await consulService(call)).map(({ Node, Service }) => catalogJson(Node, Service));
     return answerNow(call, servers.filter(isKept));
   }
-  return answerForService(call, serviceIn(call), () =>
-    instancesFor(call)
-      .map((instance) => onNodeJson(call, instance))
-      .filter(isKept),
-  );
+  return answerForInstances(call, (now, instance) => [onNodeJson(now, instance)].filter(isKept));
 }
 
 /** Unless somebody has registered a service with this name. */
@@ -65,7 +98,7 @@ function onNodeJson(call: ConsulCall, instance: Instance) {
 
 export function healthChecks(call: ConsulCall): Promise<Answer> {
   const isKept = filterOf(call, shapes.check);
-  return answerForService(call, serviceIn(call), () => instancesFor(call).flatMap(checksJson).filter(isKept));
+  return answerForInstances(call, (_, instance) => checksJson(instance).filter(isKept));
 }
 
 export function healthState(call: ConsulCall): Promise<Answer> {
@@ -73,14 +106,26 @@ export function healthState(call: ConsulCall): Promise<Answer> {
   if (!["any", "unknown", ...checkStatuses].includes(state))
     throw invalidArgument([{ pointer: "state", detail: "must be any, passing, warning or critical" }]);
   const isKept = filterOf(call, shapes.check);
-  const isMeant = isMeantNode(call);
-  const list = (): object => {
-    const checks = [
-      ...nodeNames(call).flatMap((node) => nodeChecksJson(call, node)),
-      ...instancesIn(call.caller.registry, call.namespace).flatMap(checksJson),
-    ].filter((check) => (state === "any" || check.Status === state) && isMeant(check.Node) && isKept(check));
-    return nearFirst(call, checks, ({ Node }) => Node);
-  };
+  const { query, caller, namespace } = call;
+  function* list(now: ConsulCall, piece: Piece): LongText {
+    const services = listedServices(caller.registry, namespace);
+    const isMeant = isMeantNode(now);
+    const kept = (checks: readonly CheckJson[]): CheckJson[] =>
+      checks.filter(
+        (check) => (state === "any" || check.Status === state) && isMeant(check.Node) && isKept(check),
+      );
+    const ofNodes = itemsOf(yield* nodeNames(now, services), (node) => kept(nodeChecksJson(now, node)));
+    const checksIn = ({ instances }: ListedService) =>
+      itemsOf(instances, (instance) => kept(checksJson(instance)));
+    if (query.has("near") || query.has("node-meta")) {
+      const all = [ofNodes, ...services.map(checksIn)].values().flatMap((checks) => checks);
+      const checks = yield* mapInSteps(all, (check) => check);
+      return yield* jsonText((yield* nearFirst(now, checks, ({ Node }) => Node)).values());
+    }
+    const name = JSON.stringify(["consul checks", namespace, state, query.get("filter"), query.get("peer")]);
+    const texts = services.map((one) => piece(name + one.name, one.revision, () => jsonItems(checksIn(one))));
+    yield* within("[", withCommas([jsonItems(ofNodes), ...texts]), "]");
+  }
   // Only the list of passing checks has the caller's machine.
   return answerForAll(
     call,
@@ -91,48 +136,55 @@ export function healthState(call: ConsulCall): Promise<Answer> {
 
 export function healthNode(call: ConsulCall): Promise<Answer> {
   const isKept = filterOf(call, shapes.check);
-  return answerForNode(call, [], (node) =>
-    [...nodeChecksJson(call, node), ...servicesOn(call, node).flatMap(checksJson)].filter(isKept),
-  );
+  return answerForNode(call, [], (now, node, services) => {
+    const checks = (instance: Instance | null): CheckJson[] =>
+      (instance === null ? nodeChecksJson(now, node) : checksJson(instance)).filter(isKept);
+    return itemsOf([null, ...services], checks);
+  });
 }
 
 /** The names of all services, with the tags that any of their instances has. */
 export function services(call: ConsulCall): Promise<Answer> {
   const { query, caller, namespace } = call;
-  const isMeant = isMeantNode(call);
   const passes = filterOf(call, shapes.catalogService);
   // Most clients want all, and describing thousands of instances takes a while.
   const hasFilter = query.has("filter") || query.has("peer");
-  const isKept = (instance: Instance): boolean =>
-    (!query.has("node-meta") || isMeant(factsOf(instance).node)) &&
-    (!hasFilter || passes(onNodeJson(call, instance)));
   const hasServers =
     call.region === undefined &&
     !query.has("node-meta") &&
     passes({ ServiceID: "consul", ServiceName: "consul" });
-  return answerForAll(call, () =>
-    Object.fromEntries([
-      ...(hasServers ? [["consul", []]] : []),
-      ...servicesIn(caller.registry, namespace).flatMap(({ name }) => {
-        const instances = caller.registry.instances(namespace, name).filter(isKept);
-        return instances.length === 0 ? [] : [[name, [...new Set(instances.flatMap(tagsOf))]]];
-      }),
-    ]),
-  );
+  return answerForAll(call, function* (now) {
+    const isMeant = isMeantNode(now);
+    const isKept = (instance: Instance): boolean =>
+      (!query.has("node-meta") || isMeant(factsOf(instance).node)) &&
+      (!hasFilter || passes(onNodeJson(now, instance)));
+    const tagsByService = new Map<string, Set<string>>(hasServers ? [["consul", new Set()]] : []);
+    yield* forEachInSteps(instancesIn(caller.registry, namespace), (instance) => {
+      if (!isKept(instance)) return;
+      const tags = tagsByService.get(instance.service) ?? new Set();
+      tagsByService.set(instance.service, tags);
+      for (const tag of tagsOf(instance)) tags.add(tag);
+    });
+    yield* jsonText(new JsonPairs(tagsByService.entries().map(([name, tags]) => [name, [...tags]] as const)));
+  });
 }
 
 export function nodes(call: ConsulCall): Promise<Answer> {
   const isKept = filterOf(call, shapes.node);
-  const list = (): object =>
-    nearFirst(call, nodeNames(call).filter(isMeantNode(call)), (name) => name)
-      .map((name) => nodeJson(call, name))
-      .filter(isKept);
+  function* list(now: ConsulCall): LongText {
+    const all = yield* nodeNames(now, listedServices(now.caller.registry, now.namespace));
+    const names = yield* nearFirst(now, yield* filterInSteps(all, isMeantNode(now)), (name) => name);
+    yield* jsonText(itemsOf(names, (name) => [nodeJson(now, name)].filter(isKept)));
+  }
   return answerForAll(call, list, call.machine);
 }
 
 /** A node with its services by id. `null` if there is none. */
 export function catalogNode(call: ConsulCall): Promise<Answer> {
-  return withServices(call, (services) => Object.fromEntries(services.map((one) => [one.ID, one])));
+  return withServices(
+    call,
+    (services) => new JsonPairs(services.map((one) => one && ([one.ID, one] as const))),
+  );
 }
 
 /** The same with a list. */
@@ -142,38 +194,42 @@ export function nodeServices(call: ConsulCall): Promise<Answer> {
 
 function withServices(
   call: ConsulCall,
-  shape: (services: readonly ReturnType<typeof serviceJson>[]) => object,
+  shape: (services: IteratorObject<ReturnType<typeof serviceJson> | undefined>) => object,
 ): Promise<Answer> {
   const isKept = filterOf(call, shapes.service);
-  return answerForNode(call, null, (node) => ({
-    Node: nodeJson(call, node),
-    Services: shape(servicesOn(call, node).map(serviceJson).filter(isKept)),
+  return answerForNode(call, null, (now, node, services) => ({
+    Node: nodeJson(now, node),
+    Services: shape(itemsOf(services, (instance) => [serviceJson(instance)].filter(isKept))),
   }));
 }
 
 function answerForNode(
   call: ConsulCall,
   unknown: object | null,
-  make: (node: string) => object,
+  make: (now: ConsulCall, node: string, services: readonly Instance[]) => object,
 ): Promise<Answer> {
   const { node: given = "" } = call.names;
-  const describe = (): object | null => {
-    const node = nodeNamed(call, given);
-    return node === null ? unknown : make(node);
-  };
+  function* describe(now: ConsulCall): LongText {
+    const node = nodeNamed(now, given);
+    yield* jsonText(node === null ? unknown : make(now, node, yield* servicesOn(now, node)));
+  }
   // A machine without services is a node only for its own clients.
   return answerForAll(call, describe, isSameName(given, call.machine) ? call.machine : "");
 }
 
 /** The caller's machine, the nodes of the services that it may read, and the registered nodes if it may read those. */
-function nodeNames({ caller, namespace, machine, region }: ConsulCall): string[] {
-  const { registry, rights } = caller;
-  const registered = rights.sees(serviceResource(nodesPlace))
-    ? registry.instances(nodesPlace.namespace, nodesPlace.service)
-    : [];
-  const names = instancesIn(registry, namespace).map((instance) => factsOf(instance).node);
-  const local = region === undefined ? [machine, ...registered.map(({ id }) => id)] : [];
-  return [...new Set([...local, ...names])].sort(compareText);
+function* nodeNames(
+  { caller, machine, region, nodes = [] }: ConsulCall,
+  services: readonly ListedService[],
+): Steps<string[]> {
+  const names = new Set(region === undefined ? [machine] : []);
+  if (region === undefined && caller.rights.sees(serviceResource(nodesPlace)))
+    yield* forEachInSteps(nodes, ({ id }) => names.add(id));
+  yield* forEachInSteps(
+    services.values().flatMap(({ instances }) => instances),
+    (instance) => names.add(factsOf(instance).node),
+  );
+  return yield* sortInSteps([...names], compareText);
 }
 
 export function datacenters({ datacenter, namespace, caller }: ConsulCall): Answer {
@@ -182,7 +238,7 @@ export function datacenters({ datacenter, namespace, caller }: ConsulCall): Answ
 
 /** For lists that are empty in a cluster without a service mesh. */
 export function nothing(call: ConsulCall): Promise<Answer> {
-  return answerForAll(call, () => []);
+  return answerForAll(call, () => ["[]"]);
 }
 
 function serviceIn({ names }: ConsulCall): string {
@@ -192,31 +248,32 @@ function serviceIn({ names }: ConsulCall): string {
 }
 
 /** The instances of the service that the path names, with all tags and the node metadata of the query. */
-function instancesFor(call: ConsulCall): readonly Instance[] {
+function* instancesFor(call: ConsulCall): Steps<readonly Instance[]> {
   const tags = call.query.getAll("tag").map((tag) => tag.toLowerCase());
   const isMeant = isMeantNode(call);
   const { caller, namespace } = call;
   const named = instancesNamed(caller.registry, namespace, serviceIn(call));
   caller.core.clients.found(caller, named.length > 0 ? named : [{ namespace, service: serviceIn(call) }]);
-  const instances = named.filter(
+  const instances = yield* filterInSteps(
+    named,
     (instance) =>
       tags.every((tag) => tagsOf(instance).some((own) => own.toLowerCase() === tag)) &&
       isMeant(factsOf(instance).node),
   );
-  return nearFirst(call, instances, (instance) => factsOf(instance).node);
+  return yield* nearFirst(call, instances, (instance) => factsOf(instance).node);
 }
 
 /** Nobody measures distances, so only the node that `near` names is nearer than the others. */
-function nearFirst<Item>(
+function* nearFirst<Item>(
   call: ConsulCall,
   items: readonly Item[],
   nodeOf: (item: Item) => string,
-): readonly Item[] {
+): Steps<readonly Item[]> {
   const given = call.query.get("near");
   if (!given) return items;
   const near = given === "_agent" || given === "_ip" ? call.machine : given;
-  const distance = (item: Item): number => Number(!isSameName(nodeOf(item), near));
-  return items.toSorted((left, right) => distance(left) - distance(right));
+  const byDistance = yield* groupInSteps(items, (item) => (isSameName(nodeOf(item), near) ? "near" : "far"));
+  return (byDistance.get("near") ?? []).concat(byDistance.get("far") ?? []);
 }
 
 /** Whether a node has all pairs of `node-meta`, such as `rack:7`. */

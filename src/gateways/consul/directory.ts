@@ -6,11 +6,13 @@
 import { checksOf } from "../../health/any-version.ts";
 import { isCopy } from "../../lib/link-marks.ts";
 import { joinNames } from "../../lib/names.ts";
-import { isOfService } from "../../machine/commands.ts";
+import { isOfService, type RegistryEvent } from "../../machine/commands.ts";
 import type { MachineView } from "../../machine/view.ts";
 import { isLoopback } from "../../net/ip-address.ts";
 import { isNode, type Instance, type InstanceKey } from "../../registry/model.ts";
 import type { Core } from "../../serving/contract.ts";
+import { EventCursor } from "../instance-feed.ts";
+import { forEachInSteps, type Steps } from "../../lib/steps.ts";
 import { factsOf, isOfConsul } from "./facts.ts";
 
 export type Kind = "service" | "check";
@@ -20,42 +22,48 @@ export const anyNode = "";
 
 /** It has what was registered through Consul's API, whatever a token may see. Get it with `core.shared`. */
 export class Directory {
-  readonly #core: Core;
+  readonly #cursor: EventCursor;
   readonly #byKey = new Map<string, Instance>();
   /** By the names from `namesOf`. Several services of one machine may use the same check id. */
   readonly #byName = new Map<string, Instance[]>();
   /** The services and the node itself, by the name of the node in lower case. */
   readonly #byNode = new Map<string, Set<Instance>>();
-  /** Every change up to this revision is in the maps; -1 before the first use. */
-  #revision = -1;
   #servicesRevision = 0;
   #failures = 0;
 
   constructor(core: Core) {
-    this.#core = core;
+    this.#cursor = new EventCursor(core, {
+      rebuild: (registry) => this.#rebuild(registry),
+      take: (event) => this.#take(event),
+    });
+  }
+
+  /** A request waits for this first, so that the other methods are quick. */
+  catchUp(): Promise<void> {
+    return this.#cursor.catchUp();
   }
 
   /** The revision of the last change of any service. Changes of keys do not count. */
   get servicesRevision(): number {
-    this.#catchUp();
+    this.#cursor.catchUpNow();
     return this.#servicesRevision;
   }
 
   /** Grows whenever a check may have become critical, or was removed. */
   get failures(): number {
-    this.#catchUp();
+    this.#cursor.catchUpNow();
     return this.#failures;
   }
 
   /** The services that have this id, or the services and nodes that have a check with it. */
   find(kind: Kind, namespace: string, node: string, id: string): readonly Instance[] {
-    this.#catchUp();
+    this.#cursor.catchUpNow();
     return this.#byName.get(joinNames(kind, namespace, node.toLowerCase(), id)) ?? [];
   }
 
   /** In all namespaces, with the node itself if it is registered. */
   on(node: string): Iterable<Instance> {
-    this.#catchUp();
+    this.#cursor.catchUpNow();
     return this.#byNode.get(node.toLowerCase()) ?? [];
   }
 
@@ -65,29 +73,27 @@ export class Directory {
     return first === undefined ? null : factsOf(first).node;
   }
 
-  #catchUp(): void {
-    const { registry } = this.#core.own;
-    if (this.#revision === registry.revision) return;
-    const events = this.#revision < 0 ? null : registry.eventsSince(this.#revision);
-    if (events === null) this.#rebuild(registry);
-    for (const event of events ?? []) {
-      if (isOfService(event)) this.#servicesRevision = event.revision;
-      if (event.type === "put") this.#replace(event.instance, event.instance);
-      else if (event.type === "delete") this.#replace(event, null);
-    }
-    this.#revision = registry.revision;
+  #take(event: RegistryEvent): void {
+    if (isOfService(event)) this.#servicesRevision = event.revision;
+    if (event.type === "put") this.#replace(event.instance, event.instance);
+    else if (event.type === "delete") this.#replace(event, null);
   }
 
-  #rebuild(registry: MachineView): void {
+  #rebuild(registry: MachineView): Steps<void> {
     for (const map of [this.#byKey, this.#byName, this.#byNode]) map.clear();
     this.#failures += 1;
     // An unknown service has the revision of the last forgotten one.
     this.#servicesRevision = registry.service("default", "").revision;
+    const lists: (readonly Instance[])[] = [];
     for (const { name: namespace } of registry.namespaces())
       for (const { name, revision } of registry.services(namespace)) {
         this.#servicesRevision = Math.max(this.#servicesRevision, revision);
-        for (const instance of registry.instances(namespace, name)) this.#add(instance);
+        lists.push(registry.instances(namespace, name));
       }
+    return forEachInSteps(
+      lists.values().flatMap((instances) => instances),
+      (instance) => this.#add(instance),
+    );
   }
 
   #replace(key: InstanceKey, instance: Instance | null): void {

@@ -11,6 +11,7 @@ import { json, type Answer } from "../../ports/answer.ts";
 import { readBytes } from "../../ports/body.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Resource } from "../../serving/rights.ts";
+import { finish } from "../../lib/steps.ts";
 import { queryHeaders, waitUntil } from "./blocking.ts";
 import { filterOf, type ConsulCall } from "./call.ts";
 import { factsOf, readJson } from "./facts.ts";
@@ -117,7 +118,7 @@ export async function listEvents(call: ConsulCall): Promise<Answer> {
 function isForMachine(call: ConsulCall, { NodeFilter, ServiceFilter, TagFilter }: Event): boolean {
   if (NodeFilter !== "" && !matches(NodeFilter, call.machine)) return false;
   if (ServiceFilter === "") return true;
-  return servicesOn(call, call.machine).some(
+  return finish(servicesOn(call, call.machine)).some(
     (service) =>
       matches(ServiceFilter, factsOf(service).id) &&
       (TagFilter === "" || tagsOf(service).some((tag) => matches(TagFilter, tag))),

@@ -14,6 +14,8 @@ import { nodesPlace, type Instance } from "../../registry/model.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { givenMetadata } from "../given-metadata.ts";
+import { finish } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
 import { checkDatacenter, inNamespace, type ConsulCall } from "./call.ts";
 import { statusField } from "./check-definitions.ts";
 import { factsOf, nodeAddressesOf } from "./facts.ts";
@@ -161,7 +163,7 @@ function isSameNode(present: Instance | null, given: Registration, { declared, f
 /** The services without an address of their own follow their node, which the token was allowed to change. */
 async function moveServices(call: ConsulCall, node: string, host: string): Promise<void> {
   const { unrestricted } = call.caller;
-  for (const service of allOn(call, node)) {
+  for (const service of await inTurns(allOn(call, node))) {
     if (!factsOf(service).isAtNode || service.declared.host === host) continue;
     const { incarnation } = service;
     await unrestricted.attempt({
@@ -206,7 +208,7 @@ export async function deregisterInCatalog(request: ConsulCall): Promise<Answer> 
   await call.caller.read({ consistency: "linearizable" });
   await whileChanged(async () => {
     if (ServiceID !== "") return removeAll(call, serviceOn(call, Node, ServiceID));
-    if (CheckID === "") return removeAll(call, allOn(call, Node).toReversed());
+    if (CheckID === "") return removeAll(call, (await inTurns(allOn(call, Node))).toReversed());
     const owner = findOn(call, "check", Node, CheckID);
     if (owner !== null) await changeChecks(call, owner, { checks: [], isRemoved: (id) => id === CheckID });
   });
@@ -217,5 +219,7 @@ export async function deregisterInCatalog(request: ConsulCall): Promise<Answer> 
 function serviceOn(call: ConsulCall, node: string, id: string): readonly Instance[] {
   const own = call.directory.find("service", call.namespace, node, id);
   if (own.length > 0 || !id.includes(":")) return own;
-  return allOn(call, node).filter((one) => one.namespace === call.namespace && factsOf(one).id === id);
+  return finish(allOn(call, node)).filter(
+    (one) => one.namespace === call.namespace && factsOf(one).id === id,
+  );
 }

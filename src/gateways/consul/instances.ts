@@ -135,7 +135,7 @@ const blank = { Notes: "", Output: "", Type: "", Interval: "", Timeout: "", Defi
 export const aliveCheckId = "serfHealth";
 
 /** Every machine that asks or registers counts as an agent that is alive. */
-export function nodeChecksJson(call: Pick<ConsulCall, "caller">, node: string): CheckJson[] {
+export function nodeChecksJson(call: Pick<ConsulCall, "caller" | "nodes">, node: string): CheckJson[] {
   const own = nodeRecord(call, node);
   const checks = own === null ? [] : checksJson(own);
   if (own !== null && factsOf(own).isExternal === true) return checks;

@@ -4,15 +4,21 @@ import { RollcallError } from "../../lib/errors.ts";
 import { isNode, nodesPlace, type Instance } from "../../registry/model.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import { serviceResource } from "../../serving/rights.ts";
+import { filterInSteps, forEachInSteps, sortInSteps, type Steps } from "../../lib/steps.ts";
+import { positionOf } from "../../lib/sorted-by-name.ts";
 import type { ConsulCall } from "./call.ts";
 import { anyNode, type Kind } from "./directory.ts";
 import { factsOf, isOfConsul } from "./facts.ts";
 
 /** The service with this id on this node, or the service or node that has a check with it. */
 export function findOn(call: ConsulCall, kind: Kind, node: string, id: string): Instance | null {
-  const { directory, namespace, caller } = call;
+  const { directory, namespace } = call;
   const ofNode = kind === "check" ? directory.find(kind, nodesPlace.namespace, node, id) : [];
-  const found = [...directory.find(kind, namespace, node, id), ...ofNode];
+  return bestOf(call, id, [...directory.find(kind, namespace, node, id), ...ofNode]);
+}
+
+/** The one that a client means, of several that have this id on one node. */
+export function bestOf({ caller }: ConsulCall, id: string, found: readonly Instance[]): Instance | null {
   // Clients choose the ids of checks, so one may be `service:ID` of another service.
   const rank = (instance: Instance): number =>
     2 * Number(caller.rights.may("write", serviceResource(instance))) +
@@ -63,8 +69,9 @@ export async function mustFindAtAgent(call: ConsulCall, kind: Kind, id: string):
 }
 
 /** The services on a node, in the namespace of the request, that the token may read. */
-export function servicesOn(call: ConsulCall, node: string): Instance[] {
-  return allOn(call, node).filter(
+export function* servicesOn(call: ConsulCall, node: string): Steps<Instance[]> {
+  return yield* filterInSteps(
+    yield* allOn(call, node),
     (instance) =>
       instance.namespace === call.namespace &&
       !isNode(instance) &&
@@ -72,12 +79,15 @@ export function servicesOn(call: ConsulCall, node: string): Instance[] {
   );
 }
 
-/** Every instance on a node, whatever the token: of all namespaces, and the node itself. */
-export function allOn({ directory, caller }: ConsulCall, node: string): Instance[] {
-  const registered = new Set(directory.on(node));
-  for (const instance of caller.core.own.registry.instancesOn(node))
+/** Every instance on a node, whatever the token: of all namespaces, and the node itself. Oldest first. */
+export function* allOn({ directory, caller }: ConsulCall, node: string): Steps<Instance[]> {
+  const [ofDirectory, ofRegistry] = [[...directory.on(node)], caller.core.own.registry.instancesOn(node)];
+  const registered = new Set<Instance>();
+  yield* forEachInSteps(ofDirectory, (instance) => registered.add(instance));
+  yield* forEachInSteps(ofRegistry, (instance) => {
     if (!isOfConsul(instance) || factsOf(instance).node === node) registered.add(instance);
-  return [...registered].sort((left, right) => left.incarnation - right.incarnation);
+  });
+  return yield* sortInSteps([...registered], (left, right) => left.incarnation - right.incarnation);
 }
 
 /** The node that a client means, in its registered spelling; null if there is none. */
@@ -87,6 +97,19 @@ export function nodeNamed({ directory, machine, caller }: ConsulCall, given: str
 }
 
 /** The registration of the node itself. Most machines have none. All tokens may read the nodes of their services. */
-export function nodeRecord({ caller }: Pick<ConsulCall, "caller">, name: string): Instance | null {
-  return caller.core.own.registry.instance({ ...nodesPlace, id: name });
+export function nodeRecord(
+  { caller, nodes }: Pick<ConsulCall, "caller" | "nodes">,
+  name: string,
+): Instance | null {
+  if (nodes === undefined) return caller.core.own.registry.instance({ ...nodesPlace, id: name });
+  const found = nodes[positionOf(nodes, name, ({ id }) => id)];
+  return found?.id === name ? found : null;
+}
+
+/** The call for a list that is built in turns. */
+export function withNodesOfNow(call: ConsulCall): ConsulCall {
+  return {
+    ...call,
+    nodes: call.caller.core.own.registry.instances(nodesPlace.namespace, nodesPlace.service),
+  };
 }

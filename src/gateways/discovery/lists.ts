@@ -4,6 +4,8 @@ import { RollcallError } from "../../lib/errors.ts";
 import type { Core } from "../../serving/contract.ts";
 import type { GatewayCall } from "../call.ts";
 import { InstanceFeed } from "../instance-feed.ts";
+import { groupInSteps, mapInSteps, type Steps } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
 import { instanceJson } from "./instances.ts";
 import type { Reply } from "./reply.ts";
 import { Zones } from "./zones.ts";
@@ -19,45 +21,54 @@ export function nodes(call: GatewayCall): Reply {
   return { code: 0, data: [{ addr: ownAddress(call), status: 0 }] };
 }
 
-export function fetchs(call: GatewayCall): Reply {
-  const lists = servicesIn(call).map((service) => {
-    const instances = instancesOf(call, service);
-    if (instances.length === 0) call.caller.confirmAbsence();
+export async function fetchs(call: GatewayCall): Promise<Reply> {
+  await zonesFeed(call).catchUp(call.caller.namespace);
+  const lists = [];
+  for (const service of servicesIn(call)) {
     const latest_timestamp = timestampOf(call, service);
-    return [service, { instances, zone_instances: byZone(instances), latest_timestamp }] as const;
-  });
+    const instances = await inTurns(instancesOf(call, service));
+    if (instances.length === 0) call.caller.confirmAbsence();
+    const zone_instances = await inTurns(inEveryZone(instances, []));
+    lists.push([service, { instances: instances.values(), zone_instances, latest_timestamp }] as const);
+  }
   return { code: 0, data: Object.fromEntries(lists) };
 }
 
 /** Waits until one of the services is newer than the client knows it. */
 export async function polls(call: GatewayCall): Promise<Reply> {
   const { query, caller } = call;
+  await zonesFeed(call).catchUp(caller.namespace);
   const services = servicesIn(call);
   const timestamps = query.getAll("latest_timestamp");
   const known = new Map(query.getAll("appid").map((service, i) => [service, knownTimestamp(timestamps[i])]));
-  // Clients ignore an empty list, and would ask for it again at once.
-  const changed = () =>
-    services
-      .filter((service) => timestampOf(call, service) > (known.get(service) ?? 0))
-      .map((service) => [service, instancesOf(call, service)] as const)
-      .filter(([, instances]) => instances.length > 0);
+  const changed = (): string[] =>
+    services.filter((service) => timestampOf(call, service) > (known.get(service) ?? 0));
   const awaited = services.map((service) => ({ namespace: caller.namespace, service }));
-  let found: ReturnType<typeof changed> = [];
-  const end = await caller.waitFor({ awaited, waitMs: pollMs }, () => {
-    found = changed();
-    return found.length > 0;
-  });
-  if (end === "sentAway") {
-    // Behind a load balancer, only a new connection can reach another member.
-    call.exchange.response.setHeader("Connection", "close");
-    throw new RollcallError("unavailable", "This member is stopping or has no leader. Ask another member.");
+  const untilMs = performance.now() + pollMs;
+  const lists = [];
+  // Clients ignore an empty list, and would ask for it again at once.
+  while (lists.length === 0) {
+    const waitMs = Math.max(0, Math.ceil(untilMs - performance.now()));
+    const end = await caller.waitFor({ awaited, waitMs }, () => changed().length > 0);
+    if (end === "sentAway") {
+      // Behind a load balancer, only a new connection can reach another member.
+      call.exchange.response.setHeader("Connection", "close");
+      throw new RollcallError("unavailable", "This member is stopping or has no leader. Ask another member.");
+    }
+    if (end !== "met") return { code: -304 };
+    for (const service of changed()) {
+      const latest_timestamp = timestampOf(call, service);
+      const zones = service === ownService ? [] : [...zonesOf(call).names];
+      const found = await inTurns(instancesOf(call, service));
+      known.set(service, latest_timestamp);
+      if (found.length > 0)
+        lists.push([
+          service,
+          { instances: await inTurns(inEveryZone(found, zones)), latest_timestamp },
+        ] as const);
+    }
+    if (lists.length === 0 && waitMs === 0) return { code: -304 };
   }
-  if (found.length === 0) return { code: -304 };
-  const lists = found.map(([service, instances]) => {
-    const latest_timestamp = timestampOf(call, service);
-    const zones = service === ownService ? [] : zonesOf(call).names;
-    return [service, { instances: inEveryZone(instances, zones), latest_timestamp }] as const;
-  });
   return { code: 0, data: Object.fromEntries(lists) };
 }
 
@@ -85,8 +96,12 @@ class ZonesFeed extends InstanceFeed<Zones> {
   }
 }
 
-function zonesOf({ caller }: GatewayCall): Zones {
-  return caller.core.shared(ZonesFeed).indexOf(caller.namespace);
+function zonesFeed({ caller }: GatewayCall): ZonesFeed {
+  return caller.core.shared(ZonesFeed);
+}
+
+function zonesOf(call: GatewayCall): Zones {
+  return zonesFeed(call).indexOf(call.caller.namespace);
 }
 
 interface Listed {
@@ -94,30 +109,28 @@ interface Listed {
   readonly addrs: readonly string[];
 }
 
-function instancesOf(call: GatewayCall, service: string): Listed[] {
+function* instancesOf(call: GatewayCall, service: string): Steps<Listed[]> {
   if (service === ownService) return [{ zone: "", addrs: [`http://${ownAddress(call)}`] }];
   const { caller, query } = call;
   const [env, zone] = [query.get("env") ?? "", query.get("zone") ?? ""];
   const status = query.get("status") ?? "1";
-  return caller.registry
-    .instances(caller.namespace, service)
-    .map((instance) => instanceJson(instance))
-    .filter((one) => env === "" || one.env === "" || one.env === env)
-    .filter((one) => zone === "" || one.zone === "" || one.zone === zone)
-    .filter((one) => status === "3" || status === String(one.status));
+  return yield* mapInSteps(caller.registry.instances(caller.namespace, service), (instance) => {
+    const one = instanceJson(instance);
+    const isWanted =
+      (env === "" || one.env === "" || one.env === env) &&
+      (zone === "" || one.zone === "" || one.zone === zone) &&
+      (status === "3" || status === String(one.status));
+    return isWanted ? one : undefined;
+  });
 }
 
-function byZone(instances: readonly Listed[]): Readonly<Record<string, readonly Listed[]>> {
-  return Object.groupBy(instances, ({ zone }) => zone) as Record<string, Listed[]>;
-}
-
-/** Instances without a zone are also in each of `zones`. */
-function inEveryZone(instances: readonly Listed[], zones: Iterable<string>): ReturnType<typeof byZone> {
-  const grouped = byZone(instances);
-  const anywhere = grouped[""] ?? [];
-  if (anywhere.length === 0) return grouped;
-  const named = [...zones].map((zone) => [zone, [...(grouped[zone] ?? []), ...anywhere]] as const);
-  return { ...grouped, ...Object.fromEntries(named) };
+/** By zone. Instances without a zone are also in each of `zones`. */
+function* inEveryZone(instances: readonly Listed[], zones: readonly string[]): Steps<object> {
+  const grouped = yield* groupInSteps(instances, ({ zone }) => zone);
+  const anywhere = grouped.get("") ?? [];
+  if (anywhere.length > 0)
+    for (const zone of zones) grouped.set(zone, (grouped.get(zone) ?? []).concat(anywhere));
+  return Object.fromEntries([...grouped].map(([zone, listed]) => [zone, listed.values()]));
 }
 
 /** By which the client has reached this member, perhaps through a balancer. */

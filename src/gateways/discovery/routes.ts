@@ -11,6 +11,7 @@ import { policies, type Policy } from "../../serving/policy.ts";
 import { problemKinds } from "../../ports/problem.ts";
 import type { RollcallError } from "../../lib/errors.ts";
 import { answerOr, gatewayRoute, openCall, type GatewayCall } from "../call.ts";
+import { longJson } from "../../ports/long-answer.ts";
 import type { Reply } from "./reply.ts";
 
 type Handler = (call: GatewayCall) => Promise<Reply> | Reply;
@@ -35,7 +36,7 @@ function route(method: Method, name: string, policy: Policy, load: () => Promise
       async () => {
         const call = await openCall(server, exchange, { policy, names });
         const handle = await load();
-        return json(200, await handle(call));
+        return longJson(200, await handle(call));
       },
     ),
   );

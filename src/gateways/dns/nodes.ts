@@ -33,6 +33,7 @@ class NodesFeed extends InstanceFeed<NodeHosts> {
 }
 
 /** Null if no node has this name. */
-export function hostOfRegisteredNode(core: Core, name: string): string | null {
+export async function hostOfRegisteredNode(core: Core, name: string): Promise<string | null> {
+  await core.shared(NodesFeed).catchUp(nodesPlace.namespace);
   return core.shared(NodesFeed).indexOf(nodesPlace.namespace).hostOf(name);
 }

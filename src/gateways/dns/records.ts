@@ -6,12 +6,14 @@ import type { Caller } from "../../serving/contract.ts";
 import type { MemberFacts } from "../../serving/member.ts";
 import { ordered } from "../../serving/ordering.ts";
 import { canonicalIp } from "../../net/ip-address.ts";
-import { effective, type Declaration, type Instance } from "../../registry/model.ts";
+import { effective, statusOf, type Declaration, type Instance } from "../../registry/model.ts";
 import type { RegistryView } from "../../registry/view.ts";
 import { isNodeUp } from "../consul/health.ts";
 import { portOf, serversOf } from "../consul/servers.ts";
 import { regionsOf } from "../regions.ts";
 import { instancesNamed } from "../services.ts";
+import { filterInSteps, finish, type Steps } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
 import { labelOfIp, meaningOf, type Meaning } from "./names.ts";
 import { hostOfRegisteredNode } from "./nodes.ts";
 
@@ -61,19 +63,20 @@ export async function recordsFor(query: RecordQuery): Promise<Records> {
     case "address":
       return known(addressRecords(name, meaning.ip).filter((record) => record.type === type));
     case "node": {
-      const host = hostOfNode(caller, meaning.name);
+      const host = await hostOfNode(caller, meaning.name);
       if (host === null) return unknownName;
       const isAddress = type === "A" || type === "AAAA";
       return known(isAddress ? hostRecords(name, type, [{ host, port: 0, weight: 1 }]) : []);
     }
     case "service": {
-      const found = findInstances(registry, meaning);
+      const found = await inTurns(findInstances(registry, meaning));
       if (found.length === 0 && !isOfServers(meaning)) return unknownName;
       const arrival = { protocol: "dns", address: query.address };
       caller.core.clients.found({ arrival, name: null, rights: caller.rights }, found);
       const some = part(found, instancesMax, random);
       const order = { order: "weighted", random, nearZone: "", turn: () => 0 } as const;
-      const declared = found.length === 0 ? await consulServers(member) : ordered(some, order).map(effective);
+      const declared =
+        found.length === 0 ? await consulServers(member) : finish(ordered(some, order)).map(effective);
       if (type === "A" || type === "AAAA") return known(hostRecords(name, type, declared));
       // One type is enough for ANY (RFC 8482, 4.1).
       return ["SRV", "ANY"].includes(type) ? serviceRecords(name, domain, declared) : known([]);
@@ -129,24 +132,26 @@ function isOfServers({ namespace, candidates }: Extract<Meaning, { kind: "servic
 }
 
 /** Machines are named after their address, except for those that somebody else has registered. */
-function hostOfNode({ core }: Caller, name: string): string | null {
-  const host = hostOfRegisteredNode(core, name) ?? canonicalIp(name);
+async function hostOfNode({ core }: Caller, name: string): Promise<string | null> {
+  const host = (await hostOfRegisteredNode(core, name)) ?? canonicalIp(name);
   return host !== null && fitsInDns(host) ? host : null;
 }
 
 /** DNS does not distinguish cases, and resolvers may change them at random. */
-function findInstances(
+function* findInstances(
   registry: RegistryView,
   meaning: Extract<Meaning, { kind: "service" }>,
-): readonly Instance[] {
+): Steps<readonly Instance[]> {
   const { namespace: written, candidates } = meaning;
   const namespace = registry.serviceCount(written) > 0 ? written : written.toLowerCase();
   for (const { service, tag } of candidates) {
     const wanted = tag?.toLowerCase();
     const hasTag = (instance: Instance): boolean =>
       effective(instance).tags.some((one) => one.toLowerCase() === wanted);
-    const instances = instancesNamed(registry, namespace, service, { statuses: ["up"] }).filter(
+    const instances = yield* filterInSteps(
+      instancesNamed(registry, namespace, service),
       (instance) =>
+        statusOf(instance) === "up" &&
         (wanted === undefined || hasTag(instance)) &&
         fitsInDns(instance.declared.host) &&
         isNodeUp(registry, instance),

@@ -7,7 +7,7 @@ import type { Caller } from "../../serving/contract.ts";
 import { allKeysResource } from "../../serving/key-resources.ts";
 import { mayUseLease } from "../../serving/lease-owners.ts";
 import { renewalError } from "../../serving/member.ts";
-import { drained, isBlocked, type GrpcCall, type Stream } from "../grpc/method.ts";
+import { drained, isBlocked, LongResponse, type GrpcCall, type Stream } from "../grpc/method.ts";
 import { etcdError, toEtcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
 import type {
@@ -23,6 +23,8 @@ import type {
 } from "./messages.ts";
 import { bytesOf, leaseIdOf, leaseNameOf } from "./names.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
+import { filterInSteps } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
 
 /** Shorter leases become this long. As in etcd. */
 const ttlMin = 2;
@@ -77,11 +79,13 @@ export async function timeToLive(
   };
 }
 
-export async function leases(call: GrpcCall): Promise<Sendable<LeaseLeasesResponse>> {
+export async function leases(call: GrpcCall): Promise<LongResponse<LeaseLeasesResponse>> {
   await call.caller.read({ consistency: "linearizable" });
   const { caller } = call;
-  const known = caller.registry.leases(keyRoots.etcd).filter(({ owner }) => isListedFor(caller, owner));
-  return { header: headerOf(caller), leases: known.map(({ id }) => ({ id: leaseIdOf(id) })) };
+  const [header, all] = [headerOf(caller), caller.registry.leases(keyRoots.etcd)];
+  const known = await inTurns(filterInSteps(all, ({ owner }) => isListedFor(caller, owner)));
+  const listed = known.values().map(({ id }) => ({ id: leaseIdOf(id) }));
+  return new LongResponse<LeaseLeasesResponse>({ header, ...(known.length > 0 && { leases: listed }) });
 }
 
 function isListedFor(caller: Caller, owner: string | null): boolean {

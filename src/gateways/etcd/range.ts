@@ -2,10 +2,12 @@
 
 import { keyspaceLimits } from "../../keyspace/limits.ts";
 import type { Key } from "../../keyspace/model.ts";
+import type { KeysFound } from "../../keyspace/view.ts";
 import { etcdError } from "./errors.ts";
-import { sortOrders, sortTargets, type RangeRequest, type RangeResponse } from "./messages.ts";
+import { sortOrders, sortTargets, type KeyValue, type RangeRequest, type RangeResponse } from "./messages.ts";
 import { keyValueOf } from "./names.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
+import { filterInSteps, forEachInSteps, sortInSteps, type Steps } from "../../lib/steps.ts";
 
 /** A larger response would keep this member from its other work for too long. */
 const responseBytesMax = 32 * 1024 * 1024;
@@ -63,17 +65,34 @@ export function readLimitOf(request: RangeRequest): number | undefined {
 /** `count`: the number of keys in the range, including those that were not read. */
 export function rangeAnswer(
   request: RangeRequest,
-  { keys, count }: { readonly keys: readonly Key[]; readonly count: number },
+  found: KeysFound,
   budget = new ReadBudget(),
-): RangeResult {
-  budget.visited(count);
+): Steps<RangeResult> {
+  budget.visited(found.count);
+  return answerInSteps(request, found, budget);
+}
+
+/** Longer lists are sent in turns. */
+const keysPerTurn = 1_000;
+
+function* answerInSteps(
+  request: RangeRequest,
+  { keys, count }: KeysFound,
+  budget: ReadBudget,
+): Steps<RangeResult> {
   const { limit, keysOnly, countOnly } = request;
   if (countOnly) return { count };
-  const found = sorted(request, keys.filter(isWithin(request)));
+  const found = yield* sorted(request, yield* filterInSteps(keys, isWithin(request)));
   const more = limit > 0 && found.length > limit;
-  const kvs = (more ? found.slice(0, limit) : found).map(keyValueOf);
-  if (!keysOnly) budget.returned(kvs.reduce((sum, { value }) => sum + value.length, 0));
-  return { count, more, kvs: keysOnly ? kvs.map(({ value: _value, lease: _lease, ...kv }) => kv) : kvs };
+  const shown = more ? found.slice(0, limit) : found;
+  if (!keysOnly) yield* forEachInSteps(shown, ({ value }) => budget.returned(value.length));
+  const itemOf = keysOnly ? withoutValue : keyValueOf;
+  return { count, more, kvs: shown.length > keysPerTurn ? shown.values().map(itemOf) : shown.map(itemOf) };
+}
+
+function withoutValue(key: Key): Sendable<KeyValue> {
+  const { value: _value, lease: _lease, ...rest } = keyValueOf(key);
+  return rest;
 }
 
 /** A limit of 0 is none. */
@@ -89,9 +108,9 @@ function isWithin(request: RangeRequest): (key: Key) => boolean {
 }
 
 /** Keys come in the order of their names. */
-function sorted({ sortOrder, sortTarget }: RangeRequest, keys: readonly Key[]): readonly Key[] {
+function* sorted({ sortOrder, sortTarget }: RangeRequest, keys: readonly Key[]): Steps<readonly Key[]> {
   const compare = comparisons.get(sortTarget);
   if (compare === undefined || (sortOrder !== sortOrders.descending && sortTarget === sortTargets.key))
     return keys;
-  return keys.toSorted(sortOrder === sortOrders.descending ? (a, b) => compare(b, a) : compare);
+  return yield* sortInSteps(keys, sortOrder === sortOrders.descending ? (a, b) => compare(b, a) : compare);
 }

@@ -2,14 +2,22 @@
 
 import { holdsForAll } from "../../keyspace/comparison.ts";
 import type { Caller } from "../../serving/contract.ts";
-import type { GrpcCall } from "../grpc/method.ts";
+import { LongResponse, type GrpcCall } from "../grpc/method.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
 import { consumedBy, readKeys, recordConsumer } from "../keys/consumer-keys.ts";
 import { ResponseCache } from "../keys/response-cache.ts";
+import { type Steps } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
 import { firstReadable } from "./compaction.ts";
 import { etcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
-import { rangeResponse, type RangeRequest, type TxnRequest, type TxnResponse } from "./messages.ts";
+import {
+  rangeResponse,
+  type RangeRequest,
+  type RangeResponse,
+  type TxnRequest,
+  type TxnResponse,
+} from "./messages.ts";
 import { latin1, rangeOf } from "./names.ts";
 import { checkRange, rangeAnswer, ReadBudget, readLimitOf, type RangeResult } from "./range.ts";
 import { mustSeeRange } from "./rights.ts";
@@ -19,18 +27,19 @@ export async function range(
   { caller }: GrpcCall,
   request: RangeRequest,
   encoded: Uint8Array,
-): Promise<Uint8Array> {
+): Promise<Uint8Array | LongResponse<RangeResponse>> {
   checkRange(request);
   await untilReadable(caller, [request]);
-  return caller.core
-    .shared(ResponseCache)
-    .get(caller, `etcd ${caller.member.term()} ${latin1(encoded)}`, () => ({
-      consumed: consumedBy(caller, rangeOf(request)),
-      encoded: rangeResponse.encode({
-        header: headerOf(caller),
-        ...readRange(caller, request, new ReadBudget()),
-      }),
-    }));
+  const cache = caller.core.shared(ResponseCache);
+  const name = `etcd ${caller.member.term()} ${latin1(encoded)}`;
+  const known = cache.find(caller, name);
+  if (known !== null) return known;
+  const [header, consumed] = [headerOf(caller), consumedBy(caller, rangeOf(request))];
+  const response = { header, ...(await inTurns(readRange(caller, request, new ReadBudget()))) };
+  if (!(response.kvs instanceof Iterator))
+    return cache.keep(caller, name, header.revision, { consumed, encoded: rangeResponse.encode(response) });
+  if (consumed !== null) caller.core.clients.reads(caller, consumed);
+  return new LongResponse<RangeResponse>(response);
 }
 
 /**
@@ -43,7 +52,8 @@ export function untilReadable(caller: Caller, ranges: readonly RangeRequest[]): 
   return caller.read({ consistency: mayBeStale ? "local" : "linearizable" });
 }
 
-export function readRange(caller: Caller, request: RangeRequest, budget: ReadBudget): RangeResult {
+/** Reads the keys now. The steps filter and sort them. */
+export function readRange(caller: Caller, request: RangeRequest, budget: ReadBudget): Steps<RangeResult> {
   const { registry } = caller;
   const { revision } = request;
   if (revision > registry.revision) throw etcdError("futureRevision");
@@ -77,14 +87,19 @@ export function rangesIn({ success, failure }: TxnRequest): readonly RangeReques
 export async function readOnlyTransaction(
   caller: Caller,
   request: TxnRequest,
-): Promise<Sendable<TxnResponse>> {
+): Promise<LongResponse<TxnResponse>> {
   const ranges = rangesIn(request);
   await untilReadable(caller, ranges);
   for (const read of ranges) recordConsumer(caller, rangeOf(read));
-  return { ...readBranch(caller, request, new ReadBudget()), header: headerOf(caller) };
+  const header = headerOf(caller);
+  return new LongResponse<TxnResponse>({
+    ...(await inTurns(readBranch(caller, request, new ReadBudget()))),
+    header,
+  });
 }
 
-function readBranch(caller: Caller, request: TxnRequest, budget: ReadBudget): Sendable<TxnResponse> {
+/** Reads all keys now, so that they are of one revision. */
+function readBranch(caller: Caller, request: TxnRequest, budget: ReadBudget): Steps<Sendable<TxnResponse>> {
   const { registry } = caller;
   const succeeded = request.compare.map(comparisonOf).every((comparison) => {
     mustSeeRange(caller, comparison);
@@ -94,10 +109,13 @@ function readBranch(caller: Caller, request: TxnRequest, budget: ReadBudget): Se
     return holdsForAll(comparison, keys);
   });
   const header = { revision: registry.revision };
-  const responses = (succeeded ? request.success : request.failure).map(({ range: read, txn }) =>
-    read === null
-      ? { txn: readBranch(caller, txn!, budget) }
-      : { range: { header, ...readRange(caller, read, budget) } },
+  const reads = (succeeded ? request.success : request.failure).map(({ range: read, txn }) =>
+    read === null ? { txn: readBranch(caller, txn!, budget) } : { range: readRange(caller, read, budget) },
   );
-  return { header: {}, succeeded, responses };
+  return (function* () {
+    const responses = [];
+    for (const { range: read, txn } of reads)
+      responses.push(read === undefined ? { txn: yield* txn } : { range: { header, ...(yield* read) } });
+    return { header: {}, succeeded, responses };
+  })();
 }

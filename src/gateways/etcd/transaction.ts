@@ -27,6 +27,7 @@ import {
 } from "./messages.ts";
 import { keyValueOf, latin1, leaseNameOf, nameOf, rangeOf } from "./names.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
+import { finish } from "../../lib/steps.ts";
 import { checkRange, rangeAnswer, readLimitOf } from "./range.ts";
 
 /** Comparisons or operations in one list, less those of the transaction around it. */
@@ -227,7 +228,10 @@ function responseOf(
     case "read":
       if (request?.range == null) break;
       return {
-        range: { header, ...(revisions.past.get(request.range) ?? rangeAnswer(request.range, result)) },
+        range: {
+          header,
+          ...(revisions.past.get(request.range) ?? finish(rangeAnswer(request.range, result))),
+        },
       };
     case "branch": {
       if (request?.txn == null) break;

@@ -2,8 +2,9 @@
 
 import { keyRoots } from "../../keyspace/model.ts";
 import type { Caller } from "../../serving/contract.ts";
-import type { GrpcCall } from "../grpc/method.ts";
+import type { GrpcCall, LongResponse } from "../grpc/method.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
+import { finish } from "../../lib/steps.ts";
 import { etcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
 import type {
@@ -52,7 +53,10 @@ function change({ caller }: GrpcCall, operation: RequestOp): Promise<Transaction
   return transact(caller, { compare: [], success: [operation], failure: [] });
 }
 
-export async function txn(call: GrpcCall, request: TxnRequest): Promise<Sendable<TxnResponse>> {
+export async function txn(
+  call: GrpcCall,
+  request: TxnRequest,
+): Promise<Sendable<TxnResponse> | LongResponse<TxnResponse>> {
   checkTransaction(request);
   if (!isReadOnly(request)) return transact(await call.admit(policies.write), request);
   // A token that may only write compares keys too.
@@ -98,7 +102,7 @@ async function leaveFirstRevision(own: Caller): Promise<void> {
 async function readPast(caller: Caller, ranges: readonly RangeRequest[]): Promise<PastReads> {
   await untilReadable(caller, ranges);
   const budget = new ReadBudget();
-  return new Map(ranges.map((range) => [range, readRange(caller, range, budget)]));
+  return new Map(ranges.map((range) => [range, finish(readRange(caller, range, budget))]));
 }
 
 const noPastReads: PastReads = new Map();

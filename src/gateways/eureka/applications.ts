@@ -3,6 +3,7 @@
 import { compareText, joinNames } from "../../lib/names.ts";
 import type { Instance, InstanceKey } from "../../registry/model.ts";
 import type { InstanceIndex } from "../instance-feed.ts";
+import { forEachInSteps, type Steps } from "../../lib/steps.ts";
 import { fieldsOf } from "./fields.ts";
 import { statusOf } from "./instances.ts";
 
@@ -62,9 +63,9 @@ function termsOf(instance: Instance): ReadonlySet<string> {
  * The instances as `UP_3_` or `DOWN_1_UP_2_`. A client that fetches only changes compares this with its own list, and
  * fetches everything if they differ.
  */
-export function hashcodeOf(instances: readonly Instance[]): string {
+export function* hashcodeOf(instances: Iterable<Instance>): Steps<string> {
   const counts = new Map<string, number>();
-  for (const instance of instances) count(counts, instance, 1);
+  yield* forEachInSteps(instances, (instance) => count(counts, instance, 1));
   return hashcodeOfCounts(counts);
 }
 

@@ -59,8 +59,6 @@ export function instanceJson(instance: Instance, action: Action = "ADDED") {
   };
 }
 
-export type InstanceJson = ReturnType<typeof instanceJson>;
-
 export function statusOf(instance: Instance): string {
   const { status } = effective(instance);
   const isOwn = status === "down" && (instance.override?.status ?? null) === null;
@@ -76,10 +74,4 @@ function metadataJson(declared: Declaration): object {
   };
   // Java's clients cannot read an empty map without its class.
   return Object.keys(own).length > 0 ? new TextMap(own) : { "@class": "java.util.Collections$EmptyMap" };
-}
-
-/** Services whose names differ only in their case are one application. */
-export function applicationsJson(instances: readonly InstanceJson[]) {
-  const byApp = Map.groupBy(instances, ({ app }) => app);
-  return [...byApp].map(([name, instance]) => ({ name, instance }));
 }

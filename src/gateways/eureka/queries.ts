@@ -1,20 +1,25 @@
 /** Answers the reads of Eureka's clients: all applications, recent changes, one application, or one instance. */
 
 import { preferred } from "../../ports/accept.ts";
-import { encodedOnce } from "../../ports/answer-cache.ts";
-import type { Answer, AnswerHeaders } from "../../ports/answer.ts";
+import { encodedOnce, type Piece } from "../../ports/answer-cache.ts";
+import { text, type Answer } from "../../ports/answer.ts";
 import { RollcallError } from "../../lib/errors.ts";
+import { joinNames } from "../../lib/names.ts";
 import type { Instance } from "../../registry/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import type { GatewayCall } from "../call.ts";
 import { InstanceFeed } from "../instance-feed.ts";
-import { instancesIn, instancesNamed } from "../services.ts";
+import { instancesIn, instancesNamed, listedServices, type ListedService } from "../services.ts";
+import { type LongText } from "../../lib/long-text.ts";
+import { filterInSteps, groupInSteps, type Steps } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
+import { longText } from "../../ports/long-answer.ts";
 import { Applications, hashcodeOf, type Lookup } from "./applications.ts";
 import { serviceOf } from "./call.ts";
-import { applicationsJson, instanceJson } from "./instances.ts";
+import { jsonFormat, xmlFormat, type Format } from "./formats.ts";
+import { instanceJson } from "./instances.ts";
 import { ChangeWindow, recentChanges } from "./recent-changes.ts";
-import { writeXml } from "./xml.ts";
 
 class ApplicationsFeed extends InstanceFeed<Applications> {
   constructor(core: Core) {
@@ -22,50 +27,76 @@ class ApplicationsFeed extends InstanceFeed<Applications> {
   }
 }
 
-export function allApplications(call: GatewayCall): Answer {
+export function allApplications(call: GatewayCall): Promise<Answer> {
   const { caller } = call;
-  return answerEncodedOnce(call, "all", () => listOf(caller, instancesIn(caller.registry, caller.namespace)));
+  const { registry, namespace } = caller;
+  return answerEncodedOnce(call, "all", function* (format, piece) {
+    const { revision } = registry;
+    const services = listedServices(registry, namespace);
+    if (services.length === 0) caller.confirmAbsence();
+    const hashcode = yield* hashcodeOf(services.values().flatMap(({ instances }) => instances));
+    const textOf = (service: ListedService): LongText =>
+      piece(joinNames("eureka", format.mediaType, namespace, service.name), service.revision, () =>
+        instancesText(format, service.instances),
+      );
+    const byName = yield* groupInSteps(services, ({ name }) => name.toUpperCase());
+    const applications = byName.entries().map(([name, all]) => format.application(name, all.map(textOf)));
+    yield* format.applications(revision, hashcode, applications);
+  });
 }
 
 /** Only what has changed, but the hash code of everything. */
-export function changedApplications(call: GatewayCall): Answer {
-  const { caller } = call;
-  const { registry, namespace } = caller;
-  const isMissingSome = caller.core.shared(ChangeWindow).isIncomplete(registry);
-  return answerEncodedOnce(call, `changes ${isMissingSome}`, () => ({
-    versions__delta: String(registry.revision),
+export async function changedApplications(call: GatewayCall): Promise<Answer> {
+  const { core, registry, namespace, rights } = call.caller;
+  const feed = rights.sees(serviceResource({ namespace, service: "" }))
+    ? core.shared(ApplicationsFeed)
+    : null;
+  await feed?.catchUp(namespace);
+  const isMissingSome = core.shared(ChangeWindow).isIncomplete(registry);
+  return answerEncodedOnce(call, `changes ${isMissingSome}`, function* (format) {
+    const { revision } = registry;
     // No client has this hash code, so all of them fetch everything.
-    apps__hashcode: isMissingSome ? "MISSING_1_" : hashcodeFor(caller),
-    application: applicationsJson(recentChanges(registry, namespace)),
-  }));
-}
-
-function hashcodeFor({ core, registry, namespace, rights }: Caller): string {
-  if (!rights.sees(serviceResource({ namespace, service: "" })))
-    return hashcodeOf(instancesIn(registry, namespace));
-  return core.shared(ApplicationsFeed).indexOf(namespace).hashcode;
+    const known = isMissingSome ? "MISSING_1_" : feed?.indexOf(namespace).hashcode;
+    const counted = known === undefined ? instancesIn(registry, namespace) : [];
+    const changes = yield* recentChanges(registry, namespace);
+    const byName = yield* groupInSteps(changes, ([{ service }]) => service.toUpperCase());
+    const applications = byName
+      .entries()
+      .map(([name, changed]) =>
+        format.application(name, [
+          format.instances(changed.values().map((change) => instanceJson(...change))),
+        ]),
+      );
+    yield* format.applications(revision, known ?? (yield* hashcodeOf(counted)), applications);
+  });
 }
 
 /** Every client asks every 30 s, so a response is encoded once for each revision. */
-function answerEncodedOnce(call: GatewayCall, what: string, list: () => object): Answer {
+async function answerEncodedOnce(
+  call: GatewayCall,
+  what: string,
+  list: (format: Format, piece: Piece) => LongText,
+): Promise<Answer> {
   const { core, namespace, registry } = call.caller;
   core.clients.reads(call.caller, { namespace, prefix: "" });
-  const isJson = wantsJson(call);
-  const { body, headers } = encodedOnce(
-    call,
-    `eureka ${namespace} ${what} ${isJson}`,
-    registry.revision,
-    () => encoded(isJson, "applications", list()),
-  );
-  return answerWith(isJson, body, headers);
+  const format = formatFor(call);
+  const { mediaType } = format;
+  const { body, headers } = await encodedOnce(call, {
+    query: `eureka ${namespace} ${what} ${mediaType}`,
+    revision: () => registry.revision,
+    encode: (piece) => format.document("applications", list(format, piece)),
+  });
+  return { kind: "whole", status: 200, headers, content: { mediaType, body } };
 }
 
-export function oneApplication(call: GatewayCall): Answer {
+export function oneApplication(call: GatewayCall): Promise<Answer> {
   const { registry, namespace } = call.caller;
   const instances = instancesNamed(registry, namespace, serviceOf(call.names));
   call.caller.core.clients.found(call.caller, instances);
-  const [application] = applicationsJson(instances.map((instance) => instanceJson(instance)));
-  return answer(call, "application", application ?? notFound(call));
+  const { service } = instances[0] ?? notFound(call);
+  const format = formatFor(call);
+  const application = format.application(service.toUpperCase(), [instancesText(format, instances)]);
+  return longText(format.document("application", application), format.mediaType);
 }
 
 export function oneInstance(call: GatewayCall): Answer {
@@ -74,41 +105,49 @@ export function oneInstance(call: GatewayCall): Answer {
   const [instance] = registry
     .spellings(namespace, serviceOf(call.names))
     .flatMap((service) => registry.instance({ namespace, service, id }) ?? []);
-  return answer(call, "instance", instanceJson(instance ?? notFound(call)));
+  return answerInstance(call, instance);
 }
 
-export function instanceById(call: GatewayCall): Answer {
-  const [instance] = find(call.caller, "id", call.names["id"]);
-  return answer(call, "instance", instanceJson(instance ?? notFound(call)));
+export async function instanceById(call: GatewayCall): Promise<Answer> {
+  await call.caller.core.shared(ApplicationsFeed).catchUp(call.caller.namespace);
+  const [instance] = await inTurns(find(call.caller, "id", call.names["id"]));
+  return answerInstance(call, instance);
 }
 
-export function byVip(call: GatewayCall): Answer {
+export function byVip(call: GatewayCall): Promise<Answer> {
   return withAddress(call, "vipAddress");
 }
 
-export function bySecureVip(call: GatewayCall): Answer {
+export function bySecureVip(call: GatewayCall): Promise<Answer> {
   return withAddress(call, "secureVipAddress");
 }
 
 /** An address without instances has an empty list. After a 404, Java's client would keep its old list. */
-function withAddress(call: GatewayCall, lookup: Lookup): Answer {
-  const instances = find(call.caller, lookup, call.names["vip"]);
-  call.caller.core.clients.found(call.caller, instances);
-  return answer(call, "applications", listOf(call.caller, instances));
+async function withAddress(call: GatewayCall, lookup: Lookup): Promise<Answer> {
+  const { caller, names } = call;
+  const format = formatFor(call);
+  await caller.core.shared(ApplicationsFeed).catchUp(caller.namespace);
+  function* list(): LongText {
+    const { revision } = caller.registry;
+    const instances = yield* find(caller, lookup, names["vip"]);
+    caller.core.clients.found(caller, instances);
+    if (instances.length === 0) caller.confirmAbsence();
+    const byName = yield* groupInSteps(instances, ({ service }) => service.toUpperCase());
+    const applications = byName
+      .entries()
+      .map(([name, all]) => format.application(name, [instancesText(format, all)]));
+    yield* format.applications(revision, yield* hashcodeOf(instances), applications);
+  }
+  return longText(format.document("applications", list()), format.mediaType);
 }
 
-function find({ core, namespace, rights }: Caller, lookup: Lookup, value = ""): readonly Instance[] {
+function find({ core, namespace, rights }: Caller, lookup: Lookup, value = ""): Steps<Instance[]> {
   const found = core.shared(ApplicationsFeed).indexOf(namespace).find(lookup, value);
-  return found.filter((instance) => rights.sees(serviceResource(instance)));
+  return filterInSteps(found, (instance) => rights.sees(serviceResource(instance)));
 }
 
-function listOf(caller: Caller, instances: readonly Instance[]): object {
-  if (instances.length === 0) caller.confirmAbsence();
-  return {
-    versions__delta: String(caller.registry.revision),
-    apps__hashcode: hashcodeOf(instances),
-    application: applicationsJson(instances.map((instance) => instanceJson(instance))),
-  };
+function instancesText(format: Format, instances: readonly Instance[]): LongText {
+  return format.instances(instances.values().map((instance) => instanceJson(instance)));
 }
 
 function notFound({ caller }: GatewayCall): never {
@@ -116,23 +155,13 @@ function notFound({ caller }: GatewayCall): never {
   throw new RollcallError("not_registered", "There is no such application or instance.");
 }
 
-function answer(call: GatewayCall, name: string, value: object): Answer {
-  const isJson = wantsJson(call);
-  return answerWith(isJson, encoded(isJson, name, value));
+function answerInstance(call: GatewayCall, instance: Instance | undefined): Answer {
+  const format = formatFor(call);
+  return text(200, format.instance(instanceJson(instance ?? notFound(call))), format.mediaType);
 }
 
 /** Eureka's server writes XML unless it is told otherwise. */
-function wantsJson({ exchange }: GatewayCall): boolean {
-  return (
-    preferred(exchange.request.headers.accept, ["application/xml", "application/json"]) === "application/json"
-  );
-}
-
-function encoded(isJson: boolean, name: string, value: object): string {
-  return isJson ? JSON.stringify({ [name]: value }) : writeXml(name, value);
-}
-
-function answerWith(isJson: boolean, body: string | Uint8Array, headers: AnswerHeaders = {}): Answer {
-  const mediaType = isJson ? "application/json" : "application/xml";
-  return { kind: "whole", status: 200, headers, content: { mediaType, body } };
+function formatFor({ exchange }: GatewayCall): Format {
+  const wanted = preferred(exchange.request.headers.accept, [xmlFormat.mediaType, jsonFormat.mediaType]);
+  return wanted === jsonFormat.mediaType ? jsonFormat : xmlFormat;
 }

@@ -7,7 +7,8 @@ import { declarationDefaults } from "../../registry/declaration.ts";
 import { plainHealth, type Instance, type InstanceKey } from "../../registry/model.ts";
 import { joinNames } from "../../lib/names.ts";
 import type { MachineView } from "../../machine/view.ts";
-import { instanceJson, type Action, type InstanceJson } from "./instances.ts";
+import { forEachInSteps, type Steps } from "../../lib/steps.ts";
+import type { Action } from "./instances.ts";
 
 /** How long Eureka's server keeps changes, milliseconds. */
 const keptMs = 180_000;
@@ -30,21 +31,24 @@ export class ChangeWindow {
 }
 
 /** The last change of each instance that has one, the oldest first. */
-export function recentChanges(registry: MachineView, namespace: string): InstanceJson[] {
+export function* recentChanges(
+  registry: MachineView,
+  namespace: string,
+): Steps<Iterable<readonly [Instance, Action]>> {
   const since = registry.revisionBefore(keptMs);
   const changed = new Map<string, readonly [Instance, Action]>();
-  for (const event of registry.eventsSince(since) ?? []) {
-    if (event.type !== "put" && event.type !== "delete") continue;
+  yield* forEachInSteps(registry.eventsSince(since) ?? [], (event) => {
+    if (event.type !== "put" && event.type !== "delete") return;
     const instance = event.type === "put" ? event.instance : removed(event);
-    if (instance.namespace !== namespace) continue;
+    if (instance.namespace !== namespace) return;
     const key = joinNames(instance.service, instance.id);
     // As in Eureka's server, a repeated registration counts as a new one.
     const action = event.type === "delete" ? "DELETED" : instance.incarnation > since ? "ADDED" : "MODIFIED";
     // Set again, so that it becomes the newest.
     changed.delete(key);
     changed.set(key, [instance, action]);
-  }
-  return [...changed.values()].map(([instance, action]) => instanceJson(instance, action));
+  });
+  return changed.values();
 }
 
 /** Clients look only at the application and the id of an instance that is gone. */

@@ -4,6 +4,7 @@
  */
 
 import { parseXml, XmlElement } from "@rgrove/parse-xml";
+import { memoize } from "../../lib/memoize.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 
 const entities = {
@@ -31,30 +32,27 @@ export class TextMap {
 export function writeXml(name: string, value: unknown): string {
   if (value === undefined) return "";
   if (Array.isArray(value)) return value.map((item) => writeXml(name, item)).join("");
-  const fields =
-    value instanceof TextMap
-      ? Object.entries(value.toJSON()).map(([key, text]) => [nameFor(key), text] as const)
-      : Object.entries(typeof value === "object" && value !== null ? value : { $: value });
-  const tag = [
-    nameFor(name),
-    ...fields.flatMap(([key, text]) =>
-      key.startsWith("@") ? [`${nameFor(key.slice(1))}="${escaped(text)}"`] : [],
-    ),
-  ];
-  const content = fields
-    .filter(([key]) => !key.startsWith("@"))
-    .map(([key, inner]) => (key === "$" ? escaped(inner) : writeXml(key, inner)));
-  return `<${tag.join(" ")}>${content.join("")}</${nameFor(name)}>`;
+  const tag = nameFor(name);
+  if (typeof value !== "object" || value === null) return `<${tag}>${escaped(value)}</${tag}>`;
+  let [attributes, content] = ["", ""];
+  if (value instanceof TextMap)
+    for (const [key, text] of Object.entries(value.toJSON())) content += writeXml(key, text);
+  else
+    for (const [key, inner] of Object.entries(value)) {
+      if (key.startsWith("@")) attributes += ` ${nameFor(key.slice(1))}="${escaped(inner)}"`;
+      else content += key === "$" ? escaped(inner) : writeXml(key, inner);
+    }
+  return `<${tag}${attributes}>${content}</${tag}>`;
 }
 
 /** Keys of metadata may have any characters. */
-function nameFor(key: string): string {
-  return key.replaceAll(/[^\w.-]/g, "_").replace(/^(?![A-Za-z_])/, "_");
-}
+const nameFor = memoize((key) => key.replaceAll(/[^\w.-]/g, "_").replace(/^(?![A-Za-z_])/, "_"));
 
 function escaped(value: unknown): string {
+  const text = String(value);
+  if (/^[\w.:/$-]*$/.test(text)) return text;
   return (
-    String(value)
+    text
       // XML cannot express these at all.
       // oxlint-disable-next-line no-control-regex
       .replaceAll(/[\0-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]/g, " ")

@@ -9,10 +9,11 @@ import type { SharedServer } from "../../ports/http-server.ts";
 import type { Arrival } from "../../serving/arrival.ts";
 import type { BodyMemory } from "../../serving/overload/body-memory.ts";
 import type { Priority } from "../../serving/policy.ts";
+import { inTurns } from "../../serving/long-work.ts";
 import type { Calls, IncomingCall } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
 import { MessageReader, onlyMessage, prefixBytes, Responder } from "./framing.ts";
-import type { Method, Stream } from "./method.ts";
+import { LongResponse, type Method, type Stream } from "./method.ts";
 import type { Message } from "./protobuf.ts";
 
 /** The largest message. etcd's own limit is 1.5 MiB for a request, and gRPC adds to it. */
@@ -67,7 +68,10 @@ export class Http2Call implements IncomingCall {
       if (method.kind === "unary") {
         const encoded = await this.#readRequest(priority);
         const response = await method.handle(call, decode(method.request, encoded), encoded);
-        this.#responder.send(response instanceof Uint8Array ? response : method.response.encode(response));
+        if (response instanceof LongResponse)
+          this.#responder.send(await inTurns(method.response.encodeInSteps(response.message)));
+        else
+          this.#responder.send(response instanceof Uint8Array ? response : method.response.encode(response));
       } else {
         call.stayOpen();
         await method.handle(call, this.#streamOf(method));

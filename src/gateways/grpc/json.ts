@@ -10,10 +10,11 @@ import { arrivalOf, ClientGone, type Exchange } from "../../ports/exchange.ts";
 import { parseForeignJson } from "../../serving/input/json.ts";
 import { readText } from "../../ports/body.ts";
 import { arrivalLimits, type ServerState } from "../../ports/server-state.ts";
+import { longJson } from "../../ports/long-answer.ts";
 import type { Calls, IncomingCall } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
 import { prefixBytes } from "./framing.ts";
-import type { GrpcCall, Method } from "./method.ts";
+import { LongResponse, type GrpcCall, type Method } from "./method.ts";
 import type { Message } from "./protobuf.ts";
 
 /** More than for gRPC, because JSON has bytes in base64. */
@@ -66,6 +67,7 @@ async function answer(calls: Calls, method: Method, state: ServerState, exchange
     const handled = method.handle(call, request, method.request.encode(request));
     const result = await Promise.race([handled, ended.promise]);
     const { response: type } = method;
+    if (result instanceof LongResponse) return longJson(200, type.toJson(result.message));
     return json(200, type.toJson(result instanceof Uint8Array ? type.decode(result) : result));
   }
   const stream = new JsonStream(response, method.response, messages);

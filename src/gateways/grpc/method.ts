@@ -70,6 +70,15 @@ interface MethodBase<Request, Response> {
   readonly response: Message<Response>;
 }
 
+/** A response that is encoded in turns. */
+export class LongResponse<Response> {
+  readonly message: Sendable<Response>;
+
+  constructor(message: Sendable<Response>) {
+    this.message = message;
+  }
+}
+
 /** One request, one response. */
 interface Unary<Request, Response> extends MethodBase<Request, Response> {
   readonly kind: "unary";
@@ -78,7 +87,7 @@ interface Unary<Request, Response> extends MethodBase<Request, Response> {
     call: GrpcCall,
     request: Request,
     encoded: Uint8Array,
-  ): Promise<Sendable<Response> | Uint8Array> | Sendable<Response>;
+  ): Promise<Sendable<Response> | LongResponse<Response> | Uint8Array> | Sendable<Response>;
 }
 
 interface Streaming<Request, Response> extends MethodBase<Request, Response> {

@@ -5,6 +5,7 @@
  */
 
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { itemsPerStep, type Steps } from "../../lib/steps.ts";
 
 /** The type of a field. */
 interface Kind<Value> {
@@ -12,6 +13,8 @@ interface Kind<Value> {
   /** The value of a field that was not sent. */
   readonly absent: Value;
   readonly isRepeated?: true;
+  /** Of an embedded message. */
+  readonly type?: () => Message<unknown>;
   read(reader: BinaryReader): Value;
   write(writer: BinaryWriter, value: Value): void;
   toJson(value: Value): unknown;
@@ -26,11 +29,11 @@ type Values<Described extends Fields> = {
   readonly [Name in keyof Described]: Described[Name][1] extends Kind<infer Value> ? Value : never;
 };
 
-/** A message to send: fields with their default value can be left out. */
+/** A message to send: fields with their default value can be left out, and a long list can be an iterator. */
 export type Sendable<Value> = Value extends Uint8Array | null
   ? Value
   : Value extends readonly (infer Item)[]
-    ? readonly Sendable<Item>[]
+    ? readonly Sendable<Item>[] | IteratorObject<Sendable<Item>>
     : Value extends object
       ? { readonly [Name in keyof Value]?: Sendable<Value[Name]> }
       : Value;
@@ -39,6 +42,8 @@ export interface Message<Value> {
   /** Every field has a value. Skips unknown fields. Throws for bytes that are not such a message. */
   decode(bytes: Uint8Array): Value;
   encode(value: Sendable<Value>): Uint8Array;
+  /** The same bytes, for a message with long lists. */
+  encodeInSteps(value: Sendable<Value>): Steps<Uint8Array>;
   /** Appends the fields to a larger message. */
   write(writer: BinaryWriter, value: Sendable<Value>): void;
   /** The same from and to JSON. Answers leave out fields with their default value. */
@@ -100,6 +105,26 @@ export function message<Described extends Fields>(described: Described): Message
       const encoded = writer.finish();
       if (encoded.length <= idleBytesMax) idleWriter = writer;
       return encoded;
+    },
+    *encodeInSteps(given) {
+      const chunks: Uint8Array[] = [];
+      const writer = new BinaryWriter();
+      for (const { key, number, kind } of fields) {
+        const value = (given as Record<string, unknown>)[key] ?? kind.absent;
+        if (value === kind.absent) continue;
+        // The items of an iterator are small.
+        const type = value instanceof Iterator ? undefined : kind.type?.();
+        let count = 0;
+        for (const item of kind.isRepeated === true ? (value as Iterable<unknown>) : [value]) {
+          writer.tag(number, kind.wireType);
+          if (type === undefined) kind.write(writer, item);
+          else writer.bytes(yield* type.encodeInSteps(item as object));
+          if ((count += 1) % itemsPerStep !== 0) continue;
+          chunks.push(writer.finish());
+          yield;
+        }
+      }
+      return Buffer.concat([...chunks, writer.finish()]);
     },
     fromJson: (json) => {
       if (typeof json !== "object" || json === null || Array.isArray(json)) throw new Error("not an object");
@@ -247,6 +272,7 @@ export function embedded<Value>(describe: () => Message<Value>): Kind<Value | nu
   return {
     wireType: WireType.LengthDelimited,
     absent: null,
+    type: type as () => Message<unknown>,
     read: (reader) => type().decode(reader.bytes()),
     write: (writer, value) => {
       type().write(writer.fork(), value as Sendable<Value>);

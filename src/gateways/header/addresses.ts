@@ -5,15 +5,18 @@
 
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 import { hostAndPort, withoutBrackets } from "../../lib/host-and-port.ts";
-import { effective, type Declaration } from "../../registry/model.ts";
+import { statusOf, type Declaration } from "../../registry/model.ts";
 import type { RegistryView } from "../../registry/view.ts";
+import { mapInSteps } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
 
 type Address = Pick<Declaration, "scheme" | "host" | "port">;
 
-export function addressesOf(registry: RegistryView, namespace: string, service: string): string[] {
-  return registry
-    .instances(namespace, service, { statuses: ["up"] })
-    .map((instance) => writeAddress(effective(instance)));
+export function addressesOf(registry: RegistryView, namespace: string, service: string): Promise<string[]> {
+  const instances = registry.instances(namespace, service);
+  return inTurns(
+    mapInSteps(instances, (one) => (statusOf(one) === "up" ? writeAddress(one.declared) : undefined)),
+  );
 }
 
 function writeAddress({ scheme, host, port }: Address): string {

@@ -21,21 +21,28 @@ export class ResponseCache {
   #revision = -1;
 
   /** `request`: the protocol, and everything but the state and the token that the response depends on. */
-  get(caller: Caller, request: string, build: () => Response): Uint8Array {
-    const { registry, rights, core } = caller;
+  find(caller: Caller, request: string): Uint8Array | null {
+    const { registry, core } = caller;
     if (registry.revision !== this.#revision) {
       if (this.#bytes > 0) this.#responses = new Map();
       [this.#revision, this.#bytes] = [registry.revision, 0];
     }
-    const key = `${rights.scope.length} ${rights.scope}${request}`;
-    const { encoded, consumed } = this.#responses.get(key) ?? this.#keep(key, build());
-    if (consumed !== null) core.clients.reads(caller, consumed);
-    return encoded;
+    const known = this.#responses.get(keyOf(caller, request));
+    if (known?.consumed) core.clients.reads(caller, known.consumed);
+    return known?.encoded ?? null;
   }
 
-  #keep(key: string, response: Response): Response {
+  /** After `find` has found nothing. `revision`: the one that the response was read at. Returns its bytes. */
+  keep(caller: Caller, request: string, revision: number, response: Response): Uint8Array {
+    if (response.consumed !== null) caller.core.clients.reads(caller, response.consumed);
+    if (revision !== this.#revision) return response.encoded;
+    const key = keyOf(caller, request);
     this.#bytes += 128 + key.length + response.encoded.length;
     if (this.#bytes <= bytesMax) this.#responses.set(key, response);
-    return response;
+    return response.encoded;
   }
+}
+
+function keyOf({ rights }: Caller, request: string): string {
+  return `${rights.scope.length} ${rights.scope}${request}`;
 }

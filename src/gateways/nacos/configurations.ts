@@ -17,6 +17,8 @@ import type { KeyspaceView } from "../../keyspace/view.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import type { Resource } from "../../serving/rights.ts";
 import { isInForce } from "../../state/versions.ts";
+import { filterInSteps } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
 import { changeKeys, type Decision, type Writer } from "./change-keys.ts";
 import {
   configurationIn,
@@ -67,19 +69,45 @@ export interface Listed extends ConfigurationName {
   readonly key: Key;
 }
 
-/** Sorted by group and data id. */
-export function listConfigurations(keyspace: KeyspaceView, namespace: string): readonly Listed[] {
-  return (keyspace.keys(nacosKeysBelow(namespace))?.keys ?? []).map((key) => listed(namespace, key));
+/** Those that `isWanted`, sorted by group and data id. */
+export function listConfigurations(
+  keyspace: KeyspaceView,
+  namespace: string,
+  isWanted: (one: Listed) => boolean,
+): Promise<readonly Listed[]> {
+  return wantedOf(keyspace.keys(nacosKeysBelow(namespace))?.keys ?? [], namespace, isWanted);
 }
 
-export function listDeleted(keyspace: KeyspaceView, namespace: string): readonly Listed[] {
-  return deletedKeys(keyspace, namespace)
-    .map((key) => listed(namespace, key))
-    .filter((name) => keyspace.key(configurationKeyName(name)) === null);
+export function listDeleted(
+  keyspace: KeyspaceView,
+  namespace: string,
+  isWanted: (one: Listed) => boolean,
+): Promise<readonly Listed[]> {
+  const isGone = (one: Listed): boolean => keyspace.key(configurationKeyName(one)) === null;
+  return wantedOf(deletedKeys(keyspace, namespace), namespace, (one) => isGone(one) && isWanted(one));
+}
+
+function wantedOf(
+  keys: readonly Key[],
+  namespace: string,
+  isWanted: (one: Listed) => boolean,
+): Promise<Listed[]> {
+  return inTurns(
+    filterInSteps(
+      keys.values().map((key) => listed(namespace, key)),
+      isWanted,
+    ),
+  );
+}
+
+export function countConfigurations(keyspace: KeyspaceView, namespace: string): number {
+  return keyspace.keys(nacosKeysBelow(namespace), { limit: 0 })?.count ?? 0;
 }
 
 /** Other work gets its turn after this many bytes. */
 const bytesPerTurn = 256 * 1024;
+/** What a configuration costs whatever its size, in bytes that take as long. */
+const overheadBytes = 2_048;
 
 /** Leaves out keys whose values are not configurations. */
 export async function* decoded(listed: readonly Listed[]): AsyncGenerator<Listed & Configuration> {
@@ -87,7 +115,7 @@ export async function* decoded(listed: readonly Listed[]): AsyncGenerator<Listed
   for (const one of listed) {
     const configuration = decodeConfiguration(one.key);
     if (configuration !== null) yield { ...one, ...configuration };
-    bytes += one.key.value.length;
+    bytes += overheadBytes + one.key.value.length;
     if (bytes < bytesPerTurn) continue;
     bytes = 0;
     await nextTurn();

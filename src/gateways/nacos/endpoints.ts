@@ -33,15 +33,12 @@ const zipBody: BodyRule<Buffer> = {
   read: (exchange, limits) => readBytes(exchange, { bytesMax: archiveBytesMax, ...limits }),
 };
 
-function matching(
-  listed: readonly configurations.Listed[],
-  wanted: string,
-): readonly configurations.Listed[] {
+function matching(wanted: string): (listed: configurations.Listed) => boolean {
   const words = wanted.toLowerCase().split(/\s+/);
-  return listed.filter(({ group, dataId }) => {
+  return ({ group, dataId }) => {
     const names = `${group}/${dataId}`.toLowerCase();
     return words.every((word) => names.includes(word));
-  });
+  };
 }
 
 function written(
@@ -67,7 +64,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
       query: { namespace = caller.namespace, search, limit, deleted: areDeleted },
     }) => {
       const list = areDeleted ? configurations.listDeleted : configurations.listConfigurations;
-      const listed = matching(list(caller.registry, namespace), search).slice(0, limit);
+      const listed = (await list(caller.registry, namespace, matching(search))).slice(0, limit);
       const found = [];
       for await (const { group, dataId, type, by, modifiedAt, deleted } of configurations.decoded(listed))
         found.push({ group, dataId, type, by, modifiedAt, deleted });
@@ -82,7 +79,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     query: { ...query, search },
     answers: [{ status: 200, description: "The ZIP.", schema: null, mediaTypes: ["application/zip"] }],
     handle: async ({ caller, query: { namespace = caller.namespace, search } }) => {
-      const listed = matching(configurations.listConfigurations(caller.registry, namespace), search);
+      const listed = await configurations.listConfigurations(caller.registry, namespace, matching(search));
       return zipAnswer(await exportArchive(listed, "current"));
     },
   }),

@@ -10,6 +10,7 @@ import { arrivalLimits, type ServerState } from "../../ports/server-state.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { answerOr, gatewayRoute, openCall, type GatewayCall } from "../call.ts";
+import { longJson } from "../../ports/long-answer.ts";
 import { archiveBytesMax } from "./configuration-archive.ts";
 import { placeOf, registryPlace, type Place } from "./names.ts";
 import { Parameters } from "./parameters.ts";
@@ -56,6 +57,11 @@ export function placeIn({ parameters, caller, exchange }: HttpCall): Place {
 export function success({ api }: Pick<HttpCall, "api">, data: object | string | boolean | null): Answer {
   if (api > 1) return json(200, { code: 0, message: "success", data });
   return typeof data === "object" ? json(200, data) : text(200, String(data));
+}
+
+/** `success` for data with long lists. `jsonText` says how to write them. */
+export function longSuccess({ api }: Pick<HttpCall, "api">, data: object): Promise<Answer> {
+  return longJson(200, api > 1 ? { code: 0, message: "success", data } : data);
 }
 
 /** The wrapper that version 1 has for requests of Nacos' console. */

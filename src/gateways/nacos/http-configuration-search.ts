@@ -4,6 +4,7 @@ import { configurationKeyName } from "../../keyspace/configuration-keys.ts";
 import type { Key } from "../../keyspace/model.ts";
 import { json, text, type Answer } from "../../ports/answer.ts";
 import { RollcallError } from "../../lib/errors.ts";
+import { longJson } from "../../ports/long-answer.ts";
 import { exportArchive, readArchive, zipAnswer } from "./configuration-archive.ts";
 import {
   always,
@@ -14,7 +15,7 @@ import {
   publish,
   type Listed,
 } from "./configurations.ts";
-import { consoleSuccess, success, type HttpCall } from "./http-call.ts";
+import { consoleSuccess, longSuccess, type HttpCall } from "./http-call.ts";
 import { nameIn, tenantIn } from "./http-configurations.ts";
 import { namespaceOf, readNamespace, tenantOf } from "./names.ts";
 import { invalidParameter, pageOf } from "./parameters.ts";
@@ -51,7 +52,7 @@ async function select(call: HttpCall, isBlur: boolean): Promise<readonly Listed[
   const [appName, content] = [parameters.text("appName"), parameters.text("config_detail")];
   const setOf = (name: string): ReadonlySet<string> => new Set(listIn(parameters.text(name)));
   const [ids, tags, types] = [setOf("ids"), setOf("config_tags"), setOf("types")];
-  const named = listConfigurations(caller.registry, namespaceOf(call.caller, tenantIn(call))).filter((one) =>
+  const named = await listConfigurations(caller.registry, namespaceOf(call.caller, tenantIn(call)), (one) =>
     ids.size > 0 ? ids.has(idOf(one)) : fits(dataId, one.dataId) && fits(group, one.group),
   );
   if (named.length === 0) caller.confirmAbsence();
@@ -83,7 +84,7 @@ function itemOf(call: HttpCall, listed: Listed & Configuration) {
   };
 }
 
-/** The JSON of a page is built in one piece. */
+/** A page is in memory as a whole. */
 const pageBytesMax = 32 * 1024 * 1024;
 
 /** Nacos' `Page`. */
@@ -103,7 +104,7 @@ export async function search(call: HttpCall): Promise<Answer> {
     throw new RollcallError("too_large", `A page can have ${pageBytesMax} bytes. Choose a smaller pageSize.`);
   const pageItems = [];
   for await (const found of decoded(page.pageItems)) pageItems.push(itemOf(call, found));
-  return json(200, { ...page, pageItems });
+  return longJson(200, { ...page, pageItems: pageItems.values() });
 }
 
 /** The names in a namespace, without contents. */
@@ -112,7 +113,7 @@ export async function names(call: HttpCall): Promise<Answer> {
   const leftOut = { content: null, md5: null, encryptedDataKey: null };
   for await (const found of decoded(await select(call, false)))
     items.push({ ...itemOf(call, found), ...leftOut, lastModified: found.modifiedAt });
-  return success(call, items);
+  return longSuccess(call, items.values());
 }
 
 /** `show=all`. Nacos responds with an empty body if there is no such configuration. */

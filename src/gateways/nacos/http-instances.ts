@@ -6,7 +6,9 @@ import { isCopy } from "../../lib/link-marks.ts";
 import { json, type Answer } from "../../ports/answer.ts";
 import { effective, type Instance, type InstanceKey } from "../../registry/model.ts";
 import { parseForeignJson, parseWith } from "../../serving/input/json.ts";
-import { absent, failure, placeIn, success, type HttpCall } from "./http-call.ts";
+import { filterInSteps } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
+import { absent, failure, longSuccess, placeIn, success, type HttpCall } from "./http-call.ts";
 import type { Update } from "./instance-update.ts";
 import {
   declarationOf,
@@ -24,7 +26,7 @@ import {
 import { groupedName, registryPlace, type Place } from "./names.ts";
 import { invalidParameter, type Parameters } from "./parameters.ts";
 import * as registrations from "./registrations.ts";
-import { currentList, infoForHttp } from "./service-info.ts";
+import { currentList, infoForHttp, withLongHosts } from "./service-info.ts";
 import { serviceExists } from "./services.ts";
 import { UdpPushes } from "./udp-pushes.ts";
 
@@ -158,9 +160,12 @@ async function updateMetadata(
   await caller.read({ consistency: "linearizable" });
   const { namespace, service } = registryPlace(place);
   const updated: string[] = [];
-  for (const instance of caller.registry.instances(namespace, service)) {
+  const isNamed = (instance: Instance): boolean =>
+    ids.size === 0 || ids.has(idOf(hostOf(instance, place.service)));
+  for (const instance of await inTurns(
+    filterInSteps(caller.registry.instances(namespace, service), isNamed),
+  )) {
     const host = hostOf(instance, place.service);
-    if (ids.size > 0 && !ids.has(idOf(host))) continue;
     const key = { namespace, service, id: instance.id };
     if (
       await registrations.update(call.caller, key, (earlier) => ({
@@ -215,7 +220,7 @@ async function keepAlive(call: HttpCall, key: InstanceKey): Promise<Instance | n
   }
 }
 
-export function list(call: HttpCall): Answer {
+export async function list(call: HttpCall): Promise<Answer> {
   const { parameters, caller, api } = call;
   const healthyOnly = parameters.flag("healthyOnly") === true;
   const wanted = {
@@ -223,11 +228,11 @@ export function list(call: HttpCall): Answer {
     clusters: parameters.text(api === 1 ? "clusters" : "clusterName"),
     healthyOnly,
   };
-  const info = currentList(caller, wanted);
-  if (api === 3) return success(call, info.hosts);
+  const info = await currentList(caller, wanted);
+  if (api === 3) return longSuccess(call, info.hosts.values());
   const udpPort = api === 1 ? (parameters.number("udpPort") ?? 0) : 0;
   if (udpPort !== 0 && !healthyOnly) caller.core.shared(UdpPushes).subscribe(caller, wanted, udpPort);
-  return success(call, infoForHttp(info));
+  return longSuccess(call, withLongHosts(infoForHttp(info)));
 }
 
 /** Also finds a disabled instance. */

@@ -16,7 +16,7 @@ import type { Answer } from "../../ports/answer.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { text } from "../../serving/input/schema-parts.ts";
 import { changeKeys, type Decision } from "./change-keys.ts";
-import { listConfigurations } from "./configurations.ts";
+import { countConfigurations } from "./configurations.ts";
 import { absent, consoleSuccess, failure, success, type HttpCall } from "./http-call.ts";
 import { namespaceOf, readNamespace, tenantOf } from "./names.ts";
 import { putRecord, recordIn } from "./records.ts";
@@ -52,7 +52,7 @@ function exists(call: HttpCall, namespace: string): boolean {
   const { registry } = call.caller;
   if (!isVisible(call, namespace)) return false;
   if (namespace === "default" || recordOf(call, namespace) !== null) return true;
-  return registry.serviceCount(namespace) > 0 || listConfigurations(registry, namespace).length > 0;
+  return registry.serviceCount(namespace) > 0 || countConfigurations(registry, namespace) > 0;
 }
 
 function describe(call: HttpCall, namespace: string, configCount: number): object {
@@ -105,7 +105,7 @@ export function list(call: HttpCall): Answer {
 export function read(call: HttpCall): Answer {
   const namespace = namespaceOf(call.caller, call.parameters.text("namespaceId"));
   if (!exists(call, namespace)) return absent(call, "noNamespace", `namespaceId [ ${namespace} ] not exist`);
-  return success(call, describe(call, namespace, listConfigurations(call.caller.registry, namespace).length));
+  return success(call, describe(call, namespace, countConfigurations(call.caller.registry, namespace)));
 }
 
 function recordFrom({ parameters }: HttpCall): object {

@@ -1,12 +1,23 @@
 /** Services over HTTP: their records, lists of them, and the catalog that Nacos' console and exporters read. */
 
 import { z } from "zod";
+import type { MachineView } from "../../machine/view.ts";
 import type { Answer } from "../../ports/answer.ts";
+import { groupInSteps, type Steps } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
 import { changeKeys, type Decision } from "./change-keys.ts";
-import { absent, failure, placeIn, success, type HttpCall } from "./http-call.ts";
+import { absent, failure, longSuccess, placeIn, success, type HttpCall } from "./http-call.ts";
 import { metadataIn } from "./http-instances.ts";
-import type { Host } from "./instances.ts";
-import { checkPlace, defaultGroup, groupedName, namespaceOf, tenantOf, type Place } from "./names.ts";
+import { isPersistent, type Host } from "./instances.ts";
+import {
+  checkPlace,
+  defaultGroup,
+  groupedName,
+  namespaceOf,
+  serviceOf,
+  tenantOf,
+  type Place,
+} from "./names.ts";
 import { invalidParameter, pageOf, type Parameters } from "./parameters.ts";
 import { parseRecord, putRecord } from "./records.ts";
 import { allHosts } from "./service-info.ts";
@@ -68,7 +79,7 @@ export function update(call: HttpCall): Promise<Answer> {
   const record = recordFrom(call);
   return change(call, (place, keyName) => {
     if (!serviceExists(registry, place)) return { operations: [], result: notFound(call, place) };
-    const ephemeral = isEphemeral(findServiceRecord(registry, place), allHosts(registry, place));
+    const ephemeral = isEphemeral(findServiceRecord(registry, place), registry, place);
     return { operations: [putRecord(keyName, { ...record, ephemeral })], result: success(call, "ok") };
   });
 }
@@ -84,31 +95,33 @@ export function remove(call: HttpCall): Promise<Answer> {
   });
 }
 
-function isEphemeral(record: ServiceRecord | null, hosts: readonly Host[]): boolean {
-  return hosts[0]?.ephemeral ?? record?.ephemeral ?? true;
+function isEphemeral(record: ServiceRecord | null, registry: MachineView, place: Place): boolean {
+  const [first] = registry.instances(place.namespace, serviceOf(place.service));
+  return first === undefined ? (record?.ephemeral ?? true) : !isPersistent(first);
 }
 
-function describe({ caller: { registry } }: HttpCall, place: Place) {
+function* describe({ caller: { registry } }: HttpCall, place: Place) {
   const record = findServiceRecord(registry, place);
-  const hosts = allHosts(registry, place);
+  const ephemeral = isEphemeral(record, registry, place);
+  const hosts = yield* allHosts(registry, place);
   const { name, group: groupName } = place.service;
   const { protectThreshold = 0, metadata = {} } = record ?? {};
   return {
     name,
     groupName,
     hosts,
-    clusters: [...Map.groupBy(hosts, ({ clusterName }) => clusterName)],
-    ephemeral: isEphemeral(record, hosts),
+    clusters: [...(yield* groupInSteps(hosts, ({ clusterName }) => clusterName))],
+    ephemeral,
     settings: { protectThreshold, metadata, selector: noSelector },
   };
 }
 
 const clusterSettings = { healthChecker: { type: "TCP" }, metadata: {} };
 
-export function read(call: HttpCall): Answer {
+export async function read(call: HttpCall): Promise<Answer> {
   const place = placeIn(call);
   if (!serviceExists(call.caller.registry, place)) return notFound(call, place);
-  const { name, groupName, clusters, ephemeral, settings } = describe(call, place);
+  const { name, groupName, clusters, ephemeral, settings } = await inTurns(describe(call, place));
   const namespace = tenantOf(call.caller, place.namespace) || "public";
   if (call.api === 1) {
     const listed = clusters.map(([cluster]) => ({ name: cluster, ...clusterSettings }));
@@ -139,19 +152,29 @@ export function list(call: HttpCall): Answer {
   return success(call, { count: places.length, [call.api === 1 ? "doms" : "services"]: names });
 }
 
-export function catalogServices(call: HttpCall): Answer {
+export async function catalogServices(call: HttpCall): Promise<Answer> {
   const { parameters, caller } = call;
   const [name, group] = [parameters.text("serviceNameParam"), parameters.text("groupNameParam")];
   const needsInstances = parameters.flag("hasIpCount") === true;
   const places = placesIn(call, null)
     .filter(({ service }) => service.name.includes(name) && service.group.includes(group))
     .filter((place) => !needsInstances || hasInstances(caller.registry, place));
-  const page = pageIn(parameters, places).map((place) => describe(call, place));
-  if (parameters.flag("withInstances") === true) return success(call, page.map(serviceWithInstances));
-  return success(call, { count: places.length, serviceList: page.map(serviceSummary) });
+  // The catalog reports no revision, so each service may be of another moment.
+  const page = await inTurns(describeAll(call, pageIn(parameters, places)));
+  if (parameters.flag("withInstances") === true) return longSuccess(call, page.map(serviceWithInstances));
+  return longSuccess(call, { count: places.length, serviceList: page.values().map(serviceSummary) });
 }
 
-type Described = ReturnType<typeof describe>;
+type Described = ReturnType<typeof describe> extends Steps<infer Result> ? Result : never;
+
+function* describeAll(call: HttpCall, places: readonly Place[]): Steps<Described[]> {
+  const all = [];
+  for (const place of places) {
+    all.push(yield* describe(call, place));
+    yield;
+  }
+  return all;
+}
 
 function serviceSummary({ name, groupName, hosts, clusters, settings }: Described): object {
   const healthyInstanceCount = hosts.filter(({ healthy }) => healthy).length;
@@ -176,15 +199,15 @@ function serviceWithInstances({ name: serviceName, groupName, clusters, settings
     metadata,
   });
   const clusterMap = Object.fromEntries(
-    clusters.map(([name, hosts]) => [name, { hosts: hosts.map(address) }]),
+    clusters.map(([name, hosts]) => [name, { hosts: hosts.values().map(address) }]),
   );
   return { serviceName, groupName, clusterMap, metadata: settings.metadata };
 }
 
-export function catalogService(call: HttpCall): Answer {
+export async function catalogService(call: HttpCall): Promise<Answer> {
   const place = placeIn(call);
   if (!serviceExists(call.caller.registry, place)) return notFound(call, place, 404);
-  const { name, groupName, clusters, settings } = describe(call, place);
+  const { name, groupName, clusters, settings } = await inTurns(describe(call, place));
   const common = {
     serviceName: groupedName(place.service),
     ...clusterSettings,
@@ -197,13 +220,13 @@ export function catalogService(call: HttpCall): Answer {
 }
 
 /** Includes disabled instances. */
-export function catalogInstances(call: HttpCall): Answer {
+export async function catalogInstances(call: HttpCall): Promise<Answer> {
   const { parameters, caller } = call;
   const place = placeIn(call);
   if (!serviceExists(caller.registry, place)) return notFound(call, place, 404);
   const cluster = parameters.text("clusterName");
-  const hosts = allHosts(caller.registry, place).filter(({ clusterName }) =>
+  const hosts = (await inTurns(allHosts(caller.registry, place))).filter(({ clusterName }) =>
     ["", clusterName].includes(cluster),
   );
-  return success(call, { list: pageIn(parameters, hosts), count: hosts.length });
+  return longSuccess(call, { list: pageIn(parameters, hosts).values(), count: hosts.length });
 }

@@ -7,10 +7,10 @@ import { leaseMs } from "./client.ts";
 import { declarationOf, givenInstance, idOf } from "./instances.ts";
 import { defaultGroup, namespaceOf, placeOf, registryPlace, type Place } from "./names.ts";
 import { pageOf } from "./parameters.ts";
-import { answerOf, optionalFlag as flag, optionalText as text } from "./payload.ts";
+import { answerOf, longAnswerOf, optionalFlag as flag, optionalText as text } from "./payload.ts";
 import { deregisterUnlessConnected, registerPersistent } from "./registrations.ts";
 import { requestType, type Asked, type RequestType } from "./request-type.ts";
-import { currentList } from "./service-info.ts";
+import { currentList, withLongHosts } from "./service-info.ts";
 import { hasInstances, servicesOf } from "./services.ts";
 
 const service = {
@@ -79,13 +79,13 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
     requestType(
       policies.readService,
       z.object({ ...service, subscribe: flag, clusters: text }),
-      (asked, { subscribe, clusters, ...given }) => {
+      async (asked, { subscribe, clusters, ...given }) => {
         const wanted = { ...placeIn(asked, "read", given), clusters, healthyOnly: false };
         const { client, caller } = asked;
         if (!subscribe) client.unsubscribe(wanted);
         else if (!hasInstances(caller.registry, wanted)) caller.confirmAbsence();
-        const serviceInfo = subscribe ? client.subscribe(caller, wanted) : currentList(caller, wanted);
-        return answerOf("SubscribeServiceResponse", { serviceInfo });
+        const serviceInfo = subscribe ? client.subscribe(caller, wanted) : await currentList(caller, wanted);
+        return longAnswerOf("SubscribeServiceResponse", { serviceInfo: withLongHosts(serviceInfo) });
       },
     ),
   ],
@@ -94,14 +94,11 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
     requestType(
       policies.readService,
       z.object({ ...service, cluster: text, healthyOnly: flag }),
-      (asked, { cluster, healthyOnly, ...given }) =>
-        answerOf("QueryServiceResponse", {
-          serviceInfo: currentList(asked.caller, {
-            ...placeIn(asked, "read", given),
-            clusters: cluster,
-            healthyOnly,
-          }),
-        }),
+      async (asked, { cluster, healthyOnly, ...given }) => {
+        const wanted = { ...placeIn(asked, "read", given), clusters: cluster, healthyOnly };
+        const serviceInfo = withLongHosts(await currentList(asked.caller, wanted));
+        return longAnswerOf("QueryServiceResponse", { serviceInfo });
+      },
     ),
   ],
   [

@@ -4,6 +4,9 @@ import { z } from "zod";
 import { parseForeignJson } from "../../serving/input/json.ts";
 import type { Stream } from "../grpc/method.ts";
 import { bytes, embedded, message, repeated, text, type Decoded, type Sendable } from "../grpc/protobuf.ts";
+import { jsonText } from "../../lib/long-text.ts";
+import { bodyOf } from "../../ports/long-answer.ts";
+import { inTurns } from "../../serving/long-work.ts";
 
 const header = message({ key: [1, text], value: [2, text] });
 const metadata = message({ type: [3, text], headers: [7, repeated(embedded(() => header))] });
@@ -41,7 +44,16 @@ export function payloadOf(type: string, fields: object): Sendable<Payload> {
 
 /** Java's clients look at `resultCode`, and those in Go at `success`. */
 export function answerOf(type: string, fields: object = {}): Reply {
-  return { ...payloadOf(type, { resultCode: 200, errorCode: 0, success: true, ...fields }), status: 200 };
+  return { ...payloadOf(type, { ...succeeded, ...fields }), status: 200 };
+}
+
+const succeeded = { resultCode: 200, errorCode: 0, success: true };
+
+/** `answerOf` for fields with long lists. `jsonText` says how to write them. */
+export async function longAnswerOf(type: string, fields: object): Promise<Reply> {
+  const { body: encoded } = await inTurns(bodyOf(jsonText({ ...succeeded, ...fields }), false));
+  const value = Array.isArray(encoded) ? Buffer.concat(encoded) : Buffer.from(encoded);
+  return { metadata: { type }, body: { value }, status: 200 };
 }
 
 /** A failure in a response of the expected type. */

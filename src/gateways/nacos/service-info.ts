@@ -3,6 +3,8 @@
 import type { MachineView } from "../../machine/view.ts";
 import { hostOf, type Host } from "./instances.ts";
 import type { Caller } from "../../serving/contract.ts";
+import { filterInSteps, mapInSteps, type Steps } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
 import { listTime } from "./list-clock.ts";
 import { groupedName, serviceOf, type Place } from "./names.ts";
 import { findServiceRecord } from "./services.ts";
@@ -15,8 +17,10 @@ export interface Wanted extends Place {
 }
 
 /** Includes disabled instances. */
-export function allHosts(registry: MachineView, { namespace, service }: Place): Host[] {
-  return registry.instances(namespace, serviceOf(service)).map((instance) => hostOf(instance, service));
+export function allHosts(registry: MachineView, { namespace, service }: Place): Steps<Host[]> {
+  return mapInSteps(registry.instances(namespace, serviceOf(service)), (instance) =>
+    hostOf(instance, service),
+  );
 }
 
 interface Selection {
@@ -25,15 +29,19 @@ interface Selection {
 }
 
 /** As in Nacos, only a service that was created or updated through the API has a protection threshold. */
-export function selectHosts(registry: MachineView, wanted: Wanted): Selection {
+export function* selectHosts(registry: MachineView, wanted: Wanted): Steps<Selection> {
+  const threshold = findServiceRecord(registry, wanted)?.protectThreshold ?? -1;
   const clusters = new Set(wanted.clusters.split(",").filter((cluster) => cluster !== ""));
-  const hosts = allHosts(registry, wanted).filter(
+  const hosts = yield* filterInSteps(
+    yield* allHosts(registry, wanted),
     ({ enabled, clusterName }) => enabled && (clusters.size === 0 || clusters.has(clusterName)),
   );
   const healthy = hosts.filter((host) => host.healthy);
-  const threshold = findServiceRecord(registry, wanted)?.protectThreshold ?? -1;
   if (healthy.length / hosts.length <= threshold)
-    return { hosts: hosts.map((host) => ({ ...host, healthy: true })), reachProtectionThreshold: true };
+    return {
+      hosts: yield* mapInSteps(hosts, (host) => ({ ...host, healthy: true })),
+      reachProtectionThreshold: true,
+    };
   return { hosts: wanted.healthyOnly ? healthy : hosts, reachProtectionThreshold: false };
 }
 
@@ -55,11 +63,18 @@ export function serviceInfo({ service, clusters }: Wanted, selection: Selection,
 export type ServiceInfo = ReturnType<typeof serviceInfo>;
 
 /** For a query. Throws `unavailable` instead of an empty list that may be wrong. */
-export function currentList(caller: Caller, wanted: Wanted): ServiceInfo {
-  const selection = selectHosts(caller.registry, wanted);
+export async function currentList(caller: Caller, wanted: Wanted): Promise<ServiceInfo> {
+  // The time at which the instances are read. A later one would let this list replace a newer one.
+  const time = listTime(caller.core);
+  const selection = await inTurns(selectHosts(caller.registry, wanted));
   caller.core.clients.reads(caller, { namespace: wanted.namespace, service: serviceOf(wanted.service) });
   if (selection.hosts.length === 0) caller.confirmAbsence();
-  return serviceInfo(wanted, selection, listTime(caller.core));
+  return serviceInfo(wanted, selection, time);
+}
+
+/** For `jsonText`. */
+export function withLongHosts(info: ServiceInfo): object {
+  return { ...info, hosts: info.hosts.values() };
 }
 
 /** How often Nacos 1 clients poll. It is half of Nacos' interval, because not all of them receive UDP pushes. */

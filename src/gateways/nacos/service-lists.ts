@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { MachineView } from "../../machine/view.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { Feeds, type Feed, type FeedSubscriber } from "../../serving/feeds.ts";
+import { finish } from "../../lib/steps.ts";
 import { onKeyChange } from "./key-changes.ts";
 import { listTime } from "./list-clock.ts";
 import { registryPlace } from "./names.ts";
@@ -59,7 +60,7 @@ export class ServiceLists {
   subscribe(caller: Caller, wanted: Wanted, subscriber: FeedSubscriber<ServiceList>): Feed<ServiceList> {
     let stopListening: (() => void) | undefined;
     const read = (registry: MachineView, before: ServiceList | null): ServiceList => {
-      const selection = selectHosts(registry, wanted);
+      const selection = finish(selectHosts(registry, wanted));
       if (before === null) {
         // The protection threshold is in this key.
         stopListening = onKeyChange(this.#core, serviceKeyName(wanted), () => feed.refresh());

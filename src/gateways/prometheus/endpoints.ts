@@ -1,12 +1,17 @@
 /** Instances as targets for Prometheus' `http_sd_configs`. */
 
 import { onDemand } from "../on-demand.ts";
-import { json, type Answer } from "../../ports/answer.ts";
-import { read, type Endpoint } from "../../ports/endpoint.ts";
-import type { Caller } from "../../serving/contract.ts";
+import type { Answer } from "../../ports/answer.ts";
+import { encodedOnce, type Piece } from "../../ports/answer-cache.ts";
+import { read, type Endpoint, type EndpointCall } from "../../ports/endpoint.ts";
+import { joinNames } from "../../lib/names.ts";
+import { matches } from "../../registry/query.ts";
+import { listedServices } from "../services.ts";
 import { policies } from "../../serving/policy.ts";
-import { filterParameters, toFilter, type Parameters } from "../../ports/parameters.ts";
+import { filterKey, filterParameters, toFilter, type Parameters } from "../../ports/parameters.ts";
 import { name, serviceName } from "../../serving/input/schema-parts.ts";
+import { jsonItems, withCommas, within, type LongText } from "../../lib/long-text.ts";
+import { type Instance } from "../../registry/model.ts";
 
 const loadTargets = onDemand(() => import("./targets.ts"));
 
@@ -22,15 +27,11 @@ export const prometheusEndpoints: readonly Endpoint[] = [
     summary: "The instances of all services, as targets for Prometheus.",
     query,
     answers,
-    handle: ({ caller, query }) => {
+    handle: (call) => {
+      const { caller, query } = call;
       const { namespace = caller.namespace } = query;
       caller.core.clients.reads(caller, { namespace, prefix: "" });
-      const services = caller.registry.services(namespace);
-      return listTargets(
-        caller,
-        query,
-        services.map(({ name }) => name),
-      );
+      return listTargets(call, query, null);
     },
   }),
   read({
@@ -41,23 +42,43 @@ export const prometheusEndpoints: readonly Endpoint[] = [
     params: { service: serviceName },
     query,
     answers,
-    handle: ({ caller, params: { service }, query }) => {
+    handle: (call) => {
+      const {
+        caller,
+        params: { service },
+        query,
+      } = call;
       caller.core.clients.reads(caller, { namespace: query.namespace ?? caller.namespace, service });
-      return listTargets(caller, query, [service]);
+      return listTargets(call, query, service);
     },
   }),
 ];
 
+/** `only`: a service, or null for all. */
 async function listTargets(
-  caller: Caller,
+  call: EndpointCall,
   asked: Parameters<typeof query>,
-  services: readonly string[],
+  only: string | null,
 ): Promise<Answer> {
-  const { targetsOf } = await loadTargets();
+  const { targetOf } = await loadTargets();
+  const { registry } = call.caller;
+  const { namespace = call.caller.namespace } = asked;
   const filter = toFilter({ status: ["any"], ...asked });
-  const instances = services.flatMap((service) =>
-    caller.registry.instances(asked.namespace ?? caller.namespace, service, filter),
-  );
-  if (instances.length === 0) caller.confirmAbsence();
-  return json(200, targetsOf(instances));
+  const name = joinNames("prometheus", namespace, filterKey(filter));
+  const revision = (): number => (only === null ? registry : registry.service(namespace, only)).revision;
+  const textOf = (instances: readonly Instance[]): LongText =>
+    jsonItems(instances.values().map((one) => (matches(one, filter) ? targetOf(one) : undefined)));
+  const texts = (piece: Piece): LongText[] =>
+    only === null
+      ? listedServices(registry, namespace).map((one) =>
+          piece(joinNames(name, one.name), one.revision, () => textOf(one.instances)),
+        )
+      : [textOf(registry.instances(namespace, only))];
+  const { body, headers } = await encodedOnce(call, {
+    query: JSON.stringify([name, only]),
+    revision,
+    encode: (piece) => within("[", withCommas(texts(piece)), "]"),
+  });
+  if (body === "[]") call.caller.confirmAbsence();
+  return { kind: "whole", status: 200, headers, content: { mediaType: "application/json", body } };
 }

@@ -1,7 +1,7 @@
 /** The addresses of a service as lines of text, for brpc's naming service `http://` and for shell scripts. */
 
 import { onDemand } from "../on-demand.ts";
-import { text } from "../../ports/answer.ts";
+import { longText } from "../../ports/long-answer.ts";
 import { read, type Endpoint } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
 import { filterParameters, toFilter } from "../../ports/parameters.ts";
@@ -30,7 +30,10 @@ export const textEndpoints: readonly Endpoint[] = [
       caller.core.clients.reads(caller, { namespace, service });
       const instances = caller.registry.instances(namespace, service, toFilter(query));
       if (instances.length === 0) caller.confirmAbsence();
-      return text(200, linesOf(instances.slice(0, query.limit), query.column ?? null));
+      return longText(
+        linesOf(instances.slice(0, query.limit), query.column ?? null),
+        "text/plain; charset=utf-8",
+      );
     },
   }),
 ];

@@ -2,11 +2,12 @@
 
 import { hostAndPort } from "../../lib/host-and-port.ts";
 import { effective, type Declaration, type Instance } from "../../registry/model.ts";
+import { type LongText } from "../../lib/long-text.ts";
 
 type Column = "tags" | "weight" | null;
 
-export function linesOf(instances: readonly Instance[], column: Column): string {
-  return instances.map((instance) => `${lineOf(effective(instance), column)}\n`).join("");
+export function* linesOf(instances: readonly Instance[], column: Column): LongText {
+  for (const instance of instances) yield `${lineOf(effective(instance), column)}\n`;
 }
 
 function lineOf(declared: Declaration, column: Column): string {

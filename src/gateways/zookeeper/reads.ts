@@ -90,10 +90,13 @@ function readNode(reader: Reader, operation: number, request: JuteReader, writer
       break;
     case operations.getChildren:
     case operations.getChildren2: {
-      const encoded = caller.core.shared(ResponseCache).get(caller, `zookeeper ${operation} ${path}`, () => ({
-        consumed: consumedBy(caller, rpcxRange(path) ?? childrenOf(path)),
-        encoded: encodeChildren(reader, operation, node, path),
-      }));
+      const [cache, name] = [caller.core.shared(ResponseCache), `zookeeper ${operation} ${path}`];
+      const encoded =
+        cache.find(caller, name) ??
+        cache.keep(caller, name, registry.revision, {
+          consumed: consumedBy(caller, rpcxRange(path) ?? childrenOf(path)),
+          encoded: encodeChildren(reader, operation, node, path),
+        });
       return void writer.raw(encoded);
     }
     case operations.getAcl:

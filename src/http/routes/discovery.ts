@@ -1,9 +1,10 @@
 /** The instances of a service: filtered, ordered, and waited for. */
 
 import { joinNames } from "../../lib/names.ts";
+import { matches } from "../../registry/query.ts";
 import { registryLimits } from "../../registry/limits.ts";
 import type { InstanceFilter, ServiceSummary } from "../../registry/view.ts";
-import { json, type Answer } from "../../ports/answer.ts";
+import type { Answer } from "../../ports/answer.ts";
 import { read, type EndpointCall, type Endpoint } from "../../ports/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
 import * as answers from "../schema/answer-schemas.ts";
@@ -22,6 +23,9 @@ import { serviceName, text } from "../../serving/input/schema-parts.ts";
 import { order } from "../schema/request-schemas.ts";
 import { answerEncoded } from "./encoded-list.ts";
 import { ordered, Rotation } from "../../serving/ordering.ts";
+import { jsonText, type LongText } from "../../lib/long-text.ts";
+import { filterInSteps } from "../../lib/steps.ts";
+import { longJson, longText } from "../../ports/long-answer.ts";
 
 const query = {
   ...filterParameters,
@@ -79,7 +83,9 @@ export const discover: Endpoint = read({
         () => summary().revision > afterRevision,
       );
     if (summary().instances.total === 0) caller.confirmAbsence();
-    return query.order === "id" ? encodedList(call, list) : json(200, listJson(call, list, query));
+    return query.order === "id"
+      ? encodedList(call, list)
+      : longText(listText(call, list, query), "application/json");
   },
 });
 
@@ -93,7 +99,7 @@ export const explain: Endpoint = read({
   answers: [{ status: 200, description: "Every instance, with reasons.", schema: answers.explanation }],
   handle: ({ caller, namespace, params, query }) => {
     const explained = caller.registry.explain(namespace, params.service, toFilter(query));
-    return json(200, { instances: withLimit(explained, query.limit ?? null) });
+    return longJson(200, { instances: withLimit(explained, query.limit ?? null) });
   },
 });
 
@@ -115,32 +121,38 @@ function checkOrder({ order, nearZone }: OrderQuery): void {
 }
 
 /** The list in order of id is encoded once for each revision of the service. */
-function encodedList(call: EndpointCall, list: List): Answer {
-  const { revision } = call.caller.registry.service(list.namespace, list.service);
-  return answerEncoded(call, listKey(list), revision, () => listJson(call, list, { order: "id" }));
+function encodedList(call: EndpointCall, list: List): Promise<Answer> {
+  return answerEncoded(call, {
+    query: listKey(list),
+    revision: () => call.caller.registry.service(list.namespace, list.service).revision,
+    encode: () => listText(call, list, { order: "id" }),
+  });
 }
 
-function listJson(
+function* listText(
   { caller: { registry, core } }: EndpointCall,
   list: List,
   { order, nearZone = "" }: OrderQuery,
-): object {
+): LongText {
   const { namespace, service, filter, limit } = list;
   const { revision, protected: isProtected } = registry.service(namespace, service);
-  const instances = ordered(registry.instances(namespace, service, filter), {
+  const split = splitField(registry.settings(namespace, service).trafficSplit);
+  const found = yield* filterInSteps(registry.instances(namespace, service), (one) => matches(one, filter));
+  const instances = yield* ordered(found, {
     order,
     nearZone,
     turn: () => core.shared(Rotation).turn(listKey(list)),
     random: core.random,
   });
-  return {
+  const shown = instances.values().take(limit ?? Infinity);
+  yield* jsonText({
     namespace,
     service,
     revision,
     protected: isProtected,
-    ...splitField(registry.settings(namespace, service).trafficSplit),
-    instances: instances.slice(0, limit ?? instances.length).map(instanceJson),
-  };
+    ...split,
+    instances: shown.map(instanceJson),
+  });
 }
 
 function listKey({ namespace, service, filter, limit }: List): string {
@@ -153,11 +165,10 @@ interface Explanation {
   readonly reasons: readonly string[];
 }
 
-function withLimit(explained: readonly Explanation[], limit: number | null): readonly Explanation[] {
-  if (limit === null) return explained;
+function withLimit(explained: Iterable<Explanation>, limit: number | null): Iterable<Explanation> {
   let returned = 0;
-  return explained.map((row) => {
-    if (!row.returned) return row;
+  return Iterator.from(explained).map((row) => {
+    if (limit === null || !row.returned) return row;
     returned += 1;
     if (returned <= limit) return row;
     return { ...row, returned: false, reasons: [`limit=${limit} is reached by the instances before it`] };

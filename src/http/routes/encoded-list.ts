@@ -1,22 +1,14 @@
 /** Answers with a list that is encoded once for each revision. */
 
 import type { Answer } from "../../ports/answer.ts";
-import { encodedOnce } from "../../ports/answer-cache.ts";
+import { encodedOnce, type List } from "../../ports/answer-cache.ts";
 import type { EndpointCall } from "../../ports/endpoint.ts";
 import { clientHas } from "../../ports/preconditions.ts";
 
-/**
- * Answers with what `list` gives at this revision, or with 304 if the client has it. `query` names the list, and
- * everything that decides what is in it.
- */
-export function answerEncoded(
-  call: EndpointCall,
-  query: string,
-  revision: number,
-  list: () => object,
-): Answer {
+/** Answers with 304 if the client has the list. */
+export async function answerEncoded(call: EndpointCall, list: List): Promise<Answer> {
   const { request } = call.exchange;
-  const { body, etag, headers } = encodedOnce(call, query, revision, () => JSON.stringify(list()));
+  const { body, etag, headers } = await encodedOnce(call, list);
   // Clients and caches may keep it, but must ask each time whether it has changed.
   const all = { ...headers, ETag: etag, "Cache-Control": "no-cache" };
   if (clientHas(request, etag)) return { kind: "whole", status: 304, headers: all, content: null };

@@ -36,15 +36,17 @@ export const listServices: Endpoint = read({
   handle: (call) => {
     const { prefix, limit, cursor } = call.query;
     const { registry } = call.caller;
-    const { revision } = registry;
     const after = nameIn(cursor);
     // Forgetting a service is no change that watches tell, so it has no revision.
     const count = registry.serviceCount(call.namespace);
-    const name = JSON.stringify(["services", call.namespace, prefix, limit, after, count]);
-    return answerEncoded(call, name, revision, () => {
-      // One more than asked for tells whether there is a next page.
-      const rows = registry.services(call.namespace, { prefix, after, limit: limit + 1 }).map(serviceJson);
-      return { revision, ...pageOf("services", rows, limit) };
+    return answerEncoded(call, {
+      query: JSON.stringify(["services", call.namespace, prefix, limit, after, count]),
+      revision: () => registry.revision,
+      encode: () => {
+        // One more than asked for tells whether there is a next page.
+        const rows = registry.services(call.namespace, { prefix, after, limit: limit + 1 }).map(serviceJson);
+        return [JSON.stringify({ revision: registry.revision, ...pageOf("services", rows, limit) })];
+      },
     });
   },
 });

@@ -7,13 +7,14 @@ import type { FieldReader } from "../../lib/message-pack.ts";
 import type { HistoryEntry } from "./history.ts";
 import { readSettings, settingsFields } from "../codec.ts";
 import { statusOf, defaultServiceSettings, type Instance, type ServiceSettings } from "../model.ts";
-import { compareText, joinNames } from "../../lib/names.ts";
+import { joinNames } from "../../lib/names.ts";
 import { isHeld, isSuspect } from "../status.ts";
 import { Recorded } from "../../state/records.ts";
 import type { Usage } from "../../state/usage.ts";
 import type { Registration } from "./registration.ts";
 import type { DepartedInstance, InstanceCounts, ServiceSummary } from "../view.ts";
 import { bytesOfInstance } from "../size.ts";
+import { SortedByName } from "../../lib/sorted-by-name.ts";
 
 /** The period in which expiries are counted together. The first expiry after its end opens the next one. */
 export interface ProtectionWindow {
@@ -49,8 +50,9 @@ export class Service extends Recorded {
   /** Its place in `HistoryBudget`, while it has a history. It differs between members. */
   historySlot = 0;
   readonly #registrations = new Map<string, Registration>();
-  /** By id; null after a change, until the next query. */
-  #sorted: readonly Registration[] | null = null;
+  readonly #sorted = new SortedByName(idOf);
+  /** Null after a change, until the next query. */
+  #instances: readonly Instance[] | null = null;
   /** Instances with checks or health rules. */
   checkedCount = 0;
   /** Instances with a check that mass-expiry protection holds. */
@@ -85,13 +87,13 @@ export class Service extends Recorded {
 
   add(registration: Registration): void {
     this.#registrations.set(registration.instance.id, registration);
-    this.#sorted = null;
+    this.#sorted.set(registration.instance.id, registration);
     this.#count(registration, 1);
   }
 
   remove(registration: Registration): void {
     this.#registrations.delete(registration.instance.id);
-    this.#sorted = null;
+    this.#sorted.set(registration.instance.id, null);
     this.#count(registration, -1);
   }
 
@@ -111,10 +113,12 @@ export class Service extends Recorded {
   }
 
   sorted(): readonly Registration[] {
-    this.#sorted ??= [...this.#registrations.values()].sort((left, right) =>
-      compareText(left.instance.id, right.instance.id),
-    );
-    return this.#sorted;
+    return this.#sorted.items;
+  }
+
+  /** Sorted by id. Later changes leave this array as it is. */
+  instances(): readonly Instance[] {
+    return (this.#instances ??= this.sorted().map(({ instance }) => instance));
   }
 
   summary(): ServiceSummary {
@@ -138,6 +142,7 @@ export class Service extends Recorded {
   }
 
   #count({ instance, owner }: Registration, difference: 1 | -1): void {
+    this.#instances = null;
     const bytes = difference * bytesOfInstance(instance);
     this.bytes += bytes;
     this.#usage.add({ namespace: this.namespace, token: owner }, difference, bytes);
@@ -172,6 +177,10 @@ export class Service extends Recorded {
     this.window = fields.nestedOrNull("window", readWindow);
     this.firstRevision = fields.hasMore() ? fields.integer() : 0;
   }
+}
+
+function idOf({ instance }: Registration): string {
+  return instance.id;
 }
 
 export function hasChecks({ health, checks }: Instance): boolean {

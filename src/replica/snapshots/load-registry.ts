@@ -1,6 +1,6 @@
 /** Loads a registry from its records, a part in each turn, because a million instances take seconds. */
 
-import { takeSteps } from "../../lib/take-steps.ts";
+import { takeSteps } from "../../lib/steps.ts";
 import { Machine } from "../../machine/machine.ts";
 import type { StateSnapshot } from "../ports.ts";
 

@@ -25,12 +25,14 @@ export function lookAround(
       "queries",
       `${replica.id} lists ${listed.length} instances of ${service}, and counts ${summary.instances.total}`,
     );
-  const explained = registry.explain(namespace, service, {
-    ...everything,
-    statuses: ["up"],
-    tags: ["t"],
-    zone: "z",
-  });
+  const explained = [
+    ...registry.explain(namespace, service, {
+      ...everything,
+      statuses: ["up"],
+      tags: ["t"],
+      zone: "z",
+    }),
+  ];
   if (explained.length !== listed.length)
     violate(
       "queries",

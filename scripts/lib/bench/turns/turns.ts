@@ -45,6 +45,8 @@ export async function turns({
       for (const one of chosen.toSorted((left, right) => Number(right.isRead) - Number(left.isRead))) {
         try {
           rows.push({ name: one.name, shape: shape.name, ...(await measure(one, ports, turnsSince)) });
+          // A whole run takes many minutes.
+          if (rows.at(-1)!.longestMs > turnMsMax / 2) console.error(lineOf(rows.at(-1)!));
         } catch (error) {
           refused.set(one.name, (error as Error).message);
         }
@@ -62,15 +64,17 @@ export async function turns({
     `${rows.length} requests were measured with ${count} instances, ${over} above ${turnMsMax} ms. The worst:`,
   );
   console.log("  longest turn   all turns   response");
-  for (const { name, shape, longestMs, totalMs, bytes } of rows.slice(0, Math.max(10, over))) {
-    const figures = [
-      `${longestMs.toFixed(0)} ms`,
-      `${totalMs.toFixed(0)} ms`,
-      `${(bytes / 1e6).toFixed(1)} MB`,
-    ];
-    console.log(`  ${figures.map((figure) => figure.padStart(11)).join("")}   ${name} (${shape})`);
-  }
+  for (const row of rows.slice(0, Math.max(10, over))) console.log(lineOf(row));
   return over === 0;
+}
+
+function lineOf({ name, shape, longestMs, totalMs, bytes }: Row): string {
+  const figures = [
+    `${longestMs.toFixed(0)} ms`,
+    `${totalMs.toFixed(0)} ms`,
+    `${(bytes / 1e6).toFixed(1)} MB`,
+  ];
+  return `  ${figures.map((figure) => figure.padStart(11)).join("")}   ${name} (${shape})`;
 }
 
 let changes = 0;

@@ -49,7 +49,7 @@ export interface ChangeResult {
   /** The changes that their keys do not allow. If there is one, nothing is changed. */
   readonly refused: readonly { readonly position: number; readonly why: RollcallError }[];
   /** For each change what the answer has of it: the keys that were read, and those that were written. */
-  readonly shown: readonly (readonly Entry[])[];
+  readonly shown: readonly IteratorObject<Entry>[];
 }
 
 /** Stands for the revision of this transaction, until that is known. */
@@ -64,7 +64,7 @@ export async function changeKeys(caller: Caller, changes: readonly Change[]): Pr
   if (isCurrent) await caller.read({ consistency: "linearizable" });
   while (performance.now() < endsAtMs) {
     const draft = new Draft(caller);
-    const shown: (readonly Entry[])[] = [];
+    const shown: IteratorObject<Entry>[] = [];
     const success: Operation[] = [];
     const refused: { position: number; why: RollcallError }[] = [];
     for (const [position, change] of changes.entries()) {
@@ -75,7 +75,7 @@ export async function changeKeys(caller: Caller, changes: readonly Change[]): Pr
       }
       draft.note(change, decision.after);
       success.push(...decision.operations);
-      shown.push(draft.shown(change));
+      shown.push(Iterator.from(draft.shown(change)));
     }
     if (refused.length > 0 || success.length === 0) {
       if (isCurrent) return { refused, shown };
@@ -148,10 +148,12 @@ class Draft {
   }
 
   /** Written keys are returned without their values. */
-  shown({ verb, name }: Change): readonly Entry[] {
+  shown({ verb, name }: Change): Iterable<Entry> {
     if (verb === "get-tree") {
       const { registry } = this.#caller;
-      const names = entriesOf(keysIn(registry, treeOf(name))).map((entry) => entry.name);
+      const stored = entriesOf(keysIn(registry, treeOf(name)));
+      if (this.#changed.size === 0 && this.#removedTrees.length === 0) return stored;
+      const names = stored.map((entry) => entry.name);
       const added = [...this.#changed.keys()].filter((changed) => changed.startsWith(name));
       const all = [...new Set([...names, ...added])].toSorted(compareText);
       return all.map((one) => this.key(one)).filter((entry) => entry !== null);

@@ -58,6 +58,7 @@ const lookEveryMs = 500;
 export function endFailedSessions(core: Core): void {
   let seenFailures = -1;
   core.whileLeader("end Consul sessions whose checks fail", lookEveryMs, async (own) => {
+    await core.shared(Directory).catchUp();
     const { failures } = core.shared(Directory);
     if (failures === seenFailures) return;
     const failed = own.registry

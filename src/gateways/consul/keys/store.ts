@@ -11,8 +11,9 @@ import { changesForConsumers, recordConsumer } from "../../keys/consumer-keys.ts
 import { holdForKeys } from "../../keys/hold-for-keys.ts";
 import { queryHeaders, reaches, seenRevision, waitMsOf } from "../blocking.ts";
 import { hasFlag, type ConsulCall } from "../call.ts";
+import { longJson } from "../../../ports/long-answer.ts";
 import { changeKeys, revisionOf, treeOf, type Change } from "./change.ts";
-import { entriesOf, entryJson, keysIn, nameText } from "./entry.ts";
+import { entriesOf, entryJson, entryOf, keysIn, nameText } from "./entry.ts";
 
 /** As in Consul. */
 const valueBytesMax = 512 * 1024;
@@ -31,10 +32,10 @@ export async function readKeys(call: ConsulCall): Promise<Answer> {
   if (keys.length === 0) return { kind: "whole", status: 404, headers, content: null };
   // Consul accepts the misspelling too.
   const separator = call.query.get("separator") ?? call.query.get("seperator") ?? "";
-  if (isList) return json(200, folders(keys, range.name, separator), headers);
+  if (isList) return longJson(200, folders(keys, range.name, separator), headers);
   const entries = entriesOf(keys);
-  if (!hasFlag(call, "raw") || range.end !== undefined) return json(200, entries.map(entryJson), headers);
-  const content = { mediaType: "application/octet-stream", body: entries[0]!.value };
+  if (!hasFlag(call, "raw") || range.end !== undefined) return longJson(200, entries.map(entryJson), headers);
+  const content = { mediaType: "application/octet-stream", body: entryOf(keys[0]!).value };
   return { kind: "whole", status: 200, headers, content };
 }
 
@@ -70,14 +71,17 @@ function isAbout(registry: MachineView, range: KeyRange, event: RegistryEvent): 
 }
 
 /** The names up to the next separator after the prefix, each once. */
-function folders(keys: readonly Key[], prefix: string, separator: string): string[] {
+function folders(keys: readonly Key[], prefix: string, separator: string): Iterable<string | undefined> {
   const separatorBytes = Buffer.from(separator).toString("latin1");
-  const names = keys.map(({ name }) => {
+  const seen = new Set<string>();
+  return keys.values().map(({ name }) => {
     const end = separator === "" ? -1 : name.indexOf(separatorBytes, prefix.length);
     const whole = end < 0 ? name : name.slice(0, end + separatorBytes.length);
-    return nameText(whole.slice(keyRoots.consul.length));
+    const text = nameText(whole.slice(keyRoots.consul.length));
+    if (seen.has(text)) return undefined;
+    seen.add(text);
+    return text;
   });
-  return [...new Set(names)];
 }
 
 export async function putKey(call: ConsulCall): Promise<Answer> {
