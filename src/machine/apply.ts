@@ -64,6 +64,7 @@ export function applyBatch(machine: MachineState, batch: CommandBatch): AppliedB
   if (isUpgrade && state.counters.revision > 0) state.changed.put(new Barrier());
   state.counters.commandVersion = Math.max(state.counters.commandVersion, batch.version);
   state.changed.useVersion(state.counters.commandVersion);
+  state.backlog.beginEntry(state.counters);
   const changes: (RegistryEvent | ServiceChange)[] = [];
   const audited: AuditEntry[] = [];
   const { historyBytes } = state.usage;

@@ -13,6 +13,7 @@ import { StoredKey } from "../keyspace/stored-key.ts";
 import { registryLimits } from "../registry/limits.ts";
 import type { ServiceEvent } from "../registry/commands.ts";
 import type { HistoryEvent } from "../registry/view.ts";
+import { FollowUp } from "../registry/state/backlog.ts";
 import { HistoryLine, readHistoryEvent } from "../registry/state/history.ts";
 import { ServiceChange } from "../registry/state/service-change.ts";
 import { KeptResult } from "./idempotency.ts";
@@ -128,6 +129,11 @@ class Loading {
         const parked = decode(value, key, (fields) => ParkedOverride.read(Number(namespace), fields));
         state.registry.parkedOverrides.load(parked);
         return parked;
+      }
+      case "follow-up": {
+        const followUp = decode(value, key, (fields) => FollowUp.read(fields));
+        state.registry.backlog.load(followUp);
+        return followUp;
       }
       case "barrier":
         return new Barrier();

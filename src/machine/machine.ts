@@ -108,7 +108,8 @@ export class Machine implements MachineView {
   nextDeadline(): number | null {
     const { registry } = this.#state;
     // Only entries shorten the histories, and a cluster whose memory is full may have no others.
-    return registry.histories.isExceeded ? registry.now : (firstDue(registry)?.at ?? null);
+    if (registry.histories.isExceeded || !registry.backlog.isEmpty) return registry.now;
+    return firstDue(registry)?.at ?? null;
   }
 
   /**

@@ -8,6 +8,7 @@ import { instanceOf, renewKeyLease } from "../keyspace/described-instance.ts";
 import { deleteKeyOf } from "../keyspace/key-changes.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import { endLease } from "../keyspace/leases.ts";
+import { applyBacklog } from "../registry/apply/backlog.ts";
 import { expireCheck } from "../registry/apply/checks.ts";
 import { expireOne } from "../registry/apply/expire.ts";
 import { keepAlive } from "../registry/apply/keep-alive.ts";
@@ -45,12 +46,16 @@ export function applyExpire(context: KeyspaceContext): CommandResult {
     const due = firstDue(state);
     if (due === null || due.at > state.now) break;
     if (due.kind === "override") endOverride(context, due.registration);
-    else if (due.kind === "keyLease") expireKeyLease(context, due.lease);
-    else if ((due.kind === "check" ? expireCheck : expireOne)(context, due.registration)) {
+    else if (due.kind === "keyLease") {
+      // Each of its keys counts, but a lease ends in one entry.
+      if (isInForce("boundedEntries", state.counters)) acted += Math.max(0, due.lease.keys.size - 1);
+      expireKeyLease(context, due.lease);
+    } else if ((due.kind === "check" ? expireCheck : expireOne)(context, due.registration)) {
       expired += 1;
       deleteKeyOf(context, due.registration.incarnation);
     } else suspected += 1;
   }
+  applyBacklog(context);
   return { ok: true, kind: "expire", expired, suspected };
 }
 

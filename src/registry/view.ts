@@ -109,7 +109,7 @@ export interface RegistryView {
   instances(namespace: string, service: string, filter?: Partial<InstanceFilter>): readonly Instance[];
   /** The instances that have checks or health rules. It takes as long as the services with such instances are large. */
   checkedInstances(): readonly Instance[];
-  /** The instances whose `nodeOf` is this, oldest first. */
+  /** The instances whose `nodeOf` is this, in no order. */
   instancesOn(node: string): readonly Instance[];
   /**
    * For each instance whether the filter returns it, and if not, why: one sentence for each condition that it

@@ -79,6 +79,8 @@ export const ruleVersions = {
 
   /** The histories of all services share one budget, and their records lose the events that the window has dropped. */
   historyBudget: 8,
+  /** One entry passes a node's status or a service's check to only so many instances, and expires only so many keys. */
+  boundedEntries: 8,
   /** The window of events counts the overrides and health rules of instances, and parked overrides have a size limit. */
   overridesCount: 8,
   /** Every command in the log was decoded before it was appended, so its integers are safe integers. */

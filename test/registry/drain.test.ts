@@ -81,7 +81,12 @@ test("the instances on a node in maintenance are draining, also those that regis
   harness.ok(register("b", { host: "db1" }));
   const statuses = (): InstanceStatus[] => ["a", "b", "elsewhere"].map((id) => status(harness, id));
   expect(statuses()).toEqual(["draining", "draining", "up"]);
-  expect(harness.registry.instancesOn("db1").map(({ id }) => id)).toEqual(["a", "b"]);
+  expect(
+    harness.registry
+      .instancesOn("db1")
+      .map(({ id }) => id)
+      .sort(),
+  ).toEqual(["a", "b"]);
   harness.ok({ kind: "setOverride", ...node, override: null });
   expect(statuses()).toEqual(["up", "up", "up"]);
   expect(harness.events).toHaveLength(3);

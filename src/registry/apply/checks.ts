@@ -16,7 +16,6 @@ import {
   type CheckResult,
   type CheckStatus,
   type DeclaredCheck,
-  type ProbeCheck,
 } from "../checks.ts";
 import type { RegistryResult, ReportChecks } from "../commands.ts";
 import { isSame } from "../declaration.ts";
@@ -26,6 +25,7 @@ import { mayExpire } from "../state/protection.ts";
 import { never, type Registration } from "../state/registration.ts";
 import type { Service } from "../state/service.ts";
 import { nameCheck } from "../status.ts";
+import { positionOf } from "../../lib/sorted-by-name.ts";
 import { changeInstance, removeInstance, type Context } from "./change.ts";
 
 export function applyReportChecks(context: Context, { reports, voters }: ReportChecks): RegistryResult {
@@ -233,12 +233,24 @@ export function areSameChecks(present: readonly Check[], declared: readonly Decl
 
 /**
  * Gives all instances of the service its new check, or takes the old one away. They begin as passing, because setting
- * a check must not take a service down.
+ * a check must not take a service down. It begins at the id `from`, and later entries change the instances for which this
+ * one has no room.
  */
-export function applyServiceCheck(context: Context, service: Service, definition: ProbeCheck | null): void {
+export function applyServiceCheck(context: Context, service: Service, from = ""): void {
+  const { backlog } = context.state;
+  const { check: definition } = service.effectiveSettings;
+  const all = service.sorted();
+  const first = positionOf(all, from, ({ instance }) => instance.id);
+  const next = all.slice(first, first + backlog.room);
+  const left = all[first + next.length];
+  backlog.room -= next.length;
+  backlog.note(
+    { namespace: service.namespace, service: service.name, from: left?.instance.id ?? "" },
+    left !== undefined,
+  );
   const reason = `the check of the service was ${definition === null ? "removed" : "set"}`;
   const initial = { status: "passing", output: "" } as const;
-  for (const registration of service.sorted()) {
+  for (const registration of next) {
     const { checks: present } = registration.instance;
     const before = present.find((check) => check.definition.id === serviceCheckId);
     const own = before === undefined ? present : present.slice(0, -1);

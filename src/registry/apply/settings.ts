@@ -41,7 +41,7 @@ export function applySetSettings(context: Context, command: SetSettings): Regist
       .map((name) => `${name} ${written(present[name])} -> ${written(settings[name])}`)
       .join(", ");
     changeService(context, service, { type: "settings", reason });
-    if (changed.includes("check")) applyServiceCheck(context, service, settings.check);
+    if (changed.includes("check")) applyServiceCheck(context, service);
   }
   return { ok: true, kind: "setSettings", settings, revision: state.counters.revision };
 }

@@ -44,10 +44,19 @@ export class InstancesByNode {
     else this.#byNode.delete(node);
   }
 
-  /** Sorted by incarnation, which is the same order on every member. */
+  /** In no order. */
   on(node: string): Registration[] {
     const known = this.#byNode.get(node);
-    if (!(known instanceof Set)) return known === undefined ? [] : [known];
-    return [...known].sort((left, right) => left.incarnation - right.incarnation);
+    return known instanceof Set ? [...known] : known === undefined ? [] : [known];
   }
+}
+
+/** The `count` oldest, by incarnation, which is the same order on every member. */
+export function oldestOf(registrations: readonly Registration[], count: number): Registration[] {
+  // A node may have very many instances, and a typed array is sorted without calls.
+  const incarnations = new Float64Array(registrations.map(({ incarnation }) => incarnation)).sort();
+  const firstLeftOut = incarnations[count] ?? Infinity;
+  return registrations
+    .filter(({ incarnation }) => incarnation < firstLeftOut)
+    .sort((left, right) => left.incarnation - right.incarnation);
 }

@@ -2,6 +2,7 @@
 
 import { DueHeap } from "../../state/due-heap.ts";
 import { SharedState } from "../../state/shared-state.ts";
+import { Backlog } from "./backlog.ts";
 import { Catalog } from "./catalog.ts";
 import { HistoryBudget } from "./history-budget.ts";
 import { InstancesByNode } from "./nodes.ts";
@@ -21,6 +22,7 @@ export class RegistryState extends SharedState {
     (left, right) => this.leases.incarnationOf(left) - this.leases.incarnationOf(right),
   );
   readonly byNode = new InstancesByNode();
+  readonly backlog = new Backlog(this.changed);
 
   /** To be called whenever the deadlines or the registration in a slot have changed. */
   noteCheckDeadlines({ slot, checkDeadlines }: Registration): void {
