@@ -153,7 +153,8 @@ export class WatchStream {
 
   #drained(): void {
     if (this.#isBehind) this.#sendSnapshot();
-    else this.#pump();
+    // If the client reads as fast as this member writes, `drain` comes without a turn of the event loop.
+    else if (this.#missed !== null) setImmediate(() => this.#response.writableEnded || this.#pump());
   }
 
   #sendSnapshot(): void {
