@@ -37,7 +37,7 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
   protocols    whether register, renew, discover and remove of each protocol cost the same beside 100,000 instances and keys
                  --requests PROTOCOL,... (all)  --rounds N (3)
   turns        the longest turn of the event loop for every request of every protocol: the ten worst, and all above 100 ms
-                 --count INSTANCES (100000)  --requests REGEXP (all)  --shape many|one (both)
+                 --count INSTANCES (100000)  --requests REGEXP (all)  --shape many|one|large (all)
   links        a link that copies from a second cluster: the first copy, the delay of a change, memory, idle cost
                  --count INSTANCES (10000)  --requests consul,rollcall  --seconds N (10)
   nacos        many clients of Nacos at one member: its memory and processor time

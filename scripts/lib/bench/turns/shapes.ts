@@ -1,4 +1,4 @@
-// What the member stores while it is measured. Both shapes have the same names, so the same requests fit both.
+// What the member stores while it is measured. All shapes have the same names, so the same requests fit them.
 
 import { packContent } from "../../../../src/gateways/consul/keys/entry.ts";
 import { leaseNameOf } from "../../../../src/gateways/etcd/names.ts";
@@ -40,6 +40,14 @@ export const shapes: readonly Shape[] = [
     name: "one service",
     *commands(count) {
       for (let i = 0; i < count; i += 1) yield instance(i, service, node);
+      yield* configurations(count / 100);
+      yield* keys(count / 3);
+    },
+  },
+  {
+    name: "large prefixes",
+    *commands(count) {
+      for (let i = 0; i < count / 100; i += 1) yield instance(i, service, node);
       yield* configurations(count / 100);
       yield* keys(count);
     },

@@ -4,6 +4,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { grpcPortOffset } from "../../../../src/gateways/nacos/server.ts";
 import { freePortRun, freePorts } from "../../../../test/support/free-ports.ts";
@@ -21,7 +22,9 @@ const turnMsMax = 100;
 
 /** Of the main thread, since the last question. */
 interface Turns {
+  /** Without the pauses of the garbage collector, which depend on the heap and not on the request. */
   readonly longestMs: number;
+  readonly withGcMs: number;
   readonly totalMs: number;
 }
 
@@ -63,15 +66,14 @@ export async function turns({
   console.log(
     `${rows.length} requests were measured with ${count} instances, ${over} above ${turnMsMax} ms. The worst:`,
   );
-  console.log("  longest turn   all turns   response");
+  console.log("  longest turn    with GC  all turns   response");
   for (const row of rows.slice(0, Math.max(10, over))) console.log(lineOf(row));
   return over === 0;
 }
 
-function lineOf({ name, shape, longestMs, totalMs, bytes }: Row): string {
+function lineOf({ name, shape, longestMs, withGcMs, totalMs, bytes }: Row): string {
   const figures = [
-    `${longestMs.toFixed(0)} ms`,
-    `${totalMs.toFixed(0)} ms`,
+    ...[longestMs, withGcMs, totalMs].map((ms) => `${ms.toFixed(0)} ms`),
     `${(bytes / 1e6).toFixed(1)} MB`,
   ];
   return `  ${figures.map((figure) => figure.padStart(11)).join("")}   ${name} (${shape})`;
@@ -79,7 +81,7 @@ function lineOf({ name, shape, longestMs, totalMs, bytes }: Row): string {
 
 let changes = 0;
 
-async function measure({ prepare, run }: Case, ports: Ports, turnsSince: () => Promise<Turns>) {
+async function measure({ prepare, run, isRead }: Case, ports: Ports, turnsSince: () => Promise<Turns>) {
   await prepare?.();
   // In a living fleet something has always changed, so no response comes whole from a cache.
   changes += 1;
@@ -90,7 +92,19 @@ async function measure({ prepare, run }: Case, ports: Ports, turnsSince: () => P
   await send(ports.http, "DELETE", `${path}${changes - 1}`, { status: 404 });
   await turnsSince();
   const bytes = await run();
+  // A command may leave work for later entries.
+  for (let seen = isRead ? null : await revisionAt(ports); seen !== null;) {
+    await sleep(100);
+    const revision = await revisionAt(ports);
+    seen = revision === seen ? null : revision;
+  }
   return { bytes, ...(await turnsSince()) };
+}
+
+async function revisionAt({ http }: Ports): Promise<number> {
+  const response = await fetch(`http://127.0.0.1:${http}/v1/services/${service}/settings`);
+  await response.arrayBuffer();
+  return Number(response.headers.get("Rollcall-Revision"));
 }
 
 async function withMember(
@@ -112,7 +126,11 @@ async function withMember(
   try {
     await untilReady([member], 200_000);
     const ports = { ...ofGateways, http: Number(new URL(member.clientUrl).port) };
-    await work(ports, async () => (await (await fetch(`http://127.0.0.1:${own}`)).json()) as Turns);
+    const turnsSince = async (): Promise<Turns> =>
+      (await (await fetch(`http://127.0.0.1:${own}`)).json()) as Turns;
+    // After its start a member collects its garbage once.
+    await sleep(3_000);
+    await work(ports, turnsSince);
     member.mustNotHaveCrashed();
   } finally {
     if (member.isRunning) await member.kill();
