@@ -13,7 +13,7 @@ const mebibyte = 1024 * 1024;
 const youngBytes = 48 * mebibyte;
 
 /** About the heap of a member without any state. */
-const emptyHeapBytes = 48 * mebibyte;
+export const emptyHeapBytes = 48 * mebibyte;
 
 /** V8 gives up a little before its limit, when collections no longer free much. */
 const usableHeapShare = 0.9;
@@ -110,10 +110,14 @@ export class ProcessMemoryGauge implements MemoryGauge {
     if (this.#lastKnown?.collections !== collections)
       this.#lastKnown = { collections, heapBytes, stateBytes };
     const estimate = this.#lastKnown.heapBytes + stateBytes - this.#lastKnown.stateBytes;
-    // A member that installs a snapshot holds two states for a moment.
-    const limitBytes = Math.floor((this.#process.oldHeapLimitBytes * usableHeapShare + emptyHeapBytes) / 2);
+    const limitBytes = heapLimitOfRegistry(this.#process.oldHeapLimitBytes);
     return { kind: "heap", usedBytes: Math.max(0, Math.min(heapBytes, estimate)), limitBytes };
   }
+}
+
+/** A member that installs a snapshot holds two states for a moment. */
+export function heapLimitOfRegistry(heapBytes: number): number {
+  return Math.floor((heapBytes * usableHeapShare + emptyHeapBytes) / 2);
 }
 
 /** Whether a warning would begin or go on. */

@@ -1,5 +1,6 @@
 // Makes src/manual/limits.md from the constants that enforce the limits: npm run unit -- limits-page --update
 
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { flagOf, optionNames, options } from "../../src/config/options.ts";
 import { keyspaceLimits as keys } from "../../src/keyspace/limits.ts";
@@ -10,6 +11,16 @@ import { registryLimits as registry } from "../../src/registry/limits.ts";
 import { clientLimits } from "../../src/serving/clients.ts";
 import { timeouts } from "../../src/serving/timeouts.ts";
 import { administrationLimits as administration } from "../../src/administration/commands.ts";
+import { framedBytesMax } from "../../src/http/watch/frames.ts";
+import { snapshotBytesKept } from "../../src/http/watch/hub.ts";
+import { auditKinds } from "../../src/lib/audit.ts";
+import { measuredServicesMax } from "../../src/observability/service-metrics.ts";
+import { answerCacheBytesMax } from "../../src/ports/answer-cache.ts";
+import { connectionLimits } from "../../src/ports/http-server.ts";
+import { defaultReplicaSettings as replica } from "../../src/replica/settings.ts";
+import { emptyHeapBytes, heapLimitOfRegistry } from "../../src/runtime/memory.ts";
+import { defaultPresenceLimits, defaultWatchLimits } from "../../src/serving/limits.ts";
+import { bodyBytesMaxDefault } from "../../src/serving/overload/overload.ts";
 
 const count = (value: number): string => value.toLocaleString("en-US");
 const chars = (value: number): string => `${count(value)} characters`;
@@ -74,11 +85,98 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "History of all services": `${size(registry.historyBytes)}; the longest history loses its oldest event first`,
     "Services without instances": `${time(registry.emptyServiceKeptMs)}, for the latest ${count(registry.emptyServicesKept)} services`,
     "Audit trail": `${count(administration.auditEntries)} entries of each kind`,
-    "Overrides of instances that are gone": count(registry.overridesParked),
+    "Overrides of instances that are gone": `${count(registry.overridesParked)}, or ${size(registry.overridesParkedBytes)}`,
     "Drain of an instance that has expired": time(registry.drainKeptMs),
     "Results for an `Idempotency-Key`": `${time(registry.idempotencyMs)}, for the latest ${count(registry.idempotencyKeys)} keys or ${size(registry.idempotencyBytes)}`,
   },
 };
+
+const guard = "the memory guard";
+const retention = "[Retention](#retention)";
+
+/** What is kept, its bound, and where the bound is decided. A new collection that a client can fill belongs here. */
+const replicated = [
+  [
+    "Instances with their checks and overrides; Consul's nodes; services that have instances or settings",
+    guard,
+    "machine/command-facts.ts",
+  ],
+  ["Outputs of checks", `${guard}, which cuts new outputs to 100 characters`, "machine/command-facts.ts"],
+  [
+    "Keys, with ZooKeeper's counters, Consul's events, and Nacos' records, old versions and deleted configurations",
+    `[Keys](#keys), and ${guard}`,
+    "keyspace/limits.ts",
+  ],
+  ["Leases and sessions", `[Keys](#keys), and ${guard}`, "keyspace/limits.ts"],
+  ["Tokens and quotas", `[Teams](#teams), and ${guard} for new tokens`, "administration/commands.ts"],
+  ["Changes for watches", retention, "machine/events.ts"],
+  [
+    "History, empty services, overrides of instances that are gone, results of repeated writes",
+    retention,
+    "registry/limits.ts",
+  ],
+  ["Audit trail", retention, "administration/commands.ts"],
+];
+
+const local = [
+  [
+    "The log",
+    `${size(replica.retainBytes)}, and half as much again until the next snapshot is durable`,
+    "replica/settings.ts",
+  ],
+  [
+    "Waiting writes; renewals; reads",
+    `${size(replica.pendingBytesMax)}; ${count(replica.openRenewalsMax)}; ${count(replica.waitingReadsMax)}`,
+    "replica/settings.ts",
+  ],
+  ["Request bodies", size(bodyBytesMaxDefault), "serving/overload/overload.ts"],
+  ["HTTP connections", count(connectionLimits.connectionsMax), "ports/http-server.ts"],
+  [
+    "Watches and long polls; presence connections",
+    `${count(defaultWatchLimits.streamsMax)}; ${count(defaultPresenceLimits.sessionsMax)}`,
+    "serving/limits.ts",
+  ],
+  [
+    "Services, keys and paths that clients watch, in all protocols",
+    "a quarter of the heap, at about 300 bytes each",
+    "serving/watched-names.ts",
+  ],
+  ["Responses that clients have not read", size(defaultWatchLimits.unreadBytesMax), "serving/limits.ts"],
+  ["Encoded lists", size(answerCacheBytesMax), "ports/answer-cache.ts"],
+  [
+    "Encoded snapshots; changes for watches",
+    `${size(snapshotBytesKept)}; those of ${size(framedBytesMax)} of changes`,
+    "http/watch/",
+  ],
+  ["Record of clients and consumers", "[Teams](#teams)", "serving/clients.ts"],
+  [
+    "Indexes of the gateways, and the schedule of checks",
+    `a few entries for each instance, so ${guard}`,
+    "gateways/instance-feed.ts",
+  ],
+  [
+    "Tables by address or name: rate limits, wrong tokens, lock delays, round-robin turns, looked-up hosts, problems with peers",
+    "a fixed number of entries each, at most 100,000",
+    "beside each table",
+  ],
+  [
+    "Labels of metrics",
+    `fixed sets, the members, and ${count(measuredServicesMax)} services`,
+    "observability/",
+  ],
+];
+
+const totals = [
+  "## What a member keeps",
+  `Everything has a total bound, or stops growing when the [memory guard](operations.md#memory) finds a voter full. The
+first table is the same on all members, and is in each backup.`,
+  ...[replicated, local].map((rows) =>
+    table(
+      `| ${rows === local ? "On each member" : "Replicated"} | Bound | In \`src/\` |`,
+      rows.map(([what, bound, file]) => [what!, bound!, file!.includes("/") ? `\`${file}\`` : file!]),
+    ),
+  ),
+];
 
 const introduction = `# Limits
 
@@ -97,10 +195,29 @@ test("src/manual/limits.md has the limits that the code enforces", async () => {
       "| Option | Default |",
       adjustable.map((name) => [`\`--${flagOf(name)}\``, options[name].shownDefault]),
     ),
+    ...totals,
   ];
   await expect(`${page.join("\n\n")}\n`).toMatchFileSnapshot("../../src/manual/limits.md");
 });
 
+test("the windows and caches fit the smallest heap that the manual recommends, even if all are full", () => {
+  const page = readFileSync(new URL("../../src/manual/operations.md", import.meta.url), "utf8");
+  const heapBytes = Number(/a heap of at least (\d+) MiB/.exec(page)?.[1]) * 2 ** 20;
+  // Written and deleted keys are two kinds.
+  const audit =
+    (auditKinds.length + 1) * administration.auditEntries * (400 + 2 * administration.auditTextChars);
+  const windows =
+    eventLimits.bytes + registry.idempotencyBytes + registry.historyBytes + registry.overridesParkedBytes;
+  const ofState = emptyHeapBytes + windows + audit + registry.emptyServicesKept * 1024;
+  const caches = clientLimits.bytes + answerCacheBytesMax + 3 * framedBytesMax;
+  expect(ofState).toBeLessThan(heapLimitOfRegistry(heapBytes));
+  expect(ofState + caches).toBeLessThan(0.75 * heapBytes);
+});
+
 function table(head: string, rows: readonly (readonly string[])[]): string {
-  return [head, "|---|---|", ...rows.map((cells) => `| ${cells.join(" | ")} |`)].join("\n");
+  return [
+    head,
+    `|${"---|".repeat(rows[0]!.length)}`,
+    ...rows.map((cells) => `| ${cells.join(" | ")} |`),
+  ].join("\n");
 }

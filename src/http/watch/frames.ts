@@ -47,11 +47,11 @@ export class EventFrames {
 const framesKeptMax = 10_000;
 
 /** Of their events. The frame of each format takes about as much again. */
-const eventBytesMax = 8 * 1024 * 1024;
+export const framedBytesMax = 8 * 1024 * 1024;
 
 /** The frames of recent changes. */
 export class RecentFrames {
-  readonly #byRevision = new LRUCache<number, EventFrames>({ max: framesKeptMax, maxSize: eventBytesMax });
+  readonly #byRevision = new LRUCache<number, EventFrames>({ max: framesKeptMax, maxSize: framedBytesMax });
 
   of(event: ServiceEvent): EventFrames {
     const known = this.#byRevision.peek(event.revision);

@@ -36,7 +36,7 @@ interface Audience {
 const streamsPerTurn = 500;
 
 /** How many bytes of encoded snapshots are kept, for all filters together. */
-const snapshotBytesKept = 32 * 1024 * 1024;
+export const snapshotBytesKept = 32 * 1024 * 1024;
 
 export class WatchHub {
   readonly #core: Core;
