@@ -46,8 +46,10 @@ const isolatedFiles = unitFiles.filter(
     /^test\/(?:cli|guarantees)\//.test(file) || wholeProcess.test(readFileSync(join(root, file), "utf8")),
 );
 
+const globalSetup = "test/support/before-clusters.ts";
+
 /** Ports are claimed across processes (support/free-ports.ts), and each test has its own folders. */
-const twoAtATime = { maxWorkers: 2, globalSetup: "test/support/build-console.ts" };
+const twoAtATime = { maxWorkers: 2, globalSetup };
 
 export default defineConfig({
   root,
@@ -107,6 +109,7 @@ export default defineConfig({
           name: "compatibility",
           include: ["test/compatibility/**/*.test.ts"],
           fileParallelism: false,
+          globalSetup,
           // The first run downloads the libraries.
           testTimeout: 600_000,
         },
