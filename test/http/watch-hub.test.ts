@@ -149,6 +149,14 @@ test("a watch that missed more than missedChangesMax gets a snapshot", async () 
   expect(watching()).toEqual(["0 snapshot", "1 put", "2 put", "3 put", "7 snapshot"]);
 });
 
+test("changes that wait for their delivery are given up for a snapshot once the window has dropped them", async () => {
+  const { core, member } = aHub();
+  const watching = watch(core, null);
+  const tags = Array.from({ length: 8 }, (_, i) => String(i).padEnd(16_384));
+  for (let weight = 0; weight < 600; weight += 1) member.commit(register("a", { tags, weight }));
+  await expect.poll(() => watching().slice(0, 2)).toEqual(["0 snapshot", "600 snapshot"]);
+});
+
 test("a member that stops right after a change does not send its clients back to an older revision", async () => {
   const { core, member } = aHub();
   const before = watch(core, null);

@@ -142,6 +142,7 @@ const local = [
     "serving/watched-names.ts",
   ],
   ["Responses that clients have not read", size(defaultWatchLimits.unreadBytesMax), "serving/limits.ts"],
+  ["Changes that wait for delivery to watches", "those from which a watch resumes", "http/watch/hub.ts"],
   ["Encoded lists", size(answerCacheBytesMax), "ports/answer-cache.ts"],
   [
     "Encoded snapshots; changes for watches",

@@ -8,7 +8,6 @@ import { anEnvelope, Harness } from "../machine/harness.ts";
 import { deregister, register } from "../support/commands.ts";
 
 const { historyBytes, historyBytesTidiedPerEntry, historyPerService } = registryLimits;
-const timeout = 60_000;
 
 /** Lines of about 8 KiB, so that 2,000 of them fill the budget. */
 const by = "t".repeat(8_000);
@@ -88,7 +87,7 @@ test("a line is stored without its instance once the window has dropped its even
   expect(historyOf(harness, "web")).toEqual(lines);
 });
 
-test("the records take at most twice the usage, plus the window of events", { timeout }, () => {
+test("the records take at most twice the usage, plus the window of events", () => {
   const harness = new Harness();
   const tags = Array.from({ length: 4 }, (_, i) => String(i).repeat(registryLimits.tagChars));
   for (let round = 0; round < 100; round += 1)
@@ -97,31 +96,27 @@ test("the records take at most twice the usage, plus the window of events", { ti
   expect(storedBytes(harness)).toBeLessThan(2 * (instanceBytes + ofHistory) + eventLimits.bytes);
 });
 
-test(
-  "histories that an earlier release has left shrink step by step, without any client",
-  { timeout },
-  () => {
-    const harness = new Harness(versionBefore("historyBudget"));
-    for (let round = 0; round < 30; round += 1) deploy(harness, 100, round, { metadata });
-    harness.registry.leapAhead();
-    harness.restart();
-    const usage = (): number => harness.registry.usage.historyBytes;
-    expect(usage()).toBeGreaterThan(1.4 * historyBytes);
-    expect(harness.registry.nextDeadline()).toBeGreaterThan(harness.now);
-    harness.version = commandVersion;
-    harness.entry();
-    while (harness.registry.nextDeadline() === harness.now) {
-      const before = usage();
-      harness.pass(0);
-      expect(before - usage()).toBeLessThan(historyBytesTidiedPerEntry + lineBytes);
-    }
-    expect(usage()).toBeLessThanOrEqual(historyBytes);
-    // Each instance is stored once, with its owner. A line is stored in less than it counts for.
-    expect(storedBytes(harness)).toBeLessThan(historyBytes + 100 * 12_000);
-  },
-);
+test("histories that an earlier release has left shrink step by step, without any client", () => {
+  const harness = new Harness(versionBefore("historyBudget"));
+  for (let round = 0; round < 30; round += 1) deploy(harness, 100, round, { metadata });
+  harness.registry.leapAhead();
+  harness.restart();
+  const usage = (): number => harness.registry.usage.historyBytes;
+  expect(usage()).toBeGreaterThan(1.4 * historyBytes);
+  expect(harness.registry.nextDeadline()).toBeGreaterThan(harness.now);
+  harness.version = commandVersion;
+  harness.entry();
+  while (harness.registry.nextDeadline() === harness.now) {
+    const before = usage();
+    harness.pass(0);
+    expect(before - usage()).toBeLessThan(historyBytesTidiedPerEntry + lineBytes);
+  }
+  expect(usage()).toBeLessThanOrEqual(historyBytes);
+  // Each instance is stored once, with its owner. A line is stored in less than it counts for.
+  expect(storedBytes(harness)).toBeLessThan(historyBytes + 100 * 12_000);
+});
 
-test("members agree through the upgrade, wherever one of them has loaded its records", { timeout }, () => {
+test("members agree through the upgrade, wherever one of them has loaded its records", () => {
   const [steady, restarted, seldom] = [new Harness(), new Harness(), new Harness()];
   const all = [steady, restarted, seldom];
   let largest = 0;

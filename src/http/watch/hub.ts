@@ -118,7 +118,11 @@ export class WatchHub {
         });
       });
     }
-    this.#collected.push(...events);
+    // If deliveries are slower than writes, no more waits here than the window of events has. Watches get a snapshot then.
+    const [oldest] = this.#collected;
+    if (oldest !== undefined && oldest.revision <= this.#own.registry.compactedRevision)
+      this.#collected.length = 0;
+    for (const event of events) this.#collected.push(event);
   }
 
   async #deliver(events: readonly RegistryEvent[]): Promise<void> {
