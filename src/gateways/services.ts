@@ -42,3 +42,15 @@ export function instancesNamed(
     .map((name) => registry.instances(namespace, name, filter));
   return lists.length === 1 ? lists[0]! : lists.flat();
 }
+
+/** The services that `instancesNamed` takes its instances from. */
+export function servicesNamed(
+  registry: RegistryView,
+  namespace: string,
+  name: string,
+): Pick<Instance, "namespace" | "service">[] {
+  return registry
+    .spellings(namespace, name)
+    .filter((service) => registry.service(namespace, service).instances.total > 0)
+    .map((service) => ({ namespace, service }));
+}

@@ -162,11 +162,9 @@ export class Machine implements MachineView {
 
   loads(namespace: string, service: string): Readonly<Record<string, number>> {
     const loads: Record<string, number> = {};
-    for (const { instance, loadPercent } of this.#state.registry.catalog
-      .service(namespace, service)
-      ?.sorted() ?? []) {
+    const known = this.#state.registry.catalog.service(namespace, service);
+    for (const { instance, loadPercent } of known?.registrations() ?? [])
       if (loadPercent !== null) loads[instance.id] = loadPercent / 100;
-    }
     return loads;
   }
 
@@ -189,7 +187,7 @@ export class Machine implements MachineView {
     const found: Instance[] = [];
     for (const service of this.#state.registry.catalog.services()) {
       if (service.checkedCount === 0) continue;
-      for (const { instance } of service.sorted()) if (hasChecks(instance)) found.push(instance);
+      for (const instance of service.instances()) if (hasChecks(instance)) found.push(instance);
     }
     return found;
   }

@@ -82,5 +82,5 @@ function* sortedBy(instances: readonly Instance[], key: (instance: Instance) => 
   const sorted = yield* sortInSteps(ranked, (left, right) =>
     left.rank < right.rank ? -1 : Number(left.rank > right.rank),
   );
-  return sorted.map(({ instance }) => instance);
+  return yield* mapInSteps(sorted, ({ instance }) => instance);
 }

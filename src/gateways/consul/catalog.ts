@@ -8,7 +8,13 @@ import { nodesPlace, type Instance } from "../../registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { regionsOf } from "../regions.ts";
-import { instancesIn, instancesNamed, listedServices, type ListedService } from "../services.ts";
+import {
+  instancesIn,
+  instancesNamed,
+  listedServices,
+  servicesNamed,
+  type ListedService,
+} from "../services.ts";
 import { jsonItems, JsonPairs, jsonText, withCommas, within, type LongText } from "../../lib/long-text.ts";
 import {
   filterInSteps,
@@ -253,7 +259,11 @@ function* instancesFor(call: ConsulCall): Steps<readonly Instance[]> {
   const isMeant = isMeantNode(call);
   const { caller, namespace } = call;
   const named = instancesNamed(caller.registry, namespace, serviceIn(call));
-  caller.core.clients.found(caller, named.length > 0 ? named : [{ namespace, service: serviceIn(call) }]);
+  const services = servicesNamed(caller.registry, namespace, serviceIn(call));
+  caller.core.clients.found(
+    caller,
+    services.length > 0 ? services : [{ namespace, service: serviceIn(call) }],
+  );
   const instances = yield* filterInSteps(
     named,
     (instance) =>

@@ -30,7 +30,10 @@ export function rangeBelow(name: Uint8Array): KeyRange {
 export function firstIn({ caller }: GrpcCall, range: KeyRange): Key | undefined {
   // Among some of the keys, another one could be the first.
   mustSeeRange(caller, range);
-  return (caller.registry.keys(range)?.keys ?? []).toSorted(byAge)[0];
+  let first: Key | undefined;
+  for (const key of caller.registry.keys(range)?.keys ?? [])
+    if (first === undefined || byAge(key, first) < 0) first = key;
+  return first;
 }
 
 function byAge(a: Key, b: Key): number {

@@ -10,7 +10,13 @@ import type { Caller, Core } from "../../serving/contract.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import type { GatewayCall } from "../call.ts";
 import { InstanceFeed } from "../instance-feed.ts";
-import { instancesIn, instancesNamed, listedServices, type ListedService } from "../services.ts";
+import {
+  instancesIn,
+  instancesNamed,
+  listedServices,
+  servicesNamed,
+  type ListedService,
+} from "../services.ts";
 import { type LongText } from "../../lib/long-text.ts";
 import { filterInSteps, groupInSteps, type Steps } from "../../lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
@@ -92,7 +98,7 @@ async function answerEncodedOnce(
 export function oneApplication(call: GatewayCall): Promise<Answer> {
   const { registry, namespace } = call.caller;
   const instances = instancesNamed(registry, namespace, serviceOf(call.names));
-  call.caller.core.clients.found(call.caller, instances);
+  call.caller.core.clients.found(call.caller, servicesNamed(registry, namespace, serviceOf(call.names)));
   const { service } = instances[0] ?? notFound(call);
   const format = formatFor(call);
   const application = format.application(service.toUpperCase(), [instancesText(format, instances)]);

@@ -239,18 +239,19 @@ export function areSameChecks(present: readonly Check[], declared: readonly Decl
 export function applyServiceCheck(context: Context, service: Service, from = ""): void {
   const { backlog } = context.state;
   const { check: definition } = service.effectiveSettings;
-  const all = service.sorted();
-  const first = positionOf(all, from, ({ instance }) => instance.id);
+  const all = service.instances();
+  const first = positionOf(all, from, ({ id }) => id);
   const next = all.slice(first, first + backlog.room);
   const left = all[first + next.length];
   backlog.room -= next.length;
   backlog.note(
-    { namespace: service.namespace, service: service.name, from: left?.instance.id ?? "" },
+    { namespace: service.namespace, service: service.name, from: left?.id ?? "" },
     left !== undefined,
   );
   const reason = `the check of the service was ${definition === null ? "removed" : "set"}`;
   const initial = { status: "passing", output: "" } as const;
-  for (const registration of next) {
+  for (const { id } of next) {
+    const registration = service.find(id)!;
     const { checks: present } = registration.instance;
     const before = present.find((check) => check.definition.id === serviceCheckId);
     const own = before === undefined ? present : present.slice(0, -1);

@@ -50,9 +50,7 @@ export class Service extends Recorded {
   /** Its place in `HistoryBudget`, while it has a history. It differs between members. */
   historySlot = 0;
   readonly #registrations = new Map<string, Registration>();
-  readonly #sorted = new SortedByName(idOf);
-  /** Null after a change, until the next query. */
-  #instances: readonly Instance[] | null = null;
+  readonly #instances = new SortedByName(idOf);
   /** Instances with checks or health rules. */
   checkedCount = 0;
   /** Instances with a check that mass-expiry protection holds. */
@@ -87,13 +85,13 @@ export class Service extends Recorded {
 
   add(registration: Registration): void {
     this.#registrations.set(registration.instance.id, registration);
-    this.#sorted.set(registration.instance.id, registration);
+    this.#instances.set(registration.instance.id, registration.instance);
     this.#count(registration, 1);
   }
 
   remove(registration: Registration): void {
     this.#registrations.delete(registration.instance.id);
-    this.#sorted.set(registration.instance.id, null);
+    this.#instances.set(registration.instance.id, null);
     this.#count(registration, -1);
   }
 
@@ -101,6 +99,7 @@ export class Service extends Recorded {
   replace(registration: Registration, instance: Instance): void {
     this.#count(registration, -1);
     registration.instance = instance;
+    this.#instances.set(instance.id, instance);
     this.#count(registration, 1);
   }
 
@@ -112,13 +111,14 @@ export class Service extends Recorded {
     this.#count(registration, 1);
   }
 
-  sorted(): readonly Registration[] {
-    return this.#sorted.items;
+  /** In an order that differs between members. */
+  registrations(): Iterable<Registration> {
+    return this.#registrations.values();
   }
 
   /** Sorted by id. Later changes leave this array as it is. */
   instances(): readonly Instance[] {
-    return (this.#instances ??= this.sorted().map(({ instance }) => instance));
+    return this.#instances.items;
   }
 
   summary(): ServiceSummary {
@@ -142,7 +142,6 @@ export class Service extends Recorded {
   }
 
   #count({ instance, owner }: Registration, difference: 1 | -1): void {
-    this.#instances = null;
     const bytes = difference * bytesOfInstance(instance);
     this.bytes += bytes;
     this.#usage.add({ namespace: this.namespace, token: owner }, difference, bytes);
@@ -179,8 +178,8 @@ export class Service extends Recorded {
   }
 }
 
-function idOf({ instance }: Registration): string {
-  return instance.id;
+function idOf({ id }: Instance): string {
+  return id;
 }
 
 export function hasChecks({ health, checks }: Instance): boolean {

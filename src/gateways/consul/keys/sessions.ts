@@ -16,6 +16,7 @@ import { durationMs } from "../go-values.ts";
 import { aliveCheckId } from "../instances.ts";
 import { nodeNamed } from "../lookup.ts";
 import { isSameName } from "../machine.ts";
+import { longJson } from "../../../ports/long-answer.ts";
 import { failingCheck, sessionDataOf, type SessionData } from "./session-data.ts";
 
 const lockDelayMsDefault = 15_000;
@@ -137,7 +138,10 @@ async function answerSessions(call: ConsulCall, listed: () => readonly Lease[]):
   if (!["", "0"].includes(seen)) await waitUntil(call, [], () => index() !== seen, lookEveryMs);
   const sessions = listed();
   if (sessions.length === 0) call.caller.confirmAbsence();
-  return json(200, sessions.map(sessionJson), { ...queryHeaders(call, 0), "X-Consul-Index": index() });
+  return longJson(200, sessions.values().map(sessionJson), {
+    ...queryHeaders(call, 0),
+    "X-Consul-Index": index(),
+  });
 }
 
 function leaseIdIn({ names }: ConsulCall): string {
