@@ -23,33 +23,34 @@ export interface Shape {
   commands(count: number): Iterable<Command>;
 }
 
+/** The instances come last, so that they are among the recent changes. */
 export const shapes: readonly Shape[] = [
   {
     name: "many services",
     *commands(count) {
+      yield* configurations(count);
+      yield* keys(count / 100);
+      for (let i = 0; i < count; i += 1) yield lease(largeLease + 1n + BigInt(i));
       for (let i = 0; i < count; i += 1) {
         const number = Math.floor(i / 10);
         yield number === 0 ? instance(i, service, node) : instance(i, `service-${number}`, hostOf(i));
       }
-      yield* configurations(count);
-      for (let i = 0; i < count; i += 1) yield lease(largeLease + 1n + BigInt(i));
-      yield* keys(count / 100);
     },
   },
   {
     name: "one service",
     *commands(count) {
-      for (let i = 0; i < count; i += 1) yield instance(i, service, node);
       yield* configurations(count / 100);
       yield* keys(count / 3);
+      for (let i = 0; i < count; i += 1) yield instance(i, service, node);
     },
   },
   {
     name: "large prefixes",
     *commands(count) {
-      for (let i = 0; i < count / 100; i += 1) yield instance(i, service, node);
       yield* configurations(count / 100);
       yield* keys(count);
+      for (let i = 0; i < count / 100; i += 1) yield instance(i, service, node);
     },
   },
 ];

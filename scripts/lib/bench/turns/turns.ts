@@ -81,7 +81,7 @@ function lineOf({ name, shape, longestMs, withGcMs, totalMs, bytes }: Row): stri
 
 let changes = 0;
 
-async function measure({ prepare, run, isRead }: Case, ports: Ports, turnsSince: () => Promise<Turns>) {
+async function measure({ prepare, run }: Case, ports: Ports, turnsSince: () => Promise<Turns>) {
   await prepare?.();
   // In a living fleet something has always changed, so no response comes whole from a cache.
   changes += 1;
@@ -90,13 +90,13 @@ async function measure({ prepare, run, isRead }: Case, ports: Ports, turnsSince:
     body: { host: "127.9.9.7", port: 1, ttlMs: 86_400_000 },
   });
   await send(ports.http, "DELETE", `${path}${changes - 1}`, { status: 404 });
+  let seen = await revisionAt(ports);
   await turnsSince();
   const bytes = await run();
-  // A command may leave work for later entries.
-  for (let seen = isRead ? null : await revisionAt(ports); seen !== null;) {
-    await sleep(100);
-    const revision = await revisionAt(ports);
-    seen = revision === seen ? null : revision;
+  // A command that changes many instances leaves work for later entries.
+  for (let revision = await revisionAt(ports); revision - seen > 100; revision = await revisionAt(ports)) {
+    seen = revision;
+    await sleep(3_000);
   }
   return { bytes, ...(await turnsSince()) };
 }
