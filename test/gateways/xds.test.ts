@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { endpointsOf } from "../../src/gateways/xds/endpoints.ts";
 import { HostNames } from "../../src/gateways/xds/host-names.ts";
+import { finish } from "../../src/lib/steps.ts";
 import { HostLookups } from "../../src/net/host-lookups.ts";
 import { xdsServer } from "../../src/gateways/xds/server.ts";
 import type { TrafficSplit } from "../../src/lib/traffic-split.ts";
@@ -139,15 +140,15 @@ function localities(
   for (const [i, one] of declared.entries()) member.commit(register(`a${i}`, { port: i + 1, ...one }));
   const filter = { statuses: null, tags: [], version: null, zone: null, metadata: [] };
   const addressOf = (host: string): string | null => (host === "known.example.com" ? "10.0.0.9" : null);
-  return endpointsOf(member.registry.instances("default", "web", filter), split, { zone, addressOf }).map(
-    ({ priority, locality, loadBalancingWeight, lbEndpoints = [] }) => {
-      const ports = lbEndpoints.map(({ endpoint, healthStatus }) => {
-        const port = endpoint?.address?.socketAddress?.portValue;
-        return healthStatus === 0 ? port : `${port} (${healthStatus === 3 ? "draining" : "unhealthy"})`;
-      });
-      return `${priority} ${locality?.zone} ${loadBalancingWeight?.value}: ${[...ports].join(", ")}`;
-    },
-  );
+  return finish(
+    endpointsOf(member.registry.instances("default", "web", filter), split, { zone, addressOf }),
+  ).map(({ priority, locality, loadBalancingWeight, lbEndpoints = [] }) => {
+    const ports = lbEndpoints.map(({ endpoint, healthStatus }) => {
+      const port = endpoint?.address?.socketAddress?.portValue;
+      return healthStatus === 0 ? port : `${port} (${healthStatus === 3 ? "draining" : "unhealthy"})`;
+    });
+    return `${priority} ${locality?.zone} ${loadBalancingWeight?.value}: ${[...ports].join(", ")}`;
+  });
 }
 
 test("the caller's zone comes first, and the others if it is empty", () => {
@@ -303,6 +304,24 @@ test("an Envoy with thousands of services gets them in several answers", async (
   const sizes = [];
   while (sizes.length < 6) sizes.push((await envoy.next()).resources.length);
   expect(sizes).toEqual([500, 500, 500, 500, 500, 500]);
+});
+
+test("a large service is sent whole, and so is a change that comes while it is encoded", async () => {
+  const { xdsPort, member } = await serveXds();
+  let count = 0;
+  const add = (): void => void member.commit(register(`i${(count += 1)}`, { port: count }));
+  while (count < 1_500) add();
+  const client = new XdsClient(xdsPort);
+  const sizeOfNext = async (): Promise<number> =>
+    JSON.stringify((await client.next()).resources).split("port_value").length - 1;
+  client.ask("endpoints", ["web"]);
+  expect(await sizeOfNext()).toBe(1_500);
+  add();
+  await new Promise(setImmediate);
+  add();
+  const sizes = [await sizeOfNext()];
+  if (sizes[0] !== 1_502) sizes.push(await sizeOfNext());
+  expect([[1_501, 1_502], [1_502]]).toContainEqual(sizes);
 });
 
 test("a request with more names than any program calls is refused", async () => {

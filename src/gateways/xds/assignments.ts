@@ -6,10 +6,12 @@ import type { MachineView } from "../../machine/view.ts";
 import type { Instance } from "../../registry/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { Feeds, type Feed, type FeedSubscriber, type Topic } from "../../serving/feeds.ts";
+import { finish, type Steps } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
 import { Answers, type Answer } from "./answers.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { firstLookupMs, HostNames } from "./host-names.ts";
-import { any, clusterLoadAssignment, packed } from "./messages.ts";
+import { any, clusterLoadAssignment, packed, type LocalityLbEndpoints } from "./messages.ts";
 import type { Wanted } from "./names.ts";
 import { OtherRegions, type FarInstance } from "./other-regions.ts";
 import { typeUrls } from "./resources.ts";
@@ -73,11 +75,18 @@ class AssignmentTopic implements Topic<Assignment> {
     // A client that asks for one version gets only that version.
     const split = this.#filter.version === null ? registry.settings(namespace, service).trafficSplit : [];
     const far = this.#otherRegions.instances;
-    const hosts = [...instances, ...far.map(({ instance }) => instance)].map(({ declared }) => declared.host);
-    this.#watch(new Set(hosts.filter((host) => isIP(host) === 0)));
+    // One pass, because a large service is spread over much memory.
+    const [hosts, zones] = [new Set<string>(), new Set<string | null>()];
+    for (const { declared } of instances) {
+      if (isIP(declared.host) === 0) hosts.add(declared.host);
+      zones.add(declared.zone);
+    }
+    for (const { instance } of far) if (isIP(instance.declared.host) === 0) hosts.add(instance.declared.host);
+    this.#watch(hosts);
     return new Assignment(this.#shared, {
       name: this.variant,
       instances,
+      zones,
       far,
       split,
       isHeld: this.#mustHold(),
@@ -108,10 +117,14 @@ class AssignmentTopic implements Topic<Assignment> {
 interface Content {
   readonly name: string;
   readonly instances: readonly Instance[];
+  readonly zones: ReadonlySet<string | null>;
   readonly far: readonly FarInstance[];
   readonly split: TrafficSplit;
   readonly isHeld: boolean;
 }
+
+/** An assignment with more instances is encoded in turns. */
+const instancesPerTurn = 1_000;
 
 /** The endpoints of one name at one moment. */
 export class Assignment {
@@ -124,9 +137,9 @@ export class Assignment {
   readonly isHeld: boolean;
   readonly #shared: Shared;
   readonly #content: Content;
-  readonly #zones: ReadonlySet<string | null>;
   /** For each zone of the instances, and under "" for callers elsewhere. */
   readonly #resources = new Map<string, Uint8Array>();
+  readonly #encodings = new Map<string, Promise<void>>();
   /** The same as whole responses of this version. */
   readonly #answers = new Map<string, Answer>();
   #version = "";
@@ -137,16 +150,43 @@ export class Assignment {
     this.isHeld = content.isHeld;
     this.#shared = shared;
     this.#content = content;
-    this.#zones = new Set(content.instances.map(({ declared }) => declared.zone));
+  }
+
+  /** If not, wait for `encodeFor` before asking for the resource or the response. */
+  isQuickFor(callerZone: string): boolean {
+    const { instances, far } = this.#content;
+    return (
+      instances.length + far.length <= instancesPerTurn || this.#resources.has(this.#groupOf(callerZone))
+    );
+  }
+
+  encodeFor(callerZone: string): Promise<void> {
+    const zone = this.#groupOf(callerZone);
+    const encoding = this.#encodings.get(zone) ?? inTurns(this.#encode(zone));
+    this.#encodings.set(zone, encoding);
+    return encoding;
+  }
+
+  *#encode(zone: string): Steps<void> {
+    const endpoints = yield* this.#endpointsFor(zone);
+    const value = yield* clusterLoadAssignment.encodeInSteps({ clusterName: this.name, endpoints });
+    this.#resources.set(zone, any.encode({ typeUrl: typeUrls.endpoints, value }));
+  }
+
+  #endpointsFor(zone: string): Steps<readonly LocalityLbEndpoints[]> {
+    const { instances, far, split } = this.#content;
+    return endpointsOf(
+      instances,
+      split,
+      { zone, addressOf: (host) => this.#shared.lookups.addressOf(host) },
+      far,
+    );
   }
 
   resourceFor(callerZone: string): Uint8Array {
-    const { name, instances, far, split } = this.#content;
     const zone = this.#groupOf(callerZone);
-    const addressOf = (host: string): string | null => this.#shared.lookups.addressOf(host);
     const resource =
-      this.#resources.get(zone) ??
-      encodeAssignment(name, endpointsOf(instances, split, { zone, addressOf }, far));
+      this.#resources.get(zone) ?? encodeAssignment(this.name, finish(this.#endpointsFor(zone)));
     this.#resources.set(zone, resource);
     return resource;
   }
@@ -164,10 +204,10 @@ export class Assignment {
   }
 
   #groupOf(callerZone: string): string {
-    return this.#zones.has(callerZone) ? callerZone : "";
+    return this.#content.zones.has(callerZone) ? callerZone : "";
   }
 }
 
-export function encodeAssignment(clusterName: string, endpoints: ReturnType<typeof endpointsOf>): Uint8Array {
+export function encodeAssignment(clusterName: string, endpoints: readonly LocalityLbEndpoints[]): Uint8Array {
   return any.encode(packed(typeUrls.endpoints, clusterLoadAssignment, { clusterName, endpoints }));
 }

@@ -8,6 +8,7 @@ import { joinNames } from "../../lib/names.ts";
 import { partsOf, type Part, type TrafficSplit } from "../../lib/traffic-split.ts";
 import { canonicalIp } from "../../net/ip-address.ts";
 import { effective, type Declaration, type Instance } from "../../registry/model.ts";
+import { forEachInSteps, groupInSteps, mapInSteps, type Steps } from "../../lib/steps.ts";
 import { healthStatuses, type LbEndpoint, type LocalityLbEndpoints } from "./messages.ts";
 import type { FarInstance } from "./other-regions.ts";
 
@@ -28,26 +29,30 @@ interface Caller {
   readonly addressOf: AddressOf;
 }
 
-export function endpointsOf(
+export function* endpointsOf(
   instances: readonly Instance[],
   split: TrafficSplit,
   { zone, addressOf }: Caller,
   farInstances: readonly FarInstance[] = [],
-): readonly LocalityLbEndpoints[] {
-  const all = withoutRepeats([
-    ...instances.flatMap((instance) => list(effective(instance), addressOf)),
+): Steps<readonly LocalityLbEndpoints[]> {
+  const all = yield* withoutRepeats([
+    ...(yield* mapInSteps(instances, (instance) => list(effective(instance), addressOf)[0])),
     ...farInstances
       .toSorted((left, right) => left.rank - right.rank)
       .flatMap((far) => list(effective(far.instance), addressOf).map((one) => ({ ...one, far })))
       .filter(isCallable),
   ]);
+  yield;
   const byRank = Map.groupBy(all, ({ far }) => far?.rank ?? 0);
   const listed = byRank.get(0) ?? [];
   const ranks = [...byRank.keys()].filter((rank) => rank > 0).sort((left, right) => left - right);
   const parts = partsOf(split, listed.filter(isCallable), ({ declared }) => declared.version);
+  yield;
   const called = new Set(parts.flatMap((part) => part.instances));
+  yield;
   const idle = listed.filter((one) => !called.has(one));
   const [up, notUp] = [idle.filter(isUp), idle.filter((one) => !isUp(one))];
+  yield;
   // Callers use the first of these in which they can connect to an instance. Draining instances are listed, because
   // grpc-java goes on calling the last instance if the list is empty without it.
   const priorities: readonly (readonly Part<Listed>[])[] = [
@@ -57,12 +62,14 @@ export function endpointsOf(
     ...ranks.map((rank) => partsOf(split, byRank.get(rank)!, ({ declared }) => declared.version)),
     [{ percent: 100, instances: notUp }],
   ];
-  return priorities
+  const used = priorities
     .map((priority) => priority.filter((part) => part.instances.length > 0))
-    .filter((priority) => priority.length > 0)
-    .flatMap((priority, number) =>
-      priority.flatMap((part) => localitiesOf(part, number, split.length > 0 ? part.percent : null)),
-    );
+    .filter((priority) => priority.length > 0);
+  const localities = [];
+  for (const [number, priority] of used.entries())
+    for (const part of priority)
+      localities.push(yield* localitiesOf(part, number, split.length > 0 ? part.percent : null));
+  return localities.flat();
 }
 
 /** Nothing for what clients cannot call or would refuse. */
@@ -74,13 +81,13 @@ function list(declared: Declaration, addressOf: AddressOf): readonly Listed[] {
 }
 
 /** If several instances have one address, a callable one counts. */
-function withoutRepeats(listed: readonly Listed[]): readonly Listed[] {
+function* withoutRepeats(listed: readonly Listed[]): Steps<readonly Listed[]> {
   const byAddress = new Map<string, Listed>();
-  for (const one of listed) {
+  yield* forEachInSteps(listed, (one) => {
     const key = `${one.address} ${one.declared.port}`;
     const known = byAddress.get(key);
     if (known === undefined || (isCallable(one) && !isCallable(known))) byAddress.set(key, one);
-  }
+  });
   return [...byAddress.values()];
 }
 
@@ -110,14 +117,14 @@ function without(part: Part<Listed>, { instances }: Part<Listed>): Part<Listed> 
 const weightOfPercent = 1_000_000;
 
 /** gRPC balances by the weight of localities alone, and Envoy by that of endpoints. `percent`: null without a split. */
-function localitiesOf(
+function* localitiesOf(
   { instances }: Part<Listed>,
   priority: number,
   percent: number | null,
-): readonly LocalityLbEndpoints[] {
+): Steps<readonly LocalityLbEndpoints[]> {
   const sum = instances.reduce((before, one) => before + weightOf(one), 0);
   const factor = percent === null ? 1 : (percent * weightOfPercent) / sum;
-  const localities = Map.groupBy(instances, ({ far, declared: { zone, weight, version } }) =>
+  const localities = yield* groupInSteps(instances, ({ far, declared: { zone, weight, version } }) =>
     joinNames(far?.region ?? "", zone ?? "", String(weight), version ?? ""),
   );
   return [...localities.values()].map((members) => {
@@ -129,7 +136,7 @@ function localitiesOf(
     return {
       locality: { ...(far && { region: far.region }), zone: zone ?? "", subZone },
       loadBalancingWeight: { value: weight * members.length },
-      lbEndpoints: members.map((one) => endpointOf(one, weight)),
+      lbEndpoints: members.values().map((one) => endpointOf(one, weight)),
       priority,
     };
   });

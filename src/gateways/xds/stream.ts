@@ -109,8 +109,10 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
   readonly #namespace: string;
   readonly #asked = new Map<ResourceType, Asked>();
   readonly #followed = new Map<string, Feed<Assignment>>();
-  /** The names whose newest endpoints were not sent: the client reads too slowly, or host names are being looked up. */
+  /** The names whose newest endpoints were not sent: the client reads too slowly, or they are not ready. */
   readonly #unsent = new Set<string>();
+  /** The names of large services whose endpoints are being encoded. */
+  readonly #encoding = new Set<string>();
   /** Once the client has asked for all clusters. */
   #services: Feed<ServiceNames> | null = null;
   readonly #servicesSubscriber = { changed: () => void this.#pushClusters(), lost: () => this.lost() };
@@ -274,7 +276,10 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
   #sendEndpoints(names: readonly string[]): void {
     const assignmentOf = (name: string): Assignment | undefined => this.#followed.get(name)?.value;
     for (const name of names) {
-      if (assignmentOf(name)?.isHeld === true) this.#unsent.add(name);
+      const assignment = assignmentOf(name);
+      if (assignment?.isHeld === false && !assignment.isQuickFor(this.#zone))
+        void this.#sendWhenEncoded(assignment);
+      if (assignment?.isHeld === true || this.#encoding.has(name)) this.#unsent.add(name);
       else this.#unsent.delete(name);
     }
     const ready = names.filter((name) => !this.#unsent.has(name));
@@ -285,6 +290,25 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
       "endpoints",
       ready.map((name) => assignmentOf(name)?.resourceFor(this.#zone) ?? encodeAssignment(name, [])),
     );
+  }
+
+  /** One at a time for each name. Never rejects. */
+  async #sendWhenEncoded(assignment: Assignment): Promise<void> {
+    const { name } = assignment;
+    if (this.#encoding.has(name)) return;
+    this.#encoding.add(name);
+    try {
+      await assignment.encodeFor(this.#zone);
+      this.#encoding.delete(name);
+      const newest = this.#followed.get(name)?.value;
+      if (newest === undefined || isBlocked(this.#stream)) return;
+      // Also if it is outdated by now, or a service that changes all the time would never be sent.
+      if (newest !== assignment) this.#sendAnswer("endpoints", assignment.answerFor(this.#zone));
+      this.#sendEndpoints([name]);
+    } catch (error) {
+      this.#caller.core.reportBug("the endpoints could not be sent", error);
+      this.lost();
+    }
   }
 
   #send(type: ResourceType, resources: readonly Uint8Array[]): void {
