@@ -60,13 +60,16 @@ export class HostLookups {
         if (isUnused(zones[depth]!)) zones[depth - 1]!.below.delete(labels[depth - 1]!);
       this.#beginNext();
     };
-    const begin = async (): Promise<void> => {
+    const begin = (): void => {
       clearTimeout(timer);
       waiting.delete(begin);
       for (const zone of zones) zone.open += 1;
-      await this.#ask(host).then(resolve, reject);
-      for (const zone of zones) zone.open -= 1;
-      end();
+      void this.#ask(host)
+        .then(resolve, reject)
+        .finally(() => {
+          for (const zone of zones) zone.open -= 1;
+          end();
+        });
     };
     const timer = setTimeout(() => {
       waiting.delete(begin);

@@ -10,7 +10,7 @@ import { LRUCache } from "lru-cache";
 import { z } from "zod";
 import { RollcallError } from "../../lib/errors.ts";
 import { takesGzip } from "../../ports/accept.ts";
-import { text, type Answer } from "../../ports/answer.ts";
+import { text } from "../../ports/answer.ts";
 import { server, type Endpoint } from "../../ports/endpoint.ts";
 import { linkedFrom } from "../page-links.ts";
 import { policies } from "../../serving/policy.ts";

@@ -10,12 +10,13 @@ import { grpcPortOffset } from "../../../../src/gateways/nacos/server.ts";
 import { freePortRun, freePorts } from "../../../../test/support/free-ports.ts";
 import { bigMember } from "../big-member.ts";
 import { untilReady } from "../cluster.ts";
-import type { Options } from "../main.ts";
 import type { Case, Ports } from "./case.ts";
 import { grpcCases } from "./grpc-cases.ts";
 import { httpCases, send } from "./http-cases.ts";
 import { service, shapes, type Shape } from "./shapes.ts";
 import { socketCases } from "./socket-cases.ts";
+
+type Options = Readonly<Record<string, string | undefined>>;
 
 /** A tenth of the shortest election timeout. */
 const turnMsMax = 100;
