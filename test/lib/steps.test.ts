@@ -3,8 +3,9 @@ import { expect, test } from "vitest";
 import { JsonPairs, jsonText } from "../../src/lib/long-text.ts";
 import { SortedByName } from "../../src/lib/sorted-by-name.ts";
 import { finish, sortInSteps } from "../../src/lib/steps.ts";
+import { checkProperty } from "../support/property.ts";
 
-const runs = { seed: 1, numRuns: 200 };
+const file = "test/lib/steps.test.ts";
 
 test("sorting in steps gives the order of a stable sort", () => {
   const items = Array.from({ length: 10_000 }, (_, i) => ({ i, rank: Math.imul(i, 0x9e3779b1) % 50 }));
@@ -17,19 +18,18 @@ test("JSON in steps is the text of JSON.stringify, without the items that are un
     maxLength: 100,
     size: "max",
   });
-  const property = fc.property(fc.jsonValue(), items, (plain, all) => {
+  checkProperty(file, 200, fc.tuple(fc.jsonValue(), items), ([plain, all]) => {
     const pairs = all.map((item, i) => (item === undefined ? undefined : ([`"${i}`, item] as const)));
     const long = { plain, toJSON: 1, absent: undefined, list: all.values(), map: new JsonPairs(pairs) };
     const map = Object.fromEntries(pairs.filter((pair) => pair !== undefined));
     const whole = { ...long, list: all.filter((item) => item !== undefined), map };
     expect([...jsonText(long)].join("")).toBe(JSON.stringify(whole));
   });
-  fc.assert(property, runs);
 });
 
 test("items stay sorted by name through any changes, and an array that was read stays as it is", () => {
   const change = fc.tuple(fc.nat(150).map(String), fc.constantFrom("set", "set", "set", "remove", "read"));
-  const property = fc.property(fc.array(change, { maxLength: 400, size: "max" }), (changes) => {
+  checkProperty(file, 20, fc.array(change, { maxLength: 400, size: "max" }), (changes) => {
     const sorted = new SortedByName<readonly [string, number]>(([name]) => name);
     const model = new Map<string, number>();
     const read: [unknown, unknown][] = [];
@@ -42,5 +42,4 @@ test("items stay sorted by name through any changes, and an array that was read 
     }
     for (const [items, expected] of read) expect(items).toEqual(expected);
   });
-  fc.assert(property, { ...runs, numRuns: 20 });
 });
