@@ -24,8 +24,11 @@ const containerShare = 0.85;
 /** A forced collection blocks the member. After one, the next waits this many times as long, and at least 10 s. */
 const collectionPause = { times: 300, msMin: 10_000 };
 
-/** A member that only warns waits this many pauses, unless its state has shrunk by this share of its limit. */
-const whileLow = { pauses: 10, shrunkShare: 0.02 };
+/** A member that only warns waits this many pauses. */
+const pausesWhileLow = 10;
+
+/** A state that has shrunk by this share of the limit is worth a collection after the shortest pause. */
+const shrunkShare = 0.05;
 
 /** The limit of a container can change while it runs. */
 const containerLimitValidMs = 5_000;
@@ -78,8 +81,8 @@ export class ProcessMemoryGauge implements MemoryGauge {
   }
 
   #pauseMs({ usedBytes, limitBytes }: MemoryUse, stateBytes: number): number {
-    const hasShrunk = this.#largestStateBytes - stateBytes >= whileLow.shrunkShare * limitBytes;
-    return this.#collected.pauseMs * (usedBytes >= limitBytes || hasShrunk ? 1 : whileLow.pauses);
+    if (this.#largestStateBytes - stateBytes >= shrunkShare * limitBytes) return collectionPause.msMin;
+    return this.#collected.pauseMs * (usedBytes >= limitBytes ? 1 : pausesWhileLow);
   }
 
   #nearest(stateBytes: number): MemoryUse {

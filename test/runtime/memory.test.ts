@@ -12,6 +12,7 @@ class MadeProcess implements ProcessMemory {
   outsideHeap = 0;
   collected = 0;
   ms = 0;
+  collectionMs = 0;
   containerLimitBytes = (): number => this.container * mebibyte;
   oldHeapBytes = (): number => (this.live + this.garbage) * mebibyte;
   residentBytes = (): number => this.oldHeapBytes() + this.outsideHeap * mebibyte;
@@ -20,6 +21,7 @@ class MadeProcess implements ProcessMemory {
   collect(): void {
     this.garbage = 0;
     this.collected += 1;
+    this.ms += this.collectionMs;
   }
 }
 
@@ -53,7 +55,7 @@ test("the container counts when its limit is nearer, and garbage is collected fi
 
 test("a warning ends soon after the state has shrunk, and a member that stays as full seldom collects", () => {
   const process = new MadeProcess();
-  Object.assign(process, { container: 1_000, outsideHeap: 400, live: 300 });
+  Object.assign(process, { container: 1_000, outsideHeap: 400, live: 300, collectionMs: 1_000 });
   const gauge = new ProcessMemoryGauge(process);
   for (; process.ms < 60_000; process.ms += 1_000) expect(measured(gauge, 250)).toBe("container 700 of 850");
   expect(process.collected).toBe(1);
