@@ -393,7 +393,8 @@ test("the report of a difference ends when the member has the same state again",
   cluster.time.runUntil(() => stateChecksAt("n2").length > 0, 10_000, "n2 reports it");
   // The difference was only in its memory.
   cluster.restart("n1");
-  cluster.time.runUntil(() => cluster.ids.flatMap(stateChecksAt).length === 0, 10_000, "the report ends");
+  cluster.time.runFor(10_000);
+  expect(cluster.ids.flatMap(stateChecksAt)).toEqual([]);
 });
 
 test("if no majority agrees, all members keep running and report it", () => {

@@ -10,7 +10,7 @@ import { aKey, register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";
 
-const hugePort = 80_808_080_808_080_808_000;
+const hugePort = Number("80808080808080808080");
 
 function startCluster(version = commandVersion): {
   cluster: VirtualCluster;

@@ -30,7 +30,7 @@ export function define(command: Command): void {
     .option(
       "--skip-entry <index>",
       "leaves out the commands of a log entry that cannot be applied; can be repeated",
-      (text, earlier: readonly number[] = []) => [...earlier, wholeNumber(text)],
+      (text, earlier: readonly number[] | undefined) => [...(earlier ?? []), wholeNumber(text)],
     )
     .option(...dataOption)
     .option(...idOption);

@@ -139,8 +139,8 @@ export function nacosGrpc(type: string, given: Fields, ...before: Write[]): Writ
 
 /** The fields of a ZooKeeper request, as texts and as integers of 32 bits. */
 export interface JuteFields {
-  text(name: string): string;
-  int(name: string): number;
+  readonly text: (name: string) => string;
+  readonly int: (name: string) => number;
 }
 
 export function zooKeeper(
