@@ -21,6 +21,9 @@ type Options = Readonly<Record<string, string | undefined>>;
 /** A tenth of the shortest election timeout. */
 const turnMsMax = 100;
 
+/** The processor time of an idle member in two seconds, with a margin. */
+const idleMsMax = 200;
+
 /** Of the main thread, since the last question. */
 interface Turns {
   /** Without the pauses of the garbage collector, which depend on the heap and not on the request. */
@@ -46,7 +49,7 @@ export async function turns({
     await withMember(shape, Number(count), async (ports, turnsSince) => {
       const all = [...(await httpCases(ports)), ...grpcCases(ports), ...socketCases(ports)];
       const chosen = all.filter(({ name }) => new RegExp(requests).test(name));
-      for (const one of chosen.toSorted((left, right) => Number(right.isRead) - Number(left.isRead))) {
+      for (const one of chosen.toSorted((left, right) => rankOf(left) - rankOf(right))) {
         try {
           rows.push({ name: one.name, shape: shape.name, ...(await measure(one, ports, turnsSince)) });
           // A whole run takes many minutes.
@@ -70,6 +73,11 @@ export async function turns({
   console.log("  longest turn    with GC  all turns   response");
   for (const row of rows.slice(0, Math.max(10, over))) console.log(lineOf(row));
   return over === 0;
+}
+
+/** Eureka's delta comes first, because it lists the instances only for three minutes. */
+function rankOf({ name, isRead }: Case): number {
+  return name.includes("/delta") ? 0 : isRead ? 1 : 2;
 }
 
 function lineOf({ name, shape, longestMs, withGcMs, totalMs, bytes }: Row): string {
@@ -129,8 +137,12 @@ async function withMember(
     const ports = { ...ofGateways, http: Number(new URL(member.clientUrl).port) };
     const turnsSince = async (): Promise<Turns> =>
       (await (await fetch(`http://127.0.0.1:${own}`)).json()) as Turns;
-    // After its start a member collects its garbage once.
-    await sleep(3_000);
+    // After its start a member collects its garbage, and the leader builds the index of Consul's services.
+    for (let busyMs = Infinity; busyMs > idleMsMax;) {
+      await turnsSince();
+      await sleep(2_000);
+      busyMs = (await turnsSince()).totalMs;
+    }
     await work(ports, turnsSince);
     member.mustNotHaveCrashed();
   } finally {
