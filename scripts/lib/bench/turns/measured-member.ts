@@ -45,6 +45,7 @@ async function answer(response: ServerResponse): Promise<void> {
   const withGcMs = Math.max(0, ...ended.map(([began, end]) => end.cpuMs - began.cpuMs));
   response.end(JSON.stringify({ longestMs, withGcMs, totalMs: turnBegan.cpuMs - asked.cpuMs }));
   collections.length = 0;
+  turns.length = 0;
   asked = turnBegan = now();
 }
 
