@@ -104,7 +104,8 @@ function casesOf(name: string, protocol: Protocol, route: Protocol["routes"][num
 
 function native(port: number): Protocol {
   const many = Array.from({ length: 1_000 }, (_, i) => ({ service, id: `batch-${i}` }));
-  const check = { kind: "tcp", port, intervalMs: 86_400_000 };
+  // The probes never reach this threshold, so their results are not counted as work of the request.
+  const check = { kind: "tcp", port, intervalMs: 86_400_000, failuresBeforeCritical: 1_000 };
   return {
     port,
     routes: [...nativeRoutes, ...storeEndpoints],
