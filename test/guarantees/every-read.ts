@@ -49,15 +49,18 @@ interface Made {
 /** The values of the names in paths, and of parameters. */
 const names = { service: "web", app: "web", vip: "web", node: "127.0.0.1", state: "any", store: "consul" };
 const parameters = {
-  ...{
-    id: "first",
-    key: "web-key",
-    group: "DEFAULT_GROUP",
-    dataId: "web-key",
-    appid: "web",
-    serviceName: "web",
-  },
-  ...{ groupName: "DEFAULT_GROUP", ip: host, port: 1, pageNo: 1, pageSize: 10, stale: true },
+  id: "first",
+  key: "web-key",
+  group: "DEFAULT_GROUP",
+  dataId: "web-key",
+  appid: "web",
+  serviceName: "web",
+  groupName: "DEFAULT_GROUP",
+  ip: host,
+  port: 1,
+  pageNo: 1,
+  pageSize: 10,
+  stale: true,
 };
 const ofEtcd = {
   key: base64("web-key"),

@@ -12,7 +12,8 @@ async function mustHold(runs: readonly SeedRun[]): Promise<Totals> {
   const left = [...runs];
   const violations: string[] = [];
   const totals = await runSeedsInParallel(
-    availableParallelism(),
+    // Each thread compiles the code anew, which a few seeds do not repay.
+    isShort ? 1 : availableParallelism(),
     () => left.shift() ?? null,
     (result, { limits }) => violations.push(violationReport(result, limits)),
   );
