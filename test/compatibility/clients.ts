@@ -89,18 +89,40 @@ export interface Servers {
   readonly balancer: string;
 }
 
+export type Tokens = Readonly<Record<string, GrantsJson>>;
+
+/** Those of the programs. The provider may write these keys and services beside `echo`, and the consumer may read them. */
+export function tokensFor(...selectors: readonly string[]): Tokens {
+  return {
+    provider: { read: ["services"], write: ["services:echo", ...selectors], check: ["services:echo"] },
+    consumer: { read: ["services", ...selectors] },
+  };
+}
+
+/** A program finds its token in TOKEN. Most Consul clients read CONSUL_HTTP_TOKEN by themselves. */
+export function startAs(token: string, command: string): ShellProcess {
+  return new ShellProcess(`env TOKEN=${token} CONSUL_HTTP_TOKEN=${token} ${command}`);
+}
+
+interface ServerSettings {
+  readonly flags?: ClusterSettings["flags"];
+  /** By default `tokensFor()`. */
+  readonly tokens?: Tokens;
+  /** Why this test runs without tokens, although every cluster in production has them. */
+  readonly withoutTokens?: string;
+}
+
 /**
  * Starts three members. `listen`: the option with the port of the protocol, such as `consul-listen`, if it has its own.
  */
 export async function startServers(
   listen: string | null,
-  flags: ClusterSettings["flags"] = {},
-  tokens: Readonly<Record<string, GrantsJson>> | null = null,
+  { flags = {}, tokens = tokensFor(), withoutTokens }: ServerSettings = {},
 ): Promise<Servers> {
   const cluster = await TestCluster.prepare({ flags: { ...steadyLeader, ...flags } });
   const ports = await freePorts(cluster.members.length);
   const own = ports.map((port) => `127.0.0.1:${port}`);
-  const withTokens = tokens === null ? {} : { "auth-tokens-file": writeTokens(cluster, tokens) };
+  const withTokens = withoutTokens === undefined ? tokenFlags(cluster, tokens) : {};
   for (const [i, member] of cluster.members.entries())
     member.start({ ...withTokens, ...(listen === null ? {} : { [listen]: own[i] ?? "" }) });
   await cluster.ready();
@@ -108,14 +130,14 @@ export async function startServers(
   return { cluster, addresses, balancer: await startBalancer(addresses) };
 }
 
-/** The name of a token is also its secret. The test itself gets the token `admin`. Returns the file. */
-function writeTokens(cluster: TestCluster, grantsByName: Readonly<Record<string, GrantsJson>>): string {
+/** The name of a token is also its secret. The test itself gets the token `admin`. */
+export function tokenFlags(cluster: TestCluster, grantsByName = tokensFor()): Record<string, string> {
   const named = (name: string) => ({ name, sha256: hash("sha256", name) });
   const limited = Object.entries(grantsByName).map(([name, grants]) => ({ ...named(name), grants }));
   const file = join(cluster.folder, "tokens.json");
   writeFileSync(file, JSON.stringify({ tokens: [{ ...named("admin"), rights: accessRights }, ...limited] }));
   cluster.token = "admin";
-  return file;
+  return { "auth-tokens-file": file };
 }
 
 async function startBalancer(addresses: readonly string[]): Promise<string> {
@@ -140,8 +162,8 @@ async function startBalancer(addresses: readonly string[]): Promise<string> {
 interface Client {
   /** From `build`. */
   readonly command: string;
-  /** What the program gets as its last argument. */
-  readonly registry: string;
+  /** What the program gets as its last argument. A function for a client that has its token in the address. */
+  readonly registry: string | ((token: string) => string);
   /** The TTL with which the program registers, milliseconds. */
   readonly leaseMs: number;
 }
@@ -157,8 +179,10 @@ const slackMs = 10_000;
  * Everybody continues when the first member is killed, to which clients talk.
  */
 export async function comeAndGo({ cluster }: Servers, { command, registry, leaseMs }: Client): Promise<void> {
-  const consumer = new ShellProcess(`${command} consume ${registry}`);
-  const provide = (name: string): ShellProcess => new ShellProcess(`${command} provide ${name} ${registry}`);
+  const start = (token: string, what: string): ShellProcess =>
+    startAs(token, `${command} ${what} ${typeof registry === "string" ? registry : registry(token)}`);
+  const consumer = start("consumer", "consume");
+  const provide = (name: string): ShellProcess => start("provider", `provide ${name}`);
   const sees = (text: string): Promise<void> => consumer.printed(text, consumer.output.length);
 
   await sees("0 listed");

@@ -4,10 +4,13 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../support/free-ports.ts";
+import { unlessKnown } from "../../support/known-failure.ts";
 import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { build, comeAndGo, startServers } from "../clients.ts";
+import { build, comeAndGo, startAs, startServers, tokensFor } from "../clients.ts";
+
+const headers = { "X-Consul-Token": "provider" };
 
 test("hashicorp/consul/api 1.32.1, with an HTTP check that the cluster runs", async (context) => {
   const command = build(context, "consul/go");
@@ -25,19 +28,20 @@ test("the next leader goes on with the checks", async () => {
   const register = (Name: string, Check: object): Promise<unknown> =>
     fetch(`http://${balancer}/v1/agent/service/register`, {
       method: "PUT",
+      headers,
       body: JSON.stringify({ Name, Check }),
     });
   const isPassing = async (name: string): Promise<boolean> => {
-    const response = await fetch(`http://${balancer}/v1/health/service/${name}?passing`);
-    return (await response.text()) !== "[]";
+    const response = await fetch(`http://${balancer}/v1/health/service/${name}?passing`, { headers });
+    return ((await response.json()) as unknown[]).length > 0;
   };
-  await register("checked", check);
-  await waitFor(() => isPassing("checked"), { what: "the first check passes" });
+  await register("echo-checked", check);
+  await waitFor(() => isPassing("echo-checked"), { what: "the first check passes" });
   await cluster.member(await cluster.leader()).kill();
   // Its lease is longer than that of the checked service.
-  await register("silent", { TTL: "10s", Status: "passing" });
-  await waitFor(async () => !(await isPassing("silent")), { what: "the lease ends" });
-  expect(await isPassing("checked")).toBe(true);
+  await register("echo-silent", { TTL: "10s", Status: "passing" });
+  await waitFor(async () => !(await isPassing("echo-silent")), { what: "the lease ends" });
+  expect(await isPassing("echo-checked")).toBe(true);
 });
 
 test("npm consul 2.0.1, with a check by TTL", async (context) => {
@@ -46,8 +50,26 @@ test("npm consul 2.0.1, with a check by TTL", async (context) => {
   await comeAndGo(servers, { command, registry: servers.balancer, leaseMs: 5_000 });
 });
 
-test("Spring Cloud 2025.0.0, with the HTTP check that it registers by default", async (context) => {
+test("Spring Cloud 2025.0.0, whose check asks the actuator", async (context) => {
   const command = build(context, "consul/spring");
+  const { balancer } = await startServers("consul-listen");
+  await startAs("provider", `${command} provide one ${balancer}`).printed("Started Main");
+  const listed = await fetch(`http://${balancer}/v1/catalog/service/echo`, { headers });
+  const [{ ServicePort }] = (await listed.json()) as [{ readonly ServicePort: number }];
+  const known = {
+    fault: "status/leader and catalog/services refuse Spring's health indicators, which send no token",
+    error: /"consul":\{"status":"DOWN".*403/,
+  };
+  await unlessKnown(context, known, async () => {
+    const health = await fetch(`http://127.0.0.1:${ServicePort}/actuator/health`);
+    expect(health.status, await health.text()).toBe(200);
+  });
+});
+
+test("Spring Cloud 2025.0.0, without the health indicators that ask Consul", async (context) => {
+  const off =
+    "-Dmanagement.health.consul.enabled=false -Dspring.cloud.discovery.client.health-indicator.enabled=false";
+  const command = `JAVA_TOOL_OPTIONS='${off}' ${build(context, "consul/spring")}`;
   const servers = await startServers("consul-listen");
   await comeAndGo(servers, { command, registry: servers.balancer, leaseMs: 8_000 });
 });
@@ -60,16 +82,18 @@ test("py-consul 1.8.0, with a check that is registered apart", async (context) =
 
 test("libkv 0.5.1, on which rpcx's plugin for Consul stands", async (context) => {
   const command = build(context, "consul/libkv");
-  const servers = await startServers("consul-listen");
+  const servers = await startServers("consul-listen", {
+    tokens: tokensFor("keys:rpcx/Echo", "services:Echo"),
+  });
   await comeAndGo(servers, { command, registry: servers.balancer, leaseMs: 6_000 });
 });
 
 test("a lock of hashicorp/consul/api, whose holder keeps it when a member is killed", async (context) => {
   const command = build(context, "consul/lock");
-  const { cluster, balancer } = await startServers("consul-listen");
-  const one = new ShellProcess(`${command} one ${balancer}`);
+  const { cluster, balancer } = await startServers("consul-listen", { tokens: tokensFor("keys:leader") });
+  const one = startAs("provider", `${command} one ${balancer}`);
   await one.printed("one has the lock");
-  const two = new ShellProcess(`${command} two ${balancer}`);
+  const two = startAs("provider", `${command} two ${balancer}`);
   await cluster.member("n1").kill();
   await sessionEnds(balancer);
   expect(one.output + two.output).not.toContain("two has");
@@ -89,7 +113,7 @@ test("Prometheus with consul_sd_configs", async (context) => {
       scrape_configs: [
         {
           job_name: "found",
-          consul_sd_configs: [{ server: balancer, refresh_interval: "1s" }],
+          consul_sd_configs: [{ server: balancer, token: "consumer", refresh_interval: "1s" }],
           relabel_configs: [
             { source_labels: ["__meta_consul_service_id"], target_label: "id" },
             // The servers are a service too.
@@ -130,10 +154,14 @@ test("Prometheus with consul_sd_configs", async (context) => {
 /** Waits for as long as a session like that of the lock lasts without a renewal. */
 async function sessionEnds(registry: string): Promise<void> {
   const sessions = `http://${registry}/v1/session`;
-  const created = await fetch(`${sessions}/create`, { method: "PUT", body: JSON.stringify({ TTL: "2s" }) });
+  const created = await fetch(`${sessions}/create`, {
+    method: "PUT",
+    headers,
+    body: JSON.stringify({ TTL: "2s" }),
+  });
   const { ID } = (await created.json()) as { readonly ID: string };
   const hasEnded = async (): Promise<boolean> =>
-    (await (await fetch(`${sessions}/info/${ID}`)).text()) === "[]";
+    (await (await fetch(`${sessions}/info/${ID}`, { headers })).text()) === "[]";
   await waitFor(hasEnded, { what: "the session ends" });
 }
 

@@ -71,7 +71,10 @@ async function startConsul(): Promise<Agents> {
   return agents;
 }
 
-/** A client at a loopback address counts as being on the machine of the member that it asks. */
+/**
+ * A client at a loopback address counts as being on the machine of the member that it asks. There are no tokens,
+ * because the Consul that it is compared with has no ACLs.
+ */
 async function startRollcall(): Promise<Agents> {
   const cluster = await TestCluster.prepare({ size: machines.length, flags: steadyLeader });
   const ports = await freePorts(machines.length);

@@ -38,7 +38,9 @@ async function startEtcd(): Promise<EtcdClient> {
 }
 
 async function startRollcall(): Promise<EtcdClient> {
-  const { addresses } = await startServers("etcd-listen");
+  const { addresses } = await startServers("etcd-listen", {
+    withoutTokens: "the real server gets the same requests, and has no authentication",
+  });
   const [client, other] = addresses.map((address) => new EtcdClient(`http://${address}`));
   const knowsAll = async (asked: EtcdClient): Promise<boolean> =>
     (await asked.ask("memberList", {})).members.every(({ clientUrls }) => clientUrls.length === 1);

@@ -1,25 +1,29 @@
 import { expect, test } from "vitest";
 import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
-import { build, comeAndGo, startServers } from "../clients.ts";
+import { build, comeAndGo, startAs, startServers, tokensFor } from "../clients.ts";
+
+const tokens = tokensFor("keys:compatibility/", "services:go", "keys:greet", "keys:election/", "keys:lock/");
 
 test("npm `etcd3` 1.1.2", async (context) => {
   const command = build(context, "etcd/node");
-  const servers = await startServers("etcd-listen");
+  const servers = await startServers("etcd-listen", { tokens });
   await comeAndGo(servers, { command, registry: servers.addresses.join(","), leaseMs: 3_000 });
 });
 
 test("gRPC's name resolver with etcd's client for Go 3.7.4", async (context) => {
   const command = build(context, "etcd/go");
-  const servers = await startServers("etcd-listen");
+  const servers = await startServers("etcd-listen", { tokens });
   await comeAndGo(servers, { command, registry: servers.addresses.join(","), leaseMs: 3_000 });
 });
 
 test("`etcdctl` finds every member healthy, and shows its state", async (context) => {
   needs(context, "etcdctl");
-  const { addresses, cluster } = await startServers("etcd-listen");
+  const { addresses, cluster } = await startServers("etcd-listen", { tokens });
   const etcdctl = async (command: string): Promise<string> => {
-    const program = new ShellProcess(`etcdctl --endpoints ${addresses.join(",")} ${command}`);
+    const program = new ShellProcess(
+      `etcdctl --user any:provider --endpoints ${addresses.join(",")} ${command}`,
+    );
     expect(await program.ended(), program.output).toBe(0);
     return program.output;
   };
@@ -33,9 +37,9 @@ test("`etcdctl` finds every member healthy, and shows its state", async (context
 
 test("an election and a lock go to the next when the leader and its member are killed", async (context) => {
   const command = build(context, "etcd/go");
-  const { addresses, cluster } = await startServers("etcd-listen");
+  const { addresses, cluster } = await startServers("etcd-listen", { tokens });
   const lead = (name: string): ShellProcess =>
-    new ShellProcess(`${command} lead ${name} ${addresses.join(",")}`);
+    startAs("provider", `${command} lead ${name} ${addresses.join(",")}`);
   const one = lead("one");
   await one.printed("one leads");
   const two = lead("two");

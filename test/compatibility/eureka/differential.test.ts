@@ -30,7 +30,12 @@ const step = fc.oneof(
 type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
 
 test("random requests get the responses that Eureka gives", { timeout: 3_600_000 }, async (context) => {
-  const [theirs, { addresses }] = await Promise.all([startEureka(context), startServers(null)]);
+  const [theirs, { addresses }] = await Promise.all([
+    startEureka(context),
+    startServers(null, {
+      withoutTokens: "the real server gets the same requests, and has no authentication",
+    }),
+  ]);
   let run = 0;
   const story = fc.tuple(postedInstance, fc.array(step, { maxLength: 8 }));
   await checkAsyncProperty("eureka/differential", runs, story, async ([instance, steps]) => {

@@ -1,65 +1,49 @@
 /**
  * Providers and consumers of frameworks that announce a provider by a key. A consumer calls the service 20 times, and
- * prints `2 answer: one two`: the names of all providers that answered. In a cluster with tokens, a program finds its own
- * in the variable TOKEN.
+ * prints `2 answer: one two`: the names of all providers that answered.
  */
 
 import { expect, test } from "vitest";
-import { ShellProcess } from "../../support/shell-process.ts";
+import type { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { build, startServers, type Servers } from "../clients.ts";
+import { build, startAs, startServers, type Servers, type Tokens } from "../clients.ts";
+
+/** A consumer needs no grant on keys: it sees the keys that announce the services that it may read. */
+function announcing(keys: string): Tokens {
+  return { provider: { write: ["services:greeter", keys] }, consumer: { read: ["services"] } };
+}
 
 test("go-zero 1.10", async (context) => {
   const command = build(context, "frameworks/go-zero");
-  const servers = await startServers("etcd-listen");
-  await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter.rpc"] });
-});
-
-test("go-zero with limited tokens", async (context) => {
-  const command = build(context, "frameworks/go-zero");
-  const servers = await startServers(
-    "etcd-listen",
-    {},
-    {
-      provider: { write: ["services:greeter.rpc", "keys:greeter.rpc/"] },
-      consumer: { read: ["services"] },
-    },
-  );
+  const servers = await startServers("etcd-listen", { tokens: announcing("keys:greeter.rpc/") });
   await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter.rpc"] });
 });
 
 test("Kitex 0.16", async (context) => {
   const command = build(context, "frameworks/kitex");
-  const servers = await startServers("etcd-listen");
+  const servers = await startServers("etcd-listen", {
+    tokens: announcing("keys:kitex/registry-etcd/greeter/"),
+  });
   await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter"] });
 });
 
 test("go-micro 4.10", async (context) => {
   const command = build(context, "frameworks/go-micro");
-  const servers = await startServers("etcd-listen");
+  const servers = await startServers("etcd-listen", { tokens: announcing("keys:micro/registry/greeter/") });
   await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter"] });
 });
 
 test("Dubbo 3.3", async (context) => {
   const command = build(context, "frameworks/dubbo");
-  const servers = await startServers("zookeeper-listen");
   // A provider registers its interface and its application, and a consumer takes either.
   const services = ["Main$Greeter", "greeter"];
-  await drainAndKill(servers, { command, registry: servers.addresses.join(","), services });
-});
-
-test("Dubbo with limited tokens", async (context) => {
-  const command = build(context, "frameworks/dubbo");
-  const services = ["Main$Greeter", "greeter"];
   const shared = ["keys:dubbo/", "keys:services/"];
-  const servers = await startServers(
-    "zookeeper-listen",
-    {},
-    {
+  const servers = await startServers("zookeeper-listen", {
+    tokens: {
       provider: { write: [...services.map((service) => `services:${service}`), ...shared] },
       consumer: { read: ["services"], write: shared },
     },
-  );
+  });
   await drainAndKill(servers, { command, registry: servers.addresses.join(","), services });
 });
 
@@ -73,9 +57,9 @@ interface Framework {
 /** Consumers do without a provider as long as it is drained, and after it was killed. */
 async function drainAndKill({ cluster }: Servers, { command, registry, services }: Framework): Promise<void> {
   const [first, second] = cluster.members;
-  const headers = cluster.token === null ? {} : { Authorization: `Bearer ${cluster.token}` };
+  const headers = { Authorization: `Bearer ${cluster.token}` };
   const start = (token: string, what: string): ShellProcess =>
-    new ShellProcess(`env TOKEN=${cluster.token === null ? "" : token} ${command} ${what} ${registry}`);
+    startAs(token, `${command} ${what} ${registry}`);
   const instances = services.map(
     (service) => `${second!.clientUrl}/v1/services/${encodeURIComponent(service)}/instances`,
   );

@@ -1,8 +1,11 @@
 import { test } from "vitest";
-import { build, comeAndGo, startServers } from "../clients.ts";
+import { build, comeAndGo, startServers, tokensFor } from "../clients.ts";
 
 test("rpcx 1.9.1 with NewMDNSDiscovery", async (context) => {
   const command = build(context, "mdns/go");
-  const servers = await startServers(null, { "mdns-service": "Provider" });
-  await comeAndGo(servers, { command, registry: servers.balancer, leaseMs: 3_000 });
+  const servers = await startServers(null, {
+    flags: { "mdns-service": "Provider" },
+    tokens: tokensFor("services:Provider"),
+  });
+  await comeAndGo(servers, { command, registry: (token) => `:${token}@${servers.balancer}`, leaseMs: 3_000 });
 });

@@ -9,7 +9,7 @@ import { freePortRun, freePorts } from "../../support/free-ports.ts";
 import type { MemberProcess } from "../../support/member-process.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { build, comeAndGo, startServers } from "../clients.ts";
+import { build, comeAndGo, startAs, startServers, tokenFlags, tokensFor, type Tokens } from "../clients.ts";
 
 test("Nacos' client for Go 2.3.2", async (context) => {
   const command = build(context, "nacos/go");
@@ -27,11 +27,11 @@ test("npm `nacos` 2.6.3", async (context) => {
 
 test("a configuration that npm `nacos` publishes reaches Nacos' client for Go at another member", async (context) => {
   const [go, node] = [build(context, "nacos/go"), build(context, "nacos/node")];
-  const { addresses } = await startServers("nacos-listen");
-  const listener = new ShellProcess(`${go} listen ${addresses[1]}`);
+  const { addresses } = await startServers("nacos-listen", { tokens: tokensFor("configurations:greeting") });
+  const listener = startAs("consumer", `${go} listen ${addresses[1]}`);
   await listener.printed("listening");
   for (const text of ["hello", "good morning"]) {
-    const publisher = new ShellProcess(`${node} publish '${text}' ${addresses[0]}`);
+    const publisher = startAs("provider", `${node} publish '${text}' ${addresses[0]}`);
     expect(await publisher.ended(), publisher.output).toBe(0);
     await listener.printed(`greeting is ${text}`);
   }
@@ -55,38 +55,20 @@ test("Nacos' client for Python 3.2.0", async (context) => {
   await comeAndGo(servers, { command, registry: servers.addresses.join(","), leaseMs: 0 });
 });
 
-test("services of Spring Cloud Alibaba 2025.0.0.0 call each other while members are killed", async (context) => {
-  expect(await failedCalls(build(context, "nacos/spring"))).toEqual([]);
-});
-
-test("Spring services of two teams call each other, each with a limited token", async (context) => {
-  const spring = build(context, "nacos/spring");
+test("services of Spring Cloud Alibaba 2025.0.0.0 of two teams call each other while members are killed", async (context) => {
   const team = (name: string) => ({
     read: ["services", "configurations:greeting"],
     write: [`services:${name}`],
   });
-  const { addresses } = await startServers("nacos-listen", {}, { one: team("one"), two: team("two") });
-  const body = new URLSearchParams({
-    dataId: "greeting",
-    group: "APP",
-    content: "greeting=hello",
-    accessToken: "admin",
-  });
-  await fetch(`http://${addresses[0]}/nacos/v1/cs/configs`, { method: "POST", body });
-  const start = (name: string, other: string): ShellProcess => {
-    const login = `-Dspring.cloud.nacos.username=any -Dspring.cloud.nacos.password=${name}`;
-    return new ShellProcess(
-      `env JAVA_TOOL_OPTIONS='${login}' ${spring} call ${name} ${other} ${addresses.join(",")}`,
-    );
-  };
-  const services = [start("one", "two"), start("two", "one")];
-  const greet = (): boolean => services.every(({ output }) => output.includes(" says hello"));
-  await waitFor(greet, { what: "both services have called the other", withinMs: 300_000 });
-  expect(services.map(({ output }) => output).join("")).not.toContain("may not");
+  expect(await failedCalls(build(context, "nacos/spring"), { one: team("one"), two: team("two") })).toEqual(
+    [],
+  );
 });
 
 test("services of Dubbo 3.3.6 call each other while members are killed", async (context) => {
-  expect(await failedCalls(build(context, "nacos/dubbo"))).toEqual([]);
+  // Dubbo derives the names of its services and configurations from the interface, which both programs share.
+  const team = { write: ["default/services", "default/configurations"] };
+  expect(await failedCalls(build(context, "nacos/dubbo"), { one: team, two: team })).toEqual([]);
 });
 
 test("clients for Go and Java log in with a token, over TLS", async (context) => {
@@ -103,10 +85,8 @@ test("clients for Go and Java log in with a token, over TLS", async (context) =>
   await server.openProtocol({ host: "127.0.0.1", port: port + grpcPortOffset }, nacosServer);
 
   const registry = `https://127.0.0.1:${port}`;
-  const clientForGo = `env NACOS_USERNAME=any NACOS_PASSWORD=secret CA_FILE=${authority} ${go}`;
+  const clientForGo = `env TOKEN=secret CA_FILE=${authority} ${go}`;
   const options = {
-    username: "any",
-    password: "secret",
     "tls.enable": "true",
     "tls.client.authServer": "true",
     "tls.client.trustCertPath": authority,
@@ -114,7 +94,7 @@ test("clients for Go and Java log in with a token, over TLS", async (context) =>
     "nacos.remote.client.rpc.tls.trustCollectionChainPath": authority,
   };
   const forJava = Object.entries(options).map(([name, value]) => `-D${name}=${value}`);
-  const clientForJava = `env JAVA_TOOL_OPTIONS='${forJava.join(" ")}' ${java}`;
+  const clientForJava = `env TOKEN=secret JAVA_TOOL_OPTIONS='${forJava.join(" ")}' ${java}`;
   new ShellProcess(`${clientForGo} provide go ${registry}`);
   new ShellProcess(`${clientForJava} provide java ${registry}`);
   for (const client of [clientForGo, clientForJava])
@@ -127,13 +107,14 @@ test("clients for Go and Java log in with a token, over TLS", async (context) =>
 test("clients of Nacos, Consul and DNS list the same instances", async (context) => {
   const [nacos, consul, dns] = ["nacos/go", "consul/go", "dns/node"].map((folder) => build(context, folder));
   const cluster = await TestCluster.prepare();
+  const tokens = tokenFlags(cluster);
   const [forNacos, forConsul, forDns] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   const [n1, n2, n3] = cluster.members;
-  n1!.start({ "nacos-listen": forNacos! });
-  n2!.start({ "consul-listen": forConsul! });
-  n3!.start({ "dns-listen": forDns! });
+  n1!.start({ ...tokens, "nacos-listen": forNacos! });
+  n2!.start({ ...tokens, "consul-listen": forConsul! });
+  n3!.start({ ...tokens, "dns-listen": forDns! });
   await cluster.ready();
-  for (const name of ["one", "two"]) new ShellProcess(`${nacos} provide ${name} ${forNacos}`);
+  for (const name of ["one", "two"]) startAs("provider", `${nacos} provide ${name} ${forNacos}`);
   const consumers = [
     `${nacos} consume ${forNacos}`,
     `${consul} consume ${forConsul}`,
@@ -141,7 +122,7 @@ test("clients of Nacos, Consul and DNS list the same instances", async (context)
     `${dns} consume ${new URL(n3!.clientUrl).host}/${forDns}`,
   ];
   const listed = consumers.map((command) =>
-    new ShellProcess(command).printed("2 listed, answers from one two"),
+    startAs("consumer", command).printed("2 listed, answers from one two"),
   );
   await expect(Promise.all(listed)).resolves.toHaveLength(3);
 });
@@ -150,18 +131,18 @@ test("clients of Nacos, Consul and DNS list the same instances", async (context)
  * Two services call each other while each member is killed and starts again. Resolves with the errors of calls, when
  * both services have heard of all changes of their configuration.
  */
-async function failedCalls(command: string): Promise<readonly string[]> {
-  const { cluster, addresses } = await startServers("nacos-listen");
+async function failedCalls(command: string, tokens: Tokens): Promise<readonly string[]> {
+  const { cluster, addresses } = await startServers("nacos-listen", { tokens });
   const publish = async (greeting: string, member: number): Promise<void> => {
-    const form = { dataId: "greeting", group: "APP", content: `greeting=${greeting}` };
+    const form = { dataId: "greeting", group: "APP", content: `greeting=${greeting}`, accessToken: "admin" };
     const target = `http://${addresses[member]}/nacos/v1/cs/configs`;
     const response = await fetch(target, { method: "POST", body: new URLSearchParams(form) });
     expect(await response.text()).toBe("true");
   };
   await publish("hello", 0);
   const registry = addresses.join(",");
-  const one = new ShellProcess(`${command} call one two ${registry}`);
-  const two = new ShellProcess(`${command} call two one ${registry}`);
+  const one = startAs("one", `${command} call one two ${registry}`);
+  const two = startAs("two", `${command} call two one ${registry}`);
   const bothSay = async (greeting: string): Promise<void> => {
     await one.printed(`two says ${greeting}`, one.output.length);
     await two.printed(`one says ${greeting}`, two.output.length);
@@ -177,6 +158,7 @@ async function failedCalls(command: string): Promise<readonly string[]> {
     await cluster.ready();
   }
   await bothSay("hello");
+  expect(one.output + two.output).not.toContain("may not");
   return `${one.output}${two.output}`.split("\n").filter((line) => line.startsWith("failed"));
 }
 

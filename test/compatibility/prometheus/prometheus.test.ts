@@ -24,10 +24,12 @@ test("Prometheus with http_sd_configs and eureka_sd_configs", async (context) =>
 global: { scrape_interval: 1s }
 scrape_configs:
   - job_name: http_sd
-    http_sd_configs: [{ url: "http://${balancer}/http_sd", refresh_interval: 1s }]
+    http_sd_configs: [{ url: "http://${balancer}/http_sd", authorization: { credentials: consumer }, refresh_interval: 1s }]
+    authorization: { credentials: consumer }
     relabel_configs: [{ source_labels: [__meta_rollcall_id], target_label: id }]
   - job_name: eureka_sd
-    eureka_sd_configs: [{ server: "http://${balancer}/eureka", refresh_interval: 1s }]
+    eureka_sd_configs: [{ server: "http://${balancer}/eureka", authorization: { credentials: consumer }, refresh_interval: 1s }]
+    authorization: { credentials: consumer }
     relabel_configs: [{ source_labels: [__meta_eureka_app_instance_id], target_label: id }]
 `,
   );

@@ -20,7 +20,9 @@ test.for(suites)("$name", { timeout: 1_800_000 }, async ({ folder, listen, uses 
   const reasons = Object.entries(leftOut);
   context.task.meta.leftOut = reasons.flatMap(([reason, names]) => names.map((name) => `${name}: ${reason}`));
 
-  const servers = await startServers(listen);
+  const servers = await startServers(listen, {
+    withoutTokens: "the tests of a suite create their own clients, without credentials",
+  });
   const variables = {
     ADDRESSES: servers.addresses.join(","),
     CONTROL: await startControl(servers, listen),

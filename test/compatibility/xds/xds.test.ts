@@ -16,7 +16,7 @@ import type { MemberProcess } from "../../support/member-process.ts";
 import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { build, startServers } from "../clients.ts";
+import { build, startServers, tokenFlags } from "../clients.ts";
 
 const answer = message({ name: [1, text] });
 
@@ -55,7 +55,11 @@ async function provide(name: string): Promise<Provider> {
 
 /** Changes an instance of `names`. While there is no leader, it is tried again. */
 async function write(member: MemberProcess, method: string, path: string, body: object): Promise<void> {
-  const headers = { "Content-Type": "application/json", "Idempotency-Key": randomUUID() };
+  const headers = {
+    "Content-Type": "application/json",
+    "Idempotency-Key": randomUUID(),
+    Authorization: "Bearer admin",
+  };
   const init = { method, body: JSON.stringify(body), headers };
   const attempt = async (): Promise<true> => {
     const response = await fetch(`${member.clientUrl}/v1/services/names/instances/${path}`, init);
@@ -70,7 +74,7 @@ const common = { host: "127.0.0.1", ttlMs: 600_000 };
 /** Returns the name of the file. */
 async function bootstrap(options: string): Promise<string> {
   const file = join(mkdtempSync(join(tmpdir(), "rollcall-xds-")), "xds.json");
-  const program = new ShellProcess(`./scripts/rollcall bootstrap ${options}`);
+  const program = new ShellProcess(`./scripts/rollcall --token consumer bootstrap ${options}`);
   expect(await program.ended(), program.output).toBe(0);
   writeFileSync(file, program.output);
   return file;
@@ -101,7 +105,9 @@ async function followService(context: TestContext, folder: string): Promise<void
   const byWeight = await shareOfTwo();
   expect(byWeight).toBeGreaterThan(0.6);
   expect(byWeight).toBeLessThan(0.9);
-  await new ShellProcess(`./scripts/rollcall split names v2=10 --server ${member.clientUrl}`).ended();
+  await new ShellProcess(
+    `./scripts/rollcall --token admin split names v2=10 --server ${member.clientUrl}`,
+  ).ended();
   await shareOfTwo();
   const bySplit = await shareOfTwo();
   expect(bySplit).toBeGreaterThan(0.02);
@@ -225,8 +231,16 @@ test("Envoy balances HTTP to a service that it was not told of, and avoids a pro
 test("Envoy balances HTTP to a service that has registered through Consul's API", async (context) => {
   needs(context, "envoy");
   const cluster = await TestCluster.prepare({ size: 1 });
+  const tokens = {
+    provider: { write: ["services:names"], check: ["services:names"] },
+    consumer: { read: ["services"] },
+  };
   const [xds, consul, port] = await freePorts(3);
-  cluster.members[0]!.start({ "xds-listen": `127.0.0.1:${xds}`, "consul-listen": `127.0.0.1:${consul}` });
+  cluster.members[0]!.start({
+    ...tokenFlags(cluster, tokens),
+    "xds-listen": `127.0.0.1:${xds}`,
+    "consul-listen": `127.0.0.1:${consul}`,
+  });
   await cluster.ready();
   const file = await bootstrap(`127.0.0.1:${xds} --envoy 127.0.0.1:${port}`);
   new ShellProcess(`envoy -c ${file} --concurrency 1 --use-dynamic-base-id`);
@@ -241,6 +255,7 @@ test("Envoy balances HTTP to a service that has registered through Consul's API"
     };
     const registered = await fetch(`http://127.0.0.1:${consul}/v1/agent/service/register`, {
       method: "PUT",
+      headers: { "X-Consul-Token": "provider" },
       body: JSON.stringify(service),
     });
     expect(registered.status).toBe(200);

@@ -18,7 +18,9 @@ const runs = Number(process.env["RUNS"] ?? 300);
 test("random requests get the answers that ZooKeeper gives", { timeout: 3_600_000 }, async (context) => {
   const [theirPort, { addresses }] = await Promise.all([
     startZooKeeper(context),
-    startServers("zookeeper-listen"),
+    startServers("zookeeper-listen", {
+      withoutTokens: "the real server gets the same requests, and has no authentication",
+    }),
   ]);
   const ourPort = Number(addresses[0]?.split(":")[1]);
   const seed = Number(process.env["SEED"] ?? 1);

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const [host, port] = process.argv.at(-1).split(":");
-const registry = new Consul({ host, port });
+const registry = new Consul({ host, port, defaults: { token: process.env.TOKEN } });
 
 async function provide(name) {
   const server = createServer((request, response) => response.end(name));

@@ -1,5 +1,6 @@
 """A provider and a consumer on py-consul. The provider registers its check apart from its service."""
 
+import os
 import sys
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -55,7 +56,7 @@ def consume(registry):
 
 
 host, port = sys.argv[-1].split(":")
-client = Consul(host=host, port=int(port))
+client = Consul(host=host, port=int(port), token=os.environ["TOKEN"])
 if sys.argv[1] == "provide":
     provide(sys.argv[2], client)
 else:

@@ -11,7 +11,7 @@ async function provide(name) {
   const server = createServer((request, response) => response.end(name));
   await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
   const body = JSON.stringify({ host: "127.0.0.1", port: server.address().port, ttlMs: 3_000 });
-  const headers = { "content-type": "application/json" };
+  const headers = { "content-type": "application/json", authorization: `Bearer ${process.env.TOKEN}` };
   for (;;) {
     await fetch(`http://${http}/v1/services/echo/instances/${name}`, { method: "PUT", headers, body }).catch(
       console.log,

@@ -28,6 +28,8 @@ func main() {
 	registry, err := clientv3.New(clientv3.Config{
 		Endpoints:   strings.Split(os.Args[len(os.Args)-1], ","),
 		DialTimeout: 5 * time.Second,
+		Username:    "any",
+		Password:    os.Getenv("TOKEN"),
 	})
 	must(err)
 	switch os.Args[1] {

@@ -5,7 +5,10 @@ import { setTimeout } from "node:timers/promises";
 import { Etcd3 } from "etcd3";
 
 const hosts = process.argv.at(-1).split(",");
-const registry = new Etcd3({ hosts: hosts.map((host) => `http://${host}`) });
+const registry = new Etcd3({
+  hosts: hosts.map((host) => `http://${host}`),
+  auth: { username: "any", password: process.env.TOKEN },
+});
 const prefix = "compatibility/node/";
 
 if (process.argv[2] === "provide") await provide(process.argv[3]);

@@ -3,7 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Eureka } from "eureka-js-client";
 
 const [command, name] = process.argv.slice(2);
-const [host, port] = process.argv.at(-1).split(":");
 
 const server = createServer((request, response) => response.end(name));
 await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -21,9 +20,7 @@ const client = new Eureka({
     leaseInfo: { durationInSecs: 3 },
   },
   eureka: {
-    host,
-    port,
-    servicePath: "/eureka/apps/",
+    serviceUrls: { default: [`http://${process.argv.at(-1)}/eureka/apps/`] },
     registerWithEureka: command === "provide",
     heartbeatInterval: 1_000,
     registryFetchInterval: 200,

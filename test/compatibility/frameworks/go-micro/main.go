@@ -17,7 +17,7 @@ import (
 
 func main() {
 	addresses := strings.Split(os.Args[len(os.Args)-1], ",")
-	options := []micro.Option{micro.Registry(etcd.NewRegistry(registry.Addrs(addresses...)))}
+	options := []micro.Option{micro.Registry(etcd.NewRegistry(registry.Addrs(addresses...), etcd.Auth("any", os.Getenv("TOKEN"))))}
 	if os.Args[1] == "provide" {
 		provide(os.Args[2], options)
 	} else {

@@ -25,9 +25,7 @@ Etcd:
 
 func main() {
 	registry := fmt.Sprintf(etcd, os.Args[len(os.Args)-1])
-	if token := os.Getenv("TOKEN"); token != "" {
-		registry += fmt.Sprintf("  User: any\n  Pass: %s\n", token)
-	}
+	registry += fmt.Sprintf("  User: any\n  Pass: %s\n", os.Getenv("TOKEN"))
 	if os.Args[1] == "provide" {
 		provide(os.Args[2], registry)
 	} else {

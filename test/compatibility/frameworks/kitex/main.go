@@ -52,7 +52,7 @@ func (h *handler) GenericCall(context.Context, string, any) (any, error) {
 }
 
 func provide(name string, greeter generic.Generic, addresses []string) {
-	registry, err := etcd.NewEtcdRegistry(addresses)
+	registry, err := etcd.NewEtcdRegistry(addresses, etcd.WithAuthOpt("any", os.Getenv("TOKEN")))
 	must(err)
 	must(genericserver.NewServer(&handler{name}, greeter,
 		server.WithServerBasicInfo(&rpcinfo.EndpointBasicInfo{ServiceName: "greeter"}),
@@ -62,7 +62,7 @@ func provide(name string, greeter generic.Generic, addresses []string) {
 }
 
 func consume(greeter generic.Generic, addresses []string) {
-	resolver, err := etcd.NewEtcdResolver(addresses)
+	resolver, err := etcd.NewEtcdResolver(addresses, etcd.WithAuthOpt("any", os.Getenv("TOKEN")))
 	must(err)
 	caller, err := genericclient.NewClient("greeter", greeter, client.WithResolver(resolver))
 	must(err)

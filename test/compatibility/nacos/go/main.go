@@ -68,8 +68,8 @@ func optionsFor(addresses []string) (vo.NacosClientParam, error) {
 		constant.WithNotLoadCacheAtStart(true),
 		// Otherwise the last provider never leaves.
 		constant.WithUpdateCacheWhenEmpty(true),
-		constant.WithUsername(os.Getenv("NACOS_USERNAME")),
-		constant.WithPassword(os.Getenv("NACOS_PASSWORD")),
+		constant.WithUsername("any"),
+		constant.WithPassword(os.Getenv("TOKEN")),
 	)
 	if scheme == "https" {
 		client.TLSCfg = *constant.NewTLSConfig(constant.WithCA(os.Getenv("CA_FILE"), ""))

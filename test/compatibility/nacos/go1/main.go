@@ -55,6 +55,8 @@ func connect(addresses []string) (naming_client.INamingClient, error) {
 		constant.WithNotLoadCacheAtStart(true),
 		// Otherwise the last provider never leaves.
 		constant.WithUpdateCacheWhenEmpty(true),
+		constant.WithUsername("any"),
+		constant.WithPassword(os.Getenv("TOKEN")),
 	)
 	return clients.NewNamingClient(vo.NacosClientParam{ClientConfig: client, ServerConfigs: servers})
 }

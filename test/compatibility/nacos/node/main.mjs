@@ -7,13 +7,14 @@ import nacos from "nacos";
 const logger = { ...console, debug() {}, info() {}, warn() {}, error() {} };
 const [, , command, argument] = process.argv;
 const serverAddress = process.argv.at(-1);
+const login = { username: "any", password: process.env.TOKEN };
 if (command === "publish") {
-  const configurations = new nacos.NacosConfigClient({ serverAddr: serverAddress });
+  const configurations = new nacos.NacosConfigClient({ serverAddr: serverAddress, ...login });
   await configurations.publishSingle("greeting", "APP", argument);
   process.exit();
 }
 
-const registry = new nacos.NacosNamingClient({ logger, serverList: serverAddress });
+const registry = new nacos.NacosNamingClient({ logger, serverList: serverAddress, ...login });
 await registry.ready();
 
 if (command === "provide") await provide(argument);

@@ -1,6 +1,7 @@
 """A provider and a consumer on Nacos' client for Python."""
 
 import asyncio
+import os
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from tempfile import mkdtemp
@@ -52,7 +53,8 @@ async def consume(registry):
 
 async def main():
     folder = mkdtemp()
-    options = ClientConfigBuilder().server_address(sys.argv[-1]).cache_dir(folder).log_dir(folder).build()
+    login = ClientConfigBuilder().username("any").password(os.environ["TOKEN"])
+    options = login.server_address(sys.argv[-1]).cache_dir(folder).log_dir(folder).build()
     # Otherwise the last provider never leaves.
     options.set_update_cache_when_empty(True)
     registry = await NacosNamingService.create_naming_service(options)

@@ -1,5 +1,6 @@
 """Providers and a consumer that find each other with kazoo (https://kazoo.readthedocs.io)."""
 
+import os
 import sys
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -13,7 +14,7 @@ SERVICE = "/services/compatibility"
 
 
 def connect(registry):
-    client = KazooClient(hosts=registry, timeout=3)
+    client = KazooClient(hosts=registry, timeout=3, auth_data=[("digest", f"any:{os.environ['TOKEN']}")])
     client.start()
     return client
 

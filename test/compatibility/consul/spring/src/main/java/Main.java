@@ -37,7 +37,8 @@ public class Main {
         Map.entry("spring.cloud.consul.discovery.register", isProvider),
         Map.entry("spring.cloud.consul.discovery.instance-id", "echo-" + name),
         Map.entry("spring.cloud.consul.discovery.hostname", "127.0.0.1"),
-        Map.entry("spring.cloud.consul.discovery.health-check-path", "/"),
+        Map.entry("spring.cloud.consul.discovery.acl-token", System.getenv("TOKEN")),
+        Map.entry("management.endpoint.health.show-details", "always"),
         Map.entry("spring.cloud.consul.discovery.health-check-interval", "1s"),
         Map.entry("spring.cloud.consul.discovery.health-check-timeout", "1s"),
         Map.entry("spring.cloud.consul.discovery.query-passing", true)));

@@ -35,6 +35,8 @@ public class Main {
         Map.entry("eureka.client.service-url.defaultZone", "http://" + args[args.length - 1] + "/eureka/"),
         Map.entry("eureka.client.register-with-eureka", isProvider),
         Map.entry("eureka.client.registry-fetch-interval-seconds", "1"),
+        // The status of the instance is that of the actuator.
+        Map.entry("eureka.client.healthcheck.enabled", true),
         Map.entry("eureka.instance.instance-id", name),
         Map.entry("eureka.instance.hostname", "127.0.0.1"),
         Map.entry("eureka.instance.lease-renewal-interval-in-seconds", "1"),

@@ -26,11 +26,8 @@ public class Main {
     RegistryConfig registry = new RegistryConfig("zookeeper://" + addresses + "&session=4000");
     // The same for the second session, which announces the application.
     System.setProperty("curator-default-session-timeout", "4000");
-    String token = System.getenv().getOrDefault("TOKEN", "");
-    if (!token.isEmpty()) {
-      registry.setUsername("any");
-      registry.setPassword(token);
-    }
+    registry.setUsername("any");
+    registry.setPassword(System.getenv("TOKEN"));
     DubboBootstrap dubbo = DubboBootstrap.getInstance().application(application).registry(registry);
     if (provides) {
       provide(dubbo, args[1]);

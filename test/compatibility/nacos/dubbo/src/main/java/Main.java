@@ -21,7 +21,8 @@ public class Main {
     String name = args[1];
     String other = args[2];
     // The first address, and those of the other members.
-    String nacos = "nacos://" + args[3].replaceFirst(",", "?backup=");
+    String nacos = "nacos://" + args[3].replaceFirst(",", "?backup=")
+        + "&username=any&password=" + System.getenv("TOKEN");
     var greeting = new AtomicReference<>("nothing");
 
     var service = new ServiceConfig<Greeter>();

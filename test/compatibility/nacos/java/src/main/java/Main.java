@@ -9,6 +9,7 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.time.Duration;
 import java.util.List;
+import java.util.Properties;
 import java.util.TreeSet;
 
 /** Providers and a consumer that find each other with Nacos' client for Java. */
@@ -16,7 +17,11 @@ public class Main {
   static final String SERVICE = "echo";
 
   public static void main(String[] arguments) throws Exception {
-    NamingService registry = NacosFactory.createNamingService(arguments[arguments.length - 1]);
+    Properties settings = new Properties();
+    settings.put("serverAddr", arguments[arguments.length - 1]);
+    settings.put("username", "any");
+    settings.put("password", System.getenv("TOKEN"));
+    NamingService registry = NacosFactory.createNamingService(settings);
     if (arguments[0].equals("provide")) provide(arguments[1], registry);
     else consume(registry);
   }

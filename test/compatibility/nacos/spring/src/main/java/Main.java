@@ -33,6 +33,8 @@ public class Main {
         "spring.application.name", name,
         "server.port", "0",
         "spring.cloud.nacos.server-addr", args[3],
+        "spring.cloud.nacos.username", "any",
+        "spring.cloud.nacos.password", System.getenv("TOKEN"),
         "spring.cloud.nacos.discovery.ip", "127.0.0.1",
         "spring.cloud.nacos.config.file-extension", "properties",
         "spring.config.import", "nacos:greeting?group=APP&refreshEnabled=true"));

@@ -20,7 +20,10 @@ public class Main {
 
   public static void main(String[] arguments) throws Exception {
     String registry = arguments[arguments.length - 1];
-    CuratorFramework client = CuratorFrameworkFactory.newClient(registry, 3000, 3000, new RetryForever(200));
+    CuratorFramework client = CuratorFrameworkFactory.builder()
+        .connectString(registry).sessionTimeoutMs(3000).connectionTimeoutMs(3000).retryPolicy(new RetryForever(200))
+        .authorization("digest", ("any:" + System.getenv("TOKEN")).getBytes())
+        .build();
     client.start();
     if (arguments[0].equals("provide")) provide(arguments[1], client);
     else consume(client);
