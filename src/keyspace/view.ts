@@ -55,6 +55,6 @@ export interface KeyspaceView {
   /** The name of the key that has registered the instance. */
   keyNameOf(instance: Instance): string | null;
   lease(id: string): LeaseState | null;
-  /** The leases whose ids begin with the prefix, in order of their ids. */
+  /** The leases whose ids begin with the prefix. Their order differs between members. */
   leases(prefix: string): readonly LeaseState[];
 }

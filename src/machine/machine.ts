@@ -323,8 +323,7 @@ export class Machine implements MachineView {
   }
 
   leases(prefix: string): readonly LeaseState[] {
-    const ids = this.#state.keyspace.leases(prefix).map(({ lease }) => lease.id);
-    return ids.sort().map((id) => this.lease(id)!);
+    return this.#state.keyspace.leases(prefix).map((lease) => lease.state());
   }
 
   /** Takes as long as there are records to encode. */

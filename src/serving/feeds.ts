@@ -17,14 +17,17 @@ export interface Topic<Value> {
   readonly variant: string;
   /** Changes within this time after a push are sent together, milliseconds. */
   readonly gatherMs: number;
-  /** Returns `before` if subscribers would see no difference. */
+  /**
+   * Returns `before` if subscribers would see no difference, and else a new object. For long work it returns a promise, which resolves after
+   * `before`, and with the same result if there is no difference.
+   */
   read(registry: MachineView, before: Value | null): Value;
   /** Called when the last subscriber has left. */
   close?(): void;
 }
 
 export interface FeedSubscriber<Value> {
-  changed(value: Value): void;
+  changed(value: Awaited<Value>): void;
   /** A bug has ended the feed for this subscriber. Its client has to connect again. */
   lost(): void;
 }
@@ -66,8 +69,8 @@ export class Feed<Value> {
   readonly #subscribers = new Map<FeedSubscriber<Value>, (() => void) | null>();
   readonly #close: () => void;
   #value: Value;
-  /** Whether some subscribers may have an earlier value. */
-  #isUnpushed = false;
+  /** The value of the last push, or else the first one. */
+  #pushed: Value;
 
   #isUnread = false;
   #isDue = false;
@@ -78,6 +81,7 @@ export class Feed<Value> {
     this.#topic = topic;
     this.#behind = behind;
     this.#value = topic.read(reader.registry, null);
+    this.#pushed = this.#value;
     const stopListening = reader.core.onChange([topic], () => this.refresh());
     this.#close = () => {
       stopListening();
@@ -89,15 +93,9 @@ export class Feed<Value> {
 
   /** The newest state, which subscribers may not have been pushed yet. */
   get value(): Value {
-    this.#readIfDue();
-    return this.#value;
-  }
-
-  #readIfDue(): void {
-    const before = this.#value;
-    if (this.#isUnread) this.#value = this.#topic.read(this.#reader.registry, before);
+    if (this.#isUnread) this.#value = this.#topic.read(this.#reader.registry, this.#value);
     this.#isUnread = false;
-    this.#isUnpushed ||= this.#value !== before;
+    return this.#value;
   }
 
   add(subscriber: FeedSubscriber<Value>, left: (() => void) | null): void {
@@ -138,13 +136,14 @@ export class Feed<Value> {
   }
 
   async #push(): Promise<void> {
-    this.#readIfDue();
-    if (!this.#isUnpushed) return;
-    this.#isUnpushed = false;
+    const [read, before] = [this.value, this.#pushed];
+    this.#pushed = read;
+    const value = await read;
+    if (value === (await before)) return;
     let count = 0;
     for (const subscriber of this.#subscribers.keys()) {
       try {
-        subscriber.changed(this.#value);
+        subscriber.changed(value);
       } catch (error) {
         this.#lose([subscriber], error);
       }

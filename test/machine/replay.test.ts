@@ -82,7 +82,7 @@ function answers(registry: Machine): unknown {
     heapBytes: registry.heapBytes,
     unknown: registry.service("default", "unknown"),
     keys: registry.keys({ name: "", end: "~" }),
-    leases: registry.leases("").map((lease) => ({ ...lease, keys: lease.keys() })),
+    leases: new Map(registry.leases("").map((lease) => [lease.id, { ...lease, keys: lease.keys() }])),
   };
 }
 

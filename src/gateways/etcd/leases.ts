@@ -23,7 +23,8 @@ import type {
 } from "./messages.ts";
 import { bytesOf, leaseIdOf, leaseNameOf } from "./names.ts";
 import type { Sendable } from "../grpc/protobuf.ts";
-import { filterInSteps } from "../../lib/steps.ts";
+import { compareText } from "../../lib/names.ts";
+import { filterInSteps, sortInSteps } from "../../lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 
 /** Shorter leases become this long. As in etcd. */
@@ -84,7 +85,8 @@ export async function leases(call: GrpcCall): Promise<LongResponse<LeaseLeasesRe
   const { caller } = call;
   const [header, all] = [headerOf(caller), caller.registry.leases(keyRoots.etcd)];
   const known = await inTurns(filterInSteps(all, ({ owner }) => isListedFor(caller, owner)));
-  const listed = known.values().map(({ id }) => ({ id: leaseIdOf(id) }));
+  const sorted = await inTurns(sortInSteps(known, (left, right) => compareText(left.id, right.id)));
+  const listed = sorted.values().map(({ id }) => ({ id: leaseIdOf(id) }));
   return new LongResponse<LeaseLeasesResponse>({ header, ...(known.length > 0 && { leases: listed }) });
 }
 

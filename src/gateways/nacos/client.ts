@@ -15,7 +15,7 @@ import { registryPlace, serviceOf, type Place } from "./names.ts";
 import { payloadOf, type PayloadStream } from "./payload.ts";
 import { ProvidedService } from "./provided-service.ts";
 import { notificationOf, Pushes } from "./pushes.ts";
-import type { ServiceInfo, Wanted } from "./service-info.ts";
+import type { Wanted } from "./service-info.ts";
 import { gatherMs, ServiceLists, type ServiceList } from "./service-lists.ts";
 
 /** Clients send something every 5 s. After this much silence a client is probed, and has until the next check. */
@@ -64,8 +64,8 @@ export class Client implements PresentClient {
     }
   }
 
-  /** Returns the present list. */
-  subscribe(caller: Caller, wanted: Wanted): ServiceInfo {
+  /** Resolves with the present list. */
+  async subscribe(caller: Caller, wanted: Wanted): Promise<ServiceList> {
     const topic = topicOf(wanted);
     this.#admit(caller, topic, this.#subscriptions);
     const subscriber = {
@@ -75,11 +75,11 @@ export class Client implements PresentClient {
     const feed = this.#core.shared(ServiceLists).subscribe(caller, wanted, subscriber);
     this.#unsubscribe(topic);
     this.#keep(topic, () => feed.unsubscribe(subscriber));
-    const list = feed.value;
+    const list = await feed.value;
     list.renewTime();
     // A client that has reconnected ignores the response, and waits for a push.
-    this.pushes.push(topic, list.notification, gatherMs);
-    return list.info;
+    if (this.#subscriptions.has(topic)) this.pushes.push(topic, list.notification, gatherMs);
+    return list;
   }
 
   unsubscribe(wanted: Wanted): void {

@@ -82,10 +82,14 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
       async (asked, { subscribe, clusters, ...given }) => {
         const wanted = { ...placeIn(asked, "read", given), clusters, healthyOnly: false };
         const { client, caller } = asked;
-        if (!subscribe) client.unsubscribe(wanted);
-        else if (!hasInstances(caller.registry, wanted)) caller.confirmAbsence();
-        const serviceInfo = subscribe ? client.subscribe(caller, wanted) : await currentList(caller, wanted);
-        return longAnswerOf("SubscribeServiceResponse", { serviceInfo: withLongHosts(serviceInfo) });
+        if (subscribe) {
+          if (!hasInstances(caller.registry, wanted)) caller.confirmAbsence();
+          const list = await client.subscribe(caller, wanted);
+          return answerOf("SubscribeServiceResponse", {}, list.encodeWith);
+        }
+        client.unsubscribe(wanted);
+        const serviceInfo = withLongHosts(await currentList(caller, wanted));
+        return longAnswerOf("SubscribeServiceResponse", { serviceInfo });
       },
     ),
   ],

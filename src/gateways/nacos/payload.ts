@@ -5,6 +5,7 @@ import { parseForeignJson } from "../../serving/input/json.ts";
 import type { Stream } from "../grpc/method.ts";
 import { bytes, embedded, message, repeated, text, type Decoded, type Sendable } from "../grpc/protobuf.ts";
 import { jsonText } from "../../lib/long-text.ts";
+import type { Body } from "../../ports/answer.ts";
 import { bodyOf } from "../../ports/long-answer.ts";
 import { inTurns } from "../../serving/long-work.ts";
 
@@ -38,13 +39,17 @@ export function tokenOf({ metadata: described }: Payload): string | null {
 /** A response, with its outcome as an HTTP status for the metrics. */
 export type Reply = Sendable<Payload> & { readonly status: number };
 
-export function payloadOf(type: string, fields: object): Sendable<Payload> {
-  return { metadata: { type }, body: { value: Buffer.from(JSON.stringify(fields)) } };
+export type EncodeFields = (fields: object) => Uint8Array;
+
+const asJson: EncodeFields = (fields) => Buffer.from(JSON.stringify(fields));
+
+export function payloadOf(type: string, fields: object, encode = asJson): Sendable<Payload> {
+  return { metadata: { type }, body: { value: encode(fields) } };
 }
 
 /** Java's clients look at `resultCode`, and those in Go at `success`. */
-export function answerOf(type: string, fields: object = {}): Reply {
-  return { ...payloadOf(type, { ...succeeded, ...fields }), status: 200 };
+export function answerOf(type: string, fields: object = {}, encode = asJson): Reply {
+  return { ...payloadOf(type, { ...succeeded, ...fields }, encode), status: 200 };
 }
 
 const succeeded = { resultCode: 200, errorCode: 0, success: true };
@@ -52,8 +57,11 @@ const succeeded = { resultCode: 200, errorCode: 0, success: true };
 /** `answerOf` for fields with long lists. `jsonText` says how to write them. */
 export async function longAnswerOf(type: string, fields: object): Promise<Reply> {
   const { body: encoded } = await inTurns(bodyOf(jsonText({ ...succeeded, ...fields }), false));
-  const value = Array.isArray(encoded) ? Buffer.concat(encoded) : Buffer.from(encoded);
-  return { metadata: { type }, body: { value }, status: 200 };
+  return { metadata: { type }, body: { value: bytesOf(encoded) }, status: 200 };
+}
+
+export function bytesOf(encoded: Body): Buffer {
+  return Array.isArray(encoded) ? Buffer.concat(encoded) : Buffer.from(encoded);
 }
 
 /** A failure in a response of the expected type. */

@@ -3,7 +3,7 @@
 import type { TrackedStream } from "../../serving/propagation.ts";
 import { withPrefix } from "../grpc/framing.ts";
 import { isBlocked } from "../grpc/method.ts";
-import { payload, payloadOf, type PayloadStream } from "./payload.ts";
+import { payload, payloadOf, type EncodeFields, type PayloadStream } from "./payload.ts";
 
 /** A request of the server, encoded once for all its receivers. */
 export interface Notification {
@@ -14,9 +14,9 @@ export interface Notification {
 
 let lastId = 0;
 
-export function notificationOf(type: string, fields: object): Notification {
+export function notificationOf(type: string, fields: object, encode?: EncodeFields): Notification {
   lastId += 1;
-  const message = payloadOf(type, { headers: {}, requestId: String(lastId), ...fields });
+  const message = payloadOf(type, { headers: {}, requestId: String(lastId), ...fields }, encode);
   return { id: lastId, frame: withPrefix(payload.encode(message)) };
 }
 

@@ -1,13 +1,19 @@
-/** The lists of services that clients have subscribed to. Each is built and encoded once for all its subscribers. */
+/**
+ * The lists of services that clients have subscribed to. Each is built in turns, and its hosts are encoded once for all
+ * its subscribers.
+ */
 
-import { isDeepStrictEqual } from "node:util";
+import { jsonText } from "../../lib/long-text.ts";
+import type { Steps } from "../../lib/steps.ts";
 import type { MachineView } from "../../machine/view.ts";
+import { bodyOf } from "../../ports/long-answer.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { Feeds, type Feed, type FeedSubscriber } from "../../serving/feeds.ts";
-import { finish } from "../../lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
 import { onKeyChange } from "./key-changes.ts";
 import { listTime } from "./list-clock.ts";
 import { registryPlace } from "./names.ts";
+import { bytesOf, type EncodeFields } from "./payload.ts";
 import { notificationOf, type Notification } from "./pushes.ts";
 import { selectHosts, serviceInfo, type ServiceInfo, type Wanted } from "./service-info.ts";
 import { serviceKeyName } from "./services.ts";
@@ -15,26 +21,43 @@ import { serviceKeyName } from "./services.ts";
 /** As in Nacos, changes within this time are sent together. */
 export const gatherMs = 500;
 
+interface EncodedHosts {
+  /** A JSON array. */
+  readonly json: Buffer;
+  readonly reachProtectionThreshold: boolean;
+}
+
 /** One state of a list. */
 export class ServiceList {
+  readonly hosts: EncodedHosts;
   readonly #core: Core;
+  /** Without the hosts. */
   #info: ServiceInfo;
   #notification: Notification | null = null;
 
-  constructor(core: Core, info: ServiceInfo) {
+  constructor(core: Core, wanted: Wanted, hosts: EncodedHosts, lastRefTime: number) {
+    const { reachProtectionThreshold } = hosts;
+    this.hosts = hosts;
     this.#core = core;
-    this.#info = info;
+    this.#info = serviceInfo(wanted, { hosts: [], reachProtectionThreshold }, lastRefTime);
   }
 
-  get info(): ServiceInfo {
-    return this.#info;
+  get lastRefTime(): number {
+    return this.#info.lastRefTime;
   }
+
+  /** The list as JSON, in parts. */
+  json(adapt = (info: ServiceInfo): ServiceInfo => info): readonly Buffer[] {
+    const { hosts: _, ...others } = adapt(this.#info);
+    return withField(others, "hosts", [this.hosts.json]);
+  }
+
+  /** Adds this list to the fields of a message. */
+  readonly encodeWith: EncodeFields = (fields) =>
+    Buffer.concat(withField(fields, "serviceInfo", this.json()));
 
   get notification(): Notification {
-    this.#notification ??= notificationOf("NotifySubscriberRequest", {
-      serviceInfo: this.#info,
-      module: "naming",
-    });
+    this.#notification ??= notificationOf("NotifySubscriberRequest", { module: "naming" }, this.encodeWith);
     return this.#notification;
   }
 
@@ -47,9 +70,14 @@ export class ServiceList {
   }
 }
 
+/** The JSON of an object that is not empty, with one more field whose value is JSON already. */
+function withField(fields: object, name: string, value: readonly Buffer[]): readonly Buffer[] {
+  return [Buffer.from(`${JSON.stringify(fields).slice(0, -1)},"${name}":`), ...value, Buffer.from("}")];
+}
+
 export class ServiceLists {
   readonly #core: Core;
-  readonly #feeds: Feeds<ServiceList>;
+  readonly #feeds: Feeds<Promise<ServiceList>>;
 
   constructor(core: Core) {
     this.#core = core;
@@ -57,23 +85,41 @@ export class ServiceLists {
   }
 
   /** Throws `forbidden` unless the token covers the service. */
-  subscribe(caller: Caller, wanted: Wanted, subscriber: FeedSubscriber<ServiceList>): Feed<ServiceList> {
+  subscribe(
+    caller: Caller,
+    wanted: Wanted,
+    subscriber: FeedSubscriber<Promise<ServiceList>>,
+  ): Feed<Promise<ServiceList>> {
     let stopListening: (() => void) | undefined;
-    const read = (registry: MachineView, before: ServiceList | null): ServiceList => {
-      const selection = finish(selectHosts(registry, wanted));
-      if (before === null) {
-        // The protection threshold is in this key.
-        stopListening = onKeyChange(this.#core, serviceKeyName(wanted), () => feed.refresh());
-      } else {
-        const { hosts, reachProtectionThreshold } = before.info;
-        if (isDeepStrictEqual(selection, { hosts, reachProtectionThreshold })) return before;
-      }
-      // Later than any list that this member has given out, also in response to a query.
-      const time = Math.max(listTime(this.#core), before?.info.lastRefTime ?? 0) + 1;
-      return new ServiceList(this.#core, serviceInfo(wanted, selection, time));
+    const read = (registry: MachineView, before: Promise<ServiceList> | null): Promise<ServiceList> => {
+      // The protection threshold is in this key.
+      stopListening ??= onKeyChange(this.#core, serviceKeyName(wanted), () => feed.refresh());
+      return this.#build(registry, wanted, before);
     };
     const topic = { ...registryPlace(wanted), variant: wanted.clusters, gatherMs, read };
     const feed = this.#feeds.subscribe(caller, { ...topic, close: () => stopListening?.() }, subscriber);
     return feed;
   }
+
+  /** Resolves after `before`, and with the same list if subscribers would see no difference. */
+  async #build(
+    registry: MachineView,
+    wanted: Wanted,
+    before: Promise<ServiceList> | null,
+  ): Promise<ServiceList> {
+    const [hosts, earlier] = await Promise.all([inTurns(encodeHosts(registry, wanted)), before]);
+    const isSame =
+      earlier?.hosts.reachProtectionThreshold === hosts.reachProtectionThreshold &&
+      earlier.hosts.json.equals(hosts.json);
+    if (isSame) return earlier;
+    // Later than any list that this member has given out, also in response to a query.
+    const time = Math.max(listTime(this.#core), earlier?.lastRefTime ?? 0) + 1;
+    return new ServiceList(this.#core, wanted, hosts, time);
+  }
+}
+
+function* encodeHosts(registry: MachineView, wanted: Wanted): Steps<EncodedHosts> {
+  const { hosts, reachProtectionThreshold } = yield* selectHosts(registry, wanted);
+  const { body } = yield* bodyOf(jsonText(hosts.values()), false);
+  return { json: bytesOf(body), reachProtectionThreshold };
 }

@@ -19,6 +19,9 @@ const rememberedMs = 15_000;
 /** Clients take larger packets only if they are compressed. */
 const plainBytesMax = 1_024;
 
+/** A longer list fits into no packet, however well it is compressed. Its clients get it when they poll. */
+const hostsBytesMax = 4 * 1024 * 1024;
+
 export class UdpPushes {
   readonly #core: Core;
   readonly #socket = createSocket("udp4").on("error", () => {});
@@ -55,8 +58,10 @@ export class UdpPushes {
       if (error instanceof RollcallError) return;
       throw error;
     }
-    const changed = (list: ServiceList): void =>
+    const changed = (list: ServiceList): void => {
+      if (list.hosts.json.length > hostsBytesMax) return;
       this.#socket.send(this.#packetOf(list), port, address, () => {});
+    };
     const subscriber = { changed, lost: end };
     const feed = this.#core.shared(ServiceLists).subscribe(subscription.caller, wanted, subscriber);
     this.#timers.set(key, setTimeout(end, rememberedMs).unref());
@@ -71,8 +76,8 @@ export class UdpPushes {
   #packetOf(list: ServiceList): Buffer {
     const known = this.#packets.get(list);
     if (known !== undefined) return known;
-    const data = JSON.stringify(infoForHttp(list.info));
-    const text = Buffer.from(JSON.stringify({ type: "dom", data, lastRefTime: list.info.lastRefTime }));
+    const data = Buffer.concat(list.json(infoForHttp)).toString();
+    const text = Buffer.from(JSON.stringify({ type: "dom", data, lastRefTime: list.lastRefTime }));
     const packet = text.length > plainBytesMax ? gzipSync(text) : text;
     this.#packets.set(list, packet);
     return packet;

@@ -4,6 +4,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { z } from "zod";
 import { keyRoots, type Lease } from "../../../keyspace/model.ts";
 import type { LeaseState } from "../../../keyspace/view.ts";
+import { compareText } from "../../../lib/names.ts";
 import { RollcallError } from "../../../lib/errors.ts";
 import { json, type Answer } from "../../../ports/answer.ts";
 import { optionalBody } from "../../../ports/body.ts";
@@ -120,7 +121,9 @@ export function sessionsOnNode(call: ConsulCall): Promise<Answer> {
 
 /** A token that may not read all keys sees only its own sessions. */
 function sessionsFor({ caller }: ConsulCall): readonly LeaseState[] {
-  const all = caller.registry.leases(keyRoots.consul);
+  const all = caller.registry
+    .leases(keyRoots.consul)
+    .toSorted((left, right) => compareText(left.id, right.id));
   const seesAll = caller.rights.sees({ kind: "keys", namespace: null, name: "" });
   return seesAll ? all : all.filter(({ owner }) => owner === caller.name);
 }
