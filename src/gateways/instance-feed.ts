@@ -8,7 +8,7 @@ import type { RegistryEvent } from "../machine/commands.ts";
 import type { MachineView } from "../machine/view.ts";
 import type { Instance, InstanceKey } from "../registry/model.ts";
 import type { Core } from "../serving/contract.ts";
-import { inTurns } from "../serving/long-work.ts";
+import { ownWorkInTurns } from "../serving/long-work.ts";
 import { instancesIn } from "./services.ts";
 
 interface EventReader {
@@ -34,7 +34,9 @@ export class EventCursor {
   /** A request waits for this first, so that little is left for `catchUpNow`. */
   async catchUp(): Promise<void> {
     if (!this.#isBehind) return;
-    await (this.#waited ??= inTurns((this.#work ??= this.#read())).finally(() => (this.#waited = null)));
+    await (this.#waited ??= ownWorkInTurns((this.#work ??= this.#read())).finally(
+      () => (this.#waited = null),
+    ));
   }
 
   catchUpNow(): void {

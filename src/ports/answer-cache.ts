@@ -21,7 +21,7 @@ import { bodyOf } from "./long-answer.ts";
 export interface List {
   /** Names the list, and everything that decides what is in it. */
   readonly query: string;
-  /** That of now. */
+  /** The current revision. */
   revision(): number;
   /** Must read the state before the first step of its text has ended. The text then belongs to `revision()`. */
   encode(piece: Piece): LongText;

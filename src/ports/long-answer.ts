@@ -3,17 +3,28 @@
 import { constants, crc32, deflateRawSync } from "node:zlib";
 import { jsonText, type LongText } from "../lib/long-text.ts";
 import type { Steps } from "../lib/steps.ts";
+import type { Caller } from "../serving/contract.ts";
 import { inTurns } from "../serving/long-work.ts";
 import type { Answer, AnswerHeaders, Body } from "./answer.ts";
 
+/** The work ends when this request's client has gone. */
+interface Request {
+  readonly caller: Pick<Caller, "arrival">;
+}
+
 /** `json` for a value with long lists. `jsonText` says how to write them. */
-export async function longJson(status: number, value: unknown, headers: AnswerHeaders = {}): Promise<Answer> {
-  const { body } = await inTurns(bodyOf(jsonText(value), false));
+export async function longJson(
+  { caller }: Request,
+  status: number,
+  value: unknown,
+  headers: AnswerHeaders = {},
+): Promise<Answer> {
+  const { body } = await inTurns(bodyOf(jsonText(value), false), caller.arrival.output);
   return { kind: "whole", status, headers, content: { mediaType: "application/json", body } };
 }
 
-export async function longText(text: LongText, mediaType: string): Promise<Answer> {
-  const { body } = await inTurns(bodyOf(text, false));
+export async function longText({ caller }: Request, text: LongText, mediaType: string): Promise<Answer> {
+  const { body } = await inTurns(bodyOf(text, false), caller.arrival.output);
   return { kind: "whole", status: 200, headers: {}, content: { mediaType, body } };
 }
 

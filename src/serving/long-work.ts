@@ -6,7 +6,9 @@
  * are never changed, only replaced, and an array of them stays true for its revision.
  */
 
+import { RollcallError } from "../lib/errors.ts";
 import type { Steps } from "../lib/steps.ts";
+import type { Output } from "./arrival.ts";
 
 /** Work gets this long at once, whatever else waits. Short lists need less. */
 const atOnceMs = 0.5;
@@ -14,22 +16,42 @@ const atOnceMs = 0.5;
 /** In each turn, new work and long work each get this long. So a list of medium length never waits for a long one. */
 const sliceMs = 5;
 
-/** So many take turns at long work, and the others wait. That bounds the memory of lists that are half built. */
+/** At most this many long jobs take turns, and the others wait. That bounds the memory of lists that are half built. */
 const runningMax = 4;
+
+/** Beyond this many long jobs, further requests that need one are refused. */
+export const longJobsMax = 256;
 
 /** Takes steps until a time, and returns whether the work has ended. */
 type Advance = (untilMs: number) => boolean;
 
 /** Each gets one slice, and then counts as long. */
-const newWork: Advance[] = [];
+const newWork: { readonly advance: Advance; readonly refuse: () => void }[] = [];
 const longWork: Advance[] = [];
 let isTurnPlanned = false;
 
-/** Takes the first step before it returns. */
-export function inTurns<Result>(work: Steps<Result>): Promise<Result> {
+/**
+ * For the work of a request. Takes the first step before it returns. Rejects with `overloaded` if too much long work
+ * waits, and with `unavailable` once `output` has closed.
+ */
+export function inTurns<Result>(work: Steps<Result>, output?: Pick<Output, "destroyed">): Promise<Result> {
+  return begin(work, { isOwn: false, output });
+}
+
+/** For indexes and pushed lists, which many clients wait for. It is never refused, and does not wait behind requests. */
+export function ownWorkInTurns<Result>(work: Steps<Result>): Promise<Result> {
+  return begin(work, { isOwn: true, output: undefined });
+}
+
+function begin<Result>(
+  work: Steps<Result>,
+  { isOwn, output }: { readonly isOwn: boolean; readonly output: Pick<Output, "destroyed"> | undefined },
+): Promise<Result> {
   return new Promise((resolve, reject) => {
     const advance = (untilMs: number): boolean => {
       try {
+        if (output?.destroyed === true)
+          throw new RollcallError("unavailable", "The client has disconnected.");
         for (let step = work.next(); ; step = work.next()) {
           if (step.done === true) {
             resolve(step.value);
@@ -43,9 +65,15 @@ export function inTurns<Result>(work: Steps<Result>): Promise<Result> {
       }
     };
     if (advance(performance.now() + atOnceMs)) return;
-    newWork.push(advance);
+    if (isOwn) longWork.unshift(advance);
+    else newWork.push({ advance, refuse: () => reject(tooManyLists()) });
     planTurn();
   });
+}
+
+function tooManyLists(): RollcallError {
+  const detail = `This member is building ${longJobsMax} long lists already. Ask another member, or try again later.`;
+  return new RollcallError("overloaded", detail, { retryAfterMs: 1_000 });
 }
 
 function planTurn(): void {
@@ -57,8 +85,10 @@ function planTurn(): void {
 function takeTurn(): void {
   isTurnPlanned = false;
   for (const untilMs = performance.now() + sliceMs; newWork.length > 0 && performance.now() < untilMs;) {
-    const advance = newWork.shift()!;
-    if (!advance(performance.now() + sliceMs)) longWork.push(advance);
+    const job = newWork.shift()!;
+    if (job.advance(performance.now() + sliceMs)) continue;
+    if (longWork.length < longJobsMax) longWork.push(job.advance);
+    else job.refuse();
   }
   const advance = longWork.shift();
   if (advance?.(performance.now() + sliceMs) === false) longWork.splice(runningMax - 1, 0, advance);

@@ -15,6 +15,7 @@ import { framedBytesMax } from "../../src/http/watch/frames.ts";
 import { snapshotBytesKept } from "../../src/http/watch/hub.ts";
 import { auditKinds } from "../../src/lib/audit.ts";
 import { measuredServicesMax } from "../../src/observability/service-metrics.ts";
+import { longJobsMax } from "../../src/serving/long-work.ts";
 import { answerCacheBytesMax } from "../../src/ports/answer-cache.ts";
 import { connectionLimits } from "../../src/ports/http-server.ts";
 import { defaultReplicaSettings as replica } from "../../src/replica/settings.ts";
@@ -144,6 +145,7 @@ const local = [
   ["Responses that clients have not read", size(defaultWatchLimits.unreadBytesMax), "serving/limits.ts"],
   ["Changes that wait for delivery to watches", "those from which a watch resumes", "http/watch/hub.ts"],
   ["Encoded lists", size(answerCacheBytesMax), "ports/answer-cache.ts"],
+  ["Long lists that wait to be built", count(longJobsMax), "serving/long-work.ts"],
   [
     "Encoded snapshots; changes for watches",
     `${size(snapshotBytesKept)}; those of ${size(framedBytesMax)} of changes`,

@@ -20,7 +20,7 @@ import { filterOf, type ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
 import { shapes } from "./filter/selectors.ts";
 import { aliveCheckId, checksJson, nodeChecksJson, serviceJson, type CheckJson } from "./instances.ts";
-import { bestOf, findAtAgent, mustFindAtAgent, withNodesOfNow } from "./lookup.ts";
+import { bestOf, findAtAgent, mustFindAtAgent, withNodeSnapshot } from "./lookup.ts";
 
 export function agentServices(call: ConsulCall): Promise<Answer> {
   const isKept = filterOf(call, shapes.service);
@@ -117,13 +117,15 @@ export async function agentHealthById(call: ConsulCall): Promise<Answer> {
 
 export async function agentHealthByName(call: ConsulCall): Promise<Answer> {
   const { service = "" } = call.names;
-  const all = await inTurns(healthOfOwn(withNodesOfNow(call), service));
+  const all = await inTurns(healthOfOwn(withNodeSnapshot(call), service));
   if (all.length === 0) {
     call.caller.confirmAbsence();
     return wantsText(call) ? text(404, `ServiceName ${service} Not Found`) : json(404, []);
   }
   const worst = worstOf(all.map(({ AggregatedStatus }) => AggregatedStatus));
-  return wantsText(call) ? text(httpStatuses[worst], worst) : longJson(httpStatuses[worst], all.values());
+  return wantsText(call)
+    ? text(httpStatuses[worst], worst)
+    : longJson(call, httpStatuses[worst], all.values());
 }
 
 function* healthOfOwn(call: ConsulCall, service: string): Steps<ReturnType<typeof healthJson>[]> {

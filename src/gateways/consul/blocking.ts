@@ -18,7 +18,7 @@ import { type LongText } from "../../lib/long-text.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
 import { durationMs } from "./go-values.ts";
-import { nodeRecord, withNodesOfNow } from "./lookup.ts";
+import { nodeRecord, withNodeSnapshot } from "./lookup.ts";
 
 const waitMsDefault = 300_000;
 
@@ -75,7 +75,7 @@ async function encoded(
   const list = await encodedOnce(call, {
     query: key,
     revision,
-    encode: (piece) => make(withNodesOfNow(call), piece),
+    encode: (piece) => make(withNodeSnapshot(call), piece),
   });
   const { body } = list;
   if (["[]", "{}", "null", '{"consul":[]}'].includes(body as string)) caller.confirmAbsence();

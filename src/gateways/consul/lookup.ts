@@ -107,7 +107,7 @@ export function nodeRecord(
 }
 
 /** The call for a list that is built in turns. */
-export function withNodesOfNow(call: ConsulCall): ConsulCall {
+export function withNodeSnapshot(call: ConsulCall): ConsulCall {
   return {
     ...call,
     nodes: call.caller.core.own.registry.instances(nodesPlace.namespace, nodesPlace.service),

@@ -36,7 +36,7 @@ function route(method: Method, name: string, policy: Policy, load: () => Promise
       async () => {
         const call = await openCall(server, exchange, { policy, names });
         const handle = await load();
-        return longJson(200, await handle(call));
+        return longJson(call, 200, await handle(call));
       },
     ),
   );

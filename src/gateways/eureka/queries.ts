@@ -102,7 +102,7 @@ export function oneApplication(call: GatewayCall): Promise<Answer> {
   const { service } = instances[0] ?? notFound(call);
   const format = formatFor(call);
   const application = format.application(service.toUpperCase(), [instancesText(format, instances)]);
-  return longText(format.document("application", application), format.mediaType);
+  return longText(call, format.document("application", application), format.mediaType);
 }
 
 export function oneInstance(call: GatewayCall): Answer {
@@ -144,7 +144,7 @@ async function withAddress(call: GatewayCall, lookup: Lookup): Promise<Answer> {
       .map(([name, all]) => format.application(name, [instancesText(format, all)]));
     yield* format.applications(revision, yield* hashcodeOf(instances), applications);
   }
-  return longText(format.document("applications", list()), format.mediaType);
+  return longText(call, format.document("applications", list()), format.mediaType);
 }
 
 function find({ core, namespace, rights }: Caller, lookup: Lookup, value = ""): Steps<Instance[]> {

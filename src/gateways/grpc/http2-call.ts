@@ -69,7 +69,7 @@ export class Http2Call implements IncomingCall {
         const encoded = await this.#readRequest(priority);
         const response = await method.handle(call, decode(method.request, encoded), encoded);
         if (response instanceof LongResponse)
-          this.#responder.send(await inTurns(method.response.encodeInSteps(response.message)));
+          this.#responder.send(await inTurns(method.response.encodeInSteps(response.message), this.output));
         else
           this.#responder.send(response instanceof Uint8Array ? response : method.response.encode(response));
       } else {

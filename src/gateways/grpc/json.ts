@@ -67,7 +67,7 @@ async function answer(calls: Calls, method: Method, state: ServerState, exchange
     const handled = method.handle(call, request, method.request.encode(request));
     const result = await Promise.race([handled, ended.promise]);
     const { response: type } = method;
-    if (result instanceof LongResponse) return longJson(200, type.toJson(result.message));
+    if (result instanceof LongResponse) return longJson(call, 200, type.toJson(result.message));
     return json(200, type.toJson(result instanceof Uint8Array ? type.decode(result) : result));
   }
   const stream = new JsonStream(response, method.response, messages);

@@ -60,8 +60,8 @@ export function success({ api }: Pick<HttpCall, "api">, data: object | string | 
 }
 
 /** `success` for data with long lists. `jsonText` says how to write them. */
-export function longSuccess({ api }: Pick<HttpCall, "api">, data: object): Promise<Answer> {
-  return longJson(200, api > 1 ? { code: 0, message: "success", data } : data);
+export function longSuccess(call: HttpCall, data: object): Promise<Answer> {
+  return longJson(call, 200, call.api > 1 ? { code: 0, message: "success", data } : data);
 }
 
 /** The wrapper that version 1 has for requests of Nacos' console. */

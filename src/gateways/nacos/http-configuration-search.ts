@@ -104,7 +104,7 @@ export async function search(call: HttpCall): Promise<Answer> {
     throw new RollcallError("too_large", `A page can have ${pageBytesMax} bytes. Choose a smaller pageSize.`);
   const pageItems = [];
   for await (const found of decoded(page.pageItems)) pageItems.push(itemOf(call, found));
-  return longJson(200, { ...page, pageItems: pageItems.values() });
+  return longJson(call, 200, { ...page, pageItems: pageItems.values() });
 }
 
 /** The names in a namespace, without contents. */

@@ -89,7 +89,7 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
         }
         client.unsubscribe(wanted);
         const serviceInfo = withLongHosts(await currentList(caller, wanted));
-        return longAnswerOf("SubscribeServiceResponse", { serviceInfo });
+        return longAnswerOf(caller, "SubscribeServiceResponse", { serviceInfo });
       },
     ),
   ],
@@ -101,7 +101,7 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
       async (asked, { cluster, healthyOnly, ...given }) => {
         const wanted = { ...placeIn(asked, "read", given), clusters: cluster, healthyOnly };
         const serviceInfo = withLongHosts(await currentList(asked.caller, wanted));
-        return longAnswerOf("QueryServiceResponse", { serviceInfo });
+        return longAnswerOf(asked.caller, "QueryServiceResponse", { serviceInfo });
       },
     ),
   ],

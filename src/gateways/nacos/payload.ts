@@ -7,6 +7,7 @@ import { bytes, embedded, message, repeated, text, type Decoded, type Sendable }
 import { jsonText } from "../../lib/long-text.ts";
 import type { Body } from "../../ports/answer.ts";
 import { bodyOf } from "../../ports/long-answer.ts";
+import type { Caller } from "../../serving/contract.ts";
 import { inTurns } from "../../serving/long-work.ts";
 
 const header = message({ key: [1, text], value: [2, text] });
@@ -55,8 +56,11 @@ export function answerOf(type: string, fields: object = {}, encode = asJson): Re
 const succeeded = { resultCode: 200, errorCode: 0, success: true };
 
 /** `answerOf` for fields with long lists. `jsonText` says how to write them. */
-export async function longAnswerOf(type: string, fields: object): Promise<Reply> {
-  const { body: encoded } = await inTurns(bodyOf(jsonText({ ...succeeded, ...fields }), false));
+export async function longAnswerOf({ arrival }: Caller, type: string, fields: object): Promise<Reply> {
+  const { body: encoded } = await inTurns(
+    bodyOf(jsonText({ ...succeeded, ...fields }), false),
+    arrival.output,
+  );
   return { metadata: { type }, body: { value: bytesOf(encoded) }, status: 200 };
 }
 

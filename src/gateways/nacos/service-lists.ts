@@ -9,7 +9,7 @@ import type { MachineView } from "../../machine/view.ts";
 import { bodyOf } from "../../ports/long-answer.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { Feeds, type Feed, type FeedSubscriber } from "../../serving/feeds.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { ownWorkInTurns } from "../../serving/long-work.ts";
 import { onKeyChange } from "./key-changes.ts";
 import { listTime } from "./list-clock.ts";
 import { registryPlace } from "./names.ts";
@@ -107,7 +107,7 @@ export class ServiceLists {
     wanted: Wanted,
     before: Promise<ServiceList> | null,
   ): Promise<ServiceList> {
-    const [hosts, earlier] = await Promise.all([inTurns(encodeHosts(registry, wanted)), before]);
+    const [hosts, earlier] = await Promise.all([ownWorkInTurns(encodeHosts(registry, wanted)), before]);
     const isSame =
       earlier?.hosts.reachProtectionThreshold === hosts.reachProtectionThreshold &&
       earlier.hosts.json.equals(hosts.json);

@@ -31,6 +31,7 @@ export const textEndpoints: readonly Endpoint[] = [
       const instances = caller.registry.instances(namespace, service, toFilter(query));
       if (instances.length === 0) caller.confirmAbsence();
       return longText(
+        { caller },
         linesOf(instances.slice(0, query.limit), query.column ?? null),
         "text/plain; charset=utf-8",
       );

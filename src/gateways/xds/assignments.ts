@@ -7,7 +7,7 @@ import type { Instance } from "../../registry/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { Feeds, type Feed, type FeedSubscriber, type Topic } from "../../serving/feeds.ts";
 import { finish, type Steps } from "../../lib/steps.ts";
-import { inTurns } from "../../serving/long-work.ts";
+import { ownWorkInTurns } from "../../serving/long-work.ts";
 import { Answers, type Answer } from "./answers.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { firstLookupMs, HostNames } from "./host-names.ts";
@@ -162,7 +162,7 @@ export class Assignment {
 
   encodeFor(callerZone: string): Promise<void> {
     const zone = this.#groupOf(callerZone);
-    const encoding = this.#encodings.get(zone) ?? inTurns(this.#encode(zone));
+    const encoding = this.#encodings.get(zone) ?? ownWorkInTurns(this.#encode(zone));
     this.#encodings.set(zone, encoding);
     return encoding;
   }

@@ -85,7 +85,7 @@ export const discover: Endpoint = read({
     if (summary().instances.total === 0) caller.confirmAbsence();
     return query.order === "id"
       ? encodedList(call, list)
-      : longText(listText(call, list, query), "application/json");
+      : longText(call, listText(call, list, query), "application/json");
   },
 });
 
@@ -99,7 +99,7 @@ export const explain: Endpoint = read({
   answers: [{ status: 200, description: "Every instance, with reasons.", schema: answers.explanation }],
   handle: ({ caller, namespace, params, query }) => {
     const explained = caller.registry.explain(namespace, params.service, toFilter(query));
-    return longJson(200, { instances: withLimit(explained, query.limit ?? null) });
+    return longJson({ caller }, 200, { instances: withLimit(explained, query.limit ?? null) });
   },
 });
 

@@ -141,7 +141,7 @@ async function answerSessions(call: ConsulCall, listed: () => readonly Lease[]):
   if (!["", "0"].includes(seen)) await waitUntil(call, [], () => index() !== seen, lookEveryMs);
   const sessions = listed();
   if (sessions.length === 0) call.caller.confirmAbsence();
-  return longJson(200, sessions.values().map(sessionJson), {
+  return longJson(call, 200, sessions.values().map(sessionJson), {
     ...queryHeaders(call, 0),
     "X-Consul-Index": index(),
   });

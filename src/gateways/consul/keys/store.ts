@@ -32,9 +32,10 @@ export async function readKeys(call: ConsulCall): Promise<Answer> {
   if (keys.length === 0) return { kind: "whole", status: 404, headers, content: null };
   // Consul accepts the misspelling too.
   const separator = call.query.get("separator") ?? call.query.get("seperator") ?? "";
-  if (isList) return longJson(200, folders(keys, range.name, separator), headers);
+  if (isList) return longJson(call, 200, folders(keys, range.name, separator), headers);
   const entries = entriesOf(keys);
-  if (!hasFlag(call, "raw") || range.end !== undefined) return longJson(200, entries.map(entryJson), headers);
+  if (!hasFlag(call, "raw") || range.end !== undefined)
+    return longJson(call, 200, entries.map(entryJson), headers);
   const content = { mediaType: "application/octet-stream", body: entryOf(keys[0]!).value };
   return { kind: "whole", status: 200, headers, content };
 }

@@ -49,7 +49,7 @@ export async function transact(call: ConsulCall): Promise<Answer> {
     return json(409, { Results: null, Errors });
   }
   const Results = shown.values().flatMap((entries) => entries.map((entry) => ({ KV: entryJson(entry) })));
-  return longJson(200, { Results, Errors: null });
+  return longJson(call, 200, { Results, Errors: null });
 }
 
 /** A number in JavaScript has only 53 bits. `source` is the text of the value. */
