@@ -64,12 +64,11 @@ export class HostLookups {
       clearTimeout(timer);
       waiting.delete(begin);
       for (const zone of zones) zone.open += 1;
-      void this.#ask(host)
-        .then(resolve, reject)
-        .finally(() => {
-          for (const zone of zones) zone.open -= 1;
-          end();
-        });
+      // `lookup` throws at once for a name with a NUL.
+      void new Promise<Addresses>((found) => found(this.#ask(host))).then(resolve, reject).finally(() => {
+        for (const zone of zones) zone.open -= 1;
+        end();
+      });
     };
     const timer = setTimeout(() => {
       waiting.delete(begin);

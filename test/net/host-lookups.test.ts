@@ -1,3 +1,4 @@
+import { lookup } from "node:dns/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { HostLookups, lookupWaitMsMax } from "../../src/net/host-lookups.ts";
 
@@ -59,4 +60,10 @@ test("a name that has waited too long fails and leaves the queue", async () => {
   for (const end of hanging) end();
   expect((await ends).at(-1)).toMatchObject({ reason: { code: "EAI_AGAIN" } });
   expect(hanging.length).toBe(begun);
+});
+
+test("a name that the resolver throws at fails, and gives its thread back", async () => {
+  const lookups = new HostLookups(1, (host) => lookup(host, { all: true }));
+  await expect(lookups.addressesOf("localhost\0")).rejects.toThrow("null bytes");
+  expect(await lookups.addressesOf("127.0.0.1")).toEqual([{ address: "127.0.0.1", family: 4 }]);
 });
