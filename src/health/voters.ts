@@ -38,9 +38,10 @@ export class Voters {
     // A member that is cut off must not conclude that it is alone, and needs no confirmation of its timeouts.
     if (up.length < quorum) return;
     const dueIndex = this.#dueIndex(Math.max(...peers.map(({ appliedIndex }) => appliedIndex)), nowMs);
-    this.ids = up.filter((voter) =>
+    const current = up.filter((voter) =>
       peers.some(({ id, appliedIndex }) => id === voter && appliedIndex >= dueIndex),
     );
+    this.ids = current.length < quorum ? up : current;
   }
 
   /** Notes the index of now, and returns that of `behindMsMax` ago. */
