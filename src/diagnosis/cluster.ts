@@ -6,6 +6,7 @@
 import { rollcall } from "../lib/own-command.ts";
 import { timeInWords } from "../lib/in-words.ts";
 import type { ReadinessCheck } from "./member.ts";
+import { adviceOnDifference } from "./states.ts";
 import { verdict, isTrouble, type Code, type Verdict } from "./verdict.ts";
 
 /** The answer of `GET /v1/cluster`, as far as commands use it. */
@@ -89,10 +90,13 @@ export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
     ...differentClocks(views),
     ...differentVersions(cluster),
   ];
+  // It has exited on purpose, and starting it again does not help.
+  const isExplained = ({ code, member }: Verdict): boolean =>
+    code === "member_down" && verdicts.some((one) => one.code === "state_differs" && one.member === member);
   // Several members may report the same problem, such as a full disk.
-  return verdicts.filter(
-    ({ problem }, index) => verdicts.findIndex((one) => one.problem === problem) === index,
-  );
+  return verdicts
+    .filter((one) => !isExplained(one))
+    .filter(({ problem }, index, all) => all.findIndex((one) => one.problem === problem) === index);
 }
 
 /**
@@ -274,7 +278,10 @@ function onChecks(id: string, { checks = [] }: Cluster, { leader }: Cluster): re
 /** The verdict on a check that has a detail. */
 export function onCheck(id: string, check: ReadinessCheck): Verdict {
   const { name, ok, detail, code = codeBefore(name), member } = check;
-  const advice = adviceOn[code] ?? `The log of ${member ?? id} says more.`;
+  const advice =
+    code === "state_differs"
+      ? adviceOnDifference(ok ? member : id)
+      : (adviceOn[code] ?? `The log of ${member ?? id} says more.`);
   // A member that is ready may warn of another one's disk.
   if (ok)
     return verdict(code, { ...(member !== undefined && { member }), problem: sentence(detail), advice });
@@ -298,7 +305,6 @@ const fewerKeys = `Delete the keys that are no longer needed. To see who stores 
 const adviceOn: Partial<Record<Code, string>> = {
   disk_full:
     "On its machine, df -h shows which disk is full. Instances that are listed are not affected. New ones can register again as soon as there is more free disk space than --disk-soft-bytes.",
-  state_differs: `A member that differs from the majority exits. Keep a copy of its data folder, start it with an empty one, and run: ${rollcall} member replace ID. If no majority agrees: ${rollcall} recover --help`,
   memory_full: lessMemory,
   memory_low: lessMemory,
   keys_full: fewerKeys,

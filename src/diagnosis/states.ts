@@ -1,5 +1,6 @@
 /** What it means when the state hashes of members differ. */
 
+import { rollcall } from "../lib/own-command.ts";
 import type { ReadinessCheck } from "./member.ts";
 
 export interface StateFacts {
@@ -20,4 +21,11 @@ export function stateChecks({ id, differing, isWithMajority }: StateFacts): read
       ? { ...check, ok: true, detail: odd(member), member }
       : { ...check, ok: true, detail: `the states of ${[id, member].sort().join(" and ")} differ` },
   );
+}
+
+/** `odd`: the member that differs from the majority, if there is a majority. */
+export function adviceOnDifference(odd: string | undefined): string {
+  const recover = `stop all members, and continue from one data folder: ${rollcall} recover --help`;
+  if (odd === undefined) return `If no majority agrees, ${recover}`;
+  return `${odd} exits for this reason. If it has led, it may hold acknowledged writes that the others lack, so keep a copy of its data folder. To continue with the majority's data, start ${odd} with an empty folder, then: ${rollcall} member replace ${odd}. To continue with the data of ${odd}, ${recover}`;
 }

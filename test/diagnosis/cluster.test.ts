@@ -8,6 +8,7 @@ import {
   type View,
   type Survey,
 } from "../../src/diagnosis/cluster.ts";
+import { stateChecks } from "../../src/diagnosis/states.ts";
 import { expect, test } from "vitest";
 
 const member = (id: string, fields: Partial<ClusterMember> = {}): ClusterMember => ({
@@ -207,4 +208,13 @@ test("a slow disk, a busy member and a wrong clock are told with their figures",
     "n2 has an event-loop lag of 2s.",
     "The clock of n3 is 45s ahead of the clock of n1.",
   ]);
+});
+
+test("a member that has exited because its state differs is reported once, and is not to be started as it is", () => {
+  const checks = stateChecks({ id: "n1", differing: ["n3"], isWithMajority: true });
+  const members = [member("n1", { role: "leader" }), member("n2"), member("n3", { reachable: false })];
+  const views = [answers("n1", { checks }), answers("n2", { checks }), refusesConnections("n3")];
+  const problems = problemsOf({ views, cluster: { ...cluster, members } });
+  expect(problems.map(({ code }) => code)).toEqual(["one_failure_left", "state_differs"]);
+  expect(problems[1]?.advice).toMatch(/keep a copy of its data folder.*member replace n3/);
 });

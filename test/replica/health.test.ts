@@ -397,6 +397,23 @@ test("the report of a difference ends when the member has the same state again",
   expect(cluster.ids.flatMap(stateChecksAt)).toEqual([]);
 });
 
+test("a leader that knows that its state differs takes no more requests, and commits nothing", async () => {
+  const leader = cluster.waitForLeader();
+  cluster.time.runFor(2_000);
+  cluster.onFatal = (member) => cluster.crash(member);
+  plantDifference(leader);
+  const replica = cluster.replica(leader);
+  cluster.time.runUntil(() => replica.readiness().some(({ ok }) => !ok), 10_000, "it notices");
+  const { commitIndex } = replica.status;
+  const options = { timeoutMs: 1_000, idempotencyKey: null, by: null };
+  await expect(replica.submit(register("a"), options)).rejects.toThrow("differs from the majority's");
+  const read = { consistency: "local", minRevision: null, waitMs: 0, maxStaleMs: null } as const;
+  await expect(replica.read(read)).rejects.toThrow("differs from the majority's");
+  replica.writes.submit(register("b"), options, () => {});
+  cluster.time.runFor(5_000);
+  expect(replica.status.commitIndex).toBe(commitIndex);
+});
+
 test("if no majority agrees, all members keep running and report it", () => {
   cluster.waitForLeader();
   cluster.time.runFor(2_000);

@@ -36,6 +36,9 @@ const unencodedMax = 10_000;
 /** How many checkpoints are kept and sent: members are seldom further apart. */
 const checkpointsMax = 8;
 
+/** Enough for the hashes of several seconds. */
+const recentMax = 256;
+
 /** Members hash their states whenever cluster time passes a multiple of this, milliseconds. */
 const hashEveryMs = 2_000;
 
@@ -48,16 +51,22 @@ export class StateHashes {
   #checkpoints: readonly Checkpoint[] = [];
   /** The newest applied entry. The state is that after this entry. */
   #last: { readonly index: Index; readonly registry: Machine } | null = null;
+  /** The hashes that this member has taken, by index. A member that differs stops at one, while this one goes on. */
+  readonly #recent = new Map<Index, string>();
   /** Whether each member had this member's hash at the newest index that they have in common. */
   readonly #isSame = new Map<NodeId, boolean>();
   /** The newest index at which a disagreement was reported. */
   #reportedIndex: Index = 0;
-  /** Set once a quorum agrees on another state. */
-  #end: { readonly atMs: number; readonly error: Error } | null = null;
+  #isWrong = false;
 
   constructor(options: ReplicaOptions, driver: RaftDriver) {
     this.#options = options;
     this.#driver = driver;
+  }
+
+  /** Whether a quorum agrees on another state. This member then takes no more requests, and ends soon. */
+  get isWrong(): boolean {
+    return this.#isWrong;
   }
 
   /** The newest hashes of this member, oldest first. */
@@ -83,12 +92,15 @@ export class StateHashes {
 
   #present(): Checkpoint | null {
     if (this.#last === null || this.#driver.isReplaying || !isHashCheap(this.#last.registry)) return null;
-    return { index: this.#last.index, hash: this.#last.registry.stateHash() };
+    const { index, registry } = this.#last;
+    const hash = registry.stateHash();
+    this.#recent.set(index, hash);
+    if (this.#recent.size > recentMax) this.#recent.delete(this.#recent.keys().next().value!);
+    return { index, hash };
   }
 
-  /** Encodes some of the changed records, and ends a member whose state is wrong. Once a turn. */
+  /** Encodes some of the changed records. Once a turn. */
   tick(registry: Pick<Machine, "settle">): void {
-    if (this.#end !== null && this.#driver.nowMs >= this.#end.atMs) return this.#driver.fail(this.#end.error);
     const kept = this.#driver.isReplaying ? unencodedKeptInReplay : unencodedKept;
     if (registry.settle(0) > kept && registry.settle(encodedPerTurn) > unencodedMax) this.#driver.wake();
   }
@@ -99,19 +111,23 @@ export class StateHashes {
     const { members, voters } = this.#driver.core.membership;
     const own = this.checkpoints;
     for (const [id, theirs] of others) {
-      const isSame = isSameAtNewest(own, theirs);
-      if (isSame !== null) this.#isSame.set(id, isSame);
+      const common = theirs.findLast(({ index }) => this.#recent.has(index));
+      if (common !== undefined) this.#isSame.set(id, this.#recent.get(common.index) === common.hash);
     }
     for (const id of this.#isSame.keys()) if (!members.some((one) => one.id === id)) this.#isSame.delete(id);
 
     const disagreement = disagreementOf(own, others, voters);
-    if (disagreement === null || this.#end !== null) return;
+    if (disagreement === null || this.#isWrong) return;
     const { index, isOddOneOut } = disagreement;
     if (index > this.#reportedIndex || isOddOneOut) observer.stateDiffers(disagreement);
     this.#reportedIndex = Math.max(this.#reportedIndex, index);
     if (!isOddOneOut) return;
-    const atMs = ports.clock.monotonicMs() + intervalsBeforeEnd * settings.reportIntervalMs;
-    this.#end = { atMs, error: wrongState(self.id, disagreement) };
+    this.#isWrong = true;
+    // It no longer leads or applies anything, but still sends its reports.
+    this.#driver.stop();
+    ports.scheduler.after(intervalsBeforeEnd * settings.reportIntervalMs, () =>
+      this.#driver.fail(wrongState(self.id, disagreement)),
+    );
   }
 
   checks(): readonly ReadinessCheck[] {
@@ -120,22 +136,13 @@ export class StateHashes {
     const differing = members.map((one) => one.id).filter((other) => this.#isSame.get(other) === false);
     const agreeing = voters.filter((voter) => voter === id || this.#isSame.get(voter) === true);
     const isConfirmed = agreeing.length >= quorumSize(voters.length);
-    return stateChecks({ id, differing, isWithMajority: this.#end === null ? isConfirmed || null : false });
+    return stateChecks({ id, differing, isWithMajority: this.#isWrong ? false : isConfirmed || null });
   }
-}
-
-/** Null if the two have no index in common. */
-function isSameAtNewest(own: readonly Checkpoint[], theirs: readonly Checkpoint[]): boolean | null {
-  for (const { index, hash } of own.toReversed()) {
-    const other = theirs.find((checkpoint) => checkpoint.index === index);
-    if (other !== undefined) return other.hash === hash;
-  }
-  return null;
 }
 
 function wrongState(id: NodeId, { index, own, members }: Disagreement): Error {
   return new Error(
-    `the state after entry ${index} has the hash ${own} here, and another one at ${members.join(" and ")}: this member's state is wrong. Move its data folder aside, start it with an empty one, and run: ${rollcall} member replace ${id}`,
+    `the state after entry ${index} has the hash ${own} here, and another one at ${members.join(" and ")}: this member differs from the majority. If it has led, it may hold acknowledged writes that the others lack, so keep a copy of its data folder. Then start it with an empty one, and run: ${rollcall} member replace ${id}`,
   );
 }
 
