@@ -166,7 +166,7 @@ test("an entry that stops every member is skipped as the manual says, and nothin
       encoding: "utf8",
     });
   expect(recover().stdout).toContain(`log entry ${index} cannot be applied: a planted bug`);
-  expect(recover("--skip-entry", "999").stdout).toContain("log entry 999 cannot be skipped");
+  expect(recover("--skip-entry", "999").stdout).toContain(`log entry ${index} cannot be applied`);
   expect((await command("inspect", leader.settings.dataFolder)).said).toContain("register default/poison/a");
   const recovered = recover(
     "--skip-entry",

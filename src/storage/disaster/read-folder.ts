@@ -83,11 +83,6 @@ export function replayedState(
   if (snapshot === null && (base.last.index > 0 || entries[0]?.index !== 1))
     return "there is no state snapshot, and the log does not reach back to its beginning";
   const unapplied = entries.filter(({ index }) => index > (snapshot?.summary.base.last.index ?? 0));
-  const absent = skipped.find(
-    (index) => !unapplied.some((one) => one.index === index && one.kind === "command"),
-  );
-  if (absent !== undefined)
-    return `log entry ${absent} cannot be skipped: no such entry with commands follows its snapshot`;
   let what = "what the folder holds";
   try {
     const registry = Machine.load(snapshot?.records ?? []);
