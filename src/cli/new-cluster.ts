@@ -54,11 +54,11 @@ Start its first member:
 Then start others with empty data folders and --join ${clientUrl}
 Members of the old cluster are refused, and clients resynchronize.
 
-Of what was written after this state, instances with heartbeats or a session register again by themselves. These do not:
+Later writes are lost. Instances with heartbeats or a session register again by themselves. These do not come back:
   Consul services whose checks are HTTP, TCP or gRPC, or that have none: register them again, or restart their programs
   Nacos' persistent instances, Consul's catalog registrations, and other instances without heartbeats
   keys, configurations, settings, overrides, drains, tokens and quotas
-What was removed after this state is back.${tokensInWords(founded.tokens)}`;
+Later removals are undone.${tokensInWords(founded.tokens)}`;
 }
 
 /** With `-o json` all are listed. */

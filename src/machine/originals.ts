@@ -96,7 +96,8 @@ function hasSameLabels({ declared: left }: Instance, { declared: right }: Instan
 /** A transaction can change a key twice in one revision, so everything is compared. */
 function originalKey(copy: Key, known: Key | null | undefined): Key {
   const isEqual =
-    known?.modRevision === copy.modRevision &&
+    known?.name === copy.name &&
+    known.modRevision === copy.modRevision &&
     known.createRevision === copy.createRevision &&
     known.version === copy.version &&
     known.lease === copy.lease &&

@@ -17,6 +17,7 @@
  * | `history/<namespace>/<service>/<revision>` | a line of history from before version 5 of the commands |
  * | `idempotency/<sequence>` | the result of a write that may be repeated |
  * | `override/<revision>` | the operator's override of an instance that is gone |
+ * | `follow-up/...` | a node or a service whose instances have not all inherited its last change yet |
  * | `token/<name>`, `quota/<scope>/<name>` | a stored token without its secret, and a quota |
  * | `trail/<sequence>` | an entry of the audit trail |
  */

@@ -6,7 +6,7 @@ import { applyServiceCheck } from "./checks.ts";
 export function applyBacklog(context: Context): void {
   const { backlog, catalog } = context.state;
   for (const { of } of backlog.all) {
-    if (backlog.room === 0) return;
+    if (backlog.remaining === 0) return;
     if ("node" in of) applyNodeStatus(context, of.node);
     else {
       const service = catalog.service(of.namespace, of.service);

@@ -241,9 +241,9 @@ export function applyServiceCheck(context: Context, service: Service, from = "")
   const { check: definition } = service.effectiveSettings;
   const all = service.instances();
   const first = positionOf(all, from, ({ id }) => id);
-  const next = all.slice(first, first + backlog.room);
+  const next = all.slice(first, first + backlog.remaining);
   const left = all[first + next.length];
-  backlog.room -= next.length;
+  backlog.remaining -= next.length;
   backlog.note(
     { namespace: service.namespace, service: service.name, from: left?.id ?? "" },
     left !== undefined,

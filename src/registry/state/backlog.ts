@@ -1,6 +1,7 @@
 /**
- * The nodes and services whose instances have not all followed a change yet. A node's status and a service's check
- * change any number of instances, and one entry changes only so many. The leader's `expire` entries do the rest.
+ * The nodes and services whose instances have not all inherited a change yet. A node's status and a service's check
+ * change any number of instances, and one entry changes at most `followersPerEntry`. The leader's `expire` entries do
+ * the rest.
  */
 
 import type { FieldReader } from "../../lib/message-pack.ts";
@@ -42,8 +43,8 @@ export class FollowUp extends Recorded {
 
 /** There is at most one record for each node and each service that has had instances since its last change. */
 export class Backlog {
-  /** How many more instances may follow in this entry. */
-  room = 0;
+  /** How many more instances this entry may change. */
+  remaining = 0;
   readonly #changed: ChangedRecords;
   readonly #byKey = new Map<string, FollowUp>();
   readonly #sorted = new SortedByName<FollowUp>(({ recordKey }) => recordKey);
@@ -62,7 +63,7 @@ export class Backlog {
   }
 
   beginEntry(at: { readonly commandVersion: number }): void {
-    this.room = isInForce("boundedEntries", at) ? registryLimits.followersPerEntry : Infinity;
+    this.remaining = isInForce("boundedEntries", at) ? registryLimits.followersPerEntry : Infinity;
   }
 
   /** Notes whether instances are left that have to follow. */

@@ -3,7 +3,7 @@
  *
  * The service with the longest history gives up its oldest line. So a busy service shortens only its own history, until
  * that is as short as the others. The choice depends on nothing but the lines, so a member that has loaded a snapshot
- * makes the same.
+ * makes the same choice.
  */
 
 import { DueHeap } from "../../state/due-heap.ts";
