@@ -65,7 +65,8 @@ function whenOf(step: Step): string {
 const help = `Usage: ./scripts/test [--all] [--only STEP] ...
 
 Runs the static checks, the unit tests, a short simulation and a few real clusters. That needs only Node and npm.
-A test that lacks something on this machine is listed as "not run". The last line is \`N passed, N failed\`.
+A test that lacks something on this machine, such as curl or openssl, is listed as "not run".
+The last line is \`N passed, N failed\`.
 
   --all         what CI runs: the whole of each step. Needs the git history, and the programs that .ci/run installs
   --only STEP   run only this step, and the whole of it. Can be repeated
@@ -128,8 +129,16 @@ function execute(step: Step): Promise<{ status: number; output: string }> {
   writeFileSync(report, "");
   const colors = isTTY ? { FORCE_COLOR: "1" } : { NO_COLOR: "1" };
   // With CI set, a missing golden file fails the test instead of being written.
-  const env = { ...process.env, ...ofTier, ...colors, CI: "1", TEST_REPORT: report };
-  const niceness = step.isBackground ? "10" : "0";
+  const env = {
+    ...process.env,
+    SHORT_SIMULATION: undefined,
+    ...ofTier,
+    ...colors,
+    CI: "1",
+    TEST_REPORT: report,
+  };
+  // Beside the long steps of --all, a lower priority would starve it until its tests time out.
+  const niceness = step.isBackground && tier === "quick" ? "10" : "0";
   const command = ["-n", niceness, "npm", "run", "--silent", step.script ?? step.name, "--", ...args];
   return new Promise((resolve) => {
     const child = spawn("nice", command, { env, stdio: ["ignore", "pipe", "pipe"] });
@@ -204,5 +213,9 @@ const slowest = chosen
   .slice(0, 10);
 if (slowest.length > 0) console.log("The slowest files:");
 for (const { file, seconds } of slowest) console.log(`${seconds.toFixed(1).padStart(27)} s  ${file}`);
+const notes = chosen.flatMap(reportsOf).flatMap((report) => report.notes);
+const countOf = (kind: string): number => notes.filter((note) => note.startsWith(kind)).length;
+if (notes.length > 0)
+  console.log(`Not run: ${countOf("not run")}. Known failures: ${countOf("known failure")}.`);
 console.log(`${total.passed} passed, ${total.failed} failed`);
 process.exitCode = total.failed === 0 ? 0 : 1;

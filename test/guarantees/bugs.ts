@@ -100,7 +100,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: 'this.rights.onlyNamespace ?? "default"',
     replace: '"default"',
     caughtBy: "Consul",
-    error: /403/,
+    error: /Error: 403 /,
   },
   drainWaits: {
     name: "a drain does not wait",

@@ -463,6 +463,9 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       const write = subjects[subject]!;
       const clients = Array.from({ length: 64 }, (_, i) => i + 1);
       const failures = await inRounds(leader.member, () => clients.map((client) => write(at, client, 100)));
+      // A known failure is recognised by the first one, and must not hide others.
+      const statuses = new Set(failures.map((failure) => /\b\d{3}\b/.exec(failure)?.[0]));
+      expect(statuses.size, "different statuses among the failures").toBeLessThanOrEqual(1);
       expect(failures.length, failures[0]).toBe(0);
       expect(portsOf(leader.member)).toHaveLength(subject === "one service" ? 65 : 1);
     },

@@ -105,9 +105,10 @@ async function followService(context: TestContext, folder: string): Promise<void
   const byWeight = await shareOfTwo();
   expect(byWeight).toBeGreaterThan(0.6);
   expect(byWeight).toBeLessThan(0.9);
-  await new ShellProcess(
+  const split = new ShellProcess(
     `./scripts/rollcall --token admin split names v2=10 --server ${member.clientUrl}`,
-  ).ended();
+  );
+  expect(await split.ended(), split.output).toBe(0);
   await shareOfTwo();
   const bySplit = await shareOfTwo();
   expect(bySplit).toBeGreaterThan(0.02);
