@@ -20,6 +20,7 @@ export class HealthChecks {
   readonly #reportedAt = new Map<string, number>();
   /** By check: the members that have ever reported silence. */
   readonly #silentAt = new Map<string, Set<string>>();
+  readonly #idempotencyKeys = new Set<string>();
 
   constructor(violate: Violate) {
     this.#violate = violate;
@@ -27,7 +28,10 @@ export class HealthChecks {
 
   committed({ envelopes, results, events, clusterTime }: AgreedChange): void {
     const reported: string[] = [];
-    envelopes.forEach(({ command, member }, i) => {
+    envelopes.forEach(({ command, member, idempotencyKey }, i) => {
+      // A repeat gets the first result, and has no effect. The TTL counts from the first time that it was sent.
+      if (idempotencyKey !== null && this.#idempotencyKeys.has(idempotencyKey)) return;
+      if (idempotencyKey !== null) this.#idempotencyKeys.add(idempotencyKey);
       const result = results[i]!;
       if (command.kind !== "reportChecks" || !result.ok || result.kind !== "reportChecks") return;
       for (const report of command.reports.filter((_, position) => result.accepted[position])) {
