@@ -18,8 +18,8 @@ export interface Topic<Value> {
   /** Changes within this time after a push are sent together, milliseconds. */
   readonly gatherMs: number;
   /**
-   * Returns `before` if subscribers would see no difference, and else a new object. For long work it returns a promise, which resolves after
-   * `before`, and with the same result if there is no difference.
+   * Returns `before` if subscribers would see no difference, and else a new object. Long work returns a promise of
+   * either. The next read then waits until that has settled.
    */
   read(registry: MachineView, before: Value | null): Value;
   /** Called when the last subscriber has left. */
@@ -73,6 +73,7 @@ export class Feed<Value> {
   #pushed: Value;
 
   #isUnread = false;
+  #isReading = false;
   #isDue = false;
   #isPushing = false;
 
@@ -80,7 +81,7 @@ export class Feed<Value> {
     this.#reader = reader;
     this.#topic = topic;
     this.#behind = behind;
-    this.#value = topic.read(reader.registry, null);
+    this.#value = this.#read(null);
     this.#pushed = this.#value;
     const stopListening = reader.core.onChange([topic], () => this.refresh());
     this.#close = () => {
@@ -91,11 +92,22 @@ export class Feed<Value> {
     };
   }
 
-  /** The newest state, which subscribers may not have been pushed yet. */
+  /** The newest state, which subscribers may not have been pushed yet. During a long read, the result of that read. */
   get value(): Value {
-    if (this.#isUnread) this.#value = this.#topic.read(this.#reader.registry, this.#value);
-    this.#isUnread = false;
+    if (this.#isUnread && !this.#isReading) this.#value = this.#read(this.#value);
     return this.#value;
+  }
+
+  #read(before: Value | null): Value {
+    const value = this.#topic.read(this.#reader.registry, before);
+    this.#isUnread = false;
+    if (value instanceof Promise) {
+      this.#isReading = true;
+      // The push and the subscribers that wait for it report a failure.
+      const end = (): void => void (this.#isReading = false);
+      value.then(end, end);
+    }
+    return value;
   }
 
   add(subscriber: FeedSubscriber<Value>, left: (() => void) | null): void {
@@ -136,6 +148,8 @@ export class Feed<Value> {
   }
 
   async #push(): Promise<void> {
+    // A read that is under way may have begun before the change.
+    if (this.#isReading) await this.#value;
     const [read, before] = [this.value, this.#pushed];
     this.#pushed = read;
     const value = await read;

@@ -77,3 +77,27 @@ test("a token cannot join the feed of a service that it does not cover", () => {
     'may not read the service "default/web"',
   );
 });
+
+test("a long read is not begun twice at a time, and a drain waits for one that has the change", async () => {
+  const { core, member } = localCore();
+  const ends: (() => void)[] = [];
+  const quick = idsOf("web");
+  const read: Topic<Promise<string>>["read"] = (registry) => {
+    const ids = quick.read(registry, null);
+    return new Promise((resolve) => ends.push(() => resolve(ids)));
+  };
+  const subscriber = aSubscriber();
+  const feed = new Feeds<Promise<string>>(core).subscribe(core.own, { ...quick, read }, subscriber);
+  member.commit(register("a"));
+  expect(await member.awaitWatches(1, 50)).toEqual(["n1"]);
+  const first = feed.value;
+  expect(ends).toHaveLength(1);
+
+  ends[0]!();
+  expect(await first).toBe("");
+  await expect.poll(() => ends.length).toBe(2);
+  expect(await member.awaitWatches(1, 50)).toEqual(["n1"]);
+  ends[1]!();
+  expect(await member.awaitWatches(1, 30_000)).toEqual([]);
+  expect(subscriber.heard).toEqual(["a"]);
+});

@@ -101,19 +101,21 @@ export class ServiceLists {
     return feed;
   }
 
-  /** Resolves after `before`, and with the same list if subscribers would see no difference. */
+  /** Resolves with the list of `before` if subscribers would see no difference. */
   async #build(
     registry: MachineView,
     wanted: Wanted,
     before: Promise<ServiceList> | null,
   ): Promise<ServiceList> {
+    // The time at which the instances are read. A later one would let this list replace a newer one.
+    const readAt = listTime(this.#core);
     const [hosts, earlier] = await Promise.all([ownWorkInTurns(encodeHosts(registry, wanted)), before]);
     const isSame =
       earlier?.hosts.reachProtectionThreshold === hosts.reachProtectionThreshold &&
       earlier.hosts.json.equals(hosts.json);
     if (isSame) return earlier;
     // Later than any list that this member has given out, also in response to a query.
-    const time = Math.max(listTime(this.#core), earlier?.lastRefTime ?? 0) + 1;
+    const time = Math.max(readAt, earlier?.lastRefTime ?? 0) + 1;
     return new ServiceList(this.#core, wanted, hosts, time);
   }
 }
