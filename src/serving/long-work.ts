@@ -13,7 +13,10 @@ import type { Output } from "./arrival.ts";
 /** Work gets this long at once, whatever else waits. Short lists need less. */
 const atOnceMs = 0.5;
 
-/** In each turn, new work and long work each get this long. So a list of medium length never waits for a long one. */
+/**
+ * In each turn, new work, long work and the member's own work each get this long. So a list of medium length never waits
+ * for a long one.
+ */
 const sliceMs = 5;
 
 /** At most this many long jobs take turns, and the others wait. That bounds the memory of lists that are half built. */
@@ -28,6 +31,7 @@ type Advance = (untilMs: number) => boolean;
 /** Each gets one slice, and then counts as long. */
 const newWork: { readonly advance: Advance; readonly refuse: () => void }[] = [];
 const longWork: Advance[] = [];
+const ownWork: Advance[] = [];
 let isTurnPlanned = false;
 
 /**
@@ -38,7 +42,10 @@ export function inTurns<Result>(work: Steps<Result>, output?: Pick<Output, "dest
   return begin(work, { isOwn: false, output });
 }
 
-/** For indexes and pushed lists, which many clients wait for. It is never refused, and does not wait behind requests. */
+/**
+ * For indexes and pushed lists, which many clients wait for, and for the rest of a write that has begun. It is never
+ * refused, and does not wait behind requests.
+ */
 export function ownWorkInTurns<Result>(work: Steps<Result>): Promise<Result> {
   return begin(work, { isOwn: true, output: undefined });
 }
@@ -65,7 +72,7 @@ function begin<Result>(
       }
     };
     if (advance(performance.now() + atOnceMs)) return;
-    if (isOwn) longWork.unshift(advance);
+    if (isOwn) ownWork.push(advance);
     else newWork.push({ advance, refuse: () => reject(tooManyLists()) });
     planTurn();
   });
@@ -77,7 +84,7 @@ function tooManyLists(): RollcallError {
 }
 
 function planTurn(): void {
-  if (isTurnPlanned || newWork.length + longWork.length === 0) return;
+  if (isTurnPlanned || newWork.length + longWork.length + ownWork.length === 0) return;
   isTurnPlanned = true;
   setImmediate(takeTurn);
 }
@@ -90,7 +97,9 @@ function takeTurn(): void {
     if (longWork.length < longJobsMax) longWork.push(job.advance);
     else job.refuse();
   }
-  const advance = longWork.shift();
-  if (advance?.(performance.now() + sliceMs) === false) longWork.splice(runningMax - 1, 0, advance);
+  for (const queue of [ownWork, longWork]) {
+    const advance = queue.shift();
+    if (advance?.(performance.now() + sliceMs) === false) queue.splice(runningMax - 1, 0, advance);
+  }
   planTurn();
 }

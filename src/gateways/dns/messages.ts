@@ -126,7 +126,11 @@ async function responseFor(
     caller: core.own,
     address: from.address,
     instancesMax: Math.min(instancesMax, Math.ceil(bytesMax / recordBytesMin)),
+  }).catch((error: unknown) => {
+    if (error instanceof RollcallError) return null;
+    throw error;
   });
+  if (records === null) return refuse(codes.failed);
   const head = encode({
     ...responseTo(message, records.isKnown ? codes.done : codes.unknownName, question),
     authorities: records.answers.length === 0 ? [startOfAuthority(domain)] : [],

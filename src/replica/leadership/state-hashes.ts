@@ -51,7 +51,7 @@ export class StateHashes {
   #checkpoints: readonly Checkpoint[] = [];
   /** The newest applied entry. The state is that after this entry. */
   #last: { readonly index: Index; readonly registry: Machine } | null = null;
-  /** The hashes that this member has taken, by index. A member that differs stops at one, while this one goes on. */
+  /** The hashes that this member has taken, by index. A member that differs stops at an index that this member soon passes. */
   readonly #recent = new Map<Index, string>();
   /** Whether each member had this member's hash at the newest index that they have in common. */
   readonly #isSame = new Map<NodeId, boolean>();

@@ -6,7 +6,7 @@ import { bodyLimits, readBytes } from "../../../ports/body.ts";
 import { parseForeignJson, parseWith } from "../../../serving/input/json.ts";
 import type { ConsulCall } from "../call.ts";
 import { fields, textField } from "../fields.ts";
-import { longJson } from "../../../ports/long-answer.ts";
+import { longResult } from "../../../ports/long-answer.ts";
 import { changeKeys, revisionOf, verbs, type Change } from "./change.ts";
 import { entryJson } from "./entry.ts";
 import { isFlags } from "./store.ts";
@@ -49,7 +49,7 @@ export async function transact(call: ConsulCall): Promise<Answer> {
     return json(409, { Results: null, Errors });
   }
   const Results = shown.values().flatMap((entries) => entries.map((entry) => ({ KV: entryJson(entry) })));
-  return longJson(call, 200, { Results, Errors: null });
+  return longResult({ Results, Errors: null });
 }
 
 /** A number in JavaScript has only 53 bits. `source` is the text of the value. */
