@@ -6,7 +6,7 @@ import { useMemberSettings } from "../../../src/cli/member-process.ts";
 import * as etcd from "../../../src/gateways/etcd/messages.ts";
 import { releaseEndedCalls } from "../../../src/gateways/grpc/ended-calls.ts";
 import { Responder } from "../../../src/gateways/grpc/framing.ts";
-import { answerOf, payload } from "../../../src/gateways/nacos/payload.ts";
+import { answerOf } from "../../../src/gateways/nacos/payload.ts";
 
 useMemberSettings();
 
@@ -26,7 +26,7 @@ const responses = new Map([
   ["/etcdserverpb.KV/Put", etcd.putResponse.encode({ header })],
   ["/etcdserverpb.Lease/LeaseGrant", etcd.leaseGrantResponse.encode(lease)],
   ["/etcdserverpb.Lease/LeaseKeepAlive", etcd.leaseKeepAliveResponse.encode(lease)],
-  ["/Request/request", payload.encode(answerOf("HealthCheckResponse"))],
+  ["/Request/request", answerOf("HealthCheckResponse").message],
 ]);
 
 createServer({ streamResetBurst: 1_000_000, streamResetRate: 1_000_000 })

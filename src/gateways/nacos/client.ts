@@ -8,11 +8,12 @@ import { connectionSession, type Declaration } from "../../registry/model.ts";
 import type { Caller, Core, Subscription } from "../../serving/contract.ts";
 import { Presence, type PresentClient, type PresentInstance } from "../../serving/presence.ts";
 import { GrpcError } from "../grpc/errors.ts";
+import { withPrefix } from "../grpc/framing.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
 import { nameOf, type GivenName } from "./configuration-fields.ts";
 import { onKeyChange } from "./key-changes.ts";
 import { registryPlace, serviceOf, type Place } from "./names.ts";
-import { payloadOf, type PayloadStream } from "./payload.ts";
+import { messageOf, type PayloadStream } from "./payload.ts";
 import { ProvidedService } from "./provided-service.ts";
 import { notificationOf, Pushes } from "./pushes.ts";
 import type { Wanted } from "./service-info.ts";
@@ -20,7 +21,9 @@ import { gatherMs, ServiceLists, type ServiceList } from "./service-lists.ts";
 
 /** Clients send something every 5 s. After this much silence a client is probed, and has until the next check. */
 const probeAfterMs = 20_000;
-const probe = payloadOf("ClientDetectionRequest", { headers: {}, requestId: "0", module: "internal" });
+const probe = withPrefix(
+  messageOf("ClientDetectionRequest", { headers: {}, requestId: "0", module: "internal" }),
+);
 
 /** Long enough for a client to find another member. */
 export const leaseMs = 30_000;
@@ -146,7 +149,7 @@ export class Client implements PresentClient {
   }
 
   checked(silentMs: number): void {
-    if (silentMs > probeAfterMs) this.#stream.send(probe);
+    if (silentMs > probeAfterMs) this.#stream.sendFrame(probe);
   }
 
   disconnect(reason: string): void {

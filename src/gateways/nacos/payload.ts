@@ -1,9 +1,10 @@
 /** The one message of Nacos' gRPC: the name of a type, and its fields in JSON. */
 
+import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { z } from "zod";
 import { parseForeignJson } from "../../serving/input/json.ts";
 import type { Stream } from "../grpc/method.ts";
-import { bytes, embedded, message, repeated, text, type Decoded, type Sendable } from "../grpc/protobuf.ts";
+import { bytes, embedded, message, repeated, text, type Decoded } from "../grpc/protobuf.ts";
 import { jsonText } from "../../lib/long-text.ts";
 import type { Body } from "../../ports/answer.ts";
 import { bodyOf } from "../../ports/long-answer.ts";
@@ -12,11 +13,12 @@ import { inTurns } from "../../serving/long-work.ts";
 
 const header = message({ key: [1, text], value: [2, text] });
 const metadata = message({ type: [3, text], headers: [7, repeated(embedded(() => header))] });
-const body = message({ value: [2, bytes] });
+const fieldNumbers = { body: 3, value: 2 } as const;
+const body = message({ value: [fieldNumbers.value, bytes] });
 
 export const payload = message({
   metadata: [2, embedded(() => metadata)],
-  body: [3, embedded(() => body)],
+  body: [fieldNumbers.body, embedded(() => body)],
 });
 
 export type Payload = Decoded<typeof payload>;
@@ -37,35 +39,48 @@ export function tokenOf({ metadata: described }: Payload): string | null {
   return valueOf("accesstoken") || valueOf("password") || null;
 }
 
-/** A response, with its outcome as an HTTP status for the metrics. */
-export type Reply = Sendable<Payload> & { readonly status: number };
-
-export type EncodeFields = (fields: object) => Uint8Array;
-
-const asJson: EncodeFields = (fields) => Buffer.from(JSON.stringify(fields));
-
-export function payloadOf(type: string, fields: object, encode = asJson): Sendable<Payload> {
-  return { metadata: { type }, body: { value: encode(fields) } };
+/** An encoded response, with its outcome as an HTTP status for the metrics. */
+export interface Reply {
+  readonly message: Uint8Array;
+  readonly status: number;
 }
 
-/** Java's clients look at `resultCode`, and those in Go at `success`. */
-export function answerOf(type: string, fields: object = {}, encode = asJson): Reply {
-  return { ...payloadOf(type, { ...succeeded, ...fields }, encode), status: 200 };
+/** Returns the JSON of the fields, in parts. */
+export type EncodeFields = (fields: object) => readonly Uint8Array[];
+
+const asJson: EncodeFields = (fields) => [Buffer.from(JSON.stringify(fields))];
+
+export function messageOf(type: string, fields: object, encode = asJson): Buffer {
+  return encodePayload(type, encode(fields));
+}
+
+/** Copies the JSON once. `payload.encode` copies it for each level, and a copy of the longest lists takes 30 ms. */
+function encodePayload(type: string, json: readonly Uint8Array[]): Buffer {
+  const length = json.reduce((sum, part) => sum + part.length, 0);
+  const value = headOf(fieldNumbers.value, length);
+  const head = headOf(fieldNumbers.body, value.length + length);
+  return Buffer.concat([payload.encode({ metadata: { type } }), head, value, ...json]);
+}
+
+function headOf(field: number, length: number): Uint8Array {
+  return new BinaryWriter().tag(field, WireType.LengthDelimited).uint32(length).finish();
 }
 
 const succeeded = { resultCode: 200, errorCode: 0, success: true };
 
-/** `answerOf` for fields with long lists. `jsonText` says how to write them. */
-export async function longAnswerOf({ arrival }: Caller, type: string, fields: object): Promise<Reply> {
-  const { body: encoded } = await inTurns(
-    bodyOf(jsonText({ ...succeeded, ...fields }), false),
-    arrival.output,
-  );
-  return { metadata: { type }, body: { value: bytesOf(encoded) }, status: 200 };
+/** Java's clients look at `resultCode`, and those in Go at `success`. */
+export function answerOf(type: string, fields: object = {}, encode = asJson): Reply {
+  return { message: messageOf(type, { ...succeeded, ...fields }, encode), status: 200 };
 }
 
-export function bytesOf(encoded: Body): Buffer {
-  return Array.isArray(encoded) ? Buffer.concat(encoded) : Buffer.from(encoded);
+/** `answerOf` for fields with long lists. `jsonText` says how to write them. */
+export async function longAnswerOf({ arrival }: Caller, type: string, fields: object): Promise<Reply> {
+  const { body: json } = await inTurns(bodyOf(jsonText({ ...succeeded, ...fields }), false), arrival.output);
+  return { message: encodePayload(type, partsOf(json)), status: 200 };
+}
+
+export function partsOf(json: Body): readonly Uint8Array[] {
+  return typeof json === "string" ? [Buffer.from(json)] : [json].flat();
 }
 
 /** A failure in a response of the expected type. */
@@ -77,7 +92,7 @@ export function failureOf(
   fields = {},
 ): Reply {
   return {
-    ...payloadOf(type, { resultCode: 500, errorCode, success: false, message: reason, ...fields }),
+    message: messageOf(type, { resultCode: 500, errorCode, success: false, message: reason, ...fields }),
     status,
   };
 }

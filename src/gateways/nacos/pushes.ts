@@ -3,7 +3,7 @@
 import type { TrackedStream } from "../../serving/propagation.ts";
 import { withPrefix } from "../grpc/framing.ts";
 import { isBlocked } from "../grpc/method.ts";
-import { payload, payloadOf, type EncodeFields, type PayloadStream } from "./payload.ts";
+import { messageOf, type EncodeFields, type PayloadStream } from "./payload.ts";
 
 /** A request of the server, encoded once for all its receivers. */
 export interface Notification {
@@ -16,8 +16,17 @@ let lastId = 0;
 
 export function notificationOf(type: string, fields: object, encode?: EncodeFields): Notification {
   lastId += 1;
-  const message = payloadOf(type, { headers: {}, requestId: String(lastId), ...fields }, encode);
-  return { id: lastId, frame: withPrefix(payload.encode(message)) };
+  const id = lastId;
+  let frame: Buffer | undefined;
+  return {
+    id,
+    // Made when it is first sent, because a long list takes a turn of its own.
+    get frame() {
+      return (frame ??= withPrefix(
+        messageOf(type, { headers: {}, requestId: String(id), ...fields }, encode),
+      ));
+    },
+  };
 }
 
 /** 5 s for the acknowledgement, and a pause of 1 s. */

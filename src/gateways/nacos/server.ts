@@ -38,7 +38,7 @@ export function nacosServer(shared: SharedServer): ProtocolServer {
   const { probe } = policies;
   const request = unary(probe, payload, payload, async (call, message) => {
     const type = typeOf(message);
-    const { status, ...reply } = await answer(clients, call, message);
+    const { status, message: reply } = await answer(clients, call, message);
     const isKnown = requestTypes.has(type) || type === "HealthCheckRequest" || type === "ServerCheckRequest";
     call.measureAs(isKnown ? type : "other", status);
     return reply;

@@ -3,6 +3,7 @@
  * its subscribers.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { jsonText } from "../../lib/long-text.ts";
 import type { Steps } from "../../lib/steps.ts";
 import type { MachineView } from "../../machine/view.ts";
@@ -13,7 +14,7 @@ import { ownWorkInTurns } from "../../serving/long-work.ts";
 import { onKeyChange } from "./key-changes.ts";
 import { listTime } from "./list-clock.ts";
 import { registryPlace } from "./names.ts";
-import { bytesOf, type EncodeFields } from "./payload.ts";
+import { partsOf, type EncodeFields } from "./payload.ts";
 import { notificationOf, type Notification } from "./pushes.ts";
 import { selectHosts, serviceInfo, type ServiceInfo, type Wanted } from "./service-info.ts";
 import { serviceKeyName } from "./services.ts";
@@ -22,8 +23,8 @@ import { serviceKeyName } from "./services.ts";
 export const gatherMs = 500;
 
 interface EncodedHosts {
-  /** A JSON array. */
-  readonly json: Buffer;
+  /** A JSON array, in parts. Equal arrays have equal parts. */
+  readonly json: readonly Uint8Array[];
   readonly reachProtectionThreshold: boolean;
 }
 
@@ -47,14 +48,13 @@ export class ServiceList {
   }
 
   /** The list as JSON, in parts. */
-  json(adapt = (info: ServiceInfo): ServiceInfo => info): readonly Buffer[] {
+  json(adapt = (info: ServiceInfo): ServiceInfo => info): readonly Uint8Array[] {
     const { hosts: _, ...others } = adapt(this.#info);
-    return withField(others, "hosts", [this.hosts.json]);
+    return withField(others, "hosts", this.hosts.json);
   }
 
   /** Adds this list to the fields of a message. */
-  readonly encodeWith: EncodeFields = (fields) =>
-    Buffer.concat(withField(fields, "serviceInfo", this.json()));
+  readonly encodeWith: EncodeFields = (fields) => withField(fields, "serviceInfo", this.json());
 
   get notification(): Notification {
     this.#notification ??= notificationOf("NotifySubscriberRequest", { module: "naming" }, this.encodeWith);
@@ -71,7 +71,7 @@ export class ServiceList {
 }
 
 /** The JSON of an object that is not empty, with one more field whose value is JSON already. */
-function withField(fields: object, name: string, value: readonly Buffer[]): readonly Buffer[] {
+function withField(fields: object, name: string, value: readonly Uint8Array[]): readonly Uint8Array[] {
   return [Buffer.from(`${JSON.stringify(fields).slice(0, -1)},"${name}":`), ...value, Buffer.from("}")];
 }
 
@@ -112,7 +112,7 @@ export class ServiceLists {
     const [hosts, earlier] = await Promise.all([ownWorkInTurns(encodeHosts(registry, wanted)), before]);
     const isSame =
       earlier?.hosts.reachProtectionThreshold === hosts.reachProtectionThreshold &&
-      earlier.hosts.json.equals(hosts.json);
+      isDeepStrictEqual(earlier.hosts.json, hosts.json);
     if (isSame) return earlier;
     // Later than any list that this member has given out, also in response to a query.
     const time = Math.max(readAt, earlier?.lastRefTime ?? 0) + 1;
@@ -123,5 +123,5 @@ export class ServiceLists {
 function* encodeHosts(registry: MachineView, wanted: Wanted): Steps<EncodedHosts> {
   const { hosts, reachProtectionThreshold } = yield* selectHosts(registry, wanted);
   const { body } = yield* bodyOf(jsonText(hosts.values()), false);
-  return { json: bytesOf(body), reachProtectionThreshold };
+  return { json: partsOf(body), reachProtectionThreshold };
 }

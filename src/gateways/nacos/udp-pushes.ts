@@ -8,6 +8,7 @@ import { isIPv4 } from "node:net";
 import { Writable } from "node:stream";
 import { gzipSync } from "node:zlib";
 import { RollcallError } from "../../lib/errors.ts";
+import { lengthOf } from "../../ports/answer.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { policies } from "../../serving/policy.ts";
 import { infoForHttp, type Wanted } from "./service-info.ts";
@@ -59,7 +60,7 @@ export class UdpPushes {
       throw error;
     }
     const changed = (list: ServiceList): void => {
-      if (list.hosts.json.length > hostsBytesMax) return;
+      if (lengthOf([...list.hosts.json]) > hostsBytesMax) return;
       this.#socket.send(this.#packetOf(list), port, address, () => {});
     };
     const subscriber = { changed, lost: end };
