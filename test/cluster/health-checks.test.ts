@@ -90,16 +90,24 @@ async function startWithGateways(): Promise<{
   return { cluster, listed };
 }
 
-test("six of eight instances that respond with 503 leave every protocol within two intervals, and return", async () => {
+test("six of eight instances that respond with 503 leave every protocol after one probe, and return after one", async () => {
   const targets = await CheckTargets.start(count);
   const { cluster, listed } = await startWithGateways();
-  await register(cluster, targets, { intervalMs: 2_000 });
+  await register(cluster, targets, { intervalMs: 2_000, timeoutMs: 300_000 });
   const everywhere = (n: number): object => ({ consul: n, nacos: n, dns: n, xds: n });
   await expect.poll(listed).toEqual(everywhere(count));
-  targets.respond = (target) => (target < 6 ? 503 : 200);
-  await expect.poll(listed, { timeout: 4_000 }).toEqual(everywhere(2));
-  targets.respond = () => 200;
-  await expect.poll(listed, { timeout: 4_000 }).toEqual(everywhere(count));
+  // A probe waits until the test responds to it, so the speed of the machine does not matter.
+  const waiting = new Map<number, (status: number) => void>();
+  targets.respond = (target) => (target < 6 ? new Promise((resolve) => waiting.set(target, resolve)) : 200);
+  for (const [status, remaining] of [
+    [503, 2],
+    [200, count],
+  ] as const) {
+    await expect.poll(() => waiting.size).toBe(6);
+    for (const respond of waiting.values()) respond(status);
+    waiting.clear();
+    await expect.poll(listed).toEqual(everywhere(remaining));
+  }
 });
 
 test("nothing goes down when each member in turn is killed, or reaches no target", async () => {

@@ -128,10 +128,10 @@ test.each([
   const witness = await subscribe(await served.add({ name: "witness" }));
   await served.as("admin", "POST", "/v1/tokens/shop/rotate");
   await served.as("admin", "DELETE", "/v1/tokens/witness");
-  await expect.poll(() => witness.isRevoked, { timeout: 2_000 }).toBe(true);
+  await expect.poll(() => witness.isRevoked).toBe(true);
   expect(subscription.isRevoked).toBe(false);
   await end(served);
-  await expect.poll(() => subscription.isRevoked, { timeout: 2_000 }).toBe(true);
+  await expect.poll(() => subscription.isRevoked).toBe(true);
 });
 
 test("a member that has not caught up since its start does not call a token unknown", async () => {

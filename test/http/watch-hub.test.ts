@@ -1,6 +1,6 @@
 import type { ServerResponse } from "node:http";
 import { PassThrough, Writable } from "node:stream";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { WatchHub } from "../../src/http/watch/hub.ts";
 import type { MemberCore } from "../../src/serving/core.ts";
 import type { WatchLimits } from "../../src/serving/limits.ts";
@@ -78,7 +78,7 @@ test("very many streams are written in several turns, and each still gets every 
   }
   const late = watch(core, null);
   member.commit(register("d"));
-  await vi.waitFor(() => expect(late()).toContain("4 put"));
+  await expect.poll(late).toContain("4 put");
   await delivered();
   const changes = ["0 snapshot", "1 put", "2 put", "3 put", "4 put"];
   for (const seen of watches) expect(seen().filter((event) => !event.endsWith("sync"))).toEqual(changes);

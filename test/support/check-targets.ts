@@ -6,8 +6,8 @@ import { onTestFinished } from "vitest";
 
 export class CheckTargets {
   readonly ports: number[] = [];
-  /** The status with which a target responds to a member; null for no response. */
-  respond: (target: number, member: string) => number | null = () => 200;
+  /** The status with which a target responds to a member; null for no response. A promise delays the response. */
+  respond: (target: number, member: string) => Promise<number> | number | null = () => 200;
   /** The probes so far. */
   readonly seen: { readonly target: number; readonly member: string }[] = [];
 
@@ -19,7 +19,7 @@ export class CheckTargets {
         const [, member = ""] = /\((.*)\)/.exec(headers["user-agent"] ?? "") ?? [];
         targets.seen.push({ target, member });
         const status = targets.respond(target, member);
-        if (status !== null) response.writeHead(status).end();
+        if (status !== null) void Promise.resolve(status).then((code) => response.writeHead(code).end());
       });
       await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
       onTestFinished(() => server.close().closeAllConnections());

@@ -17,12 +17,12 @@ import type { TransportLimits } from "../../../src/transport/limits.ts";
 
 export const clusterId = "9f3a5c1e00000000";
 
-/** Impatient, so that what takes seconds in production takes moments here. */
+/** Short pauses, so that seconds in production take moments here. A test that waits for a timeout sets its own. */
 export const quickLimits: Partial<TransportLimits> = {
   linkHeartbeatMs: 50,
   backoffFirstMs: 5,
   backoffMaxMs: 40,
-  answerTimeoutMs: 2000,
+  answerTimeoutMs: 60_000,
 };
 
 /** Writes down what comes; answers what it was told to. */
