@@ -68,7 +68,8 @@ Runs the static checks, the unit tests, a short simulation and a few real cluste
 A test that lacks something on this machine, such as curl or openssl, is listed as "not run".
 The last line is \`N passed, N failed\`.
 
-  --all         what CI runs: the whole of each step. Needs the git history, and the programs that .ci/run installs
+  --all         the whole of each step. A test fails if it lacks the git history, or a program that .ci/run installs.
+                Only a test that needs Linux or the right to mount can be "not run"
   --only STEP   run only this step, and the whole of it. Can be repeated
   --help        this text
 
@@ -132,6 +133,7 @@ function execute(step: Step): Promise<{ status: number; output: string }> {
   const env = {
     ...process.env,
     SHORT_SIMULATION: undefined,
+    TESTS_MUST_RUN: tier === "all" && isIn(tier, step) ? "1" : undefined,
     ...ofTier,
     ...colors,
     CI: "1",

@@ -1,4 +1,7 @@
-/** What a test needs from the machine. Without it the test ends there, and the result lists it as "not run". */
+/**
+ * What a test needs from the machine. Without it the test ends there, and the result lists it as "not run". With
+ * `./scripts/test --all` the test fails instead, if the missing thing can be installed.
+ */
 
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -14,10 +17,16 @@ export function findProgram(...names: readonly string[]): string | undefined {
     .find(existsSync);
 }
 
+/** For programs and commits. Nobody can install an operating system or the right to mount. */
+function lacksInstallable({ skip }: TestContext, reason: string): void {
+  if (process.env["TESTS_MUST_RUN"] === undefined) skip(reason);
+  else throw new Error(`./scripts/test --all must run this test, but ${reason}`);
+}
+
 /** If CI runs the test, `.ci/run` must install these programs. */
-export function needs({ skip }: TestContext, ...programs: readonly string[]): void {
+export function needs(context: TestContext, ...programs: readonly string[]): void {
   const missing = programs.find((program) => findProgram(program) === undefined);
-  if (missing !== undefined) skip(`${missing} is not on the PATH`);
+  if (missing !== undefined) lacksInstallable(context, `${missing} is not on the PATH`);
 }
 
 /** Power failures are simulated by a C library that Linux loads into the process. */
@@ -26,13 +35,14 @@ export function needsPowerShim(context: TestContext): void {
   needs(context, "gcc");
 }
 
-export function needsMounts({ skip }: TestContext): void {
+export function needsMounts(context: TestContext): void {
+  needs(context, "mount", "umount");
   const folder = mkdtempSync(join(tmpdir(), "rollcall-mount-"));
   try {
     execFileSync("mount", ["-t", "tmpfs", "tmpfs", folder], { stdio: "ignore" });
     execFileSync("umount", ["-l", folder], { stdio: "ignore" });
   } catch {
-    skip("this user cannot mount a tmpfs");
+    context.skip("this user cannot mount a tmpfs");
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -47,7 +57,10 @@ export function needsCommits(context: TestContext, ...commits: readonly string[]
       const args = ["-c", "safe.directory=*", "cat-file", "-e", commit];
       execFileSync("git", args, { cwd: import.meta.dirname, stdio: "ignore" });
     } catch {
-      context.skip(`the git history lacks ${commit.slice(0, 7)}: clone it, or run \`git fetch --unshallow\``);
+      lacksInstallable(
+        context,
+        `the git history lacks ${commit.slice(0, 7)}: clone it, or run \`git fetch --unshallow\``,
+      );
     }
   }
 }
