@@ -57,12 +57,29 @@ async function install(): Promise<void> {
   // The dependencies are there already, and not older than the list of them.
   symlinkSync(join(root, "node_modules"), join(clone, "node_modules"));
   utimesSync(join(clone, "package-lock.json"), 0, 0);
+  await removeKnownFailures();
   await run("./scripts/release", [version, "--tested"], clone);
 
   mkdirSync(app);
   writeFileSync(join(app, "package.json"), `{ "name": "app", "private": true }`);
   const tarball = join(clone, "release", version, `rollcall-${version}.tgz`);
   await run("npm", ["install", "--prefer-offline", "--no-audit", "--no-fund", tarball]);
+}
+
+/** A release refuses known failures, and names their files. One is added here, so that there always is one. */
+async function removeKnownFailures(): Promise<void> {
+  const [planted, helper] = ["test/http/faulty.test.ts", "../support/known-failure.ts"];
+  writeFileSync(join(clone, planted), `import { unlessKnown } from "${helper}";\n`);
+  await run("git", ["add", planted], clone);
+  await run("git", ["commit", "--quiet", "--message", "test: add a known failure"], clone);
+  const refusal = await run("./scripts/release", [version, "--tested"], clone).catch(
+    ({ stderr }: { readonly stderr: string }) => stderr,
+  );
+  const [reason, ...files] = refusal.trim().split("\n");
+  expect(reason).toContain("these files have known failures");
+  expect(files).toContain(planted);
+  await run("git", ["rm", "--quiet", ...files], clone);
+  await run("git", ["commit", "--quiet", "--message", "test: remove the known failures"], clone);
 }
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
