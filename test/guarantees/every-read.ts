@@ -1,8 +1,12 @@
-/** Every read of the route tables, with parameters that lead to the sample data. No route is named here. */
+/**
+ * Every read of the route tables, with parameters that lead to the sample data. A route is named here only if it needs
+ * a request of its own.
+ */
 
 import { expect } from "vitest";
 import { methods } from "../../src/gateways/etcd/methods.ts";
 import { jsonPaths } from "../../src/gateways/etcd/pages.ts";
+import { operations } from "../../src/gateways/zookeeper/operations.ts";
 import { configurationRequests } from "../../src/gateways/nacos/configuration-requests.ts";
 import { namingRequests } from "../../src/gateways/nacos/naming-requests.ts";
 import type { Endpoint as OwnEndpoint, Route } from "../../src/ports/endpoint.ts";
@@ -10,6 +14,7 @@ import type { Policy } from "../../src/serving/policy.ts";
 import { register } from "../support/commands.ts";
 import type { LocalMember } from "../support/local-member.ts";
 import { NacosClient } from "../support/nacos-client.ts";
+import { ZooKeeperClient } from "../support/zookeeper-client.ts";
 import { host, type Endpoint } from "./driver.ts";
 import { admin, aToken, type Protocol, type Side } from "./world.ts";
 
@@ -18,13 +23,14 @@ export interface Reply {
   readonly body: string;
   /** Whether it has any of the sample data. */
   readonly showsData: boolean;
+  /** For a protocol without statuses. */
+  readonly error?: Error;
 }
 
 export interface Read {
   /** Such as "consul /v1/agent/services". */
   readonly name: string;
   readonly protocol: Protocol;
-  readonly policy: Policy;
   send(at: Endpoint): Promise<Reply>;
 }
 
@@ -70,19 +76,30 @@ const ofEtcd = {
   serializable: true,
 };
 
+async function firstLineOf({ body }: Response): Promise<string> {
+  let text = "";
+  for await (const part of body!.pipeThrough(new TextDecoderStream())) {
+    text += part;
+    if (text.includes("\n")) break;
+  }
+  return text;
+}
+
 /** `path` is at the gateway's own port, if it has one. */
 async function send(
   { url, ports, token }: Endpoint,
   method: string,
   path: string,
   body?: unknown,
+  headers: Readonly<Record<string, string>> = {},
 ): Promise<Reply> {
   const response = await fetch((ports[0] === undefined ? url : `http://127.0.0.1:${ports[0]}`) + path, {
     method,
-    headers: { Authorization: `Bearer ${token}` },
+    headers: { Authorization: `Bearer ${token}`, ...headers },
     body: typeof body === "object" ? JSON.stringify(body) : ((body as string | undefined) ?? null),
   });
-  const text = await response.text();
+  const isStream = response.headers.get("Content-Type")?.includes("ndjson") === true;
+  const text = await (isStream ? firstLineOf(response) : response.text());
   // The discovery protocol has its status in the body, and GeeRPC has its list in a header.
   const status = Number(/^\{"code":-(\d+)/.exec(text)?.[1] ?? response.status);
   const whole =
@@ -144,18 +161,45 @@ async function storeSamples(side: Side<LocalMember>): Promise<Made> {
   for (const ID of [1, otherLease]) await write("etcd", "POST", "/v3/lease/grant", { ID, TTL: 600 });
   await write("etcd", "POST", "/v3/kv/put", { key: ofEtcd.key, value: base64(word), lease: 1 });
   await write("etcd", "POST", "/v3/election/campaign", { name: ofEtcd.name, value: base64(word), lease: 1 });
+  const zooKeeper = await withZooKeeper(side.at("zookeeper", team.name), async (client) => {
+    await client.create("/web-key", word);
+    return client.create(`/web-key/${word}`);
+  });
+  expect(zooKeeper.error).toBeUndefined();
   const session = await write("consul", "PUT", "/v1/session/create", { Name: word, Checks: [] });
   const history = await write("nacos", "GET", "/nacos/v2/cs/history/list?group=DEFAULT_GROUP&dataId=web-key");
   return { session: JSON.parse(session).ID, nid: JSON.parse(history).data.pageItems[0].id };
 }
 
-/** Leaves out what is about the member itself: probes, documentation, and the state of the cluster. */
-function readsData({ right, scope, priority }: Policy): boolean {
-  return right !== "open" && right !== "write" && (scope !== "nothing" || priority !== "high");
+async function withZooKeeper(
+  { ports, token }: Endpoint,
+  ask: (client: ZooKeeperClient) => Promise<string>,
+): Promise<Reply> {
+  const client = new ZooKeeperClient(ports[0]!);
+  try {
+    await client.start(300_000);
+    const body = await ask(await client.authenticate(`any:${token}`));
+    return { status: 200, body, showsData: sampleData.test(body) };
+  } catch (error) {
+    return { status: 0, body: String(error), showsData: false, error: error as Error };
+  } finally {
+    client.disconnect();
+  }
+}
+
+/** Leaves out writes, and what is about the member itself: probes, documentation, and the state of the cluster. */
+function mayShowData({ right, scope, priority }: Policy, isWrite: boolean): boolean {
+  if (right === "open" || (right === "read" && scope === "nothing" && priority === "high")) return false;
+  return right === "read" || right === "any" || !isWrite;
+}
+
+/** Every path below /v1/services also exists below each namespace. */
+function nameOf({ protocol = "native", method, path }: Route): string {
+  return `${protocol} ${method === "GET" ? "" : `${method} `}${path.replace("/namespaces/{namespace}/", "/")}`;
 }
 
 function httpRead(route: Route, { session, nid }: Made): Read {
-  const { path, policy } = route;
+  const { path } = route;
   const protocol = (route.protocol ?? "native") as Protocol;
   const values: Record<string, unknown> = { ...names, ...parameters, namespace: "default" };
   const filled = path.replaceAll(/\{(\w+)\*?\}/g, (_, name: string) => {
@@ -168,30 +212,33 @@ function httpRead(route: Route, { session, nid }: Made): Read {
     ([name]) => known === undefined || name in known,
   );
   const query = given.map(([name, value]) => `${name}=${value}`).join("&");
-  // Every path below /v1/services also exists below each namespace.
-  const name = `${protocol} ${path.replace("/namespaces/{namespace}/", "/")}`;
-  return { name, protocol, policy, send: (at) => send(at, "GET", `${filled}?${query}`) };
+  return { name: nameOf(route), protocol, send: (at) => send(at, "GET", `${filled}?${query}`) };
 }
 
-const etcdReads = Object.entries(jsonPaths).flatMap(([path, name]): Read[] => {
-  const method = methods.get(name);
-  if (!path.startsWith("/v3/") || method?.kind !== "unary" || method.policy.right !== "read") return [];
-  return [
-    {
-      name: `etcd ${path}`,
-      protocol: "etcd",
-      policy: method.policy,
-      send: (at) => send(at, "POST", path, ofEtcd),
-    },
-  ];
-});
+const etcdMethods = [...methods]
+  .filter(([, { policy }]) => mayShowData(policy, true))
+  .flatMap(([name, method]) => {
+    const paths = Object.keys(jsonPaths).filter(
+      (path) => path.startsWith("/v3/") && jsonPaths[path] === name,
+    );
+    return (paths.length > 0 ? paths : [name]).map((path) => ({ path, method }));
+  });
+
+const etcdReads = etcdMethods
+  .filter(
+    ({ path, method }) => path in jsonPaths && method.kind === "unary" && method.policy.right === "read",
+  )
+  .map(({ path }): Read => ({
+    name: `etcd ${path}`,
+    protocol: "etcd",
+    send: (at) => send(at, "POST", path, ofEtcd),
+  }));
 
 const nacosReads = [...namingRequests, ...configurationRequests]
-  .filter(([, { policy }]) => policy.right === "read")
-  .map(([type, { policy }]): Read => ({
+  .filter(([, { policy }]) => mayShowData(policy, true))
+  .map(([type]): Read => ({
     name: `nacos ${type}`,
     protocol: "nacos",
-    policy,
     send: async ({ ports, token }) => {
       const client = new NacosClient(ports[1]!);
       client.accessToken = token;
@@ -208,12 +255,65 @@ const nacosReads = [...namingRequests, ...configurationRequests]
     },
   }));
 
+const zooKeeperReads = (
+  ["exists", "getData", "getChildren", "getChildren2", "getAcl", "getAllChildrenNumber"] as const
+).map((operation): Read => ({
+  name: `zookeeper ${operation}`,
+  protocol: "zookeeper",
+  send: (at) =>
+    withZooKeeper(at, async (client) => {
+      // The flag for a watch is ignored where there is none.
+      const answer = await client.ask(operation, (request) => request.text("/web-key").boolean(false));
+      if (operation === "getData") return answer.text();
+      return operation.startsWith("getChildren") ? answer.list(() => answer.text()).join() : "";
+    }),
+}));
+
+const listening = encodeURIComponent(`${parameters.dataId}\u0002${parameters.group}\u0002\u0001`);
+
+const otherReads: readonly Read[] = [
+  {
+    name: "native /v1/watch",
+    protocol: "native",
+    send: (at) => send(at, "GET", "/v1/watch?service=web", undefined, { Accept: "application/x-ndjson" }),
+  },
+  {
+    name: "consul PUT /v1/txn",
+    protocol: "consul",
+    send: (at) => send(at, "PUT", "/v1/txn?stale", [{ KV: { Verb: "get-tree", Key: "web" } }]),
+  },
+  {
+    name: "etcd /v3/kv/txn",
+    protocol: "etcd",
+    send: (at) => send(at, "POST", "/v3/kv/txn", { success: [{ request_range: ofEtcd }] }),
+  },
+  {
+    name: "nacos POST /nacos/v1/cs/configs/listener",
+    protocol: "nacos",
+    send: (at) => send(at, "POST", `/nacos/v1/cs/configs/listener?Listening-Configs=${listening}`),
+  },
+];
+
+/** The names of all routes that may show data, whether or not `everyRead` has a request for them. */
+export function routesThatMayRead({ routes }: Side<LocalMember>): readonly string[] {
+  return [
+    ...routes.filter(({ kind, policy }) => mayShowData(policy, kind === "write")).map(nameOf),
+    ...etcdMethods.map(({ path }) => `etcd ${path}`),
+    ...nacosReads.map(({ name }) => name),
+    // They have no policies.
+    ...Object.keys(operations).map((name) => `zookeeper ${name}`),
+  ];
+}
+
 /** Stores the sample data at this member, which must serve all protocols. */
 export async function everyRead(side: Side<LocalMember>): Promise<readonly Read[]> {
   const made = await storeSamples(side);
-  const routes = side.routes.filter(({ kind, policy }) => kind === "read" && readsData(policy));
+  const routes = side.routes.filter(({ kind, policy }) => kind === "read" && mayShowData(policy, false));
   return [
     ...routes.map((route) => httpRead(route, made)),
-    ...[...etcdReads, ...nacosReads].filter(({ policy }) => readsData(policy)),
+    ...etcdReads,
+    ...nacosReads,
+    ...zooKeeperReads,
+    ...otherReads,
   ];
 }

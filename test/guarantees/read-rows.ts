@@ -29,6 +29,28 @@ export type ReadGuarantee =
   | "routesOfTeams"
   | "routesOfNamespaces";
 
+const ofZooKeeper = (names: string): readonly string[] => names.split(" ").map((name) => `zookeeper ${name}`);
+
+/** The routes that these rows leave out, by reason. A name without a path stands for a whole gateway. */
+export const notAsked: Readonly<Record<string, readonly string[]>> = {
+  "it has no route table, and the other rows read through its driver": ["dns", "mdns", "xds"],
+  "it tells only about the caller or its session": [
+    "native /v1/whoami",
+    ...ofZooKeeper("whoAmI getEphemerals checkWatches"),
+  ],
+  "it is the whole state, for operators of the cluster": ["native /v1/cluster/backup"],
+  "it sends nothing until there is something to show, so there is no response to judge": [
+    "etcd /v3/watch",
+    "etcd /v3/election/observe",
+    ...ofZooKeeper("addWatch setWatches setWatches2"),
+  ],
+  "it is a batch of getData and getChildren": ofZooKeeper("multiRead"),
+  "it writes, or is part of a write": ofZooKeeper(
+    "create create2 createContainer delete setData setAcl check multi",
+  ),
+  "its response has no data": ofZooKeeper("auth ping sync removeWatches closeSession"),
+};
+
 /** Their responses have no names or values, or are always empty. So only the rows about statuses can fail for them. */
 export const showNoSample: readonly string[] = [
   "consul /v1/catalog/connect/{service*}",
@@ -45,6 +67,8 @@ export const showNoSample: readonly string[] = [
   "nacos ConfigBatchListenRequest",
   "native /v1/services/{service}/leases",
   "native /v1/services/{service}/settings",
+  "nacos POST /nacos/v1/cs/configs/listener",
+  ...ofZooKeeper("exists getAcl getAllChildrenNumber"),
 ];
 
 const waitsWhileEmpty = { "it waits until the service has instances": ["discovery /discovery/polls"] };
@@ -59,7 +83,10 @@ export const readRows: Readonly<Record<ReadGuarantee, ReadRow>> = {
         "native /v1/clients",
         "native /v1/services/{service}/consumers",
       ],
-      "it says only what to read again": ["nacos ConfigBatchListenRequest"],
+      "it says only what to read again": [
+        "nacos ConfigBatchListenRequest",
+        "nacos POST /nacos/v1/cs/configs/listener",
+      ],
     },
     knownFailure: {
       fault: "each handler has to refuse an empty result by itself, and these do not",
@@ -89,6 +116,7 @@ export const readRows: Readonly<Record<ReadGuarantee, ReadRow>> = {
         "native /v1/services/{service}/settings",
         "native /v1/tokens",
         "native /v1/usage",
+        "native /v1/watch",
       ],
     },
   },
@@ -106,6 +134,10 @@ export const readRows: Readonly<Record<ReadGuarantee, ReadRow>> = {
         "native /v1/clients",
         "native /v1/services/{service}/consumers",
       ],
+      "every read needs a session, which only a majority can grant": ofZooKeeper(
+        "exists getData getChildren getChildren2 getAcl getAllChildrenNumber",
+      ),
+      "a transaction needs a leader, also if it only reads": ["consul PUT /v1/txn"],
       "as in etcd, it needs a leader": [
         "etcd /v3/election/leader",
         "etcd /v3/kv/lease/leases",

@@ -4,10 +4,12 @@ import { expect, test } from "vitest";
 import { gateways } from "../../src/config/gateways.ts";
 import { unlessKnown } from "../support/known-failure.ts";
 import { allDrivers } from "./all-drivers.ts";
-import { everyRead, team } from "./every-read.ts";
-import { readRows, showNoSample, type Asked } from "./read-rows.ts";
+import { everyRead, routesThatMayRead, team } from "./every-read.ts";
+import { notAsked, readRows, showNoSample, type Asked } from "./read-rows.ts";
 import { StatusError } from "./refusal.ts";
 import { admin, aToken, aWorld } from "./world.ts";
+
+const protocols = ["native", ...gateways.map(({ name }) => name)] as const;
 
 const tokens = [
   team,
@@ -17,7 +19,6 @@ const tokens = [
 
 /** A leader with the sample data, and a follower that has just started. */
 async function withSamples() {
-  const protocols = ["native", ...gateways.map(({ name }) => name)] as const;
   const world = await aWorld(protocols, tokens, { withoutLeaderMsMax: 600_000 });
   world.follower.member.starts();
   const all: Asked[] = [];
@@ -32,7 +33,7 @@ async function withSamples() {
       right,
       at: async (side, asker = token) => {
         const reply = await read.send(side.at(read.protocol, asker));
-        return { ...reply, refusal: refusalOf(new StatusError(reply.status, reply.body)) };
+        return { ...reply, refusal: refusalOf(reply.error ?? new StatusError(reply.status, reply.body)) };
       },
     });
   }
@@ -42,8 +43,16 @@ async function withSamples() {
 const namesOf = (reads: readonly Asked[]): readonly string[] =>
   [...new Set(reads.map(({ name }) => name))].toSorted();
 
-test("every route finds the sample data", async () => {
-  const { all } = await withSamples();
+test("every route that may read finds the sample data, or is listed with a reason", async () => {
+  const { world, all } = await withSamples();
+  const asked = namesOf(all);
+  const withoutRoutes = protocols.filter(
+    (protocol) => !asked.some((name) => name.startsWith(`${protocol} `)),
+  );
+  expect(
+    [...new Set([...asked, ...routesThatMayRead(world.leader), ...withoutRoutes])].toSorted(),
+    "all routes, and those that every-read.ts asks or read-rows.ts lists in notAsked",
+  ).toEqual([...asked, ...Object.values(notAsked).flat()].toSorted());
   expect(all.length).toBeGreaterThan(100);
   const refused = all.filter(({ right }) => right.status !== 200);
   expect(refused.map(({ name, right }) => `${name}: ${right.body}`)).toEqual([]);
