@@ -29,7 +29,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
       if (known !== null) return Promise.resolve({ ok: true, kind: "register", instance: known });
       return this.write({ kind: "register",`,
     caughtBy: "discovery",
-    error: /expected \[\] to deeply equal \[ 1 \]/,
+    error: /after the second registration: expected \[\] to/,
   },
   storesInLog: {
     name: "a member acknowledges a value that its own copy already has",
@@ -45,7 +45,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: "options.staysWithoutLeader !== true",
     replace: "options.staysWithoutLeader === false",
     caughtBy: "Consul",
-    error: /the member has ended it/,
+    error: /ended as unavailable: expected false/,
   },
   sendsProvidersAway: {
     name: "a member without a majority removes the instances of its providers",
@@ -53,7 +53,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: 'end.cause === "revoked"',
     replace: "true",
     caughtBy: "Nacos gRPC",
-    error: /to match object/,
+    error: /left to the provider: expected \[\] to/,
   },
   readsWithoutMajority: {
     name: "old data is refused by default",
@@ -75,7 +75,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: "tokens.isValid(identity)",
     replace: "true",
     caughtBy: "xDS",
-    error: /the member has ended it/,
+    error: /ended as denied: expected false/,
   },
   endsProviders: {
     name: "the instances of a removed token stay until their leases end",
@@ -83,7 +83,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: 'end.cause === "revoked"',
     replace: "false",
     caughtBy: "HTTP API with streams",
-    error: /instances of the token/,
+    error: /instances of the token: expected \[ \{/,
   },
   namespaces: {
     name: "a limited token gets the instances of all namespaces",
@@ -92,7 +92,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     replace:
       "member.registry.namespaces().flatMap((each) => member.registry.instances(each.name, name, filter))",
     caughtBy: "text",
-    error: /to deeply equal \[ 1 \]/,
+    error: /expected \[ 1, 91 \] to deeply equal \[ 1 \]/,
   },
   tokenNamespace: {
     name: "every token uses the default namespace",
@@ -100,7 +100,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: 'this.rights.onlyNamespace ?? "default"',
     replace: '"default"',
     caughtBy: "Consul",
-    error: /Error: 403 /,
+    error: /403 The token "staging" may not read the service "default\/web"/,
   },
   drainWaits: {
     name: "a drain does not wait",
@@ -108,7 +108,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: "if (marks?.size === 0) return done(true);",
     replace: "return done(true);",
     caughtBy: "Nacos gRPC",
-    error: /to be greater than/,
+    error: /notices at the end of the drain: expected (\d+) to be greater than \1/,
   },
   drainSurvives: {
     name: "a new registration ends a drain",
@@ -116,7 +116,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: "namesProcess && session !== before.session ? null : before.drain",
     replace: "null",
     caughtBy: "Nacos gRPC",
-    error: /'up'/,
+    error: /after the reconnect: expected \[ 'up' \]/,
   },
   requestMetrics: {
     name: "the requests of gateways count for our own API",
@@ -124,7 +124,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: "({ protocol: name, ...route })",
     replace: "route",
     caughtBy: "Eureka",
-    error: /expected 0 to be greater than 0/,
+    error: /successes: expected 0 to/,
   },
   subscriptionMetrics: {
     name: "a subscription that has ended still counts",
@@ -132,7 +132,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: "this.#metrics.subscriptionsChanged(arrival.protocol, -1);",
     replace: "",
     caughtBy: "etcd gRPC",
-    error: /expected 1 to be \+0/,
+    error: /still counted: expected 1 to/,
   },
   consumers: {
     name: "a client that only reads is no consumer",
@@ -140,7 +140,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: "reads(who: Who, consumed: Consumed): void {",
     replace: "reads(who: Who, consumed: Consumed): void { if (consumed) return;",
     caughtBy: "Prometheus",
-    error: /clients: \[\]/,
+    error: /consumers: expected \{ clients: \[\]/,
   },
   teams: {
     name: "a grant covers every name",
@@ -164,13 +164,13 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: "call.caller.confirmAbsence();",
     replace: ";",
     caughtBy: "every route",
-    error: /consul \/v1\/session\/list/,
+    error: /^\+ +"consul \/v1\/session\/list"/m,
   },
   routesWithoutMajority: {
     name: "old data is refused at the routes of our own API",
     ...staleReadsRefused,
     caughtBy: "every route",
-    error: /native \/v1\/namespaces/,
+    error: /^\+ +"native \/v1\/namespaces"/m,
   },
   routesOfTeams: {
     name: "the list of services ignores the token",
@@ -178,7 +178,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: "rights.prefixesWithin(serviceResource({ namespace, service: page.prefix }))",
     replace: "[page.prefix]",
     caughtBy: "every route",
-    error: /nacos ServiceListRequest/,
+    error: /^\+ +"nacos ServiceListRequest"/m,
   },
   routesOfNamespaces: {
     name: "a grant covers every namespace",
@@ -186,6 +186,6 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: "(namespace !== null && namespace !== resource.namespace)",
     replace: "false",
     caughtBy: "every route",
-    error: /native \/v1\/services/,
+    error: /^\+ +"native \/v1\/services"/m,
   },
 };

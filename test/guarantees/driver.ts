@@ -84,6 +84,8 @@ export interface Driver {
     | Lacking;
   /** Which refusal an error of these functions is. Null for any other error. */
   readonly refusalOf: (error: Error) => Refusal | null;
+  /** The refusals for which `ended` resolves without an error, because the protocol has none for an open subscription. */
+  readonly endsWithoutReason?: readonly Refusal[];
   /** More subjects that many clients write to, beside a service and a key. `port` is that of an instance of `web`. */
   readonly subjects?: Readonly<
     Record<string, (at: Endpoint, client: number, port: number) => Promise<unknown>>

@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, vi } from "vitest";
 import type { AccessToken, GrantsJson } from "../../src/lib/access-token.ts";
 import { effective, type Instance } from "../../src/registry/model.ts";
+import { timeouts } from "../../src/serving/timeouts.ts";
 import { deregister, register } from "../support/commands.ts";
 import type { LocalMember } from "../support/local-member.ts";
 import { host, type Driver, type Guarantee, type Lacking } from "./driver.ts";
@@ -88,13 +89,20 @@ function outcomeOf({ refusalOf }: Driver, request: Promise<unknown>): Promise<"a
   );
 }
 
-/** Resolves when the member has ended a subscription or a connection, with a refusal or without an error. */
-async function endOf(driver: Driver, { ended }: { readonly ended?: Promise<unknown> }): Promise<void> {
-  let hasEnded = false;
-  void Promise.resolve(ended).then(() => (hasEnded = true));
-  await expect.poll(() => hasEnded, { message: "the member has ended it" }).toBe(true);
-  const error = await ended;
-  if (error instanceof Error && driver.refusalOf(error) === null) throw error;
+interface Open {
+  readonly ended?: Promise<unknown>;
+}
+
+async function hasEnded({ ended }: Open): Promise<boolean> {
+  return ended !== undefined && Promise.race([ended.then(() => true), untilRead().then(() => false)]);
+}
+
+/** Resolves when the member has ended a subscription or a connection, in the way that the protocol has for `refusal`. */
+async function endOf(driver: Driver, open: Open, refusal: Refusal): Promise<void> {
+  await expect.poll(() => hasEnded(open), { message: `ended as ${refusal}` }).toBe(true);
+  const error = await open.ended;
+  if (error instanceof Error) expect(driver.refusalOf(error), error.message).toBe(refusal);
+  else expect(driver.endsWithoutReason ?? [], "it has ended without a reason").toContain(refusal);
 }
 
 const requests = "rollcall_http_request_duration_seconds";
@@ -124,25 +132,39 @@ async function worldOf(
   return { ...world, removeToken: () => world.leader.core.setTokens([admin, app]) };
 }
 
+/** What a commit takes in `inRounds`: an fsync and a round trip. */
+const roundMs = 5;
+/** Twice the time that a write may take. */
+const roundsMax = (2 * timeouts.writeMsDefault) / roundMs;
+
 /**
  * Commits the writes in rounds, as a real leader does, until all have ended. A round begins when no write has arrived
- * for some turns of the event loop. The clock stands still, so that deadlines do not depend on the machine.
+ * for some turns of the event loop. Only rounds move the clock, so deadlines pass, but do not depend on the machine.
  */
 async function inRounds(member: LocalMember, writes: () => Promise<unknown>[]): Promise<readonly string[]> {
-  const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
+  const startMs = performance.now();
+  let rounds = 0;
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => startMs + rounds * roundMs);
+  const hangsAt = Date.now() + 100_000;
   member.held = [];
   let outcomes: PromiseSettledResult<unknown>[] | undefined;
   void Promise.allSettled(writes()).then((all) => (outcomes = all));
-  while (outcomes === undefined) {
-    const waiting = member.held.length;
-    await untilRead();
-    await untilRead();
-    if (member.held.length > waiting) continue;
+  try {
+    while (outcomes === undefined) {
+      if (rounds > roundsMax || Date.now() > hangsAt)
+        throw new Error(`the writes have not ended after ${rounds} rounds`);
+      const waiting = member.held.length;
+      await untilRead();
+      await untilRead();
+      if (waiting === 0 || member.held.length > waiting) continue;
+      rounds += 1;
+      member.release();
+      member.held = [];
+    }
+  } finally {
     member.release();
-    member.held = [];
+    clock.mockRestore();
   }
-  member.release();
-  clock.mockRestore();
   return outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [String(outcome.reason)] : []));
 }
 
@@ -157,7 +179,7 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       follower.member.isLagging = true;
       leader.member.commit(deregister(first!.id, first!.service));
       await driver.provide(follower.at(protocol), "web", 1);
-      expect(portsOf(leader.member)).toEqual([1]);
+      expect(portsOf(leader.member), "after the second registration").toEqual([1]);
       follower.member.cutOff();
       expect(await outcomeOf(driver, driver.provide(follower.at(protocol), "web", 1))).toBe("unavailable");
     },
@@ -194,7 +216,7 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       // A long poll that arrives later is simply refused.
       await expect.poll(() => subscriptions(follower, protocol)).toBeGreaterThan(0);
       follower.member.cutOff();
-      await endOf(driver, subscriber);
+      await endOf(driver, subscriber, "unavailable");
       expect(subscriber.ports()).toEqual([1]);
     },
   },
@@ -212,11 +234,13 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       else {
         // A write that waits for a leader can still be committed later.
         vi.spyOn(follower.member, "submit").mockImplementation((...write) => leader.member.submit(...write));
-        await endOf(driver, provider);
+        await endOf(driver, provider, "unavailable");
       }
       follower.member.leaderId = leader.member.id;
       await untilRead();
-      expect(instancesOf(leader.member)).toMatchObject([{ declared: { port: 1 }, suspect: false }]);
+      expect(instancesOf(leader.member), "left to the provider").toMatchObject([
+        { declared: { port: 1 }, suspect: false },
+      ]);
     },
   },
 
@@ -230,7 +254,7 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       const subscriber = isSentAway ? await driver.subscribe(follower.at(protocol), "web") : null;
       follower.member.cutOff();
       follower.member.stale = 600_000;
-      if (subscriber !== null) await endOf(driver, subscriber);
+      if (subscriber !== null) await endOf(driver, subscriber, "unavailable");
       await expect.poll(() => driver.list(follower.at(protocol), "web")).toEqual([1]);
     },
   },
@@ -256,13 +280,16 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
     check: async (driver, protocol) => {
       const { leader, removeToken } = await worldOf(driver, protocol);
       commit(leader.member, 1);
+      // It is older, so a timeout would end it first.
       const staying = await driver.subscribe(leader.at(protocol), "web");
+      await expect.poll(() => subscriptions(leader, protocol)).toBeGreaterThan(0);
       const before = await subscriptions(leader, protocol);
       const gone = await driver.subscribe(leader.at(protocol, "gone"), "web");
       await expect.poll(() => subscriptions(leader, protocol)).toBeGreaterThan(before);
       removeToken();
       commit(leader.member, 2);
-      await endOf(driver, gone);
+      await endOf(driver, gone, "denied");
+      expect(await hasEnded(staying), "the subscription of another token has ended").toBe(false);
       await expect.poll(() => staying.ports().length).toBe(2);
       expect(gone.ports()).toEqual([1]);
     },
@@ -273,13 +300,18 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
     needs: ["provide"],
     check: async (driver, protocol) => {
       const { leader, removeToken } = await worldOf(driver, protocol);
+      // It is older, so a timeout would end it first.
+      const staying = await driver.provide(leader.at(protocol), "web-other", 2);
       const provider = await driver.provide(leader.at(protocol, "gone"), "web", 1);
-      const alive = (): readonly Instance[] => instancesOf(leader.member).filter(({ suspect }) => !suspect);
+      const alive = (): readonly Instance[] =>
+        instancesOf(leader.member).filter((one) => !one.suspect && effective(one).status === "up");
       expect(alive()).toHaveLength(1);
       removeToken();
-      await endOf(driver, provider);
+      if (provider.ended !== undefined) await endOf(driver, provider, "denied");
       // Cluster time stands still, so no lease has run out.
       if (provider.hasPresence) await expect.poll(alive, { message: "instances of the token" }).toEqual([]);
+      expect(await hasEnded(staying), "the connection of another token has ended").toBe(false);
+      expect(instancesOf(leader.member, "web-other")).toMatchObject([{ suspect: false }]);
       expect(await outcomeOf(driver, provider.reconnect())).toBe("denied");
       leader.member.advance(3_600_000);
       expect(alive()).toEqual([]);
@@ -334,7 +366,7 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       const before = subscriber.notices();
       expect(await drain(leader, instancesOf(leader.member)[0]!)).toMatchObject({ propagated: true });
       await untilRead();
-      expect(subscriber.notices()).toBeGreaterThan(before);
+      expect(subscriber.notices(), "notices at the end of the drain").toBeGreaterThan(before);
       await expect.poll(() => subscriber.ports()).toEqual([2]);
     },
   },
@@ -348,7 +380,7 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       await drain(leader, instancesOf(leader.member)[0]!);
       await provider.reconnect();
       const statuses = instancesOf(leader.member).map((instance) => effective(instance).status);
-      expect(new Set(statuses)).toEqual(new Set(["draining"]));
+      expect([...new Set(statuses)], "after the reconnect").toEqual(["draining"]);
     },
   },
 
@@ -360,7 +392,9 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       follower.member.starts();
       commit(leader.member, 1);
       await driver.list(leader.at(protocol), "web");
-      await expect.poll(() => metric(leader, `${requests}_count`, protocol, /status="2/)).toBeGreaterThan(0);
+      await expect
+        .poll(() => metric(leader, `${requests}_count`, protocol, /status="2/), { message: "successes" })
+        .toBeGreaterThan(0);
       expect(await metric(leader, `${requests}_count`, protocol, /status="5/)).toBe(0);
       expect(await outcomeOf(driver, driver.list(follower.at(protocol), "web"))).toBe("unavailable");
       await expect
@@ -381,8 +415,8 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       const now = performance.now.bind(performance);
       vi.spyOn(performance, "now").mockImplementation(() => now() + 100_000);
       removeToken();
-      await endOf(driver, subscriber);
-      await expect.poll(() => subscriptions(leader, protocol)).toBe(0);
+      await endOf(driver, subscriber, "denied");
+      await expect.poll(() => subscriptions(leader, protocol), { message: "still counted" }).toBe(0);
       expect(await metric(leader, `${requests}_sum`, protocol)).toBeLessThan(100);
     },
   },
@@ -397,7 +431,7 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       const token = driver.exceptions.teams === undefined ? "app" : null;
       const consumersIn = async (namespace: string): Promise<unknown> =>
         (await leader.ask("GET", `/v1/namespaces/${namespace}/services/web/consumers`)).json();
-      expect(await consumersIn("default")).toMatchObject({
+      expect(await consumersIn("default"), "consumers").toMatchObject({
         clients: [{ protocol, token, address: "127.0.0.1" }],
       });
       expect(await consumersIn("staging")).toMatchObject({ clients: [] });

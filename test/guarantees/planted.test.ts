@@ -11,11 +11,10 @@ const allRows = { ...rows, ...readRows };
 test.each(Object.keys(bugs) as (keyof typeof bugs)[])("the row %s catches its bug", (row) => {
   const { name, caughtBy, error } = bugs[row];
   const title = `^${caughtBy}: ${allRows[row].sentence}`;
-  const { isFound, output } = runPlanted(name, [
+  const { failures, output } = runPlanted(name, [
     `guarantees/${row in rows ? "matrix" : "reads"}.test`,
     "-t",
     title,
   ]);
-  expect(isFound, output).toBe(true);
-  expect(output).toMatch(error);
+  expect(failures, output).toMatch(error);
 });

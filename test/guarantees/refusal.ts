@@ -19,11 +19,6 @@ export function httpRefusal(error: Error): Refusal | null {
   return error.status === 503 ? "unavailable" : null;
 }
 
-/** Consul's and Nacos' clients know only 500. It is no bug here, because a world fails on every logged error. */
-export function httpRefusalWith500(error: Error): Refusal | null {
-  return error instanceof StatusError && error.status === 500 ? "unavailable" : httpRefusal(error);
-}
-
 export function grpcRefusal(error: Error): Refusal | null {
   const { code } = error as { readonly code?: unknown };
   // PERMISSION_DENIED, UNAUTHENTICATED and UNAVAILABLE.

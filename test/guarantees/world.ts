@@ -138,6 +138,8 @@ export async function aWorld(
       tokens: [admin, ...tokens],
       gateways: atApiPort,
       watchLimits: { withoutLeaderMsMax, turnedAwayMs: 200 },
+      // The drivers send no signs of life.
+      presenceLimits: { silenceMsMax: 600_000 },
     });
     const routes = [...nativeRoutes, ...atApiPort];
     const open = server.open.bind(server);

@@ -1,6 +1,6 @@
 import { onTestFinished } from "vitest";
 import { host, type Driver, type Endpoint, type Provider, type Subscriber } from "../driver.ts";
-import { httpRefusalWith500, StatusError } from "../refusal.ts";
+import { StatusError, type Refusal } from "../refusal.ts";
 
 /** Only a key may be missing. */
 async function ask({ ports, token }: Endpoint, path: string, init: RequestInit = {}): Promise<Response> {
@@ -52,6 +52,14 @@ async function subscribe(at: Endpoint, service: string): Promise<Subscriber> {
   };
 }
 
+/** Consul has 500 for every failure of the server, so only the text tells a refusal from a bug. */
+function refusalOf(error: Error): Refusal | null {
+  if (!(error instanceof StatusError)) return null;
+  if (error.status === 403) return "denied";
+  const hasNoLeader = /^500 (?:No cluster leader$|This member has not heard from a leader since it started)/;
+  return hasNoLeader.test(error.message) ? "unavailable" : null;
+}
+
 export const drivers: readonly Driver[] = [
   {
     title: "Consul",
@@ -66,7 +74,7 @@ export const drivers: readonly Driver[] = [
         return response.ok ? response.text() : null;
       },
     },
-    refusalOf: httpRefusalWith500,
+    refusalOf,
     subjects: {
       "the checks of one machine": (at, client) => addCheck(at, { Name: `disk-${client}` }),
       "the checks of one instance": (at, client, port) =>

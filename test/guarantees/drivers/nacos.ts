@@ -4,7 +4,7 @@ import { gunzipSync } from "node:zlib";
 import { onTestFinished } from "vitest";
 import { NacosClient, type Fields } from "../../support/nacos-client.ts";
 import { host, type Driver, type Endpoint, type Subscriber } from "../driver.ts";
-import { httpRefusalWith500, StatusError } from "../refusal.ts";
+import { httpRefusal, StatusError } from "../refusal.ts";
 
 function portsOf({ hosts }: Fields): number[] {
   return hosts.filter(({ healthy }: Fields) => healthy === true).map(({ port }: Fields) => port as number);
@@ -83,7 +83,9 @@ const grpc: Driver = {
       return answer.content as string;
     },
   },
-  refusalOf: httpRefusalWith500,
+  refusalOf: httpRefusal,
+  // The stream ends.
+  endsWithoutReason: ["denied", "unavailable"],
   exceptions: {},
 };
 
@@ -145,7 +147,7 @@ const http: Driver = {
       void (await ask(at, "POST", "cs/configs", { ...configurationNamed(name), content })),
     get: (at, name) => ask(at, "GET", "cs/configs", configurationNamed(name)),
   },
-  refusalOf: httpRefusalWith500,
+  refusalOf: httpRefusal,
   subjects: {
     "the metadata of one instance": (at, client, port) =>
       ask(at, "PUT", "ns/instance", {

@@ -142,6 +142,8 @@ export const drivers: readonly Driver[] = [
     subscribe: watch,
     store: storeAt((name) => `/v1/keys/consul/value?key=${name}`, "value"),
     refusalOf: httpRefusal,
+    // The stream ends.
+    endsWithoutReason: ["denied", "unavailable"],
     exceptions: {
       sendsSubscribersAway:
         "every `sync` event tells the age of the data, and the client chooses when to move",
@@ -157,6 +159,8 @@ export const drivers: readonly Driver[] = [
     subscribe: poll,
     store: storeAt((name) => `/v1/configurations/G/${name}`, "content"),
     refusalOf: httpRefusal,
+    // The long poll returns early.
+    endsWithoutReason: ["unavailable"],
     subjects: {
       "the metadata of one instance": (at, client, port) =>
         ask(at, "PATCH", `${instancesPath("web")}/p${port}`, { metadata: { [`k${client}`]: "v" } }),

@@ -73,7 +73,7 @@ export const drivers: readonly Driver[] = [
       return {
         notices: () => client.events.length,
         ports: () => ports,
-        ended: follow().catch((error: unknown) => error),
+        ended: unless("disconnected", follow(), () => {}).catch((error: unknown) => error),
       };
     },
     store: {
@@ -82,6 +82,8 @@ export const drivers: readonly Driver[] = [
         unless<string | null>("noNode", (await connect(at)).data(`/${name}`), () => null),
     },
     refusalOf: ({ message }) => refusals[message] ?? null,
+    // The connection is closed.
+    endsWithoutReason: ["denied", "unavailable"],
     subjects: {
       "the sequential children of one node": async (at) => {
         const client = await connect(at);

@@ -10,6 +10,7 @@ export interface Mutant {
   readonly replace: string;
   /**
    * The unit test that finds it, where the simulator does not get into the situation or its checker has to be lenient.
+   * `error` matches the message of its failure, so that a mutant which merely breaks the code does not count.
    */
-  readonly unitTest?: string;
+  readonly unitTest?: { readonly file: string; readonly error: RegExp };
 }

@@ -32,7 +32,7 @@ test.each([
 });
 
 test.each(mutants.filter(({ unitTest }) => unitTest !== undefined))(
-  "the mutant that $name is found by $unitTest",
+  "the mutant that $name is found by $unitTest.file",
   (mutant) => {
     expect(unitTestFinds(mutant)).toBe(true);
   },

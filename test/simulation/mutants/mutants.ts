@@ -45,7 +45,10 @@ export const mutants: readonly Mutant[] = [
     file: "raft/leader.ts",
     find: `peer.forget(this.#node.log.lastIndex);`,
     replace: `peer.forget(this.#node.log.commitIndex);`,
-    unitTest: "test/raft/raft-core.test.ts",
+    unitTest: {
+      file: "test/raft/raft-core.test.ts",
+      error: /id: 'n3'.* to match object \{ recovering: true \}/,
+    },
   },
   {
     name: "members campaign without a pre-vote",
@@ -160,7 +163,10 @@ export const mutants: readonly Mutant[] = [
     file: "replica/driver/raft-driver.ts",
     find: `this.core.step({ kind: "message", nowMs, unreadSinceMs: this.#previousTurnMs, message });`,
     replace: `this.core.step({ kind: "message", nowMs, message });`,
-    unitTest: "test/replica/replica.test.ts",
+    unitTest: {
+      file: "test/replica/replica.test.ts",
+      error: /expected \d+ to be greater than or equal to 1900/,
+    },
   },
   // Leases.
   {

@@ -6,11 +6,14 @@ import type { Mutant } from "./mutant.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
-/** `isFound`: whether a test fails. Without the bug they pass, as every run of the unit tests shows. */
+/**
+ * `failures`: the message and the difference of each failure, without the source lines that the output quotes. Without
+ * the bug the tests pass, as every run of the unit tests shows.
+ */
 export function runPlanted(
   name: string,
   args: readonly string[],
-): { readonly isFound: boolean; readonly output: string } {
+): { readonly failures: string; readonly output: string } {
   const { stdout, stderr } = spawnSync("npm", ["run", "unit", "--", ...args], {
     cwd: root,
     encoding: "utf8",
@@ -22,9 +25,11 @@ export function runPlanted(
       TEST_REPORT: undefined,
     },
   });
-  return { isFound: /Tests +\d+ failed/.test(stdout), output: stdout + stderr };
+  const output = stdout + stderr;
+  const failures = [...output.matchAll(/^ FAIL .* > .*\n([^]*?)^(?: ❯ |⎯)/gm)].map(([, text]) => text);
+  return { failures: failures.join(""), output };
 }
 
-export function unitTestFinds({ name, unitTest = "" }: Mutant): boolean {
-  return runPlanted(name, [unitTest]).isFound;
+export function unitTestFinds({ name, unitTest }: Mutant): boolean {
+  return unitTest !== undefined && unitTest.error.test(runPlanted(name, [unitTest.file]).failures);
 }
