@@ -60,6 +60,10 @@ test("the list of files is not empty", () => {
   expect(sources).toContain("test/tidy/lint-canary.test.ts");
 });
 
+test(".gitignore has no exceptions, because the list of files would not follow them", () => {
+  expect(find([".gitignore"], /^!/)).toEqual([]);
+});
+
 test("the top level has only the files and folders that are listed here", () => {
   const allowed = new Set([
     "package.json",
