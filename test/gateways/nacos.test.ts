@@ -13,6 +13,7 @@ import { configurationEndpoints } from "../../src/gateways/nacos/endpoints.ts";
 import type { PayloadStream } from "../../src/gateways/nacos/payload.ts";
 import { nacosRoutes } from "../../src/gateways/nacos/routes.ts";
 import { notificationOf, Pushes } from "../../src/gateways/nacos/pushes.ts";
+import { RollcallError, type ErrorCode } from "../../src/lib/errors.ts";
 import { policies } from "../../src/serving/policy.ts";
 import { serve, until } from "../http/harness.ts";
 import { anArrival, localCore } from "../support/local-core.ts";
@@ -147,6 +148,56 @@ test("instances stay while their clients go from a member that stops to another 
   member.advance(31_000);
   expect(member.registry.instanceCount).toBe(0);
 });
+
+/** What happens to a client's second registration, and whether its instance stays if it disconnects then. */
+const experiences: readonly (readonly [string, boolean, (scene: Scene) => Promise<unknown>])[] = [
+  ["a quick response", false, ({ ask }) => ask()],
+  ["a short wait without a response", false, ({ wait }) => wait(900)],
+  ["a long wait without a response", true, ({ wait }) => wait(3_000)],
+  ["a late response", true, async ({ wait }) => (await wait(3_000))()],
+  ["a refusal for lack of a leader", true, ({ ask }) => ask("no_leader")],
+  ["a refusal of the request itself", false, ({ ask }) => ask("too_large")],
+  ["a refusal long ago", false, ({ ask, pass }) => ask("no_leader").then(() => pass(4_000))],
+];
+
+interface Scene {
+  readonly ask: (refusal?: ErrorCode) => Promise<unknown>;
+  /** Resolves with how to let the response come. */
+  readonly wait: (ms: number) => Promise<() => Promise<unknown>>;
+  readonly pass: (ms: number) => void;
+}
+
+test.each(experiences)(
+  "a client that disconnects after %s is expected at another member: %s",
+  async (_, stays, experience) => {
+    let nowMs = performance.now();
+    vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+    const { connect, member, core } = await serveNacos();
+    const client = connect();
+    await register(client, instance(8081));
+    const again = () => register(client, instance(8081, { weight: 5 })).catch(() => {});
+    await experience({
+      ask(refusal) {
+        if (refusal !== undefined) member.refusals.push(new RollcallError(refusal, "refused"));
+        return again();
+      },
+      async wait(ms) {
+        member.held = [];
+        const response = again();
+        await until(() => member.held?.length === 1);
+        nowMs += ms;
+        return () => (member.release(), response);
+      },
+      pass: (ms) => void (nowMs += ms),
+    });
+    client.kill();
+    await until(async () => /^rollcall_subscriptions\{.*\} 0$/m.test(await core.metrics.render()));
+    member.release();
+    // A removal would come before this registration.
+    await register(connect(), instance(8082));
+    expect(member.registry.instanceCount).toBe(stays ? 2 : 1);
+  },
+);
 
 test("a batch replaces all instances that the client had in the service", async () => {
   const { connect } = await serveNacos();

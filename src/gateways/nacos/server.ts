@@ -67,8 +67,10 @@ async function answer(clients: Clients, call: GrpcCall, request: Payload): Promi
   if (type === undefined)
     return errorOf(404, codes.unknownType, `Rollcall does not support ${preview(name)}.`);
   try {
-    const caller = await call.admit(type.policy, tokenOf(request));
-    return await type.answer({ client, caller }, fieldsOf(request));
+    return await client.presence.serve(async () => {
+      const caller = await call.admit(type.policy, tokenOf(request));
+      return type.answer({ client, caller }, fieldsOf(request));
+    });
   } catch (error) {
     if (!(error instanceof RollcallError) || error.code === "internal") throw error;
     const { status } = problemKinds[error.code];
