@@ -5,6 +5,7 @@
 
 import { shorten } from "../lib/characters.ts";
 import { RollcallError } from "../lib/errors.ts";
+import { cachedPerInstance } from "../lib/instance-cache.ts";
 import type { MachineView } from "../machine/view.ts";
 import { checksFault } from "../registry/check-faults.ts";
 import type { Check, CheckStatus, DeclaredCheck } from "../registry/checks.ts";
@@ -15,14 +16,13 @@ import type { Caller } from "../serving/contract.ts";
 import { isInForce } from "../state/versions.ts";
 import { declaredResults, isUntyped, markOf, marks, readUntyped, writeUntyped } from "./untyped-checks.ts";
 
-/** Instances never change, and every list needs this for each. */
-const translated = new WeakMap<Instance, readonly Check[]>();
+const translatedChecks = cachedPerInstance((instance: Instance) => [
+  ...readUntyped(instance).checks,
+  ...instance.checks,
+]);
 
 export function checksOf(instance: Instance): readonly Check[] {
-  if (!isUntyped(instance)) return instance.checks;
-  const checks = translated.get(instance) ?? [...readUntyped(instance).checks, ...instance.checks];
-  translated.set(instance, checks);
-  return checks;
+  return isUntyped(instance) ? translatedChecks(instance) : instance.checks;
 }
 
 /** The command to submit for a registration without a lease. Throws `invalid_argument` for invalid checks. */

@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 import { markOf, marks, readUntyped } from "../../health/untyped-checks.ts";
+import { cachedPerInstance } from "../../lib/instance-cache.ts";
 import type { Instance } from "../../registry/model.ts";
 
 export const storedProxy = z.object({
@@ -54,14 +55,7 @@ export function isOfConsul({ declared }: Instance): boolean {
   return markOf(declared, marks.consul) !== undefined;
 }
 
-/** Instances never change, and every list needs this for each. */
-const known = new WeakMap<Instance, Facts>();
-
-export function factsOf(instance: Instance): Facts {
-  const found = known.get(instance) ?? readFacts(instance);
-  known.set(instance, found);
-  return found;
-}
+export const factsOf = cachedPerInstance(readFacts);
 
 function readFacts(instance: Instance): Facts {
   const { id, service, declared } = instance;
