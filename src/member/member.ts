@@ -12,6 +12,7 @@ import { ownVersion } from "../config/version.ts";
 import { runHealthChecks } from "../health/health-checks.ts";
 import { storeEndpoints } from "../gateways/own-endpoints.ts";
 import { openApiDocument } from "../http/docs/openapi.ts";
+import { ownWorkInTurns } from "../serving/long-work.ts";
 import { nativeRoutes } from "../http/endpoints.ts";
 import type { Route } from "../ports/endpoint.ts";
 import { MemberCore } from "../serving/core.ts";
@@ -75,7 +76,7 @@ export class Member {
   #bootstrap: Bootstrap | null = null;
   #replica: Replica | null = null;
   /** Made for the first request. It never changes. */
-  #openApi: ReturnType<typeof openApiDocument> | null = null;
+  #openApi: Promise<object> | null = null;
   #backups: ScheduledBackups | null = null;
   #stopTicks: () => void = () => {};
   /** Entering the cluster, which may take until other members are up. Never rejects. */
@@ -152,7 +153,7 @@ export class Member {
     this.#http = createHttpServer(this.#core, {
       listen: config.listen,
       routes,
-      openapi: () => (this.#openApi ??= openApiDocument(storeEndpoints)),
+      openapi: () => (this.#openApi ??= ownWorkInTurns(openApiDocument(storeEndpoints))),
       tls: access.tls,
       hostNames: knownHostNames(config),
       allowedHosts: config.allowedHosts,

@@ -11,7 +11,7 @@ export interface ServerState {
   /** Hosts whose web pages may use this member, in lower case. */
   readonly allowedHosts: ReadonlySet<string>;
   /** The document that describes our API. Passed in, because it is made from all endpoints, and one of them serves it. */
-  readonly openapi: () => object;
+  readonly openapi: () => Promise<object>;
   /** How long the body of a request may take to arrive, milliseconds. */
   readonly bodyMs: number;
 }

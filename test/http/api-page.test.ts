@@ -6,13 +6,14 @@ import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
 import { callsOf, type DocumentedCall } from "../../src/http/docs/calls.ts";
 import { guide } from "../../src/http/docs/guide.ts";
 import { openApiDocument } from "../../src/http/docs/openapi.ts";
+import { finish } from "../../src/lib/steps.ts";
 import { readParameters, writeParameters } from "../../src/ports/parameters.ts";
 
 /** The guide explains them. */
 const general = new Set([...Object.keys(readParameters), ...Object.keys(writeParameters), "Idempotency-Key"]);
 
 test("src/manual/http-api.md is what the endpoints and the guide say", async () => {
-  const calls = callsOf(openApiDocument(storeEndpoints)).filter(
+  const calls = callsOf(finish(openApiDocument(storeEndpoints))).filter(
     ({ path }) => !/^\/(?:console|docs\/)/.test(path),
   );
   const page = [

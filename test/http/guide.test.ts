@@ -6,6 +6,7 @@
 import { expect, test } from "vitest";
 import { answerHeaders, guide } from "../../src/http/docs/guide.ts";
 import { openApiDocument } from "../../src/http/docs/openapi.ts";
+import { finish } from "../../src/lib/steps.ts";
 import { errorCodes } from "../../src/lib/errors.ts";
 import { serve } from "./harness.ts";
 
@@ -24,7 +25,7 @@ function namesIn(code: string): string[] {
 }
 
 test("every path, parameter, field and header that the guide names is in /openapi.json", () => {
-  const { info: _, ...rest } = openApiDocument() as Readonly<Record<string, unknown>>;
+  const { info: _, ...rest } = finish(openApiDocument()) as Readonly<Record<string, unknown>>;
   const document = JSON.stringify(rest);
   const names = [...text.matchAll(/`([^`]+)`/g)].flatMap(([, code = ""]) => namesIn(code));
   expect(names.length).toBeGreaterThan(100);

@@ -11,6 +11,7 @@ import { problem as problemSchema } from "../../src/http/schema/answer-schemas.t
 import { endpoints, nativeRoutes, pathsOf } from "../../src/http/endpoints.ts";
 import { createHttpServer, type HttpServer, type HttpServerOptions } from "../../src/ports/http-server.ts";
 import { openApiDocument } from "../../src/http/docs/openapi.ts";
+import { ownWorkInTurns } from "../../src/serving/long-work.ts";
 import type { Route } from "../../src/ports/endpoint.ts";
 import { MemberCore, type CoreOptions } from "../../src/serving/core.ts";
 import { silentLogger } from "../../src/observability/logger.ts";
@@ -72,7 +73,7 @@ export async function serveNothing(options: ServeOptions = {}): Promise<Served> 
   const server = createHttpServer(core, {
     listen: { host: "127.0.0.1", port: 0 },
     routes: [...nativeRoutes, ...(options.gateways ?? [])],
-    openapi: openApiDocument,
+    openapi: () => ownWorkInTurns(openApiDocument()),
     ...options,
     timeouts: { headersMs: 120_000, bodyMs: 120_000, ...options.timeouts },
   });

@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
 import { endpoints, pathsOf } from "../../src/http/endpoints.ts";
 import { openApiDocument } from "../../src/http/docs/openapi.ts";
+import { finish } from "../../src/lib/steps.ts";
 import { serve } from "./harness.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- a document to look into
-const document = openApiDocument() as any;
+const document = finish(openApiDocument()) as any;
 
 test("every endpoint is in the document under each of its paths, and nothing else is", () => {
   const documented = Object.entries<object>(document.paths).flatMap(([path, methods]) =>

@@ -10,11 +10,12 @@ import { commandNames } from "../../src/cli/program.ts";
 import { flagOf, optionNames, variableOf } from "../../src/config/options.ts";
 import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
 import { openApiDocument } from "../../src/http/docs/openapi.ts";
+import { finish } from "../../src/lib/steps.ts";
 import { Metrics } from "../../src/observability/metrics.ts";
 
 export async function offered(): Promise<readonly string[]> {
   const lines = [
-    ...httpApi(openApiDocument(storeEndpoints) as unknown as Document),
+    ...httpApi(finish(openApiDocument(storeEndpoints)) as unknown as Document),
     ...optionNames.map((name) => `option --${flagOf(name)}, ${variableOf(name)}, "${name}" in a config file`),
     ...(await commands()),
     ...(await metrics()),

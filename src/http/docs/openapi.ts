@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 import type { ErrorCode } from "../../lib/errors.ts";
+import type { Steps } from "../../lib/steps.ts";
 import { problem } from "../schema/answer-schemas.ts";
 import { noBody, type BodyRule } from "../../ports/body.ts";
 import { isRepeatable, metaParameter } from "../../ports/parameters.ts";
@@ -42,8 +43,8 @@ const errorsOf: Readonly<Record<Endpoint["kind"], readonly ErrorCode[]>> = {
 const accessErrors: readonly ErrorCode[] = ["unauthenticated", "forbidden", "rate_limited"];
 const bodyErrors: readonly ErrorCode[] = ["unsupported_media_type", "too_large"];
 
-/** `more`: endpoints of our API that are written outside of `http/`. Takes some milliseconds. */
-export function openApiDocument(more: readonly Endpoint[] = []): Json {
+/** `more`: endpoints of our API that are written outside of `http/`. */
+export function* openApiDocument(more: readonly Endpoint[] = []): Steps<Json> {
   const components = new Components();
   const paths: Record<string, Json> = {};
   for (const endpoint of [...endpoints, ...more]) {
@@ -53,6 +54,7 @@ export function openApiDocument(more: readonly Endpoint[] = []): Json {
         ...paths[path],
         [endpoint.method.toLowerCase()]: operation(endpoint, { id, path, components }),
       };
+      yield;
     }
   }
   return {

@@ -16,7 +16,7 @@ export const openapi: Endpoint = server({
   path: "/openapi.json",
   summary: "This API, as OpenAPI 3.1.",
   answers: [{ status: 200, description: "The document.", schema: null, mediaTypes: ["application/json"] }],
-  handle: (state) => json(200, state.openapi()),
+  handle: async (state) => json(200, await state.openapi()),
 });
 
 /** Made for the first request. It never changes. */
@@ -28,8 +28,8 @@ export const documentation: Endpoint = server({
   path: "/docs",
   summary: "This API, as a page to read.",
   answers: [{ status: 200, description: "The page.", schema: null, mediaTypes: ["text/html"] }],
-  handle: (state, _params, { request }) => ({
-    ...text(200, linkedFrom(request, (page ??= docsPage(state.openapi()))), "text/html; charset=utf-8"),
+  handle: async (state, _params, { request }) => ({
+    ...text(200, linkedFrom(request, (page ??= docsPage(await state.openapi()))), "text/html; charset=utf-8"),
     headers: pageHeaders,
   }),
 });
