@@ -1,15 +1,18 @@
 /** Consul's sessions: leases that hold locks on keys. */
 
-import { createHash, randomUUID } from "node:crypto";
+import { randomUUID } from "node:crypto";
+import { crc32 } from "node:zlib";
 import { z } from "zod";
 import { keyRoots, type Lease } from "../../../keyspace/model.ts";
 import type { LeaseState } from "../../../keyspace/view.ts";
 import { compareText } from "../../../lib/names.ts";
 import { RollcallError } from "../../../lib/errors.ts";
+import { sortInSteps } from "../../../lib/steps.ts";
 import { json, type Answer } from "../../../ports/answer.ts";
 import { optionalBody } from "../../../ports/body.ts";
 import { registryLimits } from "../../../registry/limits.ts";
 import { preview } from "../../../serving/input/invalid.ts";
+import { inTurns } from "../../../serving/long-work.ts";
 import { queryHeaders, waitUntil } from "../blocking.ts";
 import type { ConsulCall } from "../call.ts";
 import { durationField, fields, lenientBody, textField } from "../fields.ts";
@@ -121,9 +124,7 @@ export function sessionsOnNode(call: ConsulCall): Promise<Answer> {
 
 /** A token that may not read all keys sees only its own sessions. */
 function sessionsFor({ caller }: ConsulCall): readonly LeaseState[] {
-  const all = caller.registry
-    .leases(keyRoots.consul)
-    .toSorted((left, right) => compareText(left.id, right.id));
+  const all = caller.registry.leases(keyRoots.consul);
   const seesAll = caller.rights.sees({ kind: "keys", namespace: null, name: "" });
   return seesAll ? all : all.filter(({ owner }) => owner === caller.name);
 }
@@ -131,20 +132,20 @@ function sessionsFor({ caller }: ConsulCall): readonly LeaseState[] {
 /** Sessions come and go without a revision. */
 const lookEveryMs = 500;
 
-/** The index stands for the ids in the list. So it changes with each session that comes or goes. */
+/** Stands for the ids in the list, in any order. So it changes with each session that comes or goes. */
+function indexOf(sessions: readonly Lease[]): string {
+  return String(sessions.reduce((sum, { id }) => sum + crc32(id), 1));
+}
+
 async function answerSessions(call: ConsulCall, listed: () => readonly Lease[]): Promise<Answer> {
-  const index = (): string => {
-    const hash = createHash("sha256").update(JSON.stringify(listed().map(({ id }) => id)));
-    return String(1 + hash.digest().readUIntBE(0, 6));
-  };
   const seen = call.query.get("index") ?? "";
-  if (!["", "0"].includes(seen)) await waitUntil(call, [], () => index() !== seen, lookEveryMs);
+  if (!["", "0"].includes(seen)) await waitUntil(call, [], () => indexOf(listed()) !== seen, lookEveryMs);
   const sessions = listed();
   if (sessions.length === 0) call.caller.confirmAbsence();
-  return longJson(call, 200, sessions.values().map(sessionJson), {
-    ...queryHeaders(call, 0),
-    "X-Consul-Index": index(),
-  });
+  const headers = { ...queryHeaders(call, 0), "X-Consul-Index": indexOf(sessions) };
+  const sorting = sortInSteps(sessions, (left, right) => compareText(left.id, right.id));
+  const sorted = await inTurns(sorting, call.caller.arrival.output);
+  return longJson(call, 200, sorted.values().map(sessionJson), headers);
 }
 
 function leaseIdIn({ names }: ConsulCall): string {
