@@ -76,7 +76,8 @@ export class Presence {
     try {
       return await handle();
     } catch (error) {
-      if (error instanceof RollcallError && failures.includes(error.code)) this.#failedAtMs = performance.now();
+      if (error instanceof RollcallError && failures.includes(error.code))
+        this.#failedAtMs = performance.now();
       throw error;
     } finally {
       this.#pending.delete(request);

@@ -8,6 +8,7 @@ import { serve } from "../http/harness.ts";
 import { register } from "../support/commands.ts";
 import type { LocalMember } from "../support/local-member.ts";
 import { serveConsul } from "./serve-consul.ts";
+import { serveNacos } from "./serve-nacos.ts";
 
 const count = 3_000;
 
@@ -83,4 +84,15 @@ test("a list of Consul has the instances and the nodes of its index", async () =
   const entries = (await response.json()) as { Node: { Meta: { added: string } } }[];
   expect(entries.length).toBe(count / 2 + added);
   expect(new Set(entries.map(({ Node }) => Node.Meta.added))).toEqual(new Set([String(added)]));
+});
+
+test("a Nacos list of several megabytes arrives whole, as a response and as a push", async () => {
+  const { connect, member } = await serveNacos();
+  for (let i = 0; i < count; i += 1)
+    member.commit(register(`i${i}`, { port: i + 1, metadata: [["note", "x".repeat(500)]] }));
+  const client = connect();
+  const [, response] = await client.ask("SubscribeServiceRequest", { serviceName: "web", subscribe: true });
+  expect(response.serviceInfo.hosts).toHaveLength(count);
+  const [, push] = await client.heard();
+  expect(push.serviceInfo.hosts).toEqual(response.serviceInfo.hosts);
 });

@@ -639,7 +639,7 @@ test("what is not acknowledged is sent again, as it is then", () => {
   const output = { writableNeedDrain: false };
   const pushes = new Pushes({
     output,
-    sendFrame: (frame: Buffer) => sent.push(frame),
+    sendFrame: (frame: unknown) => sent.push(frame),
   } as unknown as PayloadStream);
   const [first, second] = [notificationOf("first", {}), notificationOf("second", {})];
   pushes.push("web", first);

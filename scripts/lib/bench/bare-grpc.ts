@@ -5,7 +5,7 @@ import { createServer } from "node:http2";
 import { useMemberSettings } from "../../../src/cli/member-process.ts";
 import * as etcd from "../../../src/gateways/etcd/messages.ts";
 import { releaseEndedCalls } from "../../../src/gateways/grpc/ended-calls.ts";
-import { Responder } from "../../../src/gateways/grpc/framing.ts";
+import { Responder, type Encoded } from "../../../src/gateways/grpc/framing.ts";
 import { answerOf } from "../../../src/gateways/nacos/payload.ts";
 
 useMemberSettings();
@@ -21,7 +21,7 @@ const kvs = Array.from({ length: 10 }, (_, i) => ({
   version: 1,
 }));
 
-const responses = new Map([
+const responses = new Map<string, Encoded>([
   ["/etcdserverpb.KV/Range", etcd.rangeResponse.encode({ header, kvs, count: kvs.length })],
   ["/etcdserverpb.KV/Put", etcd.putResponse.encode({ header })],
   ["/etcdserverpb.Lease/LeaseGrant", etcd.leaseGrantResponse.encode(lease)],

@@ -11,12 +11,31 @@ import { GrpcError } from "./errors.ts";
 /** Each message comes after a byte that tells whether it is compressed, and its length in four bytes. */
 export const prefixBytes = 5;
 
+/** An encoded message, whole or in parts. */
+export type Encoded = Uint8Array | readonly Uint8Array[];
+
+/** The parts of a message, with its prefix. */
+export type Frame = readonly Uint8Array[];
+
+export function isEncoded(response: unknown): response is Encoded {
+  return response instanceof Uint8Array || Array.isArray(response);
+}
+
+/** Longer messages are not copied: a copy of the longest lists would hold the event loop for 60 ms. */
+const copiedBytesMax = 1024 * 1024;
+
+export function frameOf(message: Encoded): Frame {
+  const parts = message instanceof Uint8Array ? [message] : message;
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
+  const prefix = Buffer.allocUnsafe(prefixBytes);
+  prefix[0] = 0;
+  prefix.writeUInt32BE(length, 1);
+  return length > copiedBytesMax ? [prefix, ...parts] : [Buffer.concat([prefix, ...parts])];
+}
+
+/** A frame in one buffer. */
 export function withPrefix(message: Uint8Array): Buffer {
-  const frame = Buffer.allocUnsafe(prefixBytes + message.length);
-  frame[0] = 0;
-  frame.writeUInt32BE(message.length, 1);
-  frame.set(message, prefixBytes);
-  return frame;
+  return Buffer.concat(frameOf(message));
 }
 
 /** The messages of one direction, until its end. Rejects with a GrpcError for one with more than `bytesMax`. */
@@ -120,15 +139,15 @@ export class Responder {
   }
 
   /** Does nothing if the call has ended. */
-  send(message: Uint8Array): void {
-    this.sendFrame(withPrefix(message));
+  send(message: Encoded): void {
+    this.sendFrame(frameOf(message));
   }
 
   /** The same for a message that has its prefix already. */
-  sendFrame(frame: Buffer): void {
+  sendFrame(frame: Frame): void {
     if (this.#hasEnded) return;
     this.#respond();
-    this.stream.write(frame);
+    for (const part of frame) this.stream.write(part);
   }
 
   /** Ends the call. Returns false if it had ended before. */

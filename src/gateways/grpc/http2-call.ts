@@ -12,7 +12,7 @@ import type { Priority } from "../../serving/policy.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import type { Calls, IncomingCall } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
-import { MessageReader, onlyMessage, prefixBytes, Responder } from "./framing.ts";
+import { isEncoded, MessageReader, onlyMessage, prefixBytes, Responder } from "./framing.ts";
 import { LongResponse, type Method, type Stream } from "./method.ts";
 import type { Message } from "./protobuf.ts";
 
@@ -70,8 +70,7 @@ export class Http2Call implements IncomingCall {
         const response = await method.handle(call, decode(method.request, encoded), encoded);
         if (response instanceof LongResponse)
           this.#responder.send(await inTurns(method.response.encodeInSteps(response.message), this.output));
-        else
-          this.#responder.send(response instanceof Uint8Array ? response : method.response.encode(response));
+        else this.#responder.send(isEncoded(response) ? response : method.response.encode(response));
       } else {
         call.stayOpen();
         await method.handle(call, this.#streamOf(method));

@@ -13,7 +13,7 @@ import { arrivalLimits, type ServerState } from "../../ports/server-state.ts";
 import { longJson } from "../../ports/long-answer.ts";
 import type { Calls, IncomingCall } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
-import { prefixBytes } from "./framing.ts";
+import { isEncoded, prefixBytes, type Frame } from "./framing.ts";
 import { LongResponse, type GrpcCall, type Method } from "./method.ts";
 import type { Message } from "./protobuf.ts";
 
@@ -68,7 +68,7 @@ async function answer(calls: Calls, method: Method, state: ServerState, exchange
     const result = await Promise.race([handled, ended.promise]);
     const { response: type } = method;
     if (result instanceof LongResponse) return longJson(call, 200, type.toJson(result.message));
-    return json(200, type.toJson(result instanceof Uint8Array ? type.decode(result) : result));
+    return json(200, type.toJson(isEncoded(result) ? type.decode(Buffer.concat([result].flat())) : result));
   }
   const stream = new JsonStream(response, method.response, messages);
   // Nothing can be written before the headers.
@@ -142,8 +142,8 @@ class JsonStream {
     this.#write({ result: this.#type.toJson(message) });
   }
 
-  sendFrame(frame: Buffer): void {
-    this.send(this.#type.decode(frame.subarray(prefixBytes)));
+  sendFrame(frame: Frame): void {
+    this.send(this.#type.decode(Buffer.concat(frame).subarray(prefixBytes)));
   }
 
   end(error: GrpcError | null): void {

@@ -6,6 +6,7 @@ import type { Writable } from "node:stream";
 import type { Caller, Subscription, SubscriptionOptions } from "../../serving/contract.ts";
 import type { Policy } from "../../serving/policy.ts";
 import type { GrpcError } from "./errors.ts";
+import type { Encoded, Frame } from "./framing.ts";
 import type { Message, Sendable } from "./protobuf.ts";
 
 /** A call that has passed admission. */
@@ -40,7 +41,7 @@ export interface Stream<Request, Response> {
   /** Does nothing if the call has ended. Messages that the client has not read yet take memory: see `isBlocked`. */
   send(response: Sendable<Response>): void;
   /** Sends a response that was encoded for several calls, with its prefix. */
-  sendFrame(frame: Buffer): void;
+  sendFrame(frame: Frame): void;
   /** Ends the call. It also ends when `handle` returns or throws. */
   end(error: GrpcError | null): void;
   /** Emits `drain` when a client that was too slow has read everything, and `close` when the call is over. */
@@ -87,7 +88,7 @@ interface Unary<Request, Response> extends MethodBase<Request, Response> {
     call: GrpcCall,
     request: Request,
     encoded: Uint8Array,
-  ): Promise<Sendable<Response> | LongResponse<Response> | Uint8Array> | Sendable<Response>;
+  ): Promise<Sendable<Response> | LongResponse<Response> | Encoded> | Sendable<Response>;
 }
 
 interface Streaming<Request, Response> extends MethodBase<Request, Response> {

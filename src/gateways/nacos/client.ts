@@ -8,7 +8,7 @@ import { connectionSession, type Declaration } from "../../registry/model.ts";
 import type { Caller, Core, Subscription } from "../../serving/contract.ts";
 import { Presence, type PresentClient, type PresentInstance } from "../../serving/presence.ts";
 import { GrpcError } from "../grpc/errors.ts";
-import { withPrefix } from "../grpc/framing.ts";
+import { frameOf } from "../grpc/framing.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
 import { nameOf, type GivenName } from "./configuration-fields.ts";
 import { onKeyChange } from "./key-changes.ts";
@@ -21,7 +21,7 @@ import { gatherMs, ServiceLists, type ServiceList } from "./service-lists.ts";
 
 /** Clients send something every 5 s. After this much silence a client is probed, and has until the next check. */
 const probeAfterMs = 20_000;
-const probe = withPrefix(
+const probe = frameOf(
   messageOf("ClientDetectionRequest", { headers: {}, requestId: "0", module: "internal" }),
 );
 

@@ -3,6 +3,7 @@
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { z } from "zod";
 import { parseForeignJson } from "../../serving/input/json.ts";
+import type { Encoded } from "../grpc/framing.ts";
 import type { Stream } from "../grpc/method.ts";
 import { bytes, embedded, message, repeated, text, type Decoded } from "../grpc/protobuf.ts";
 import { jsonText } from "../../lib/long-text.ts";
@@ -41,7 +42,7 @@ export function tokenOf({ metadata: described }: Payload): string | null {
 
 /** An encoded response, with its outcome as an HTTP status for the metrics. */
 export interface Reply {
-  readonly message: Uint8Array;
+  readonly message: Encoded;
   readonly status: number;
 }
 
@@ -50,16 +51,16 @@ export type EncodeFields = (fields: object) => readonly Uint8Array[];
 
 const asJson: EncodeFields = (fields) => [Buffer.from(JSON.stringify(fields))];
 
-export function messageOf(type: string, fields: object, encode = asJson): Buffer {
+export function messageOf(type: string, fields: object, encode = asJson): Encoded {
   return encodePayload(type, encode(fields));
 }
 
-/** Copies the JSON once. `payload.encode` copies it for each level, and a copy of the longest lists takes 30 ms. */
-function encodePayload(type: string, json: readonly Uint8Array[]): Buffer {
+/** `payload.encode` would copy the JSON for each level. */
+function encodePayload(type: string, json: readonly Uint8Array[]): Encoded {
   const length = json.reduce((sum, part) => sum + part.length, 0);
   const value = headOf(fieldNumbers.value, length);
   const head = headOf(fieldNumbers.body, value.length + length);
-  return Buffer.concat([payload.encode({ metadata: { type } }), head, value, ...json]);
+  return [payload.encode({ metadata: { type } }), head, value, ...json];
 }
 
 function headOf(field: number, length: number): Uint8Array {

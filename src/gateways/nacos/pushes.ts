@@ -1,7 +1,7 @@
 /** The pushes to one gRPC client. Clients never poll, so a push is repeated until it is acknowledged. */
 
 import type { TrackedStream } from "../../serving/propagation.ts";
-import { withPrefix } from "../grpc/framing.ts";
+import { frameOf, type Frame } from "../grpc/framing.ts";
 import { isBlocked } from "../grpc/method.ts";
 import { messageOf, type EncodeFields, type PayloadStream } from "./payload.ts";
 
@@ -9,24 +9,15 @@ import { messageOf, type EncodeFields, type PayloadStream } from "./payload.ts";
 export interface Notification {
   /** Grows with each notification. Clients repeat it in their acknowledgement. */
   readonly id: number;
-  readonly frame: Buffer;
+  readonly frame: Frame;
 }
 
 let lastId = 0;
 
 export function notificationOf(type: string, fields: object, encode?: EncodeFields): Notification {
   lastId += 1;
-  const id = lastId;
-  let frame: Buffer | undefined;
-  return {
-    id,
-    // Made when it is first sent, because a long list takes a turn of its own.
-    get frame() {
-      return (frame ??= withPrefix(
-        messageOf(type, { headers: {}, requestId: String(id), ...fields }, encode),
-      ));
-    },
-  };
+  const message = messageOf(type, { headers: {}, requestId: String(lastId), ...fields }, encode);
+  return { id: lastId, frame: frameOf(message) };
 }
 
 /** 5 s for the acknowledgement, and a pause of 1 s. */

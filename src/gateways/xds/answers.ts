@@ -1,14 +1,14 @@
 /** Responses as they go over the connection. Streams that need the same response share it, so it is encoded once. */
 
 import type { Core } from "../../serving/contract.ts";
-import { withPrefix } from "../grpc/framing.ts";
+import { frameOf, type Frame } from "../grpc/framing.ts";
 import { discoveryResponse } from "./messages.ts";
 import { typeUrls, type ResourceType } from "./resources.ts";
 
 export interface Answer {
   /** The client acknowledges the response with it. */
   readonly nonce: string;
-  readonly frame: Buffer;
+  readonly frame: Frame;
 }
 
 export class Answers {
@@ -29,6 +29,6 @@ export class Answers {
     this.#count += 1;
     const nonce = String(this.#count);
     const response = { versionInfo: this.version, resources, typeUrl: typeUrls[type], nonce };
-    return { nonce, frame: withPrefix(discoveryResponse.encode(response)) };
+    return { nonce, frame: frameOf(discoveryResponse.encode(response)) };
   }
 }
