@@ -75,7 +75,6 @@ export class Tokens {
   identify({ token, certificateName }: Credentials, address: string): Identity {
     const found = token === null ? this.#withName(certificateName ?? "") : this.#withSecret(token);
     if (found !== undefined) return found;
-    if (token !== null) this.#countFailure(address);
     const member = this.#member();
     // Clients give up after a refusal, and this member may not have the stored tokens yet.
     if ((token ?? certificateName) !== null && (member === null || member.staleMs() === unknownStaleMs))
@@ -86,6 +85,7 @@ export class Tokens {
       );
     if (token === null)
       throw new RollcallError("unauthenticated", "This needs a token: send `Authorization: Bearer TOKEN`.");
+    this.#countFailure(address);
     const expired = this.#storedTokens?.withDigest(hash("sha256", token)) ?? null;
     const why =
       expired === null

@@ -134,12 +134,13 @@ test.each([
   await expect.poll(() => subscription.isRevoked).toBe(true);
 });
 
-test("a member that has not caught up since its start does not call a token unknown", async () => {
+test("a member that has not caught up since its start does not call a token unknown, or count it as wrong", async () => {
   const { as, member } = await secured();
   member.stale = unknownStaleMs;
-  expect((await as("stored-meanwhile", "GET", "/v1/services")).status).toBe(503);
-  for (let i = 0; i < failureLimits.failuresMax; i += 1) await as(`guess-${i}`, "GET", "/v1/services");
-  expect((await as("another", "GET", "/v1/services")).status, "guessing is still limited").toBe(429);
+  for (let i = 0; i <= failureLimits.failuresMax; i += 1)
+    expect((await as("stored-meanwhile", "GET", "/v1/services")).status).toBe(503);
+  member.stale = 0;
+  expect((await as("wrong", "GET", "/v1/services")).status, "none of them has counted").toBe(401);
 });
 
 test("a team sees its own quotas, and refusals are logged once for each client, without the secret", async () => {
