@@ -1,11 +1,14 @@
 /** Configurations: what is stored, what survives a deletion, and how they are searched, imported and exported. */
 
 import fc from "fast-check";
-import { strToU8, unzipSync, zipSync } from "fflate";
+import { strFromU8, strToU8, unzipSync, zipSync } from "fflate";
 import { expect, test } from "vitest";
+import { exportArchive } from "../../src/gateways/nacos/configuration-archive.ts";
+import { listConfigurations } from "../../src/gateways/nacos/configurations.ts";
 import { configurationEndpoints } from "../../src/gateways/nacos/endpoints.ts";
-import { unzipTexts } from "../../src/gateways/nacos/zip.ts";
+import { unzipTexts, zipTexts } from "../../src/gateways/nacos/zip.ts";
 import { RollcallError } from "../../src/lib/errors.ts";
+import { finish } from "../../src/lib/steps.ts";
 import { until } from "../http/harness.ts";
 import type { LocalMember } from "../support/local-member.ts";
 import type { Fields } from "../support/nacos-client.ts";
@@ -293,6 +296,22 @@ test("an export is imported into another namespace unchanged, through both APIs"
       content,
       ...fields,
     });
+});
+
+test("an export takes little memory for each file", () => {
+  const files = Array.from({ length: 2_000 }, (_, i) => [`G/${i}`, `limit: ${i}`] as const);
+  const before = process.memoryUsage().arrayBuffers;
+  const zip = finish(zipTexts(files));
+  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(files.length * 32 * 1024);
+  expect(Object.entries(unzipSync(zip)).map(([path, bytes]) => [path, strFromU8(bytes)])).toEqual(files);
+});
+
+test("an export of more configurations than a ZIP can count is refused", async () => {
+  const { core, member, publish } = await serveConfigurations();
+  await publish("1");
+  const [one] = await listConfigurations(member.registry, "default", () => true);
+  const listed = Array.from({ length: 65_535 }, () => one!);
+  await expect(exportArchive(core.own, listed, "current")).rejects.toThrow("can have 65534 configurations");
 });
 
 test("an import in Nacos' older format takes the type from the name, and follows its policy", async () => {

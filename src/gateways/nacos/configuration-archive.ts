@@ -11,8 +11,10 @@ import { RollcallError } from "../../lib/errors.ts";
 import type { Answer } from "../../ports/answer.ts";
 import { readName, readPublication } from "./configuration-fields.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { configurationResource, decoded, type Listed, type Publication } from "./configurations.ts";
-import { unzipTexts, zipTexts } from "./zip.ts";
+import { inTurns } from "../../serving/long-work.ts";
+import { configurationResource, type Listed, type Publication } from "./configurations.ts";
+import { decodeConfiguration } from "./stored-configuration.ts";
+import { unzipTexts, zippedFilesMax, zipTexts } from "./zip.ts";
 
 const metadataFile = ".metadata.yml";
 const oldMetadataFile = ".meta.yml";
@@ -34,17 +36,29 @@ function nameAt(path: string): FileName | null {
   return group && dataId && more.length === 0 ? { group, dataId } : null;
 }
 
-export function exportArchive(listed: readonly Listed[], format: "current" | "old"): Promise<Uint8Array> {
-  return zipTexts(filesOf(listed, format));
-}
-
-async function* filesOf(
+/** Throws `too_large` for more configurations than a ZIP can hold. */
+export async function exportArchive(
+  caller: Caller,
   listed: readonly Listed[],
   format: "current" | "old",
-): AsyncGenerator<readonly [string, string]> {
+): Promise<Answer> {
+  // One file is for the metadata.
+  if (listed.length >= zippedFilesMax)
+    throw new RollcallError(
+      "too_large",
+      `One export can have ${zippedFilesMax - 1} configurations, and ${listed.length} match. Export them in parts.`,
+    );
+  const body = await inTurns(zipTexts(filesOf(listed, format)), caller.arrival.output);
+  const time = new Date().toISOString().replaceAll(/\D/g, "").slice(0, 14);
+  const headers = { "Content-Disposition": `attachment;filename=nacos_config_export_${time}.zip` };
+  return { kind: "whole", status: 200, headers, content: { mediaType: "application/zip", body } };
+}
+
+function* filesOf(listed: readonly Listed[], format: "current" | "old"): Iterable<readonly [string, string]> {
   const items: string[] = [];
-  for await (const found of decoded(listed)) {
-    const { group, dataId } = found;
+  for (const { group, dataId, key } of listed) {
+    const found = decodeConfiguration(key);
+    if (found === null) continue;
     yield [pathOf({ group, dataId }), found.content];
     const { type, appName, description: desc, tags: configTags, encryptedDataKey } = found;
     const fields = Object.entries({ appName, configTags, dataId, desc, encryptedDataKey, group, type });
@@ -57,12 +71,6 @@ async function* filesOf(
   yield format === "current"
     ? [metadataFile, `metadata:\n${items.join("")}`]
     : [oldMetadataFile, items.join("")];
-}
-
-export function zipAnswer(body: Uint8Array): Answer {
-  const time = new Date().toISOString().replaceAll(/\D/g, "").slice(0, 14);
-  const headers = { "Content-Disposition": `attachment;filename=nacos_config_export_${time}.zip` };
-  return { kind: "whole", status: 200, headers, content: { mediaType: "application/zip", body } };
 }
 
 function oldMetadataKey({ group, dataId }: FileName): string {

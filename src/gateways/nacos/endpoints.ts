@@ -9,7 +9,7 @@ import { integerParameter } from "../../ports/parameters.ts";
 import type { KeyspaceView } from "../../keyspace/view.ts";
 import { name, oneOf, serviceName, strict, text } from "../../serving/input/schema-parts.ts";
 import { policies } from "../../serving/policy.ts";
-import { archiveBytesMax, exportArchive, readArchive, zipAnswer } from "./configuration-archive.ts";
+import { archiveBytesMax, exportArchive, readArchive } from "./configuration-archive.ts";
 import { readPublication } from "./configuration-fields.ts";
 import * as configurations from "./configurations.ts";
 
@@ -80,7 +80,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     answers: [{ status: 200, description: "The ZIP.", schema: null, mediaTypes: ["application/zip"] }],
     handle: async ({ caller, query: { namespace = caller.namespace, search } }) => {
       const listed = await configurations.listConfigurations(caller.registry, namespace, matching(search));
-      return zipAnswer(await exportArchive(listed, "current"));
+      return exportArchive(caller, listed, "current");
     },
   }),
   write({

@@ -5,7 +5,7 @@ import type { Key } from "../../keyspace/model.ts";
 import { json, text, type Answer } from "../../ports/answer.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import { longJson } from "../../ports/long-answer.ts";
-import { exportArchive, readArchive, zipAnswer } from "./configuration-archive.ts";
+import { exportArchive, readArchive } from "./configuration-archive.ts";
 import {
   always,
   decoded,
@@ -142,7 +142,7 @@ export function details(call: HttpCall): Answer {
 
 export async function exportZip(call: HttpCall): Promise<Answer> {
   const format = call.parameters.flag("exportV2") === true ? "current" : "old";
-  return zipAnswer(await exportArchive(await select(call, true), format));
+  return exportArchive(call.caller, await select(call, true), format);
 }
 
 /** As in Nacos, `ABORT` stops at the first configuration that exists, and keeps those before it. */

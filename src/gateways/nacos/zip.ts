@@ -2,30 +2,40 @@
 
 import { isUtf8 } from "node:buffer";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { Unzip, UnzipInflate, unzipSync, Zip, ZipDeflate } from "fflate";
+import { crc32, deflateRawSync } from "node:zlib";
+import { Unzip, UnzipInflate, unzipSync, Zip, type ZipInputFile } from "fflate";
 import { keyspaceLimits } from "../../keyspace/limits.ts";
 import { RollcallError } from "../../lib/errors.ts";
+import type { Steps } from "../../lib/steps.ts";
 
 const unpackedMax = { files: 10_000, bytes: 64 * 1024 * 1024, fileBytes: keyspaceLimits.keyValueBytes };
 
 /** Deflate expands data about 1,000 times at most, so one step yields up to 4 MiB. */
 const stepBytes = 4_096;
 
-export async function zipTexts(
-  files: AsyncIterable<readonly [path: string, text: string]>,
-): Promise<Uint8Array> {
+/** A ZIP counts its files in 16 bits, and fflate does not write ZIP64. */
+export const zippedFilesMax = 0xffff;
+
+/** The number of the compression method in a ZIP. */
+const deflate = 8;
+
+export function* zipTexts(files: Iterable<readonly [path: string, text: string]>): Steps<Uint8Array> {
   const chunks: Uint8Array[] = [];
   const zip = new Zip((error, chunk) => {
     if (error !== null) throw error;
     chunks.push(chunk);
   });
-  for await (const [path, text] of files) {
-    const file = new ZipDeflate(path);
+  for (const [filename, text] of files) {
+    const bytes = Buffer.from(text);
+    // The archive would keep the buffers of a `ZipDeflate` until its end: about 200 KiB for each file.
+    const file: ZipInputFile = { filename, size: bytes.length, crc: crc32(bytes), compression: deflate };
     zip.add(file);
-    file.push(Buffer.from(text), true);
-    await nextTurn();
+    // A copy, because zlib's result is part of a buffer of 16 KiB.
+    file.ondata?.(null, new Uint8Array(deflateRawSync(bytes)), true);
+    yield;
   }
   zip.end();
+  yield;
   return Buffer.concat(chunks);
 }
 
