@@ -4,7 +4,7 @@ import { constants, crc32, deflateRawSync } from "node:zlib";
 import { jsonText, type LongText } from "../lib/long-text.ts";
 import type { Steps } from "../lib/steps.ts";
 import type { Caller } from "../serving/contract.ts";
-import { inTurns, ownWorkInTurns } from "../serving/long-work.ts";
+import { inTurns, restOfWriteInTurns } from "../serving/long-work.ts";
 import type { Answer, AnswerHeaders, Body } from "./answer.ts";
 
 /** The work ends when this request's client has gone. */
@@ -23,9 +23,9 @@ export async function longJson(
   return { kind: "whole", status, headers, content: { mediaType: "application/json", body } };
 }
 
-/** `longJson` for the result of a write. A refusal would tell the client that the write was not applied. */
-export async function longResult(value: unknown): Promise<Answer> {
-  const { body } = await ownWorkInTurns(bodyOf(jsonText(value), false));
+/** `longJson` that is never refused. */
+export async function longJsonAfterWrite({ caller }: Request, value: unknown): Promise<Answer> {
+  const { body } = await restOfWriteInTurns(bodyOf(jsonText(value), false), caller.arrival.output);
   return { kind: "whole", status: 200, headers: {}, content: { mediaType: "application/json", body } };
 }
 

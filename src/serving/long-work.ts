@@ -19,7 +19,7 @@ const atOnceMs = 0.5;
  */
 const sliceMs = 5;
 
-/** At most this many long jobs take turns, and the others wait. That bounds the memory of lists that are half built. */
+/** At most this many jobs of a queue take turns, and the others wait. That bounds the memory of lists that are half built. */
 const runningMax = 4;
 
 /** Beyond this many long jobs, further requests that need one are refused. */
@@ -29,7 +29,7 @@ export const longJobsMax = 256;
 type Advance = (untilMs: number) => boolean;
 
 /** Each gets one slice, and then counts as long. */
-const newWork: { readonly advance: Advance; readonly refuse: () => void }[] = [];
+const newWork: { readonly advance: Advance; readonly refuse: (() => void) | null }[] = [];
 const longWork: Advance[] = [];
 const ownWork: Advance[] = [];
 let isTurnPlanned = false;
@@ -39,20 +39,26 @@ let isTurnPlanned = false;
  * waits, and with `unavailable` once `output` has closed.
  */
 export function inTurns<Result>(work: Steps<Result>, output?: Pick<Output, "destroyed">): Promise<Result> {
-  return begin(work, { isOwn: false, output });
+  return begin(work, "read", output);
 }
 
-/**
- * For indexes and pushed lists, which many clients wait for, and for the rest of a write that has begun. It is never
- * refused, and does not wait behind requests.
- */
+/** The same for the rest of a write that has begun. It is never refused, because that would say that nothing was written. */
+export function restOfWriteInTurns<Result>(
+  work: Steps<Result>,
+  output?: Pick<Output, "destroyed">,
+): Promise<Result> {
+  return begin(work, "write", output);
+}
+
+/** For indexes and pushed lists, which many clients wait for. It is never refused, and does not wait behind requests. */
 export function ownWorkInTurns<Result>(work: Steps<Result>): Promise<Result> {
-  return begin(work, { isOwn: true, output: undefined });
+  return begin(work, "own");
 }
 
 function begin<Result>(
   work: Steps<Result>,
-  { isOwn, output }: { readonly isOwn: boolean; readonly output: Pick<Output, "destroyed"> | undefined },
+  kind: "read" | "write" | "own",
+  output?: Pick<Output, "destroyed">,
 ): Promise<Result> {
   return new Promise((resolve, reject) => {
     const advance = (untilMs: number): boolean => {
@@ -72,8 +78,8 @@ function begin<Result>(
       }
     };
     if (advance(performance.now() + atOnceMs)) return;
-    if (isOwn) ownWork.push(advance);
-    else newWork.push({ advance, refuse: () => reject(tooManyLists()) });
+    if (kind === "own") ownWork.push(advance);
+    else newWork.push({ advance, refuse: kind === "read" ? () => reject(tooManyLists()) : null });
     planTurn();
   });
 }
@@ -94,7 +100,7 @@ function takeTurn(): void {
   for (const untilMs = performance.now() + sliceMs; newWork.length > 0 && performance.now() < untilMs;) {
     const job = newWork.shift()!;
     if (job.advance(performance.now() + sliceMs)) continue;
-    if (longWork.length < longJobsMax) longWork.push(job.advance);
+    if (longWork.length < longJobsMax || job.refuse === null) longWork.push(job.advance);
     else job.refuse();
   }
   for (const queue of [ownWork, longWork]) {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Steps } from "../../src/lib/steps.ts";
-import { inTurns, longJobsMax, ownWorkInTurns } from "../../src/serving/long-work.ts";
+import { inTurns, longJobsMax, ownWorkInTurns, restOfWriteInTurns } from "../../src/serving/long-work.ts";
 
 /** Takes steps until it is told to end, however fast the machine is. */
 function* until(isOver: () => boolean): Steps<string> {
@@ -29,4 +29,22 @@ test("beyond the most long jobs a request is refused, and the member's own work 
 
   isOver = true;
   expect(new Set(await Promise.all(jobs))).toEqual(new Set(["done"]));
+});
+
+test("the rest of a write is never refused, holds up no pushed list, and ends with its client", async () => {
+  const output = { destroyed: false };
+  const endless = () =>
+    restOfWriteInTurns(
+      until(() => false),
+      output,
+    );
+  const outcomes = Promise.allSettled(Array.from({ length: longJobsMax + 1 }, endless));
+  // In each turn at least one of them has its first slice.
+  let turns = 0;
+  const counting = setInterval(() => (turns += 1));
+  await ownWorkInTurns(until(() => turns > longJobsMax + 1));
+  clearInterval(counting);
+
+  output.destroyed = true;
+  for (const outcome of await outcomes) expect(outcome).toMatchObject({ reason: { code: "unavailable" } });
 });

@@ -15,7 +15,7 @@ import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { givenMetadata } from "../given-metadata.ts";
 import { finish } from "../../lib/steps.ts";
-import { inTurns, ownWorkInTurns } from "../../serving/long-work.ts";
+import { inTurns, restOfWriteInTurns } from "../../serving/long-work.ts";
 import { checkDatacenter, inNamespace, type ConsulCall } from "./call.ts";
 import { statusField } from "./check-definitions.ts";
 import { factsOf, nodeAddressesOf } from "./facts.ts";
@@ -163,7 +163,7 @@ function isSameNode(present: Instance | null, given: Registration, { declared, f
 /** The services without an address of their own follow their node, which the token was allowed to change. */
 async function moveServices(call: ConsulCall, node: string, host: string): Promise<void> {
   const { unrestricted } = call.caller;
-  for (const service of await ownWorkInTurns(allOn(call, node))) {
+  for (const service of await restOfWriteInTurns(allOn(call, node))) {
     if (!factsOf(service).isAtNode || service.declared.host === host) continue;
     const { incarnation } = service;
     await unrestricted.attempt({

@@ -4,7 +4,7 @@ import type { Caller } from "../../../serving/contract.ts";
 import { keyResource } from "../../../serving/key-resources.ts";
 import { timeouts } from "../../../serving/timeouts.ts";
 import { RollcallError } from "../../../lib/errors.ts";
-import { keyRoots, type Comparison, type Operation } from "../../../keyspace/model.ts";
+import { keyRoots, type Comparison, type Key, type Operation } from "../../../keyspace/model.ts";
 import { describedInstance } from "../../keys/described-instance.ts";
 import { stillDrained } from "../../keys/drained-providers.ts";
 import { compareText } from "../../../lib/names.ts";
@@ -50,6 +50,7 @@ export interface ChangeResult {
   readonly refused: readonly { readonly position: number; readonly why: RollcallError }[];
   /** For each change what the answer has of it: the keys that were read, and those that were written. */
   readonly shown: readonly IteratorObject<Entry>[];
+  readonly hasWritten: boolean;
 }
 
 /** Stands for the revision of this transaction, until that is known. */
@@ -78,7 +79,7 @@ export async function changeKeys(caller: Caller, changes: readonly Change[]): Pr
       shown.push(Iterator.from(draft.shown(change)));
     }
     if (refused.length > 0 || success.length === 0) {
-      if (isCurrent) return { refused, shown };
+      if (isCurrent) return { refused, shown, hasWritten: false };
       await caller.read({ consistency: "linearizable" });
       isCurrent = true;
       continue;
@@ -97,7 +98,8 @@ export async function changeKeys(caller: Caller, changes: readonly Change[]): Pr
       success,
       failure: [],
     });
-    if (succeeded) return { refused, shown: shown.map((entries) => entries.map(at(revision))) };
+    if (succeeded)
+      return { refused, shown: shown.map((entries) => entries.map(at(revision))), hasWritten: true };
     isCurrent = true;
   }
   throw new RollcallError("overloaded", "The key was modified concurrently. Try again.", {
@@ -123,11 +125,16 @@ function at(revision: number): (entry: Entry) => Entry {
   });
 }
 
+/** What all `get-tree` operations of a transaction may read together, apart from the last one. */
+const treeBytesMax = 32 * 1024 * 1024;
+const bytesPerKey = 256;
+
 /** The keys as the changes before have left them, which are not written yet. */
 class Draft {
   readonly #caller: Caller;
   readonly #changed = new Map<string, Entry | null>();
   readonly #removedTrees: string[] = [];
+  #treeBytes = 0;
 
   constructor(caller: Caller) {
     this.#caller = caller;
@@ -150,8 +157,7 @@ class Draft {
   /** Written keys are returned without their values. */
   shown({ verb, name }: Change): Iterable<Entry> {
     if (verb === "get-tree") {
-      const { registry } = this.#caller;
-      const stored = entriesOf(keysIn(registry, treeOf(name)));
+      const stored = entriesOf(this.#readTree(name));
       if (this.#changed.size === 0 && this.#removedTrees.length === 0) return stored;
       const names = stored.map((entry) => entry.name);
       const added = [...this.#changed.keys()].filter((changed) => changed.startsWith(name));
@@ -163,6 +169,18 @@ class Draft {
     if (verb === "get-or-empty") return [entry ?? { ...nothing, name }];
     if (entry === null) return [];
     return [verb === "get" ? entry : { ...entry, value: Buffer.alloc(0) }];
+  }
+
+  /** Throws `too_large` if the trees before this one have used up the transaction's budget. */
+  #readTree(prefix: string): readonly Key[] {
+    if (this.#treeBytes > treeBytesMax)
+      throw new RollcallError(
+        "too_large",
+        `The trees of this transaction take more than ${treeBytesMax} bytes. Read them in several requests.`,
+      );
+    const keys = keysIn(this.#caller.registry, treeOf(prefix));
+    for (const { name, value } of keys) this.#treeBytes += bytesPerKey + name.length + value.length;
+    return keys;
   }
 }
 

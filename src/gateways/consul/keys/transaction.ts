@@ -6,7 +6,7 @@ import { bodyLimits, readBytes } from "../../../ports/body.ts";
 import { parseForeignJson, parseWith } from "../../../serving/input/json.ts";
 import type { ConsulCall } from "../call.ts";
 import { fields, textField } from "../fields.ts";
-import { longResult } from "../../../ports/long-answer.ts";
+import { longJson, longJsonAfterWrite } from "../../../ports/long-answer.ts";
 import { changeKeys, revisionOf, verbs, type Change } from "./change.ts";
 import { entryJson } from "./entry.ts";
 import { isFlags } from "./store.ts";
@@ -43,13 +43,14 @@ export async function transact(call: ConsulCall): Promise<Answer> {
     revision: revisionOf(KV.Index ?? 0),
     session: KV.Session,
   }));
-  const { refused, shown } = await changeKeys(call.caller, changes);
+  const { refused, shown, hasWritten } = await changeKeys(call.caller, changes);
   if (refused.length > 0) {
     const Errors = refused.map(({ position, why }) => ({ OpIndex: position, What: why.message }));
     return json(409, { Results: null, Errors });
   }
   const Results = shown.values().flatMap((entries) => entries.map((entry) => ({ KV: entryJson(entry) })));
-  return longResult({ Results, Errors: null });
+  const result = { Results, Errors: null };
+  return hasWritten ? longJsonAfterWrite(call, result) : longJson(call, 200, result);
 }
 
 /** A number in JavaScript has only 53 bits. `source` is the text of the value. */
