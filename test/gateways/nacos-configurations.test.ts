@@ -3,15 +3,18 @@
 import fc from "fast-check";
 import { strFromU8, strToU8, unzipSync, zipSync } from "fflate";
 import { expect, test } from "vitest";
-import { exportArchive } from "../../src/gateways/nacos/configuration-archive.ts";
+import { exportArchive, readArchive } from "../../src/gateways/nacos/configuration-archive.ts";
 import { listConfigurations } from "../../src/gateways/nacos/configurations.ts";
 import { configurationEndpoints } from "../../src/gateways/nacos/endpoints.ts";
 import { unzipTexts, zipTexts } from "../../src/gateways/nacos/zip.ts";
 import { RollcallError } from "../../src/lib/errors.ts";
 import { finish } from "../../src/lib/steps.ts";
+import { inTurns } from "../../src/serving/long-work.ts";
+import { policies } from "../../src/serving/policy.ts";
 import { until } from "../http/harness.ts";
 import type { LocalMember } from "../support/local-member.ts";
 import type { Fields } from "../support/nacos-client.ts";
+import { anArrival } from "../support/local-core.ts";
 import { checkAsyncProperty, damaged } from "../support/property.ts";
 import { serveHttp, token } from "./serve-nacos.ts";
 
@@ -314,6 +317,22 @@ test("an export of more configurations than a ZIP can count is refused", async (
   await expect(exportArchive(core.own, listed, "current")).rejects.toThrow("can have 65534 configurations");
 });
 
+test("exports and imports stop when their client has gone", async () => {
+  const { core, member, publish } = await serveConfigurations();
+  await publish("1");
+  const listed = await listConfigurations(member.registry, "default", () => true);
+  const caller = core.identify(anArrival({ destroyed: true, on: () => {} }), policies.writeConfigurations);
+  await expect(exportArchive(caller, listed, "current")).rejects.toThrow("has disconnected");
+  await expect(readArchive(caller, zipOf({ "G/a": "1" }), "default")).rejects.toThrow("has disconnected");
+});
+
+test("the metadata of an import may be larger than a configuration", async () => {
+  const { upload } = await serveConfigurations();
+  const comment = `# ${"x".repeat(2_000_000)}\n`;
+  const zip = zipOf({ "G/a": "1", ".metadata.yml": `${comment}metadata:\n- {dataId: a, group: G}\n` });
+  expect((await upload(zip)).json.data).toMatchObject({ succCount: 1 });
+});
+
 test("an import in Nacos' older format takes the type from the name, and follows its policy", async () => {
   const { ask, own, publish, read, upload } = await serveConfigurations();
   await publish("mine", { dataId: "b" });
@@ -382,7 +401,7 @@ test("a damaged ZIP is read or refused", async () => {
     { mtime: "2026-01-01" },
   );
   await checkAsyncProperty("nacos-configurations", 300, damaged(fc.constant(valid)), async (zip) => {
-    const outcome = await unzipTexts(zip).catch((error: unknown) => error);
+    const outcome = await inTurns(unzipTexts(zip, () => 1_000)).catch((error: unknown) => error);
     expect(outcome instanceof Map || outcome instanceof RollcallError).toBe(true);
   });
 });

@@ -3,11 +3,12 @@
  * `.metadata.yml`. Nacos' older format has only application names, in `.meta.yml`.
  */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { parse, stringify } from "yaml";
 import { z } from "zod";
 import type { ConfigurationName } from "../../keyspace/configuration-keys.ts";
+import { keyspaceLimits } from "../../keyspace/limits.ts";
 import { RollcallError } from "../../lib/errors.ts";
+import type { Steps } from "../../lib/steps.ts";
 import type { Answer } from "../../ports/answer.ts";
 import { readName, readPublication } from "./configuration-fields.ts";
 import type { Caller } from "../../serving/contract.ts";
@@ -21,6 +22,9 @@ const oldMetadataFile = ".meta.yml";
 
 /** The limit of an upload, as in Nacos. */
 export const archiveBytesMax = 10 * 1024 * 1024;
+
+/** Enough for 10,000 configurations with long descriptions. */
+const metadataBytesMax = 16 * 1024 * 1024;
 
 type FileName = Pick<ConfigurationName, "group" | "dataId">;
 
@@ -84,13 +88,20 @@ interface Archive {
 }
 
 /** Validates everything before anything is imported. Throws `invalid_argument`, `too_large` or `forbidden`. */
-export async function readArchive(caller: Caller, zip: Uint8Array, namespace: string): Promise<Archive> {
-  const files = await unzipTexts(zip);
-  const items = await readMetadata(files.get(metadataFile));
+export function readArchive(caller: Caller, zip: Uint8Array, namespace: string): Promise<Archive> {
+  return inTurns(archiveIn(caller, zip, namespace), caller.arrival.output);
+}
+
+function* archiveIn(caller: Caller, zip: Uint8Array, namespace: string): Steps<Archive> {
+  const files = yield* unzipTexts(zip, (path) =>
+    path === metadataFile ? metadataBytesMax : keyspaceLimits.keyValueBytes,
+  );
+  const items = yield* readMetadata(files.get(metadataFile));
   const appNames = readOldMetadata(files.get(oldMetadataFile) ?? "");
   const configurations = [];
   const unrecognized = [...(items?.keys() ?? [])].filter((path) => !files.has(path));
   for (const [path, content] of files) {
+    yield;
     if (path === metadataFile || path === oldMetadataFile) continue;
     const name = nameAt(path);
     const item = items?.get(path);
@@ -134,7 +145,7 @@ const described = z.object({
 const itemCharsMax = 16_384;
 
 /** By path. Null if the archive has no such file. */
-async function readMetadata(text: string | undefined) {
+function* readMetadata(text: string | undefined): Steps<Map<string, z.output<typeof described>> | null> {
   if (text === undefined) return null;
   const list = /^metadata:\s*?\n( *)-[^]*/m.exec(text);
   if (list === null) throw invalidMetadata();
@@ -143,7 +154,7 @@ async function readMetadata(text: string | undefined) {
     const item = part.length > itemCharsMax ? undefined : parseItem(`${list[1]}-${part}\n`);
     if (item === undefined) throw invalidMetadata();
     items.set(pathOf(item), item);
-    await nextTurn();
+    yield;
   }
   return items;
 }

@@ -1,14 +1,12 @@
 /** Packs and unpacks ZIP archives of text files, in steps that leave the event loop to other work. */
 
 import { isUtf8 } from "node:buffer";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { crc32, deflateRawSync } from "node:zlib";
 import { Unzip, UnzipInflate, unzipSync, Zip, type ZipInputFile } from "fflate";
-import { keyspaceLimits } from "../../keyspace/limits.ts";
 import { RollcallError } from "../../lib/errors.ts";
 import type { Steps } from "../../lib/steps.ts";
 
-const unpackedMax = { files: 10_000, bytes: 64 * 1024 * 1024, fileBytes: keyspaceLimits.keyValueBytes };
+const unpackedMax = { files: 10_000, bytes: 64 * 1024 * 1024 };
 
 /** Deflate expands data about 1,000 times at most, so one step yields up to 4 MiB. */
 const stepBytes = 4_096;
@@ -40,10 +38,13 @@ export function* zipTexts(files: Iterable<readonly [path: string, text: string]>
 }
 
 /** The files by path, without folders. Throws `invalid_argument` or `too_large`. */
-export async function unzipTexts(zip: Uint8Array): Promise<Map<string, string>> {
+export function* unzipTexts(
+  zip: Uint8Array,
+  bytesMaxOf: (path: string) => number,
+): Steps<Map<string, string>> {
   try {
-    const sizes = announcedSizes(zip);
-    const texts = await unpack(zip, sizes);
+    const sizes = announcedSizes(zip, bytesMaxOf);
+    const texts = yield* unpack(zip, sizes);
     if (texts.size < sizes.size) throw new Error("files are missing");
     return texts;
   } catch (error) {
@@ -53,17 +54,17 @@ export async function unzipTexts(zip: Uint8Array): Promise<Map<string, string>> 
 }
 
 /** Reads only the directory at the end of the archive. */
-function announcedSizes(zip: Uint8Array): ReadonlyMap<string, number> {
+function announcedSizes(zip: Uint8Array, bytesMaxOf: (path: string) => number): ReadonlyMap<string, number> {
   const sizes = new Map<string, number>();
   let [entries, bytes] = [0, 0];
   unzipSync(zip, {
     filter: ({ name, originalSize }) => {
       entries += 1;
       bytes += originalSize;
-      if (entries > unpackedMax.files || bytes > unpackedMax.bytes || originalSize > unpackedMax.fileBytes)
+      if (entries > unpackedMax.files || bytes > unpackedMax.bytes || originalSize > bytesMaxOf(name))
         throw new RollcallError(
           "too_large",
-          `A ZIP may have ${unpackedMax.files} files of up to ${unpackedMax.fileBytes} bytes, and ${unpackedMax.bytes} bytes in all. This one exceeds that at ${name}.`,
+          `A ZIP may have ${unpackedMax.files} files of up to ${bytesMaxOf(name)} bytes, and ${unpackedMax.bytes} bytes in all. This one exceeds that at ${name}.`,
         );
       // macOS adds the folder __MACOSX, with binary files.
       if (!name.endsWith("/") && !name.startsWith("__MACOSX/")) sizes.set(name, originalSize);
@@ -74,7 +75,7 @@ function announcedSizes(zip: Uint8Array): ReadonlyMap<string, number> {
 }
 
 /** Stops as soon as a file is larger than the directory says. */
-async function unpack(zip: Uint8Array, sizes: ReadonlyMap<string, number>): Promise<Map<string, string>> {
+function* unpack(zip: Uint8Array, sizes: ReadonlyMap<string, number>): Steps<Map<string, string>> {
   const texts = new Map<string, string>();
   const started = new Set<string>();
   let failure = null as Error | null;
@@ -103,7 +104,7 @@ async function unpack(zip: Uint8Array, sizes: ReadonlyMap<string, number>): Prom
   for (let at = 0; at < zip.length; at += stepBytes) {
     unzip.push(zip.subarray(at, at + stepBytes), at + stepBytes >= zip.length);
     if (failure !== null) throw failure;
-    await nextTurn();
+    yield;
   }
   return texts;
 }
