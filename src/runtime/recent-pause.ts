@@ -12,14 +12,23 @@ const pauseMs = 500;
 const recentMs = 2_000;
 
 export class RecentPause {
-  #isRecentUntilMs = 0;
-  readonly stop = eventLoop.onLag(pauseMs, () => {
-    this.#isRecentUntilMs = performance.now() + recentMs;
+  #last = { lengthMs: 0, isRecentUntilMs: 0 };
+  readonly stop = eventLoop.onLag(pauseMs, ({ lagMs }) => {
+    this.#last = { lengthMs: this.#lengthMs + lagMs, isRecentUntilMs: performance.now() + recentMs };
   });
 
-  get isRecent(): boolean {
+  /** Pauses that follow each other closely count as one. 0 if no pause is recent. */
+  get lengthMs(): number {
     // The first request after a pause may be read before the timer of the event loop runs.
     eventLoop.check();
-    return performance.now() < this.#isRecentUntilMs;
+    return this.#lengthMs;
+  }
+
+  get isRecent(): boolean {
+    return this.lengthMs > 0;
+  }
+
+  get #lengthMs(): number {
+    return performance.now() < this.#last.isRecentUntilMs ? this.#last.lengthMs : 0;
   }
 }

@@ -48,6 +48,8 @@ export interface Core {
   /** The member itself, without limits: for jobs, and for what many clients share. */
   readonly own: Caller;
   readonly isStopping: boolean;
+  /** For how long this process stood still a moment ago. Usually 0. */
+  readonly recentPauseMs: number;
 
   /**
    * Checks the token and the rate limits. At a member that has just started, it also waits until the member has caught

@@ -196,6 +196,10 @@ export class MemberCore implements Core {
     return this.#isStopping;
   }
 
+  get recentPauseMs(): number {
+    return this.#pause.lengthMs;
+  }
+
   get presences(): number {
     return this.#running?.subscriptions.presences ?? 0;
   }

@@ -2,11 +2,9 @@
  * A connection as a sign of life. While it is open, this member renews the client's instances.
  *
  * When the client is gone or silent, or its token is removed, the instances leave at once. When the member stops or has
- * lost the majority, they keep the rest of their lease, so that the client can continue at another member. They also
- * keep it when the client leaves just after this member has failed one of its requests.
+ * lost the majority, they keep the rest of their lease, so that the client can continue at another member.
  */
 
-import { RollcallError, type ErrorCode } from "../lib/errors.ts";
 import type { InstanceKey } from "../registry/model.ts";
 import type { RenewalResult } from "./member.ts";
 import type { Subscription } from "./contract.ts";
@@ -25,18 +23,13 @@ export interface PresentClient {
   lost(instance: PresentInstance, code: "not_registered" | "superseded"): void;
   /** Called at each check, for example to ask a client that has been silent. */
   checked?(silentMs: number): void;
+  /** Asked when the connection ends. True if the client may have given up on this member, and still lives. */
+  mayHaveMoved?(): boolean;
   /** Called once, when the presence is over. `isGone`: the client is not expected at another member. */
   disconnect(reason: string, isGone: boolean): void;
   /** Takes away the instances of a client that is gone, with `core.own`. Resolves with their number, for the log. */
   leave(): Promise<number>;
 }
-
-/** A client may give up on a request that takes this long. Nacos clients wait 3 s, and a busy member reads late. */
-const slowMs = 1_000;
-/** For this long after a failed request, a client that disconnects is expected at another member. */
-const movesWithinMs = 3_000;
-/** The refusals that are the fault of the member or the cluster. */
-const failures: readonly ErrorCode[] = ["unavailable", "no_leader", "overloaded", "commit_timeout"];
 
 export class Presence {
   readonly #subscription: Subscription;
@@ -47,9 +40,6 @@ export class Presence {
   #renewing: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isOver = false;
-  /** The client's requests that have no response yet, the oldest first. */
-  readonly #pending = new Set<{ readonly sinceMs: number }>();
-  #failedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(subscription: Subscription, client: PresentClient) {
     this.#subscription = subscription;
@@ -69,28 +59,9 @@ export class Presence {
     this.#heardAtMs = performance.now();
   }
 
-  /** Runs a request of the client, and notes whether it was slow or failed. */
-  async serve<Response>(handle: () => Promise<Response>): Promise<Response> {
-    const request = { sinceMs: performance.now() };
-    this.#pending.add(request);
-    try {
-      return await handle();
-    } catch (error) {
-      if (error instanceof RollcallError && failures.includes(error.code))
-        this.#failedAtMs = performance.now();
-      throw error;
-    } finally {
-      this.#pending.delete(request);
-      if (performance.now() - request.sinceMs > slowMs) this.#failedAtMs = performance.now();
-    }
-  }
-
-  /** The connection has ended. The client is gone, unless it had a reason to try another member. */
+  /** The client has closed the connection, or is silent. */
   broke(reason: string): void {
-    const nowMs = performance.now();
-    const [oldest] = this.#pending;
-    const isKeptWaiting = oldest !== undefined && nowMs - oldest.sinceMs > slowMs;
-    this.#finish(reason, !isKeptWaiting && nowMs - this.#failedAtMs > movesWithinMs);
+    this.#finish(reason, this.#client.mayHaveMoved?.() !== true);
   }
 
   #finish(reason: string, isGone: boolean): void {

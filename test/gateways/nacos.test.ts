@@ -14,6 +14,7 @@ import type { PayloadStream } from "../../src/gateways/nacos/payload.ts";
 import { nacosRoutes } from "../../src/gateways/nacos/routes.ts";
 import { notificationOf, Pushes } from "../../src/gateways/nacos/pushes.ts";
 import { RollcallError, type ErrorCode } from "../../src/lib/errors.ts";
+import { eventLoop } from "../../src/runtime/event-loop.ts";
 import { policies } from "../../src/serving/policy.ts";
 import { serve, until } from "../http/harness.ts";
 import { anArrival, localCore } from "../support/local-core.ts";
@@ -152,11 +153,14 @@ test("instances stay while their clients go from a member that stops to another 
 /** What happens to a client's second registration, and whether its instance stays if it disconnects then. */
 const experiences: readonly (readonly [string, boolean, (scene: Scene) => Promise<unknown>])[] = [
   ["a quick response", false, ({ ask }) => ask()],
-  ["a short wait without a response", false, ({ wait }) => wait(900)],
+  ["a short wait without a response", false, ({ wait }) => wait(1_200)],
   ["a long wait without a response", true, ({ wait }) => wait(3_000)],
   ["a late response", true, async ({ wait }) => (await wait(3_000))()],
   ["a refusal for lack of a leader", true, ({ ask }) => ask("no_leader")],
   ["a refusal of the request itself", false, ({ ask }) => ask("too_large")],
+  ["a short pause of the member", false, async ({ pause }) => pause(1_000)],
+  ["a long pause of the member", true, async ({ pause }) => pause(3_000)],
+  ["a long pause long ago", false, async ({ pause, pass }) => (pause(3_000), pass(4_000))],
   ["a refusal long ago", false, ({ ask, pass }) => ask("no_leader").then(() => pass(4_000))],
 ];
 
@@ -165,6 +169,7 @@ interface Scene {
   /** Resolves with how to let the response come. */
   readonly wait: (ms: number) => Promise<() => Promise<unknown>>;
   readonly pass: (ms: number) => void;
+  readonly pause: (ms: number) => void;
 }
 
 test.each(experiences)(
@@ -176,6 +181,13 @@ test.each(experiences)(
     const client = connect();
     await register(client, instance(8081));
     const again = () => register(client, instance(8081, { weight: 5 })).catch(() => {});
+    const pause = (ms: number): void => {
+      nowMs += ms;
+      eventLoop.check();
+    };
+    const pass = (ms: number): void => {
+      for (let passedMs = 0; passedMs < ms; passedMs += 100) pause(100);
+    };
     await experience({
       ask(refusal) {
         if (refusal !== undefined) member.refusals.push(new RollcallError(refusal, "refused"));
@@ -185,10 +197,11 @@ test.each(experiences)(
         member.held = [];
         const response = again();
         await until(() => member.held?.length === 1);
-        nowMs += ms;
+        pass(ms);
         return () => (member.release(), response);
       },
-      pass: (ms) => void (nowMs += ms),
+      pass,
+      pause,
     });
     client.kill();
     await until(async () => /^rollcall_subscriptions\{.*\} 0$/m.test(await core.metrics.render()));

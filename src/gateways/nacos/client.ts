@@ -16,6 +16,7 @@ import { registryPlace, serviceOf, type Place } from "./names.ts";
 import { messageOf, type PayloadStream } from "./payload.ts";
 import { ProvidedService } from "./provided-service.ts";
 import { notificationOf, Pushes } from "./pushes.ts";
+import { RequestOutcomes } from "./request-outcomes.ts";
 import type { Wanted } from "./service-info.ts";
 import { gatherMs, ServiceLists, type ServiceList } from "./service-lists.ts";
 
@@ -36,6 +37,7 @@ export class Client implements PresentClient {
   readonly silenceMsMax = probeAfterMs + this.checkEveryMs;
   readonly presence: Presence;
   readonly pushes: Pushes;
+  readonly requests: RequestOutcomes;
   readonly #core: Core;
   readonly #connection: Subscription;
   readonly #stream: PayloadStream;
@@ -49,6 +51,7 @@ export class Client implements PresentClient {
     this.#connection = connection;
     this.#stream = stream;
     this.pushes = new Pushes(stream);
+    this.requests = new RequestOutcomes(this.#core);
     connection.waitInDrains(this.pushes);
     this.presence = new Presence(connection, this);
   }
@@ -150,6 +153,10 @@ export class Client implements PresentClient {
 
   checked(silentMs: number): void {
     if (silentMs > probeAfterMs) this.#stream.sendFrame(probe);
+  }
+
+  mayHaveMoved(): boolean {
+    return this.requests.hasReasonToMove;
   }
 
   disconnect(reason: string): void {

@@ -67,7 +67,7 @@ async function answer(clients: Clients, call: GrpcCall, request: Payload): Promi
   if (type === undefined)
     return errorOf(404, codes.unknownType, `Rollcall does not support ${preview(name)}.`);
   try {
-    return await client.presence.serve(async () => {
+    return await client.requests.record(async () => {
       const caller = await call.admit(type.policy, tokenOf(request));
       return type.answer({ client, caller }, fieldsOf(request));
     });
