@@ -13,9 +13,17 @@ function announcing(keys: string): Tokens {
   return { provider: { write: ["services:greeter", keys] }, consumer: { read: ["services"] } };
 }
 
+const withoutTokens = "on a developer's machine a program does not log in, and its watches are not filtered";
+
 test("go-zero 1.10", async (context) => {
   const command = build(context, "frameworks/go-zero");
   const servers = await startServers("etcd-listen", { tokens: announcing("keys:greeter.rpc/") });
+  await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter.rpc"] });
+});
+
+test("go-zero without credentials", async (context) => {
+  const command = build(context, "frameworks/go-zero");
+  const servers = await startServers("etcd-listen", { withoutTokens });
   await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter.rpc"] });
 });
 
@@ -33,18 +41,25 @@ test("go-micro 4.10", async (context) => {
   await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: ["greeter"] });
 });
 
+/** A provider registers its interface and its application, and a consumer takes either. */
+const dubboServices = ["Main$Greeter", "greeter"];
+
 test("Dubbo 3.3", async (context) => {
   const command = build(context, "frameworks/dubbo");
-  // A provider registers its interface and its application, and a consumer takes either.
-  const services = ["Main$Greeter", "greeter"];
   const shared = ["keys:dubbo/", "keys:services/"];
   const servers = await startServers("zookeeper-listen", {
     tokens: {
-      provider: { write: [...services.map((service) => `services:${service}`), ...shared] },
+      provider: { write: [...dubboServices.map((service) => `services:${service}`), ...shared] },
       consumer: { read: ["services"], write: shared },
     },
   });
-  await drainAndKill(servers, { command, registry: servers.addresses.join(","), services });
+  await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: dubboServices });
+});
+
+test("Dubbo without credentials", async (context) => {
+  const command = build(context, "frameworks/dubbo");
+  const servers = await startServers("zookeeper-listen", { withoutTokens });
+  await drainAndKill(servers, { command, registry: servers.addresses.join(","), services: dubboServices });
 });
 
 interface Framework {
@@ -57,9 +72,9 @@ interface Framework {
 /** Consumers do without a provider as long as it is drained, and after it was killed. */
 async function drainAndKill({ cluster }: Servers, { command, registry, services }: Framework): Promise<void> {
   const [first, second] = cluster.members;
-  const headers = { Authorization: `Bearer ${cluster.token}` };
+  const headers = cluster.token === null ? {} : { Authorization: `Bearer ${cluster.token}` };
   const start = (token: string, what: string): ShellProcess =>
-    startAs(token, `${command} ${what} ${registry}`);
+    startAs(cluster.token === null ? "" : token, `${command} ${what} ${registry}`);
   const instances = services.map(
     (service) => `${second!.clientUrl}/v1/services/${encodeURIComponent(service)}/instances`,
   );

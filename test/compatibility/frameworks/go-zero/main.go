@@ -25,7 +25,9 @@ Etcd:
 
 func main() {
 	registry := fmt.Sprintf(etcd, os.Args[len(os.Args)-1])
-	registry += fmt.Sprintf("  User: any\n  Pass: %s\n", os.Getenv("TOKEN"))
+	if token := os.Getenv("TOKEN"); token != "" {
+		registry += fmt.Sprintf("  User: any\n  Pass: %s\n", token)
+	}
 	if os.Args[1] == "provide" {
 		provide(os.Args[2], registry)
 	} else {

@@ -26,8 +26,11 @@ public class Main {
     RegistryConfig registry = new RegistryConfig("zookeeper://" + addresses + "&session=4000");
     // The same for the second session, which announces the application.
     System.setProperty("curator-default-session-timeout", "4000");
-    registry.setUsername("any");
-    registry.setPassword(System.getenv("TOKEN"));
+    String token = System.getenv().getOrDefault("TOKEN", "");
+    if (!token.isEmpty()) {
+      registry.setUsername("any");
+      registry.setPassword(token);
+    }
     DubboBootstrap dubbo = DubboBootstrap.getInstance().application(application).registry(registry);
     if (provides) {
       provide(dubbo, args[1]);
