@@ -6,6 +6,7 @@ import { instancesPath } from "../../src/client/paths.ts";
 import type { ServiceList } from "../../src/client/types.ts";
 import { linkOf, remainsOf, troublesOf, type Link } from "../../src/diagnosis/links.ts";
 import { linksNamespace } from "../../src/lib/link-marks.ts";
+import { tokenFlags, type Tokens } from "../compatibility/clients.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { rollcall } from "../support/command.ts";
 import { freePortRun } from "../support/free-ports.ts";
@@ -30,19 +31,27 @@ export interface Rollcall extends OldRegistry {
   status(name: string): Promise<Link & { readonly open: readonly string[] }>;
 }
 
-/** One member. `at` is its port for the protocol. */
-export async function startRollcall(
-  protocol?: ProtocolName | "dns" | "xds",
-  more: Record<string, string> = {},
-): Promise<Rollcall> {
+/** The grants of a link. `resources`: the keys and configurations that it writes. */
+export function linkGrants(...resources: readonly string[]): Tokens[string] {
+  return { write: ["default/services", `${linksNamespace}/services`, ...resources] };
+}
+
+/**
+ * One member. `at` is its port for the protocol. With `tokens`, the link and the commands use the token `link`. Without
+ * them, the member can stand in for an old registry, because the real servers in these tests have no authentication.
+ */
+export async function startRollcall(protocol?: ProtocolName, tokens?: Tokens): Promise<Rollcall> {
   const own = `127.0.0.1:${await freePortRun([0, 1000])}`;
   const hasPort = protocol !== undefined && protocol !== "eureka";
-  const flags = { ...steadyLeader, ...(hasPort && { [`${protocol}-listen`]: own }), ...more };
-  const cluster = await TestCluster.start({ size: 1, flags });
+  const flags = { ...steadyLeader, ...(hasPort && { [`${protocol}-listen`]: own }) };
+  const cluster = await TestCluster.prepare({ size: 1, flags });
   const member = cluster.members[0]!;
+  member.start(tokens && tokenFlags(cluster, tokens));
+  await cluster.ready();
+  const token = tokens === undefined ? [] : ["--token", "link"];
   const url = member.clientUrl;
   const command: Rollcall["command"] = (...args) =>
-    rollcall([...args, "--server", url], { NODE_COMPILE_CACHE: compileCache });
+    rollcall([...token, ...args, "--server", url], { NODE_COMPILE_CACHE: compileCache });
   return {
     cluster,
     url,
@@ -50,11 +59,11 @@ export async function startRollcall(
     command,
     link: (args) =>
       new ShellProcess(
-        `env NODE_COMPILE_CACHE=${compileCache} ${process.execPath} --disable-warning=ExperimentalWarning src/cli/main.ts link run --server ${url} ${args}`,
+        `env NODE_COMPILE_CACHE=${compileCache} ${process.execPath} --disable-warning=ExperimentalWarning src/cli/main.ts link run --server ${url} ${token.join(" ")} ${args}`,
       ),
     async status(name) {
-      const response = await fetch(`${url}${instancesPath(linksNamespace, name)}?status=any`);
-      const link = linkOf(name, ((await response.json()) as ServiceList).instances);
+      const path = `${instancesPath(linksNamespace, name)}?status=any`;
+      const link = linkOf(name, (await cluster.request<ServiceList>(member, "GET", path)).body.instances);
       if (link === null) throw new Error(`there is no link ${name}`);
       return { ...link, open: [...troublesOf(link, Date.now()), ...remainsOf(link)] };
     },
@@ -93,11 +102,16 @@ export async function move(
   { isLinkKilled = true } = {},
 ): Promise<void> {
   const protocol = protocols[name];
-  const { keys } = protocol;
-  const home = await startRollcall(name);
+  const { keys, resources } = protocol;
+  const home = await startRollcall(name, {
+    link: linkGrants(...resources, ...(name === "zookeeper" ? ["keys:rollcall-links/"] : [])),
+    provider: { write: ["services:web", ...resources] },
+    consumer: { read: ["services", ...resources] },
+  });
+  const [asProvider, asConsumer] = [`provider@${home.at}`, `consumer@${home.at}`];
+  const bothSides = [asConsumer, old.at];
   const bothList = async (...ports: readonly number[]): Promise<void> => {
-    for (const { at } of [home, old])
-      await expect.poll(() => protocol.consume(at), { message: at }).toEqual(ports);
+    for (const at of bothSides) await expect.poll(() => protocol.consume(at), { message: at }).toEqual(ports);
   };
   const open = () => expect.poll(async () => (await home.status("old")).open.join("\n"));
   const options = [
@@ -107,7 +121,7 @@ export async function move(
   ].join(" ");
 
   await protocol.provide(old.at, 1);
-  await protocol.provide(home.at, 2);
+  await protocol.provide(asProvider, 2);
   let stopThird = await protocol.provide(old.at, 3);
   for (const key of ["kept", "changed", "deleted"]) await keys?.write(old.at, key, "één");
   const unlock = await keys?.lock?.(old.at, "lock");
@@ -116,26 +130,25 @@ export async function move(
   const dryRun = home.link(`${options} --dry-run`);
   expect(await dryRun.ended()).toBe(0);
   expect(dryRun.output.match(/^(?:instances|providers) \w+\tcreate/gm)).toHaveLength(3);
-  expect(await Promise.all([home, old].map(({ at }) => protocol.consume(at)))).toEqual([[2], [1, 3]]);
+  expect(await Promise.all(bothSides.map((at) => protocol.consume(at)))).toEqual([[2], [1, 3]]);
   await expect(home.status("old")).rejects.toThrow("there is no link old");
 
   const first = home.link(options);
   await first.printed("in sync");
   const last = isLinkKilled ? home.link(options) : first;
   await bothList(1, 2, 3);
-  const { instances } = (await (
-    await fetch(`${home.url}/v1/services/web${name === "etcd" ? ".rpc" : ""}/instances`)
-  ).json()) as ServiceList;
+  const path = `/v1/services/web${name === "etcd" ? ".rpc" : ""}/instances`;
+  const { instances } = (await home.cluster.request<ServiceList>(home.cluster.members[0]!, "GET", path)).body;
   const origins = Object.fromEntries(
     instances.map(({ port, metadata }) => [port, metadata["rollcall-origin"]]),
   );
   expect(origins).toEqual({ 1: "old", 2: undefined, 3: "old" });
-  const [stopAtHome, stopAtOld] = [home, old].map(({ at }) => consumer(() => protocol.consume(at), [1, 2]));
+  const [stopAtHome, stopAtOld] = bothSides.map((at) => consumer(() => protocol.consume(at), [1, 2]));
 
   // A provider moves over, and back.
   await stopThird();
   await bothList(1, 2);
-  stopThird = await protocol.provide(home.at, 3);
+  stopThird = await protocol.provide(asProvider, 3);
   await bothList(1, 2, 3);
   await open().toContain("1 provider of 1 service");
   await stopThird();
@@ -144,7 +157,7 @@ export async function move(
   await bothList(1, 2, 3);
 
   // It registers at Rollcall before its old registration ends.
-  const stopMoved = await protocol.provide(home.at, 3);
+  const stopMoved = await protocol.provide(asProvider, 3);
   await stopThird();
   await open().toContain("1 provider of 1 service");
   await bothList(1, 2, 3);
@@ -162,23 +175,23 @@ export async function move(
     await keys.write(old.at, "changed", "two");
     await keys.write(old.at, "deleted", null);
     const copied = () =>
-      Promise.all(["kept", "changed", "deleted", "lock"].map((key) => keys.read(home.at, key)));
+      Promise.all(["kept", "changed", "deleted", "lock"].map((key) => keys.read(asConsumer, key)));
     await expect.poll(copied).toEqual(["één", "two", null, null]);
     if (unlock !== undefined) await open().toContain("perhaps as locks: 1 key");
     await unlock?.();
 
     // A value that somebody else has written stays, and prevents the reversal.
-    await keys.write(home.at, "changed", "foreign");
+    await keys.write(asProvider, "changed", "foreign");
     await open().toContain("Not equal on both sides: 1 lasting key");
     expect((await home.command("link", "reverse", "old")).status).toBe(4);
-    expect(await keys.read(home.at, "changed")).toBe("foreign");
+    expect(await keys.read(asConsumer, "changed")).toBe("foreign");
     await keys.write(old.at, "changed", "foreign");
     await open().not.toContain("Not equal");
     await expect
       .poll(async () => (await home.command("link", "reverse", "old")).stdout)
       .toContain("from this cluster");
     await last.printed("reversed");
-    await keys.write(home.at, "changed", "three");
+    await keys.write(asProvider, "changed", "three");
     await expect.poll(() => keys.read(old.at, "changed")).toBe("three");
     await keys.write(old.at, "late", "from a writer that has not moved");
     await open().toContain("Only there: 1 lasting key");
@@ -196,7 +209,7 @@ export async function move(
 
   // The last provider moves.
   await stopFirst();
-  await protocol.provide(home.at, 1);
+  await protocol.provide(asProvider, 1);
   await bothList(1, 2);
   await expect
     .poll(async () => (await home.command("link", "status", "old")).stdout)
@@ -204,10 +217,12 @@ export async function move(
   expect((await home.command("link", "remove", "old")).stderr).toContain("still runs");
   last.signal("SIGTERM");
   expect(await last.ended()).toBe(0);
-  expect((await home.command("doctor")).stdout).toContain("The link old has no running process");
+  expect((await home.command("doctor", "--token", "admin")).stdout).toContain(
+    "The link old has no running process",
+  );
   expect((await home.command("link", "remove", "old")).stdout).toContain("was removed, with 2 copies");
   await expect.poll(() => protocol.consume(old.at)).toEqual([]);
-  expect(await protocol.consume(home.at)).toEqual([1, 2]);
+  expect(await protocol.consume(asConsumer)).toEqual([1, 2]);
   if (keys !== undefined)
-    expect(await Promise.all([home, old].map(({ at }) => keys.read(at, "kept")))).toEqual(["één", "één"]);
+    expect(await Promise.all(bothSides.map((at) => keys.read(at, "kept")))).toEqual(["één", "één"]);
 }

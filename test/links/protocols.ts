@@ -5,8 +5,10 @@ import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 
 export type ProtocolName = keyof typeof protocols;
 
-/** `at`: `HOST:PORT` of a registry. A provider of the service `web` is known by its port. */
+/** `at`: `[TOKEN@]HOST:PORT` of a registry. A provider of the service `web` is known by its port. */
 export interface Protocol {
+  /** The keys and configurations that these functions write, as the resources of a grant. */
+  readonly resources: readonly string[];
   /** Registers a provider, and returns how to deregister it. */
   provide(at: string, port: number): Promise<() => Promise<void>>;
   /** The providers that a consumer would call, sorted. */
@@ -30,9 +32,14 @@ const host = "10.0.0.1";
 /** Null for 404. */
 async function ask(method: string, url: string, body?: object | string): Promise<string | null> {
   const isJson = typeof body === "object" && !(body instanceof URLSearchParams);
-  const response = await fetch(`http://${url}`, {
+  const { username: token, origin, pathname, search } = new URL(`http://${url}`);
+  const response = await fetch(origin + pathname + search, {
     method,
-    headers: { accept: "application/json", ...(isJson && { "content-type": "application/json" }) },
+    headers: {
+      accept: "application/json",
+      ...(isJson && { "content-type": "application/json" }),
+      ...(token !== "" && { authorization: `Bearer ${token}` }),
+    },
     ...(body !== undefined && { body: isJson ? JSON.stringify(body) : body }),
   });
   const text = await response.text();
@@ -49,6 +56,7 @@ const base64 = (text: string): string => Buffer.from(text).toString("base64");
 const later = (work: () => Promise<unknown>) => async (): Promise<void> => void (await work());
 
 const consul: Protocol = {
+  resources: ["keys:config/"],
   async provide(at, port) {
     const service = {
       ID: `web-${port}`,
@@ -76,6 +84,7 @@ const consul: Protocol = {
 };
 
 const eureka: Protocol = {
+  resources: [],
   async provide(at, port) {
     const instance = {
       instanceId: `${host}:web:${port}`,
@@ -105,6 +114,7 @@ const eureka: Protocol = {
 };
 
 const nacos: Protocol = {
+  resources: ["default/configurations"],
   async provide(at, port) {
     const metadata = JSON.stringify({
       "preserved.heart.beat.timeout": "600000",
@@ -142,6 +152,7 @@ async function putWithLease(
 
 /** As go-zero. */
 const etcd: Protocol = {
+  resources: ["keys:web.rpc/", "keys:config/"],
   provide: (at, port) => putWithLease(at, (lease) => `web.rpc/${lease}`, `${host}:${port}`),
   async consume(at) {
     const { kvs = [] } = await json("POST", `${at}/v3/kv/range`, {
@@ -168,11 +179,17 @@ const etcd: Protocol = {
   },
 };
 
+async function openSession(at: string, timeoutMs?: number): Promise<ZooKeeperClient> {
+  const { username: token, port } = new URL(`zookeeper://${at}`);
+  const client = await new ZooKeeperClient(Number(port)).start(timeoutMs);
+  return token === "" ? client : client.authenticate(`any:${token}`);
+}
+
 async function withSession<Result>(
   at: string,
   work: (client: ZooKeeperClient) => Promise<Result>,
 ): Promise<Result> {
-  const client = await new ZooKeeperClient(Number(at.split(":")[1])).start();
+  const client = await openSession(at);
   try {
     return await work(client);
   } finally {
@@ -199,7 +216,7 @@ const unless = (name: string) => (error: Error) => {
 
 /** The session is long enough to need no pings. */
 async function createEphemeral(at: string, path: string): Promise<() => Promise<void>> {
-  const client = await new ZooKeeperClient(Number(at.split(":")[1])).start(300_000);
+  const client = await openSession(at, 300_000);
   onTestFinished(() => client.disconnect());
   await createWithParents(client, path, "", flags.ephemeral);
   return later(() => client.ask("closeSession"));
@@ -208,6 +225,7 @@ async function createEphemeral(at: string, path: string): Promise<() => Promise<
 /** As Dubbo, whose URLs differ from start to start. */
 let starts = 0;
 const zookeeper: Protocol = {
+  resources: ["keys:dubbo/", "keys:config/"],
   provide: (at, port) =>
     createEphemeral(
       at,

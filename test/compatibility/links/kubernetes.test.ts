@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { HttpTransport, type MemberRequest } from "../../../src/client/transport.ts";
-import { startRollcall } from "../../links/move.ts";
+import { linkGrants, startRollcall } from "../../links/move.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
@@ -94,7 +94,11 @@ function slice(
 }
 
 test("labelled Services become instances, and chosen services become Services", async (context) => {
-  const [{ ask, caFile, folder, url }, home] = await Promise.all([startKubernetes(context), startRollcall()]);
+  const { ask, caFile, folder, url } = await startKubernetes(context);
+  const home = await startRollcall(undefined, {
+    link: linkGrants(),
+    provider: { read: ["services"], write: ["services:pay", "services:taken", "services:big.rpc"] },
+  });
   for (const object of chartWithLink()) {
     const group = object.apiVersion === "v1" ? "/api/v1" : `/apis/${object.apiVersion}`;
     await ask("POST", `${group}/namespaces/default/${object.kind.toLowerCase()}s`, object);
@@ -108,7 +112,11 @@ test("labelled Services become instances, and chosen services become Services", 
   const credentials = ["--remote-ca-file", caFile, "--remote-secret-file", join(folder, "token")];
 
   const call = (method: string, path: string, body?: object) =>
-    fetch(`${home.url}/v1/services/${path}`, { method, ...(body && { body: JSON.stringify(body) }) });
+    fetch(`${home.url}/v1/services/${path}`, {
+      method,
+      headers: { authorization: "Bearer provider" },
+      ...(body && { body: JSON.stringify(body) }),
+    });
   const register = (service: string, id: string, host: string, port: number, more = {}) =>
     call("PUT", `${service}/instances/${id}`, { host, port, ttlMs: 600_000, ...more });
   const imported = async (service: string): Promise<readonly string[]> =>
