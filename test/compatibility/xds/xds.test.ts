@@ -16,9 +16,15 @@ import type { MemberProcess } from "../../support/member-process.ts";
 import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { build, startServers, tokenFlags } from "../clients.ts";
+import { build, startServers, tokenFlags, type Tokens } from "../clients.ts";
 
 const answer = message({ name: [1, text] });
+
+const tokens: Tokens = {
+  provider: { write: ["services:names"], check: ["services:names"] },
+  consumer: { read: ["services"] },
+  operator: { operate: ["services:names"] },
+};
 
 interface Provider {
   readonly port: number;
@@ -58,7 +64,7 @@ async function write(member: MemberProcess, method: string, path: string, body: 
   const headers = {
     "Content-Type": "application/json",
     "Idempotency-Key": randomUUID(),
-    Authorization: "Bearer admin",
+    Authorization: "Bearer provider",
   };
   const init = { method, body: JSON.stringify(body), headers };
   const attempt = async (): Promise<true> => {
@@ -83,7 +89,7 @@ async function bootstrap(options: string): Promise<string> {
 /** A program follows a service from before its first instance on, and continues at another member. */
 async function followService(context: TestContext, folder: string): Promise<void> {
   const command = build(context, folder);
-  const { cluster, balancer } = await startServers("xds-listen");
+  const { cluster, balancer } = await startServers("xds-listen", { tokens });
   const member = cluster.members[1]!;
   const file = await bootstrap(`${balancer} --zone z1`);
 
@@ -106,7 +112,7 @@ async function followService(context: TestContext, folder: string): Promise<void
   expect(byWeight).toBeGreaterThan(0.6);
   expect(byWeight).toBeLessThan(0.9);
   const split = new ShellProcess(
-    `./scripts/rollcall --token admin split names v2=10 --server ${member.clientUrl}`,
+    `./scripts/rollcall --token operator split names v2=10 --server ${member.clientUrl}`,
   );
   expect(await split.ended(), split.output).toBe(0);
   await shareOfTwo();
@@ -136,7 +142,7 @@ test("gRPC for Java 1.85.1", (context) => followService(context, "xds/java"));
 
 test("programs in four languages only lose calls to killed providers, while providers and members come and go", async (context) => {
   const commands = ["go", "java", "node", "python"].map((language) => build(context, `xds/${language}`));
-  const { cluster, balancer } = await startServers("xds-listen");
+  const { cluster, balancer } = await startServers("xds-listen", { tokens });
   const file = await bootstrap(balancer);
   const list = async (name: string): Promise<Provider> => {
     const provider = await provide(name);
@@ -204,7 +210,7 @@ async function call(port: number): Promise<number | undefined> {
 
 test("Envoy balances HTTP to a service that it was not told of, and avoids a provider that was killed", async (context) => {
   needs(context, "envoy");
-  const { cluster, addresses } = await startServers("xds-listen");
+  const { cluster, addresses } = await startServers("xds-listen", { tokens });
   const [port] = await freePorts(1);
   const file = await bootstrap(`${addresses.join(",")} --envoy 127.0.0.1:${port}`);
   new ShellProcess(`envoy -c ${file} --concurrency 1 --use-dynamic-base-id`);
@@ -232,10 +238,6 @@ test("Envoy balances HTTP to a service that it was not told of, and avoids a pro
 test("Envoy balances HTTP to a service that has registered through Consul's API", async (context) => {
   needs(context, "envoy");
   const cluster = await TestCluster.prepare({ size: 1 });
-  const tokens = {
-    provider: { write: ["services:names"], check: ["services:names"] },
-    consumer: { read: ["services"] },
-  };
   const [xds, consul, port] = await freePorts(3);
   cluster.members[0]!.start({
     ...tokenFlags(cluster, tokens),
@@ -271,7 +273,7 @@ test("Envoy balances HTTP to a service that has registered through Consul's API"
 
 test("Envoy leaves a zone whose only instance is dead, and passes WebSockets on", async (context) => {
   needs(context, "envoy");
-  const { cluster, addresses } = await startServers("xds-listen");
+  const { cluster, addresses } = await startServers("xds-listen", { tokens });
   const [port, dead] = await freePorts(2);
   const alive = createHttpServer((_, response) => response.end()).listen(0, "127.0.0.1");
   alive.on("upgrade", (_, socket) =>
