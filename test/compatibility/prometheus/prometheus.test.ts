@@ -24,7 +24,8 @@ test("Prometheus with http_sd_configs and eureka_sd_configs", async (context) =>
 global: { scrape_interval: 1s }
 scrape_configs:
   - job_name: http_sd
-    http_sd_configs: [{ url: "http://${balancer}/http_sd", authorization: { credentials: consumer }, refresh_interval: 1s }]
+    # Prometheus 2.34 has no default for this type.
+    http_sd_configs: [{ url: "http://${balancer}/http_sd", authorization: { type: Bearer, credentials: consumer }, refresh_interval: 1s }]
     authorization: { credentials: consumer }
     relabel_configs: [{ source_labels: [__meta_rollcall_id], target_label: id }]
   - job_name: eureka_sd
