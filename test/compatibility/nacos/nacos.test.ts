@@ -78,7 +78,7 @@ test("clients for Go and Java log in with a token, over TLS", async (context) =>
   const sha256 = createHash("sha256").update("secret").digest();
   const { server, member } = await serve({
     tls: { ...certificates.of("n1"), ca: null },
-    tokens: [{ name: "app", sha256, rights: ["read", "write"], namespace: null, servicePrefix: null }],
+    tokens: [{ name: "app", sha256, rights: ["read", "write"], namespace: null, servicePrefix: "echo" }],
   });
   const port = await freePortRun([0, grpcPortOffset]);
   await server.open({ host: "127.0.0.1", port }, nacosRoutes);
