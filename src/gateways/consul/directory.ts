@@ -5,6 +5,7 @@
 
 import { checksOf } from "../../health/any-version.ts";
 import { isCopy } from "../../lib/link-marks.ts";
+import { MultiMap } from "../../lib/multi-map.ts";
 import { joinNames } from "../../lib/names.ts";
 import { isOfService, type RegistryEvent } from "../../machine/commands.ts";
 import type { MachineView } from "../../machine/view.ts";
@@ -25,7 +26,7 @@ export class Directory {
   readonly #cursor: EventCursor;
   readonly #byKey = new Map<string, Instance>();
   /** By the names from `namesOf`. Several services of one machine may use the same check id. */
-  readonly #byName = new Map<string, Instance[]>();
+  readonly #byName = new MultiMap<Instance>();
   /** The services and the node itself, by the name of the node in lower case. */
   readonly #byNode = new Map<string, Set<Instance>>();
   #servicesRevision = 0;
@@ -58,7 +59,7 @@ export class Directory {
   /** The services that have this id, or the services and nodes that have a check with it. */
   find(kind: Kind, namespace: string, node: string, id: string): readonly Instance[] {
     this.#cursor.catchUpNow();
-    return this.#byName.get(joinNames(kind, namespace, node.toLowerCase(), id)) ?? [];
+    return this.#byName.get(joinNames(kind, namespace, node.toLowerCase(), id));
   }
 
   /** In all namespaces, with the node itself if it is registered. */
@@ -109,19 +110,14 @@ export class Directory {
   #add(instance: Instance): void {
     if (!isOfConsul(instance) || isCopy(instance.declared.metadata)) return;
     this.#byKey.set(keyText(instance), instance);
-    for (const name of namesOf(instance))
-      this.#byName.set(name, [...(this.#byName.get(name) ?? []), instance]);
+    for (const name of namesOf(instance)) this.#byName.add(name, instance);
     const node = factsOf(instance).node.toLowerCase();
     this.#byNode.set(node, (this.#byNode.get(node) ?? new Set()).add(instance));
   }
 
   #delete(known: Instance): void {
     this.#byKey.delete(keyText(known));
-    for (const name of namesOf(known)) {
-      const others = this.#byName.get(name)?.filter((instance) => instance !== known) ?? [];
-      if (others.length === 0) this.#byName.delete(name);
-      else this.#byName.set(name, others);
-    }
+    for (const name of namesOf(known)) this.#byName.delete(name, known);
     const node = factsOf(known).node.toLowerCase();
     const neighbours = this.#byNode.get(node);
     neighbours?.delete(known);

@@ -1,5 +1,6 @@
 /** What Eureka's clients ask about a whole namespace, indexed: the hash code, an id, a virtual address. */
 
+import { MultiMap } from "../../lib/multi-map.ts";
 import { compareText, joinNames } from "../../lib/names.ts";
 import type { Instance, InstanceKey } from "../../registry/model.ts";
 import type { InstanceIndex } from "../instance-feed.ts";
@@ -12,27 +13,22 @@ export type Lookup = "id" | "vipAddress" | "secureVipAddress";
 export class Applications implements InstanceIndex {
   readonly #instances = new Map<string, Instance>();
   readonly #counts = new Map<string, number>();
-  /** By `LOOKUP VALUE`. Most ids have one instance, and a set for each would double the memory of the index. */
-  readonly #found = new Map<string, Instance | Set<Instance>>();
+  /** By `LOOKUP VALUE`. */
+  readonly #found = new MultiMap<Instance>();
 
   get hashcode(): string {
     return hashcodeOfCounts(this.#counts);
   }
 
   find(lookup: Lookup, value: string): readonly Instance[] {
-    const found = this.#found.get(`${lookup} ${value}`);
-    return found instanceof Set ? [...found] : found === undefined ? [] : [found];
+    return this.#found.get(`${lookup} ${value}`);
   }
 
   put(instance: Instance): void {
     this.delete(instance);
     this.#instances.set(joinNames(instance.service, instance.id), instance);
     count(this.#counts, instance, 1);
-    for (const term of termsOf(instance)) {
-      const found = this.#found.get(term);
-      if (found instanceof Set) found.add(instance);
-      else this.#found.set(term, found === undefined ? instance : new Set([found, instance]));
-    }
+    for (const term of termsOf(instance)) this.#found.add(term, instance);
   }
 
   delete({ service, id }: InstanceKey): void {
@@ -41,11 +37,7 @@ export class Applications implements InstanceIndex {
     if (instance === undefined) return;
     this.#instances.delete(key);
     count(this.#counts, instance, -1);
-    for (const term of termsOf(instance)) {
-      const found = this.#found.get(term);
-      if (found instanceof Set && found.size > 1) found.delete(instance);
-      else this.#found.delete(term);
-    }
+    for (const term of termsOf(instance)) this.#found.delete(term, instance);
   }
 }
 
