@@ -54,6 +54,7 @@ interface Made {
 
 /** The values of the names in paths, and of parameters. */
 const names = { service: "web", app: "web", vip: "web", node: "127.0.0.1", state: "any", store: "consul" };
+const namesAboutMember = { file: "index.html", code: "conflict", rest: "tokens" };
 const parameters = {
   id: "first",
   key: "web-key",
@@ -201,7 +202,12 @@ function nameOf({ protocol = "native", method, path }: Route): string {
 function httpRead(route: Route, { session, nid }: Made): Read {
   const { path } = route;
   const protocol = (route.protocol ?? "native") as Protocol;
-  const values: Record<string, unknown> = { ...names, ...parameters, namespace: "default" };
+  const values: Record<string, unknown> = {
+    ...names,
+    ...namesAboutMember,
+    ...parameters,
+    namespace: "default",
+  };
   const filled = path.replaceAll(/\{(\w+)\*?\}/g, (_, name: string) => {
     if (!(name in values)) throw new Error(`there is no sample for {${name}} in ${path}`);
     return name === "id" && path.includes("session") ? session : String(values[name]);
@@ -303,6 +309,14 @@ export function routesThatMayRead({ routes }: Side<LocalMember>): readonly strin
     // They have no policies.
     ...Object.keys(operations).map((name) => `zookeeper ${name}`),
   ];
+}
+
+/** Stores the sample data, and returns the GET routes that `everyRead` leaves out because of their policies. */
+export async function readsAboutMember(side: Side<LocalMember>): Promise<readonly Read[]> {
+  const made = await storeSamples(side);
+  return side.routes
+    .filter(({ method, kind, policy }) => method === "GET" && kind !== "write" && !mayShowData(policy, false))
+    .map((route) => httpRead(route, made));
 }
 
 /** Stores the sample data at this member, which must serve all protocols. */

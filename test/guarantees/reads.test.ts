@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { gateways } from "../../src/config/gateways.ts";
 import { unlessKnown } from "../support/known-failure.ts";
 import { allDrivers } from "./all-drivers.ts";
-import { everyRead, routesThatMayRead, team } from "./every-read.ts";
+import { everyRead, readsAboutMember, routesThatMayRead, team } from "./every-read.ts";
 import { notAsked, readRows, showNoSample, type Asked } from "./read-rows.ts";
 import { StatusError } from "./refusal.ts";
 import { admin, aToken, aWorld } from "./world.ts";
@@ -57,6 +57,16 @@ test("every route that may read finds the sample data, or is listed with a reaso
   const refused = all.filter(({ right }) => right.status !== 200);
   expect(refused.map(({ name, right }) => `${name}: ${right.body}`)).toEqual([]);
   expect(namesOf(all.filter(({ right }) => !right.showsData))).toEqual(showNoSample.toSorted());
+});
+
+test("a route about the member itself shows no data to a token for other names", async () => {
+  const { leader } = await aWorld(protocols, tokens);
+  const reads = await readsAboutMember(leader);
+  expect(reads.length).toBeGreaterThan(20);
+  const showing = [];
+  for (const read of reads)
+    if ((await read.send(leader.at(read.protocol, "other-team"))).showsData) showing.push(read.name);
+  expect(showing).toEqual([]);
 });
 
 test.for(Object.values(readRows).map((row) => [row.sentence, row] as const))(
