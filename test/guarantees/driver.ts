@@ -86,12 +86,19 @@ export interface Driver {
   readonly refusalOf: (error: Error) => Refusal | null;
   /** The refusals for which `ended` resolves without an error, because the protocol has none for an open subscription. */
   readonly endsWithoutReason?: readonly Refusal[];
-  /** More subjects that many clients write to, beside a service and a key. `port` is that of an instance of `web`. */
-  readonly subjects?: Readonly<
-    Record<string, (at: Endpoint, client: number, port: number) => Promise<unknown>>
-  >;
+  /** More subjects that many clients write to, beside a service and a key. */
+  readonly subjects?: Readonly<Record<string, Subject>>;
   /** If `provide` writes keys: their prefixes, for services whose names begin with `servicePrefix`. */
   keysOf?(servicePrefix: string): readonly string[];
   /** The guarantees that do not hold for this protocol, each with its reason. */
   readonly exceptions: { readonly [Name in Guarantee]?: string };
+}
+
+/** Something that many clients write to. `port` is that of an instance of `web`. */
+export interface Subject {
+  write(at: Endpoint, mark: string, port: number): Promise<unknown>;
+  /** Resolves with a text that has the marks that the subject holds. */
+  read(at: Endpoint, port: number): Promise<string | null>;
+  /** Each write replaces the mark before it. */
+  readonly keepsOnlyLast?: true;
 }

@@ -489,19 +489,33 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       const { leader } = await worldOf(driver, protocol, { more: [aToken("many", grants)] });
       const at = leader.at(protocol, "many");
       await driver.provide(at, "web", 100);
+      const clients = Array.from({ length: 64 }, (_, i) => `client-${i}`);
       const subjects: Driver["subjects"] = {
-        "one service": (_at, client) => driver.provide(at, "web", client),
-        "one key": (_at, client) => driver.store.put(at, "web-key", `of ${client}`),
+        "one service": {
+          write: (_at, mark) => driver.provide(at, "web", clients.indexOf(mark) + 1),
+          read: async () =>
+            portsOf(leader.member)
+              .map((port) => clients[port - 1])
+              .join(),
+        },
+        "one key": {
+          write: (_at, mark) => driver.store.put(at, "web-key", mark),
+          read: () => driver.store.get(at, "web-key"),
+          keepsOnlyLast: true,
+        },
         ...driver.subjects,
       };
-      const write = subjects[subject]!;
-      const clients = Array.from({ length: 64 }, (_, i) => i + 1);
-      const failures = await inRounds(leader.member, () => clients.map((client) => write(at, client, 100)));
+      const written = subjects[subject]!;
+      const failures = await inRounds(leader.member, () =>
+        clients.map((mark) => written.write(at, mark, 100)),
+      );
       // A known failure is recognised by the first one, and must not hide others.
       const statuses = new Set(failures.map((failure) => /\b\d{3}\b/.exec(failure)?.[0]));
       expect(statuses.size, "different statuses among the failures").toBeLessThanOrEqual(1);
       expect(failures.length, failures[0]).toBe(0);
       expect(portsOf(leader.member)).toHaveLength(subject === "one service" ? 65 : 1);
+      const marks = new Set((await written.read(at, 100))?.match(/client-\d+/g));
+      expect(marks.size, "writes that can be read back").toBe(written.keepsOnlyLast ? 1 : clients.length);
     },
   },
 };

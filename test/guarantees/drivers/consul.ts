@@ -76,10 +76,24 @@ export const drivers: readonly Driver[] = [
     },
     refusalOf,
     subjects: {
-      "the checks of one machine": (at, client) => addCheck(at, { Name: `disk-${client}` }),
-      "the checks of one instance": (at, client, port) =>
-        addCheck(at, { Name: `disk-${client}`, ServiceID: `web-p${port}` }),
-      "the events": (at, client) => ask(at, `event/fire/web-${client}`, { method: "PUT" }),
+      "the checks of one machine": {
+        write: (at, Name) => addCheck(at, { Name }),
+        read: async (at) => (await ask(at, "agent/checks")).text(),
+      },
+      "the checks of one instance": {
+        // An instance can have 64 checks, so the first client replaces the one that it has.
+        write: (at, Name, port) =>
+          addCheck(at, {
+            ID: Name === "client-0" ? `service:web-p${port}` : Name,
+            Name,
+            ServiceID: `web-p${port}`,
+          }),
+        read: async (at) => (await ask(at, "health/checks/web")).text(),
+      },
+      "the events": {
+        write: (at, mark) => ask(at, `event/fire/web-${mark}`, { method: "PUT" }),
+        read: async (at) => (await ask(at, "event/list")).text(),
+      },
     },
     exceptions: {},
   },

@@ -149,13 +149,17 @@ const http: Driver = {
   },
   refusalOf: httpRefusal,
   subjects: {
-    "the metadata of one instance": (at, client, port) =>
-      ask(at, "PUT", "ns/instance", {
-        serviceName: "web",
-        ip: host,
-        port: String(port),
-        metadata: `k${client}=v`,
-      }),
+    "the metadata of one instance": {
+      write: (at, mark, port) =>
+        ask(at, "PUT", "ns/instance", {
+          serviceName: "web",
+          ip: host,
+          port: String(port),
+          metadata: `${mark}=v`,
+        }),
+      read: async (at) => JSON.stringify(await poll(at, "web")),
+      keepsOnlyLast: true,
+    },
   },
   exceptions: {
     sendsSubscribersAway: "clients choose a member for each poll, and a list carries the time of its data",

@@ -162,8 +162,11 @@ export const drivers: readonly Driver[] = [
     // The long poll returns early.
     endsWithoutReason: ["unavailable"],
     subjects: {
-      "the metadata of one instance": (at, client, port) =>
-        ask(at, "PATCH", `${instancesPath("web")}/p${port}`, { metadata: { [`k${client}`]: "v" } }),
+      "the metadata of one instance": {
+        write: (at, mark, port) =>
+          ask(at, "PATCH", `${instancesPath("web")}/p${port}`, { metadata: { [mark]: "v" } }),
+        read: async (at) => JSON.stringify(await ask(at, "GET", instancesPath("web"))),
+      },
     },
     exceptions: {},
   },

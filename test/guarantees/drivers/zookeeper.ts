@@ -85,10 +85,13 @@ export const drivers: readonly Driver[] = [
     // The connection is closed.
     endsWithoutReason: ["denied", "unavailable"],
     subjects: {
-      "the sequential children of one node": async (at) => {
-        const client = await connect(at);
-        await unless("nodeExists", client.create("/web-lock"), () => "");
-        await client.create("/web-lock/n", "", flags.ephemeralSequential);
+      "the sequential children of one node": {
+        write: async (at, mark) => {
+          const client = await connect(at);
+          await unless("nodeExists", client.create("/web-lock"), () => "");
+          await client.create(`/web-lock/${mark}-`, "", flags.ephemeralSequential);
+        },
+        read: async (at) => (await (await connect(at)).children("/web-lock", false)).join(),
       },
     },
     keysOf: (prefix) => [`rpcx/${prefix}`],
