@@ -3,7 +3,7 @@
 
 import { spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs, stripVTControlCharacters } from "node:util";
 import type { FileReport } from "../../test/support/reporter.ts";
@@ -111,10 +111,12 @@ const reportFolder = mkdtempSync(join(tmpdir(), "rollcall-test-"));
 const running = new Map<Step, ReturnType<typeof spawn>>();
 
 process.on("exit", () => rmSync(reportFolder, { recursive: true, force: true }));
-for (const signal of ["SIGINT", "SIGTERM"] as const) {
+for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"] as const) {
   process.on(signal, () => {
-    for (const child of running.values()) child.kill(signal);
-    process.exit(signal === "SIGINT" ? 130 : 143);
+    // To the process group of each step, because npm does not pass a signal on to vitest and its members.
+    for (const { pid, exitCode } of running.values())
+      if (pid !== undefined && exitCode === null) process.kill(-pid, signal);
+    process.exit(128 + constants.signals[signal]);
   });
 }
 
@@ -143,7 +145,7 @@ function execute(step: Step): Promise<{ status: number; output: string }> {
   const niceness = step.isBackground && tier === "quick" ? "10" : "0";
   const command = ["-n", niceness, "npm", "run", "--silent", step.script ?? step.name, "--", ...args];
   return new Promise((resolve) => {
-    const child = spawn("nice", command, { env, stdio: ["ignore", "pipe", "pipe"] });
+    const child = spawn("nice", command, { env, detached: true, stdio: ["ignore", "pipe", "pipe"] });
     running.set(step, child);
     let output = "";
     const take = (chunk: Buffer): void => {
