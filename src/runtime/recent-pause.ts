@@ -12,23 +12,22 @@ const pauseMs = 500;
 const recentMs = 2_000;
 
 export class RecentPause {
-  #last = { lengthMs: 0, isRecentUntilMs: 0 };
+  #lastMs = 0;
+  #isRecentUntilMs = 0;
   readonly stop = eventLoop.onLag(pauseMs, ({ lagMs }) => {
-    this.#last = { lengthMs: this.#lengthMs + lagMs, isRecentUntilMs: performance.now() + recentMs };
+    const nowMs = performance.now();
+    this.#lastMs = lagMs + (nowMs < this.#isRecentUntilMs ? this.#lastMs : 0);
+    this.#isRecentUntilMs = nowMs + recentMs;
   });
+
+  get isRecent(): boolean {
+    // The first request after a pause may be read before the timer of the event loop runs.
+    eventLoop.check();
+    return performance.now() < this.#isRecentUntilMs;
+  }
 
   /** Pauses that follow each other closely count as one. 0 if no pause is recent. */
   get lengthMs(): number {
-    // The first request after a pause may be read before the timer of the event loop runs.
-    eventLoop.check();
-    return this.#lengthMs;
-  }
-
-  get isRecent(): boolean {
-    return this.lengthMs > 0;
-  }
-
-  get #lengthMs(): number {
-    return performance.now() < this.#last.isRecentUntilMs ? this.#last.lengthMs : 0;
+    return this.isRecent ? this.#lastMs : 0;
   }
 }
