@@ -48,7 +48,7 @@ export interface Core {
   /** The member itself, without limits: for jobs, and for what many clients share. */
   readonly own: Caller;
   readonly isStopping: boolean;
-  /** For how long this process stood still a moment ago. Usually 0. */
+  /** The length of a pause of this process that has just ended. 0 if there was none. */
   readonly recentPauseMs: number;
 
   /**

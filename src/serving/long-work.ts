@@ -42,7 +42,10 @@ export function inTurns<Result>(work: Steps<Result>, output?: Pick<Output, "dest
   return begin(work, "read", output);
 }
 
-/** The same for the rest of a write that has begun. It is never refused, because that would say that nothing was written. */
+/**
+ * `inTurns` for the rest of a write that has begun. It is never refused: the client would take a refusal to mean that
+ * nothing was written.
+ */
 export function restOfWriteInTurns<Result>(
   work: Steps<Result>,
   output?: Pick<Output, "destroyed">,

@@ -6,7 +6,10 @@
 import { RollcallError, type ErrorCode } from "../../lib/errors.ts";
 import type { Core } from "../../serving/contract.ts";
 
-/** Clients wait 3 s. Then either their request has taken half of that here, or a pause of this process has. */
+/**
+ * Half of the clients' timeout of 3 s. A client's wait is the time of its request here, plus any pause of this process.
+ * So after a timeout, at least one of the two is this long.
+ */
 const slowMs = 1_500;
 
 /** For this long after a failed request, a client that disconnects is expected at another member. */

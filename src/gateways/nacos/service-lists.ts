@@ -114,7 +114,7 @@ export class ServiceLists {
       earlier?.hosts.reachProtectionThreshold === hosts.reachProtectionThreshold &&
       isDeepStrictEqual(earlier.hosts.json, hosts.json);
     if (isSame) return earlier;
-    // Later than any list with older instances, also one that a query has got.
+    // Later than every earlier state of this list, whether it was pushed or queried.
     const time = Math.max(readAt, earlier?.lastRefTime ?? 0) + 1;
     return new ServiceList(this.#core, wanted, hosts, time);
   }

@@ -125,8 +125,9 @@ function at(revision: number): (entry: Entry) => Entry {
   });
 }
 
-/** What all `get-tree` operations of a transaction may read together, apart from the last one. */
+/** Once the `get-tree` operations of a transaction have read this much, a further one is refused. */
 const treeBytesMax = 32 * 1024 * 1024;
+/** Added for each key, so that many small keys use up the budget too. */
 const bytesPerKey = 256;
 
 /** The keys as the changes before have left them, which are not written yet. */
