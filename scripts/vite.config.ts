@@ -1,4 +1,4 @@
-// Builds src/console/ and src/manual/ into dist/console/, from where members serve it (src/http/routes/console.ts).
+// Builds src/console/ and src/manual/ into dist/console/, from where members serve it (src/protocols/native/routes/console.ts).
 
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vite";
@@ -9,7 +9,7 @@ export default defineConfig(({ mode }) => ({
   plugins: [manualPlugin],
   // Relative, so that a proxy can serve the console below a path.
   base: "./",
-  // By this, src/lib/own-command.ts tells a checkout from an installed package.
+  // By this, src/base/lib/own-command.ts tells a checkout from an installed package.
   define: mode === "checkout" ? { "import.meta.url": '"source.ts"' } : {},
   build: {
     outDir: fileURLToPath(new URL("../dist/console", import.meta.url)),

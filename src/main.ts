@@ -4,12 +4,12 @@
  */
 
 import { constants } from "node:os";
-import type { Config, OptionName } from "./config/options.ts";
-import { readConfig } from "./config/read-config.ts";
-import { readConfigFile } from "./config/read-file.ts";
+import type { Config, OptionName } from "./base/config/options.ts";
+import { readConfig } from "./base/config/read-config.ts";
+import { readConfigFile } from "./base/config/read-file.ts";
 import { Member } from "./member/member.ts";
-import { createLogger, type Logger, type RootLogger } from "./observability/logger.ts";
-import { onStopSignals } from "./runtime/stop-signals.ts";
+import { createLogger, type Logger, type RootLogger } from "./base/observability/logger.ts";
+import { onStopSignals } from "./cluster/runtime/stop-signals.ts";
 
 /** Runs one member until it is told to stop. Rejects with a StartError, whose message is for the operator. */
 export async function serveMember(given: {

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { Marked, Parser, TextRenderer, type Token } from "marked";
 import type { Plugin } from "vite";
-import { manualAddress, type Manual, type ManualPage } from "../../src/lib/manual.ts";
+import { manualAddress, type Manual, type ManualPage } from "../../src/base/lib/manual.ts";
 
 const folder = fileURLToPath(new URL("../../src/manual/", import.meta.url));
 

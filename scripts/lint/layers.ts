@@ -1,137 +1,137 @@
 /**
  * The import table: which folder of src/ may import which. `plugin.ts` enforces it, and `test/fixtures/lint/`
- * holds what must be reported. Adding a folder to src/ means adding a line here first.
+ * holds what must be reported. A file belongs to the longest name that its path begins with. An import of
+ * "state" allows every folder in it.
  */
 
 export type Layer = {
-  /** What it may import besides itself: folders of src/, or "everything". */
+  /** What it may import besides itself: folders below src/, or "everything". */
   readonly imports: readonly string[] | "everything";
   /** Which modules from outside the repository it may import; a list names packages. */
   readonly outside: "nothing" | "node only" | "node and packages" | readonly string[];
 };
 
+const anything = "node and packages";
+
+/** From the top to the bottom. */
 export const layers: Readonly<Record<string, Layer>> = {
-  raft: { imports: ["lib"], outside: "nothing" },
-  // For crc32, which is a pure function.
-  state: { imports: ["lib"], outside: ["node:zlib"] },
-  registry: { imports: ["state", "lib"], outside: "nothing" },
-  keyspace: { imports: ["registry", "state", "lib"], outside: "nothing" },
-  administration: { imports: ["keyspace", "registry", "state", "lib"], outside: "nothing" },
-  machine: { imports: ["administration", "keyspace", "registry", "state", "lib"], outside: "nothing" },
-  lib: { imports: [], outside: ["msgpackr"] },
-  diagnosis: { imports: ["lib"], outside: "nothing" },
-  replica: {
-    imports: ["administration", "raft", "machine", "registry", "state", "diagnosis", "observability", "lib"],
-    outside: "node and packages",
+  "main.ts": { imports: "everything", outside: anything },
+  member: { imports: "everything", outside: anything },
+  "member/probes": {
+    imports: ["serving", "cluster/replica", "cluster/runtime", "state", "base/net", "base/lib"],
+    outside: anything,
   },
-  net: { imports: ["lib"], outside: "node and packages" },
-  runtime: { imports: ["replica", "diagnosis", "observability", "lib"], outside: "node and packages" },
-  storage: {
-    imports: ["replica", "raft", "machine", "registry", "state", "runtime", "lib"],
-    outside: "node and packages",
+
+  // Without `cluster/replica`: a protocol reaches the member only through the checks in `serving`.
+  "protocols/native": {
+    imports: ["protocols", "serving", "cluster/runtime", "state", "api", "base"],
+    outside: anything,
   },
-  transport: {
-    imports: ["replica", "raft", "machine", "registry", "state", "runtime", "net", "observability", "lib"],
-    outside: "node and packages",
-  },
+  protocols: { imports: ["serving", "cluster/runtime", "state", "api", "base"], outside: anything },
+
+  "serving/listeners": { imports: ["serving", "state", "api", "base/net", "base/lib"], outside: anything },
   serving: {
+    imports: ["cluster/replica", "cluster/runtime", "state", "api", "base/observability", "base/lib"],
+    outside: anything,
+  },
+
+  "cluster/transport": {
     imports: [
-      "administration",
-      "replica",
-      "machine",
-      "keyspace",
-      "registry",
-      "state",
-      "diagnosis",
-      "runtime",
-      "observability",
-      "lib",
+      "cluster/replica",
+      "cluster/raft",
+      "cluster/runtime",
+      "state/machine",
+      "state/registry",
+      "state/common",
+      "base/net",
+      "base/observability",
+      "base/lib",
     ],
-    outside: "node and packages",
+    outside: anything,
   },
-  ports: {
-    imports: ["serving", "machine", "registry", "net", "lib"],
-    outside: "node and packages",
-  },
-  http: {
+  "cluster/storage": {
     imports: [
-      "administration",
-      "ports",
-      "serving",
-      "keyspace",
-      "machine",
-      "registry",
-      "state",
-      "diagnosis",
-      "runtime",
-      "net",
-      "observability",
-      "lib",
+      "cluster/replica",
+      "cluster/raft",
+      "cluster/runtime",
+      "state/machine",
+      "state/registry",
+      "state/common",
+      "base/lib",
     ],
-    outside: "node and packages",
+    outside: anything,
   },
-  health: {
-    imports: ["serving", "replica", "machine", "registry", "state", "runtime", "net", "lib"],
-    outside: "node and packages",
+  "cluster/runtime": {
+    imports: ["cluster/replica", "api/diagnosis", "base/observability", "base/lib"],
+    outside: anything,
   },
-  // Without `replica` and `http`: a gateway reaches the member only through the checks in `serving`.
-  gateways: {
+  "cluster/replica": {
     imports: [
-      "health",
-      "config",
-      "ports",
-      "serving",
-      "machine",
-      "keyspace",
-      "registry",
-      "state",
-      "diagnosis",
-      "runtime",
-      "net",
-      "observability",
-      "lib",
+      "cluster/raft",
+      "state/machine",
+      "state/administration",
+      "state/registry",
+      "state/common",
+      "api/diagnosis",
+      "base/observability",
+      "base/lib",
     ],
-    outside: "node and packages",
+    outside: anything,
   },
-  member: { imports: "everything", outside: "node and packages" },
-  config: { imports: ["lib"], outside: "node and packages" },
-  observability: { imports: ["diagnosis", "lib"], outside: "node and packages" },
-  client: { imports: ["lib"], outside: "node only" },
-  links: { imports: ["client", "diagnosis", "observability", "lib"], outside: "node and packages" },
+  "cluster/raft": { imports: ["base/lib"], outside: "nothing" },
+
+  "state/machine": { imports: ["state", "base/lib"], outside: "nothing" },
+  "state/administration": {
+    imports: ["state/keyspace", "state/registry", "state/common", "base/lib"],
+    outside: "nothing",
+  },
+  "state/keyspace": { imports: ["state/registry", "state/common", "base/lib"], outside: "nothing" },
+  "state/registry": { imports: ["state/common", "base/lib"], outside: "nothing" },
+  // For crc32, which is a pure function.
+  "state/common": { imports: ["base/lib"], outside: ["node:zlib"] },
+
+  "api/diagnosis": { imports: ["base/lib"], outside: "nothing" },
+
+  "base/observability": { imports: ["api/diagnosis", "base/lib"], outside: anything },
+  "base/config": { imports: ["base/lib"], outside: anything },
+  "base/net": { imports: ["base/lib"], outside: anything },
+  "base/lib": { imports: [], outside: ["msgpackr"] },
+
+  client: { imports: ["base/lib"], outside: "node only" },
+  links: { imports: ["client", "api", "base/observability", "base/lib"], outside: anything },
   cli: {
     imports: [
-      "client",
-      "config",
-      "diagnosis",
-      "lib",
-      "links",
       "main.ts",
-      "observability",
-      "runtime",
-      "storage",
+      "client",
+      "links",
+      "cluster/runtime",
+      "cluster/storage",
+      "api",
+      "base/config",
+      "base/observability",
+      "base/lib",
     ],
-    outside: "node and packages",
+    outside: anything,
   },
   console: {
-    imports: ["client", "diagnosis", "lib"],
+    imports: ["client", "api", "base/lib"],
     outside: ["preact", "preact/hooks", "diff", "virtual:manual"],
   },
-  "main.ts": { imports: "everything", outside: "node and packages" },
 };
 
 /**
  * Packages that belong to some folders: everybody else goes through these. A package not named here is free.
  */
 export const packageOwners: Readonly<Record<string, readonly string[]>> = {
-  msgpackr: ["lib"],
-  level: ["storage"],
-  "abstract-level": ["storage"],
-  "classic-level": ["storage"],
-  "@bufbuild/protobuf": ["gateways"],
-  "@rgrove/parse-xml": ["gateways"],
-  "ipaddr.js": ["net"],
-  express: ["ports"],
-  pino: ["observability"],
-  "@prometheus-io/client": ["observability"],
-  commander: ["cli", "config"],
+  msgpackr: ["base/lib"],
+  level: ["cluster/storage"],
+  "abstract-level": ["cluster/storage"],
+  "classic-level": ["cluster/storage"],
+  "@bufbuild/protobuf": ["serving/listeners", "protocols"],
+  "@rgrove/parse-xml": ["protocols"],
+  "ipaddr.js": ["base/net"],
+  express: ["serving/listeners"],
+  pino: ["base/observability"],
+  "@prometheus-io/client": ["base/observability"],
+  commander: ["cli", "base/config"],
 };

@@ -18,9 +18,12 @@ function insideSrc(filename: string): string | undefined {
   return /(?:^|\/)src\/(.*)$/.exec(filename.replaceAll("\\", "/"))?.[1];
 }
 
-/** "raft" for "raft/core.ts", "main.ts" for "main.ts". */
+const isWithin = (path: string, folder: string): boolean => `${path}/`.startsWith(`${folder}/`);
+
+/** "cluster/raft" for "cluster/raft/core.ts". For a file of no layer, its folder. */
 function layerOf(path: string): string {
-  return path.split("/")[0] ?? path;
+  const names = Object.keys(layers).filter((name) => isWithin(path, name));
+  return names.toSorted().at(-1) ?? posix.dirname(path);
 }
 
 /**
@@ -51,8 +54,8 @@ function complaint(file: string, specifier: string): string | undefined {
   const other = layerOf(target.slice("src/".length));
   if (other === name || layer.imports === "everything") return undefined;
   const allowed = ["itself", ...layer.imports].join(", ");
-  if (!layer.imports.includes(other)) return `src/${name} may import only: ${allowed}`;
-  return undefined;
+  if (layer.imports.some((folder) => isWithin(other, folder))) return undefined;
+  return `src/${name} may import only: ${allowed}`;
 }
 
 const layersRule: Rule = {

@@ -3,7 +3,7 @@
  * that hangs does not delay a command, and one that gets no answer says what is wrong.
  */
 
-import { isCutOff, nobodyAnswers, oldAnswer } from "../diagnosis/cluster.ts";
+import { isCutOff, nobodyAnswers, oldAnswer } from "../api/diagnosis/cluster.ts";
 import { clock } from "../client/clock.ts";
 import { ClusterClient, type Answer, type Call, type RetryPolicy } from "../client/cluster-client.ts";
 import { RegistryError } from "../client/errors.ts";

@@ -2,7 +2,7 @@
 
 import { Option, type Command } from "commander";
 import { queryString } from "../client/paths.ts";
-import { gapsIn, lastSeenInWords, type ClientList, type ClusterClient } from "../diagnosis/clients.ts";
+import { gapsIn, lastSeenInWords, type ClientList, type ClusterClient } from "../api/diagnosis/clients.ts";
 import { wholeNumber } from "./arguments.ts";
 import { contextOf } from "./context.ts";
 import { note, type Column } from "./output.ts";

@@ -1,6 +1,6 @@
 /** The conditions of `wait` and `check`: ready: a member is ready. leader: it knows a leader. */
 
-import type { Cluster } from "../diagnosis/cluster.ts";
+import type { Cluster } from "../api/diagnosis/cluster.ts";
 import { Argument } from "commander";
 import { TransportError } from "../client/transport.ts";
 import { reasonOf, type Connection } from "./http.ts";

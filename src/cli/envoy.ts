@@ -1,7 +1,7 @@
 /** An Envoy configuration that balances requests to all services of a registry. */
 
 import { isIP } from "node:net";
-import type { HostAndPort } from "../lib/host-and-port.ts";
+import type { HostAndPort } from "../base/lib/host-and-port.ts";
 
 const extension = "type.googleapis.com/envoy.extensions";
 

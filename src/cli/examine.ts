@@ -1,17 +1,17 @@
 /** Asks the cluster for the facts that `diagnosis/` judges, for `status` and `doctor`. */
 
-import { problemsOf, type Cluster } from "../diagnosis/cluster.ts";
-import { problemsOfInstance, problemsOfService, type Service } from "../diagnosis/service.ts";
-import { problemsOfSplit } from "../diagnosis/split.ts";
-import { isAboutRoom, withLargestUsers, type LargestUsers } from "../diagnosis/usage.ts";
-import type { Verdict } from "../diagnosis/verdict.ts";
+import { problemsOf, type Cluster } from "../api/diagnosis/cluster.ts";
+import { problemsOfInstance, problemsOfService, type Service } from "../api/diagnosis/service.ts";
+import { problemsOfSplit } from "../api/diagnosis/split.ts";
+import { isAboutRoom, withLargestUsers, type LargestUsers } from "../api/diagnosis/usage.ts";
+import type { Verdict } from "../api/diagnosis/verdict.ts";
 import type { Api } from "./api.ts";
 import { CommandFailure, exitCodeOf, exitCodes } from "./exit-codes.ts";
 import type { Connection } from "./http.ts";
 import { instancesOf, namespaceNames, servicesIn, allQuotas } from "./registry.ts";
 import { survey } from "./survey.ts";
 import { allTokens } from "./stored-tokens.ts";
-import { problemsOfQuota, problemsOfToken } from "../diagnosis/teams.ts";
+import { problemsOfQuota, problemsOfToken } from "../api/diagnosis/teams.ts";
 
 /** A member that takes longer to answer is reported as a problem, milliseconds. */
 const answerMs = 800;

@@ -9,7 +9,7 @@ import {
   type AccessRight,
   type AccessToken,
   type Grant,
-} from "../lib/access-token.ts";
+} from "../base/lib/access-token.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import type { GlobalOptions } from "./global-options.ts";
 

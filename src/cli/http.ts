@@ -1,7 +1,7 @@
 /** What every command needs to ask members over HTTP. */
 
 import type { HttpTransport, Reply, TransportError } from "../client/transport.ts";
-import { isCertificateRefused, unknownAuthority } from "../lib/connection-failure.ts";
+import { isCertificateRefused, unknownAuthority } from "../base/lib/connection-failure.ts";
 
 /** The members to ask, and how. */
 export interface Connection {

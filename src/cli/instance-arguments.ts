@@ -1,7 +1,7 @@
 /** The arguments that name a service or an instance: `SERVICE/ID`, as every message writes it, or `SERVICE ID`. */
 
 import type { Command } from "commander";
-import { readName } from "../lib/written-names.ts";
+import { readName } from "../base/lib/written-names.ts";
 
 /** For commands that need an instance. */
 export function addInstanceArguments(command: Command): Command {

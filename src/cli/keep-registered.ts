@@ -3,8 +3,8 @@
  */
 
 import { Registry, type Declaration } from "../client/registry.ts";
-import { writeInstance } from "../lib/written-names.ts";
-import { onStopSignals } from "../runtime/stop-signals.ts";
+import { writeInstance } from "../base/lib/written-names.ts";
+import { onStopSignals } from "../cluster/runtime/stop-signals.ts";
 import type { Context } from "./context.ts";
 import { note } from "./output.ts";
 

@@ -2,9 +2,16 @@
 
 import { instancesPath } from "../client/paths.ts";
 import type { ServiceList } from "../client/types.ts";
-import { linkOf, nothingRemains, remainsOf, troublesOf, type Link, type Sample } from "../diagnosis/links.ts";
-import { linksNamespace } from "../lib/link-marks.ts";
-import { rollcall } from "../lib/own-command.ts";
+import {
+  linkOf,
+  nothingRemains,
+  remainsOf,
+  troublesOf,
+  type Link,
+  type Sample,
+} from "../api/diagnosis/links.ts";
+import { linksNamespace } from "../base/lib/link-marks.ts";
+import { rollcall } from "../base/lib/own-command.ts";
 import type { Api } from "./api.ts";
 import type { Context } from "./context.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";

@@ -4,16 +4,16 @@
  * others do. The command to start it again is printed.
  */
 
-import type { Cluster } from "../diagnosis/cluster.ts";
-import { counted } from "../lib/in-words.ts";
-import { rollcall } from "../lib/own-command.ts";
+import type { Cluster } from "../api/diagnosis/cluster.ts";
+import { counted } from "../base/lib/in-words.ts";
+import { rollcall } from "../base/lib/own-command.ts";
 import { spawn, type ChildProcess } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isAbsolute, join, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { styleText } from "node:util";
-import { onStopSignals } from "../runtime/stop-signals.ts";
+import { onStopSignals } from "../cluster/runtime/stop-signals.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { HttpTransport, TransportError, type Reply } from "../client/transport.ts";
 import { isPortFree } from "./is-port-free.ts";

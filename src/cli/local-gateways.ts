@@ -1,6 +1,6 @@
 /** The gateways of `rollcall dev --gateways`: their ports, and how their addresses are shown. */
 
-import { gatewaysWithPort } from "../config/gateways.ts";
+import { gatewaysWithPort } from "../base/config/gateways.ts";
 
 /** With `rollcall dev` at its default port, the first member listens where each protocol's clients expect it. */
 export const usualBasePort = 7_400;

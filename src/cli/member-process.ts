@@ -18,7 +18,7 @@ const environment = { MALLOC_ARENA_MAX: "2", MALLOC_TRIM_THRESHOLD_: "131072" };
 
 /**
  * libuv's threads run fsync, LevelDB, compression and name lookups, and most of that is waiting. With Node's four,
- * two lookups that hang stop all others, and four backups delay the log. `net/host-lookups.ts` shares them out.
+ * two lookups that hang stop all others, and four backups delay the log. `base/net/host-lookups.ts` shares them out.
  */
 const threads = { UV_THREADPOOL_SIZE: "32" };
 

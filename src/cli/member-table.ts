@@ -1,8 +1,8 @@
 /** The table of the members, as `status` and `members` print it. */
 
-import type { Cluster, ClusterMember } from "../diagnosis/cluster.ts";
-import type { Verdict } from "../diagnosis/verdict.ts";
-import { timeInWords } from "../lib/in-words.ts";
+import type { Cluster, ClusterMember } from "../api/diagnosis/cluster.ts";
+import type { Verdict } from "../api/diagnosis/verdict.ts";
+import { timeInWords } from "../base/lib/in-words.ts";
 import type { Column, Table } from "./output.ts";
 
 export function memberTable(cluster: Cluster, problems: readonly Verdict[]): Table<ClusterMember> {

@@ -4,10 +4,14 @@
  */
 
 import type { Command } from "commander";
-import { createCluster, type CreatedCluster, type NewCluster } from "../storage/disaster/new-cluster.ts";
+import {
+  createCluster,
+  type CreatedCluster,
+  type NewCluster,
+} from "../cluster/storage/disaster/new-cluster.ts";
 import { memberUrl } from "./arguments.ts";
 import { Progress } from "./progress.ts";
-import { rollcall } from "../lib/own-command.ts";
+import { rollcall } from "../base/lib/own-command.ts";
 
 export interface NewMember {
   readonly data: string;

@@ -1,6 +1,6 @@
 /** How commands print: a table, JSON, or names. In a pipe a table has tabs between its columns. */
 
-import { printable, printableLine } from "../lib/printable.ts";
+import { printable, printableLine } from "../base/lib/printable.ts";
 
 export const outputFormats = ["table", "wide", "json", "name"] as const;
 export type OutputFormat = (typeof outputFormats)[number];

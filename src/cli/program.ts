@@ -4,13 +4,13 @@
  */
 
 import { Command, CommanderError, type OptionValues } from "commander";
-import { StartError } from "../config/start-error.ts";
-import { ownVersion } from "../config/version.ts";
-import { nearestName } from "../lib/nearest-name.ts";
+import { StartError } from "../base/config/start-error.ts";
+import { ownVersion } from "../base/config/version.ts";
+import { nearestName } from "../base/lib/nearest-name.ts";
 import { addGlobalOptions, trustCa, type GlobalOptions } from "./global-options.ts";
 import { CommandFailure, exitCodes, exitCodesInWords } from "./exit-codes.ts";
 import { note } from "./output.ts";
-import { rollcall } from "../lib/own-command.ts";
+import { rollcall } from "../base/lib/own-command.ts";
 
 interface CommandFile {
   /** Adds arguments, options and action. */

@@ -3,17 +3,17 @@
  * several commands share.
  */
 
-import type { Instance, Service } from "../diagnosis/service.ts";
+import type { Instance, Service } from "../api/diagnosis/service.ts";
 import type { Api } from "./api.ts";
 import { instancePath, queryString, servicesPath, servicePath } from "../client/paths.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { inParallel } from "./many.ts";
-import { timeInWords } from "../lib/in-words.ts";
-import { nearestName } from "../lib/nearest-name.ts";
-import { rollcall } from "../lib/own-command.ts";
-import type { TrafficSplitJson } from "../lib/traffic-split.ts";
-import { writeInstance, writeName } from "../lib/written-names.ts";
-import type { QuotaFacts } from "../diagnosis/teams.ts";
+import { timeInWords } from "../base/lib/in-words.ts";
+import { nearestName } from "../base/lib/nearest-name.ts";
+import { rollcall } from "../base/lib/own-command.ts";
+import type { TrafficSplitJson } from "../base/lib/traffic-split.ts";
+import { writeInstance, writeName } from "../base/lib/written-names.ts";
+import type { QuotaFacts } from "../api/diagnosis/teams.ts";
 
 export interface ServiceList {
   readonly service: string;

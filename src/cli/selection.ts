@@ -5,11 +5,11 @@
 
 import type { Command } from "commander";
 import { servicePath } from "../client/paths.ts";
-import { withoutBrackets } from "../lib/host-and-port.ts";
-import { counted } from "../lib/in-words.ts";
-import { compareText } from "../lib/names.ts";
-import { remarkOn, type Instance, type Service } from "../diagnosis/service.ts";
-import { readName, writeInstance, writeName } from "../lib/written-names.ts";
+import { withoutBrackets } from "../base/lib/host-and-port.ts";
+import { counted } from "../base/lib/in-words.ts";
+import { compareText } from "../base/lib/names.ts";
+import { remarkOn, type Instance, type Service } from "../api/diagnosis/service.ts";
+import { readName, writeInstance, writeName } from "../base/lib/written-names.ts";
 import type { Context } from "./context.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { changeEach, inParallel, mustAgree, mustHaveWorked } from "./many.ts";

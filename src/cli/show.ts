@@ -2,7 +2,7 @@
 
 import { Option } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";
-import { printable } from "../lib/printable.ts";
+import { printable } from "../base/lib/printable.ts";
 import type { Context } from "./context.ts";
 import { CommandFailure } from "./exit-codes.ts";
 import { asJson, asText, note, print, type Table } from "./output.ts";

@@ -1,7 +1,7 @@
 /** Turns a refusal by the storage into the failure of a command. */
 
-import { BackupBrokeOffError } from "../storage/disaster/backup-file.ts";
-import { StorageRefusal } from "../storage/refusal.ts";
+import { BackupBrokeOffError } from "../cluster/storage/disaster/backup-file.ts";
+import { StorageRefusal } from "../cluster/storage/refusal.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 
 export async function orFailure<T>(work: () => Promise<T>): Promise<T> {

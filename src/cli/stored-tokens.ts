@@ -1,7 +1,7 @@
 /** What `rollcall tokens` does without a file: it manages the tokens that the cluster stores. */
 
-import { grantsJson, grantsOf, type AccessToken, type GrantsJson } from "../lib/access-token.ts";
-import { rollcall } from "../lib/own-command.ts";
+import { grantsJson, grantsOf, type AccessToken, type GrantsJson } from "../base/lib/access-token.ts";
+import { rollcall } from "../base/lib/own-command.ts";
 import type { Api } from "./api.ts";
 import type { Context } from "./context.ts";
 import { note } from "./output.ts";

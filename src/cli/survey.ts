@@ -3,7 +3,7 @@
  * the result.
  */
 
-import type { Cluster, View, Survey } from "../diagnosis/cluster.ts";
+import type { Cluster, View, Survey } from "../api/diagnosis/cluster.ts";
 import { strangerIn } from "../client/errors.ts";
 import { TransportError, type Reply } from "../client/transport.ts";
 import { kindOf, reasonOf, staleMsOf, type Connection } from "./http.ts";

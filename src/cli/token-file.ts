@@ -11,9 +11,9 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { decodeFile } from "../config/json-file.ts";
-import { readTokens } from "../config/read-tokens.ts";
-import { grantsJson, type AccessToken } from "../lib/access-token.ts";
+import { decodeFile } from "../base/config/json-file.ts";
+import { readTokens } from "../base/config/read-tokens.ts";
+import { grantsJson, type AccessToken } from "../base/lib/access-token.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 
 /** A new token, and what the file keeps of it. */

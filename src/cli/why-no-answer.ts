@@ -1,6 +1,6 @@
 /** For commands that wait long for a response. */
 
-import { problemsOf } from "../diagnosis/cluster.ts";
+import { problemsOf } from "../api/diagnosis/cluster.ts";
 import type { Connection } from "./http.ts";
 import { survey } from "./survey.ts";
 

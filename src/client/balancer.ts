@@ -6,7 +6,7 @@
  * knows now.
  */
 
-import { partsOf, type TrafficSplit } from "../lib/traffic-split.ts";
+import { partsOf, type TrafficSplit } from "../base/lib/traffic-split.ts";
 import type { Clock } from "./clock.ts";
 import {
   byHash,

@@ -4,7 +4,7 @@
  * The caller's own abort is not such an error. An aborted call rejects with `signal.reason`, as `fetch` does.
  */
 
-import type { ErrorCode, FieldError, Outcome } from "../lib/errors.ts";
+import type { ErrorCode, FieldError, Outcome } from "../base/lib/errors.ts";
 
 /**
  * The codes with which the registry answers, and four that only the client uses: `unreachable` (no connection

@@ -5,7 +5,7 @@
  * that starts while nobody answers begins with the list that was saved on disk.
  */
 
-import type { TrafficSplit } from "../lib/traffic-split.ts";
+import type { TrafficSplit } from "../base/lib/traffic-split.ts";
 import { fullJitter } from "./backoff.ts";
 import { sleep, type Cancel } from "./clock.ts";
 import type { ClusterClient } from "./cluster-client.ts";

@@ -3,7 +3,7 @@
  * lists. No time, no network.
  */
 
-import type { TrafficSplit, TrafficSplitJson } from "../lib/traffic-split.ts";
+import type { TrafficSplit, TrafficSplitJson } from "../base/lib/traffic-split.ts";
 import type { Instance, InstanceFilter, WatchEvent } from "./types.ts";
 
 export class InstanceSet {

@@ -2,7 +2,7 @@
  * The options of a registry and of an instance. Unknown ones are refused: plain JavaScript would ignore a misspelt one.
  */
 
-import { nearestName } from "../lib/nearest-name.ts";
+import { nearestName } from "../base/lib/nearest-name.ts";
 import type { ElectionOptions } from "./election.ts";
 import { RegistryError } from "./errors.ts";
 import type { ListeningServer } from "./listening-server.ts";

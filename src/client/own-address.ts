@@ -6,7 +6,7 @@
 import { createSocket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
-import { hostOfUrl } from "../lib/host-and-port.ts";
+import { hostOfUrl } from "../base/lib/host-and-port.ts";
 
 /** Addresses reserved for documentation (RFC 5737, RFC 3849). Their route is the default route. */
 const elsewhere = ["192.0.2.1", "2001:db8::1"];

@@ -7,7 +7,7 @@
 
 import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { TrafficSplit, TrafficSplitJson } from "../lib/traffic-split.ts";
+import type { TrafficSplit, TrafficSplitJson } from "../base/lib/traffic-split.ts";
 import type { Instance } from "./types.ts";
 
 interface Service {

@@ -4,7 +4,7 @@
  */
 
 import { EventEmitter } from "node:events";
-import type { TrafficSplit } from "../lib/traffic-split.ts";
+import type { TrafficSplit } from "../base/lib/traffic-split.ts";
 import type { Attempt } from "./attempt.ts";
 import { Balancer } from "./balancer.ts";
 import type { Cancel, Clock } from "./clock.ts";

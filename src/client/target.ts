@@ -6,7 +6,7 @@
  * registration describes it.
  */
 
-import { hostAndPort } from "../lib/host-and-port.ts";
+import { hostAndPort } from "../base/lib/host-and-port.ts";
 import type { Instance } from "./types.ts";
 
 /**

@@ -9,8 +9,8 @@ import type * as Http from "node:http";
 import type * as Https from "node:https";
 import { createRequire } from "node:module";
 import type { Readable } from "node:stream";
-import { cleanToken, tokenRule } from "../lib/access-token.ts";
-import { connectionFailure } from "../lib/connection-failure.ts";
+import { cleanToken, tokenRule } from "../base/lib/access-token.ts";
+import { connectionFailure } from "../base/lib/connection-failure.ts";
 import { backgroundClock, clock as systemClock, type Clock } from "./clock.ts";
 
 /**

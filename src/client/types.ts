@@ -2,8 +2,8 @@
  * The shapes that travel between a service and the registry, with the names that they have in the HTTP API.
  */
 
-import type { CheckState } from "../lib/check-state.ts";
-import type { TrafficSplitJson } from "../lib/traffic-split.ts";
+import type { CheckState } from "../base/lib/check-state.ts";
+import type { TrafficSplitJson } from "../base/lib/traffic-split.ts";
 
 export type InstanceStatus = "up" | "starting" | "draining" | "down";
 

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { timeInWords } from "../lib/in-words.ts";
+import { timeInWords } from "../base/lib/in-words.ts";
 import { asCommand, asCurl, type Action, type Input } from "./actions.ts";
 import { ApiError, ask, memberUrl, token } from "./api.ts";
 import type { App } from "./app.ts";

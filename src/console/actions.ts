@@ -4,10 +4,10 @@
  */
 
 import { instancePath, servicePath } from "../client/paths.ts";
-import type { AccessRight } from "../lib/access-token.ts";
-import { registersAgain } from "../diagnosis/service.ts";
-import { rollcall } from "../lib/own-command.ts";
-import { writeName } from "../lib/written-names.ts";
+import type { AccessRight } from "../base/lib/access-token.ts";
+import { registersAgain } from "../api/diagnosis/service.ts";
+import { rollcall } from "../base/lib/own-command.ts";
+import { writeName } from "../base/lib/written-names.ts";
 import type { Instance } from "./registry.ts";
 
 export interface Input {

@@ -1,6 +1,6 @@
 /** The state of the page, and when it is drawn. */
 
-import type { AccessRight, ResourceKind } from "../lib/access-token.ts";
+import type { AccessRight, ResourceKind } from "../base/lib/access-token.ts";
 import { Live } from "./live.ts";
 import { isOfCluster, readRoute, writeRoute, type Route } from "./route.ts";
 

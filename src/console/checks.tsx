@@ -1,8 +1,8 @@
 /** The health checks of one instance: what each tests, its result, since when, and which member saw it. */
 
-import { checkInWords, checkName } from "../diagnosis/checks.ts";
-import type { CheckState } from "../lib/check-state.ts";
-import { counted, timeInWords } from "../lib/in-words.ts";
+import { checkInWords, checkName } from "../api/diagnosis/checks.ts";
+import type { CheckState } from "../base/lib/check-state.ts";
+import { counted, timeInWords } from "../base/lib/in-words.ts";
 import { Mark, type Sign } from "./marks.tsx";
 
 export function Checks({ checks }: { readonly checks: readonly CheckState[] }) {

@@ -8,8 +8,8 @@ import {
   type ConfigurationName,
   type ConfigurationVersion,
   type ImportResult,
-} from "../lib/configurations.ts";
-import { counted } from "../lib/in-words.ts";
+} from "../base/lib/configurations.ts";
+import { counted } from "../base/lib/in-words.ts";
 import { ApiError, ask } from "./api.ts";
 import type { App } from "./app.ts";
 import { FormDialog, TextField, useRequests } from "./form-dialog.tsx";

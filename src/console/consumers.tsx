@@ -1,7 +1,7 @@
 /** Who discovers a service. */
 
 import { useEffect, useState } from "preact/hooks";
-import { gapsIn, lastSeenInWords, type ClientList } from "../diagnosis/clients.ts";
+import { gapsIn, lastSeenInWords, type ClientList } from "../api/diagnosis/clients.ts";
 import { useAnswer } from "./use-answer.ts";
 
 /** Reads change no revision, and each request goes to every member. */

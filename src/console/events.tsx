@@ -1,7 +1,7 @@
 /** One event of a service or an instance, in a line. */
 
 import type { ComponentChildren } from "preact";
-import { timeInWords } from "../lib/in-words.ts";
+import { timeInWords } from "../base/lib/in-words.ts";
 import type { HistoryEvent } from "./history-parts.ts";
 import { Mark, type Sign } from "./marks.tsx";
 

@@ -1,7 +1,7 @@
 /** Dialogs for keys: an existing one, and a new one. */
 
 import { useEffect, useState } from "preact/hooks";
-import { keyPath, keyStoreTitles, type KeyStoreName, type KeyWithValue } from "../lib/key-stores.ts";
+import { keyPath, keyStoreTitles, type KeyStoreName, type KeyWithValue } from "../base/lib/key-stores.ts";
 import { ask } from "./api.ts";
 import type { App } from "./app.ts";
 import { FormDialog, TextField, useRequests } from "./form-dialog.tsx";

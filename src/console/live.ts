@@ -8,9 +8,9 @@
  */
 
 import { servicesPath } from "../client/paths.ts";
-import { parseGrants, type Grant, type GrantsJson } from "../lib/access-token.ts";
-import type { Cluster } from "../diagnosis/cluster.ts";
-import type { Service } from "../diagnosis/service.ts";
+import { parseGrants, type Grant, type GrantsJson } from "../base/lib/access-token.ts";
+import type { Cluster } from "../api/diagnosis/cluster.ts";
+import type { Service } from "../api/diagnosis/service.ts";
 import { ApiError, ask, send } from "./api.ts";
 import type { HistoryEvent } from "./history-parts.ts";
 import { WatchedRegistry, type Departure, type WatchEvent } from "./registry.ts";

@@ -1,5 +1,5 @@
 import { options, render, type ComponentChildren } from "preact";
-import { printable } from "../lib/printable.ts";
+import { printable } from "../base/lib/printable.ts";
 import { App } from "./app.ts";
 import { Shell } from "./shell.tsx";
 

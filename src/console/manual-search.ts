@@ -1,6 +1,6 @@
 /** Full-text search in the manual. It is small enough to scan for every keystroke. */
 
-import { manualAddress, type ManualPage } from "../lib/manual.ts";
+import { manualAddress, type ManualPage } from "../base/lib/manual.ts";
 
 interface Section {
   readonly address: string;

@@ -1,6 +1,6 @@
 /** What is wrong and what to do, in the words of `rollcall doctor`. */
 
-import { helpAddress, worstFirst, type Verdict } from "../diagnosis/verdict.ts";
+import { helpAddress, worstFirst, type Verdict } from "../api/diagnosis/verdict.ts";
 import { Mark } from "./marks.tsx";
 
 export function Problems({ problems }: { readonly problems: readonly Verdict[] }) {

@@ -12,8 +12,8 @@ import {
   type Instance as RemarkedInstance,
   type LastInstance,
   type Service as ServiceFacts,
-} from "../diagnosis/service.ts";
-import { isTrouble, type Verdict } from "../diagnosis/verdict.ts";
+} from "../api/diagnosis/service.ts";
+import { isTrouble, type Verdict } from "../api/diagnosis/verdict.ts";
 
 /** An instance as lists and watches show it. */
 export type Instance = ListedInstance & Pick<RemarkedInstance, "override" | "declared">;

@@ -3,7 +3,7 @@
  * `owner=payments` for metadata.
  */
 
-import { shownMetadata } from "../lib/shown-metadata.ts";
+import { shownMetadata } from "../base/lib/shown-metadata.ts";
 import type { Departure, Instance, Service } from "./registry.ts";
 
 export interface Query {

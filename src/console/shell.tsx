@@ -1,7 +1,7 @@
 /** The frame of every page: the head with the state of the cluster, and the problems of the cluster. */
 
 import { useEffect, useRef } from "preact/hooks";
-import { isTrouble } from "../diagnosis/verdict.ts";
+import { isTrouble } from "../api/diagnosis/verdict.ts";
 import { token } from "./api.ts";
 import type { App } from "./app.ts";
 import { Banner } from "./banner.tsx";

@@ -1,8 +1,8 @@
 /** Dialogs for stored tokens: a new one, and changing, rotating and revoking one. */
 
 import { useState } from "preact/hooks";
-import { accessRights, type AccessRight, type GrantsJson } from "../lib/access-token.ts";
-import { timeInWords } from "../lib/in-words.ts";
+import { accessRights, type AccessRight, type GrantsJson } from "../base/lib/access-token.ts";
+import { timeInWords } from "../base/lib/in-words.ts";
 import { ask } from "./api.ts";
 import { Code } from "./code.tsx";
 import { FormDialog, TextField, useRequests } from "./form-dialog.tsx";

@@ -2,9 +2,9 @@
 
 import { useState } from "preact/hooks";
 import { servicePath } from "../client/paths.ts";
-import { percentInWords, problemsOfSplit, sharesOf } from "../diagnosis/split.ts";
-import { counted } from "../lib/in-words.ts";
-import type { TrafficSplitJson } from "../lib/traffic-split.ts";
+import { percentInWords, problemsOfSplit, sharesOf } from "../api/diagnosis/split.ts";
+import { counted } from "../base/lib/in-words.ts";
+import type { TrafficSplitJson } from "../base/lib/traffic-split.ts";
 import { ActionDialog } from "./action-dialog.tsx";
 import { splitActions } from "./actions.ts";
 import type { App } from "./app.ts";

@@ -1,6 +1,11 @@
 /** The URL of the other registry: `consul://HOST:PORT`, or with several hosts and a path. */
 
-import { hostAndPort, parseHostAndPort, withoutBrackets, type HostAndPort } from "../lib/host-and-port.ts";
+import {
+  hostAndPort,
+  parseHostAndPort,
+  withoutBrackets,
+  type HostAndPort,
+} from "../base/lib/host-and-port.ts";
 import { LinkError } from "./link-error.ts";
 
 /** `path`: what the path of the URL names, if it may have one. */

@@ -2,7 +2,7 @@
 
 import { fullJitter } from "../client/backoff.ts";
 import { clock, sleep } from "../client/clock.ts";
-import type { Logger } from "../observability/logger.ts";
+import type { Logger } from "../base/observability/logger.ts";
 import { reasonOf } from "./link-error.ts";
 import { Listing } from "./listing.ts";
 import { Reconciler, type Plan, type Rules } from "./reconciler.ts";

@@ -1,8 +1,8 @@
 /** An instance between two registries, and the rules by which instances are copied. */
 
-import { hostAndPort } from "../lib/host-and-port.ts";
-import { linkMarks } from "../lib/link-marks.ts";
-import { compareText } from "../lib/names.ts";
+import { hostAndPort } from "../base/lib/host-and-port.ts";
+import { linkMarks } from "../base/lib/link-marks.ts";
+import { compareText } from "../base/lib/names.ts";
 import type { InstanceStatus } from "../client/types.ts";
 import { remembered, type Rules } from "./reconciler.ts";
 import { digestOf, type Entry, type Owner, type Target } from "./side.ts";

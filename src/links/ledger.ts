@@ -6,7 +6,7 @@
 import { instancesPath } from "../client/paths.ts";
 import type { Registry } from "../client/registry.ts";
 import type { ServiceList } from "../client/types.ts";
-import { linksNamespace } from "../lib/link-marks.ts";
+import { linksNamespace } from "../base/lib/link-marks.ts";
 import { storeForGood } from "./record.ts";
 
 /**

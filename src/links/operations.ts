@@ -3,8 +3,8 @@
 import { clock, sleep } from "../client/clock.ts";
 import { instancePath, instancesPath, servicePath } from "../client/paths.ts";
 import type { ServiceList } from "../client/types.ts";
-import { recordId } from "../diagnosis/links.ts";
-import { linksNamespace } from "../lib/link-marks.ts";
+import { recordId } from "../api/diagnosis/links.ts";
+import { linksNamespace } from "../base/lib/link-marks.ts";
 import { ledgerService } from "./ledger.ts";
 import { LinkError, reasonOf } from "./link-error.ts";
 import { takeoverMs } from "./link.ts";

@@ -3,7 +3,7 @@
  * and so does the simulation in `test/links/`. README.md has the rules and their reasons.
  */
 
-import { compareText } from "../lib/names.ts";
+import { compareText } from "../base/lib/names.ts";
 import type { Listing } from "./listing.ts";
 import type { Copy, Entry, Put, Refusal, Unfit } from "./side.ts";
 

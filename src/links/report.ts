@@ -1,7 +1,7 @@
 /** Sums up the sides and flows of a link as the report that it registers. */
 
-import type { KeysDirection, LinkReport, Sample } from "../diagnosis/links.ts";
-import { compareText } from "../lib/names.ts";
+import type { KeysDirection, LinkReport, Sample } from "../api/diagnosis/links.ts";
+import { compareText } from "../base/lib/names.ts";
 import type { Wiring } from "./wiring.ts";
 
 /** A value of metadata can hold 16,384. */

@@ -1,7 +1,7 @@
 /** What a link copies. `rollcall link run` has one option for each field. Settings hold no credentials. */
 
-import { isName } from "../lib/names.ts";
-import { regionNamespace } from "../lib/link-marks.ts";
+import { isName } from "../base/lib/names.ts";
+import { regionNamespace } from "../base/lib/link-marks.ts";
 import { parseAddress, type Kind } from "./address.ts";
 import { LinkError } from "./link-error.ts";
 

@@ -2,9 +2,9 @@
 
 import { clock } from "../client/clock.ts";
 import { Registry } from "../client/registry.ts";
-import type { KeysDirection } from "../diagnosis/links.ts";
-import { regionNamespace } from "../lib/link-marks.ts";
-import type { Logger } from "../observability/logger.ts";
+import type { KeysDirection } from "../api/diagnosis/links.ts";
+import { regionNamespace } from "../base/lib/link-marks.ts";
+import type { Logger } from "../base/observability/logger.ts";
 import { httpUrls, parseAddress } from "./address.ts";
 import { Failover } from "./failover.ts";
 import { Flow, Followed, type FlowParts } from "./flow.ts";

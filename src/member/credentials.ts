@@ -4,12 +4,12 @@
  */
 
 import { readFile } from "node:fs/promises";
-import type { Config } from "../config/options.ts";
-import { readTls, readTokensFile } from "../config/read-file.ts";
-import { ConfigError } from "../config/start-error.ts";
-import type { AccessToken } from "../lib/access-token.ts";
-import type { TlsCredentials } from "../lib/tls-credentials.ts";
-import type { Logger } from "../observability/logger.ts";
+import type { Config } from "../base/config/options.ts";
+import { readTls, readTokensFile } from "../base/config/read-file.ts";
+import { ConfigError } from "../base/config/start-error.ts";
+import type { AccessToken } from "../base/lib/access-token.ts";
+import type { TlsCredentials } from "../base/lib/tls-credentials.ts";
+import type { Logger } from "../base/observability/logger.ts";
 
 export interface Credentials {
   /** Null: everybody may do everything. */

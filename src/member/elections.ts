@@ -1,8 +1,8 @@
 /** Remembers who led, and why the leader changed, as far as this member can tell. */
 
-import type { Activity } from "../observability/activity.ts";
-import type { RaftEvent } from "../raft/io.ts";
-import type { NodeId } from "../raft/types.ts";
+import type { Activity } from "../base/observability/activity.ts";
+import type { RaftEvent } from "../cluster/raft/io.ts";
+import type { NodeId } from "../cluster/raft/types.ts";
 
 export class Elections {
   readonly #activity: Activity;

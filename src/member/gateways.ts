@@ -1,17 +1,17 @@
-/** Loads the gateways of the list in `config/gateways.ts`, and opens the ports of those that are turned on. */
+/** Loads the gateways of the list in `base/config/gateways.ts`, and opens the ports of those that are turned on. */
 
-import { gateways, type GatewayName } from "../config/gateways.ts";
-import type { Address } from "../config/option-kinds.ts";
-import { flagOf, type Config } from "../config/options.ts";
-import { openPort } from "../config/start-error.ts";
-import type { Gateway, GatewayContext } from "../gateways/gateway.ts";
-import { monitoringRoutes } from "../http/endpoints.ts";
-import type { Route } from "../ports/endpoint.ts";
-import type { HttpServer } from "../ports/http-server.ts";
+import { gateways, type GatewayName } from "../base/config/gateways.ts";
+import type { Address } from "../base/config/option-kinds.ts";
+import { flagOf, type Config } from "../base/config/options.ts";
+import { openPort } from "../base/config/start-error.ts";
+import type { Gateway, GatewayContext } from "../protocols/gateway.ts";
+import { monitoringRoutes } from "../protocols/native/endpoints.ts";
+import type { Route } from "../serving/listeners/http/endpoint.ts";
+import type { HttpServer } from "../serving/listeners/http/http-server.ts";
 import type { Core } from "../serving/contract.ts";
 
 async function load(name: GatewayName): Promise<Gateway> {
-  const path = `../gateways/${name}/gateway.ts`;
+  const path = `../protocols/${name}/gateway.ts`;
   return ((await import(/* @vite-ignore */ path)) as { readonly gateway: Gateway }).gateway;
 }
 

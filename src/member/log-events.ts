@@ -4,19 +4,19 @@
  * ends.
  */
 
-import type { Level } from "../diagnosis/capacity.ts";
-import type { Logger } from "../observability/logger.ts";
-import type { Metrics } from "../observability/metrics.ts";
-import type { RaftEvent } from "../raft/io.ts";
-import type { Index, Member, NodeId } from "../raft/types.ts";
-import type { CommandKind, RegistryEvent } from "../machine/commands.ts";
-import type { Disagreement, ReplicaObserver, WriteOutcome } from "../replica/observer.ts";
-import type { Fitness, StorageFailure } from "../replica/ports.ts";
-import type { Replica } from "../replica/replica.ts";
-import { nodeClock } from "../runtime/node-runtime.ts";
-import type { OpenedStorage } from "../storage/open-member.ts";
+import type { Level } from "../api/diagnosis/capacity.ts";
+import type { Logger } from "../base/observability/logger.ts";
+import type { Metrics } from "../base/observability/metrics.ts";
+import type { RaftEvent } from "../cluster/raft/io.ts";
+import type { Index, Member, NodeId } from "../cluster/raft/types.ts";
+import type { CommandKind, RegistryEvent } from "../state/machine/commands.ts";
+import type { Disagreement, ReplicaObserver, WriteOutcome } from "../cluster/replica/observer.ts";
+import type { Fitness, StorageFailure } from "../cluster/replica/ports.ts";
+import type { Replica } from "../cluster/replica/replica.ts";
+import { nodeClock } from "../cluster/runtime/node-runtime.ts";
+import type { OpenedStorage } from "../cluster/storage/open-member.ts";
 import { Elections } from "./elections.ts";
-import type { AuditEntry } from "../administration/view.ts";
+import type { AuditEntry } from "../state/administration/view.ts";
 
 /** Up to this many instances that expire together get a line each; more share one line. */
 const expiriesLoggedMax = 20;

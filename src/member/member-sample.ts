@@ -1,12 +1,12 @@
 /** The state of a member for `/metrics`. */
 
-import type { MemberSample } from "../observability/metrics.ts";
-import type { RaftStatus } from "../raft/io.ts";
-import { instanceStatuses } from "../registry/model.ts";
-import type { RegistryView } from "../registry/view.ts";
-import { isReachable } from "../replica/cluster/admin.ts";
-import { failuresTolerated, type Replica } from "../replica/replica.ts";
-import type { HttpPeerNetwork } from "../transport/http-peer-network.ts";
+import type { MemberSample } from "../base/observability/metrics.ts";
+import type { RaftStatus } from "../cluster/raft/io.ts";
+import { instanceStatuses } from "../state/registry/model.ts";
+import type { RegistryView } from "../state/registry/view.ts";
+import { isReachable } from "../cluster/replica/members/admin.ts";
+import { failuresTolerated, type Replica } from "../cluster/replica/replica.ts";
+import type { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 
 export function sampleOf(replica: Replica, network: HttpPeerNetwork): MemberSample {
   const { status, registry } = replica;

@@ -5,13 +5,13 @@
 
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { backupChecks } from "../diagnosis/backups.ts";
-import { isCutOff } from "../diagnosis/cluster.ts";
-import type { ReadinessCheck } from "../diagnosis/member.ts";
-import type { Logger } from "../observability/logger.ts";
-import type { Metrics } from "../observability/metrics.ts";
-import type { RegistryMember } from "../replica/registry-member.ts";
-import { writeBackup } from "../storage/disaster/backup-file.ts";
+import { backupChecks } from "../api/diagnosis/backups.ts";
+import { isCutOff } from "../api/diagnosis/cluster.ts";
+import type { ReadinessCheck } from "../api/diagnosis/member.ts";
+import type { Logger } from "../base/observability/logger.ts";
+import type { Metrics } from "../base/observability/metrics.ts";
+import type { RegistryMember } from "../cluster/replica/registry-member.ts";
+import { writeBackup } from "../cluster/storage/disaster/backup-file.ts";
 
 interface Schedule {
   readonly dir: string;

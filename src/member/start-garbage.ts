@@ -4,7 +4,7 @@
  * this. With 500,000 instances: 400 MiB, and 1,020 MiB before it.
  */
 
-import { collectGarbage } from "../runtime/memory.ts";
+import { collectGarbage } from "../cluster/runtime/memory.ts";
 
 interface StartedMember {
   readonly isStarting: boolean;

@@ -1,10 +1,10 @@
 /** The `Caller` of contract.ts: every read and write of a protocol passes its checks. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { AccessRight, AccessToken } from "../lib/access-token.ts";
-import { RollcallError } from "../lib/errors.ts";
-import type { Command, CommandResult } from "../machine/commands.ts";
-import type { MachineView } from "../machine/view.ts";
+import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
+import { RollcallError } from "../base/lib/errors.ts";
+import type { Command, CommandResult } from "../state/machine/commands.ts";
+import type { MachineView } from "../state/machine/view.ts";
 import type { Arrival } from "./arrival.ts";
 import { needsOf, type Need } from "./command-rights.ts";
 import {
@@ -19,7 +19,7 @@ import {
   type RenewalResult,
   type Renewed,
 } from "./member.ts";
-import type { RecentPause } from "../runtime/recent-pause.ts";
+import type { RecentPause } from "../cluster/runtime/recent-pause.ts";
 import type {
   Caller,
   Core,

@@ -2,10 +2,10 @@
  * Who uses this member, and which services they read. It is kept in memory only, so a member forgets it at a restart.
  */
 
-import { AgedMap } from "../lib/aged-map.ts";
-import { joinNames, serviceNameChars } from "../lib/names.ts";
-import type { InstanceKey } from "../registry/model.ts";
-import type { ClientsQuery, SeenClient } from "../replica/ports.ts";
+import { AgedMap } from "../base/lib/aged-map.ts";
+import { joinNames, serviceNameChars } from "../base/lib/names.ts";
+import type { InstanceKey } from "../state/registry/model.ts";
+import type { ClientsQuery, SeenClient } from "../cluster/replica/ports.ts";
 import type { Arrival } from "./arrival.ts";
 import { serviceResource, type Rights } from "./rights.ts";
 

@@ -1,8 +1,8 @@
 /** Changes of membership and leadership are not commands of the state machine. This adds them to the audit trail. */
 
-import type { Action } from "../administration/view.ts";
-import { RollcallError } from "../lib/errors.ts";
-import type { MembershipRequest, RegistryMember } from "../replica/registry-member.ts";
+import type { Action } from "../state/administration/view.ts";
+import { RollcallError } from "../base/lib/errors.ts";
+import type { MembershipRequest, RegistryMember } from "../cluster/replica/registry-member.ts";
 import type { Caller } from "./contract.ts";
 import type { ClusterOperations } from "./member.ts";
 

@@ -1,9 +1,9 @@
 /** The rights that a command needs. Every write of a limited token is checked here, whatever its protocol. */
 
-import type { KeyRange, Operation, TransactionParts } from "../keyspace/model.ts";
-import type { AccessRight } from "../lib/access-token.ts";
-import type { Command } from "../machine/commands.ts";
-import { isProbe } from "../registry/checks.ts";
+import type { KeyRange, Operation, TransactionParts } from "../state/keyspace/model.ts";
+import type { AccessRight } from "../base/lib/access-token.ts";
+import type { Command } from "../state/machine/commands.ts";
+import { isProbe } from "../state/registry/checks.ts";
 import { rangeResource } from "./key-resources.ts";
 import { clusterResource, serviceResource, type Resource } from "./rights.ts";
 

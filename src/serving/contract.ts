@@ -1,13 +1,13 @@
 /** The contract between a protocol and its member. Protocols need no other part of the member. */
 
-import type { ReadinessCheck } from "../diagnosis/member.ts";
-import type { AccessRight, AccessToken } from "../lib/access-token.ts";
-import type { RollcallError } from "../lib/errors.ts";
-import type { Command, CommandResult, RegistryEvent } from "../machine/commands.ts";
-import type { MachineView } from "../machine/view.ts";
-import type { Logger } from "../observability/logger.ts";
-import type { Metrics } from "../observability/metrics.ts";
-import type { Register } from "../registry/commands.ts";
+import type { ReadinessCheck } from "../api/diagnosis/member.ts";
+import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
+import type { RollcallError } from "../base/lib/errors.ts";
+import type { Command, CommandResult, RegistryEvent } from "../state/machine/commands.ts";
+import type { MachineView } from "../state/machine/view.ts";
+import type { Logger } from "../base/observability/logger.ts";
+import type { Metrics } from "../base/observability/metrics.ts";
+import type { Register } from "../state/registry/commands.ts";
 import type { Arrival } from "./arrival.ts";
 import type { Changing } from "./changes.ts";
 import type { Clients } from "./clients.ts";

@@ -1,12 +1,12 @@
 /** The `Core` of contract.ts, and the calls by which the member starts and stops it. */
 
-import { startChecks, type ReadinessCheck } from "../diagnosis/member.ts";
-import type { AccessToken } from "../lib/access-token.ts";
-import { RollcallError } from "../lib/errors.ts";
-import type { RegistryEvent } from "../machine/commands.ts";
-import type { Logger } from "../observability/logger.ts";
-import type { RegistryMember } from "../replica/registry-member.ts";
-import { RecentPause } from "../runtime/recent-pause.ts";
+import { startChecks, type ReadinessCheck } from "../api/diagnosis/member.ts";
+import type { AccessToken } from "../base/lib/access-token.ts";
+import { RollcallError } from "../base/lib/errors.ts";
+import type { RegistryEvent } from "../state/machine/commands.ts";
+import type { Logger } from "../base/observability/logger.ts";
+import type { RegistryMember } from "../cluster/replica/registry-member.ts";
+import { RecentPause } from "../cluster/runtime/recent-pause.ts";
 import type { Arrival } from "./arrival.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
 import { Clients } from "./clients.ts";

@@ -4,8 +4,8 @@
  */
 
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import { joinNames } from "../lib/names.ts";
-import type { MachineView } from "../machine/view.ts";
+import { joinNames } from "../base/lib/names.ts";
+import type { MachineView } from "../state/machine/view.ts";
 import type { Caller, Core } from "./contract.ts";
 import { serviceResource } from "./rights.ts";
 

@@ -1,7 +1,7 @@
 /** Which resource a stored key belongs to. Each protocol has its own root and layout in the keyspace. */
 
-import { keyRoots, type KeyRange } from "../keyspace/model.ts";
-import { splitNames } from "../lib/names.ts";
+import { keyRoots, type KeyRange } from "../state/keyspace/model.ts";
+import { splitNames } from "../base/lib/names.ts";
 import { clusterResource, withoutFirstSlash, type Resource } from "./rights.ts";
 
 export const allKeysResource: Resource = keys("");

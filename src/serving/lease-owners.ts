@@ -3,9 +3,9 @@
  * token or an operator ends it.
  */
 
-import type { WriterLimits } from "../keyspace/commands.ts";
-import type { Command } from "../machine/commands.ts";
-import { isInForce } from "../state/versions.ts";
+import type { WriterLimits } from "../state/keyspace/commands.ts";
+import type { Command } from "../state/machine/commands.ts";
+import { isInForce } from "../state/common/versions.ts";
 import type { Caller } from "./contract.ts";
 import { allKeysResource } from "./key-resources.ts";
 import { serviceResource } from "./rights.ts";

@@ -6,8 +6,8 @@
  * are never changed, only replaced, and an array of them stays true for its revision.
  */
 
-import { RollcallError } from "../lib/errors.ts";
-import type { Steps } from "../lib/steps.ts";
+import { RollcallError } from "../base/lib/errors.ts";
+import type { Steps } from "../base/lib/steps.ts";
 import type { Output } from "./arrival.ts";
 
 /** Work gets this long at once, whatever else waits. Short lists need less. */

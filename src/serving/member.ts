@@ -1,17 +1,17 @@
 /** The parts of a running member that protocols may use. They import these types from here, and not from `replica/`. */
 
-import { RollcallError } from "../lib/errors.ts";
-import type { RegistryMember, RenewalResult } from "../replica/registry-member.ts";
+import { RollcallError } from "../base/lib/errors.ts";
+import type { RegistryMember, RenewalResult } from "../cluster/replica/registry-member.ts";
 
-export type { ClientsByMember } from "../replica/cluster/clients.ts";
-export type { ClientsQuery, SeenClient } from "../replica/ports.ts";
+export type { ClientsByMember } from "../cluster/replica/members/clients.ts";
+export type { ClientsQuery, SeenClient } from "../cluster/replica/ports.ts";
 export {
   unknownStaleMs,
   type ClusterPicture,
   type ReadOptions,
   type Renewal,
   type RenewalResult,
-} from "../replica/registry-member.ts";
+} from "../cluster/replica/registry-member.ts";
 
 export type Renewed = Extract<RenewalResult, { readonly ok: true }>;
 export type FailedRenewal = Extract<RenewalResult, { readonly ok: false }>;

@@ -1,8 +1,8 @@
 /** The orders in which discovery can list instances. */
 
 import { LRUCache } from "lru-cache";
-import { effective, type Instance } from "../registry/model.ts";
-import { mapInSteps, sortInSteps, type Steps } from "../lib/steps.ts";
+import { effective, type Instance } from "../state/registry/model.ts";
+import { mapInSteps, sortInSteps, type Steps } from "../base/lib/steps.ts";
 
 export const orders = ["id", "random", "weighted", "roundRobin", "near"] as const;
 export type Order = (typeof orders)[number];

@@ -4,7 +4,7 @@
  * /openapi.json shows it.
  */
 
-import type { AccessRight, ResourceKind } from "../lib/access-token.ts";
+import type { AccessRight, ResourceKind } from "../base/lib/access-token.ts";
 
 /**
  * From the highest to the lowest. `high` is for renewals (an instance whose renewal is refused may expire),

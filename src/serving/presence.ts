@@ -5,7 +5,7 @@
  * lost the majority, they keep the rest of their lease, so that the client can continue at another member.
  */
 
-import type { InstanceKey } from "../registry/model.ts";
+import type { InstanceKey } from "../state/registry/model.ts";
 import type { RenewalResult } from "./member.ts";
 import type { Subscription } from "./contract.ts";
 

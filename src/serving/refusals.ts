@@ -1,7 +1,7 @@
 /** Logs requests that were refused for their token or a quota. Anybody can cause these, so the lines are bounded. */
 
-import type { Logger } from "../observability/logger.ts";
-import type { Origin } from "../state/shared-state.ts";
+import type { Logger } from "../base/observability/logger.ts";
+import type { Origin } from "../state/common/shared-state.ts";
 
 /** A client that repeats its request gets one line in a window, so that it cannot hide the others. */
 const limits = { windowMs: 10_000, linesMax: 100 } as const;

@@ -9,7 +9,7 @@ import {
   type AccessRight,
   type Grant,
   type ResourceKind,
-} from "../lib/access-token.ts";
+} from "../base/lib/access-token.ts";
 
 export interface Resource {
   readonly kind: ResourceKind;

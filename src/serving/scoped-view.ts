@@ -3,16 +3,16 @@
  * service or key that it does not cover throws `forbidden`, because "does not exist" would be wrong.
  */
 
-import type { Key, KeyRange } from "../keyspace/model.ts";
-import type { KeyQuery, KeysFound, LeaseState } from "../keyspace/view.ts";
-import type { RegistryEvent } from "../machine/commands.ts";
-import type { EventsSince, MachineView } from "../machine/view.ts";
-import type { Instance, InstanceKey } from "../registry/model.ts";
-import type { NamespaceSummary, ServiceSummary } from "../registry/view.ts";
+import type { Key, KeyRange } from "../state/keyspace/model.ts";
+import type { KeyQuery, KeysFound, LeaseState } from "../state/keyspace/view.ts";
+import type { RegistryEvent } from "../state/machine/commands.ts";
+import type { EventsSince, MachineView } from "../state/machine/view.ts";
+import type { Instance, InstanceKey } from "../state/registry/model.ts";
+import type { NamespaceSummary, ServiceSummary } from "../state/registry/view.ts";
 import { keyResource } from "./key-resources.ts";
 import { clusterResource, serviceResource, type Resource, type Rights } from "./rights.ts";
-import { hasNamespaces } from "../lib/access-token.ts";
-import type { Quota } from "../state/quotas.ts";
+import { hasNamespaces } from "../base/lib/access-token.ts";
+import type { Quota } from "../state/common/quotas.ts";
 
 type Page = NonNullable<Parameters<MachineView["services"]>[1]>;
 

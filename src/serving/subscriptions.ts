@@ -3,9 +3,9 @@
  * for them in a drain, and ends them when their token is removed, when it has lost the majority, and when it stops.
  */
 
-import { Bag, type InBag } from "../lib/bag.ts";
-import { RollcallError } from "../lib/errors.ts";
-import type { Metrics } from "../observability/metrics.ts";
+import { Bag, type InBag } from "../base/lib/bag.ts";
+import { RollcallError } from "../base/lib/errors.ts";
+import type { Metrics } from "../base/observability/metrics.ts";
 import type { Caller, Subscription, SubscriptionEnd, SubscriptionOptions } from "./contract.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
 import type { TrackedStream } from "./propagation.ts";

@@ -6,11 +6,11 @@
  */
 
 import { hash } from "node:crypto";
-import { grantsOf, type AccessToken } from "../lib/access-token.ts";
-import { RollcallError } from "../lib/errors.ts";
+import { grantsOf, type AccessToken } from "../base/lib/access-token.ts";
+import { RollcallError } from "../base/lib/errors.ts";
 import { Rights } from "./rights.ts";
-import { hasExpired, type Secret, type Token, type TokensView } from "../administration/view.ts";
-import { unknownStaleMs, type RegistryMember } from "../replica/registry-member.ts";
+import { hasExpired, type Secret, type Token, type TokensView } from "../state/administration/view.ts";
+import { unknownStaleMs, type RegistryMember } from "../cluster/replica/registry-member.ts";
 
 /** What a client has shown, wherever its protocol carries it. A token wins over a certificate. */
 export interface Credentials {

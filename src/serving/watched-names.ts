@@ -3,7 +3,7 @@
  * the names of one connection, but thousands of connections would still fill the heap. Get it with `core.shared`.
  */
 
-import { RollcallError } from "../lib/errors.ts";
+import { RollcallError } from "../base/lib/errors.ts";
 import type { Core } from "./contract.ts";
 
 /** What a watch needs beside its name: its places in the tables of its connection and of its protocol. */

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
-import { administrationLimits } from "../../src/administration/commands.ts";
-import type { AuditQuery } from "../../src/administration/view.ts";
-import { originFor } from "../../src/machine/command-facts.ts";
-import type { Command } from "../../src/machine/commands.ts";
+import { administrationLimits } from "../../src/state/administration/commands.ts";
+import type { AuditQuery } from "../../src/state/administration/view.ts";
+import { originFor } from "../../src/state/machine/command-facts.ts";
+import type { Command } from "../../src/state/machine/commands.ts";
 import { isMissing, put, transaction } from "../keyspace/keys.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 import { register } from "../support/commands.ts";

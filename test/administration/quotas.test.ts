@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
-import type { Command } from "../../src/machine/commands.ts";
-import type { Quota } from "../../src/state/quotas.ts";
+import type { Command } from "../../src/state/machine/commands.ts";
+import type { Quota } from "../../src/state/common/quotas.ts";
 import { put, transaction } from "../keyspace/keys.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 import { aKey, deregister, register } from "../support/commands.ts";

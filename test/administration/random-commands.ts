@@ -1,7 +1,7 @@
 /** Random commands on few tokens and quotas, for the properties of the whole state machine. */
 
 import fc from "fast-check";
-import { auditActions } from "../../src/lib/audit.ts";
+import { auditActions } from "../../src/base/lib/audit.ts";
 
 const name = fc.constantFrom("somebody", "another", "not a name");
 const digest = fc.constantFrom(..."abcdef".split("").map((digit) => digit.repeat(64)), "short");

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { helpAddress } from "../../src/diagnosis/verdict.ts";
+import { helpAddress } from "../../src/api/diagnosis/verdict.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
-import { accessRights } from "../../src/lib/access-token.ts";
+import { accessRights } from "../../src/base/lib/access-token.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";

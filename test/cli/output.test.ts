@@ -1,4 +1,4 @@
-import { timeInWords } from "../../src/lib/in-words.ts";
+import { timeInWords } from "../../src/base/lib/in-words.ts";
 import { expect, test } from "vitest";
 import { asJson, asText, forPeople, type Column, type Style } from "../../src/cli/output.ts";
 

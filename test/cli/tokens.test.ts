@@ -3,7 +3,7 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { readTokensFile } from "../../src/config/read-file.ts";
+import { readTokensFile } from "../../src/base/config/read-file.ts";
 import { rollcall } from "./commands.ts";
 
 function newFolder(): string {

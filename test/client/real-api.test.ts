@@ -1,11 +1,11 @@
-// The SDK against the API as it really is: the server of src/http before a real registry, without consensus.
+// The SDK against the API as it really is: the server of src/protocols/native before a real registry, without consensus.
 // What the stand-in of the other tests only pretends is held against the truth here.
 
 import { expect, onTestFinished, test } from "vitest";
 import { Registry } from "../../src/client/registry.ts";
 import type { WatchEvent } from "../../src/client/types.ts";
-import { RollcallError } from "../../src/lib/errors.ts";
-import { serve } from "../http/harness.ts";
+import { RollcallError } from "../../src/base/lib/errors.ts";
+import { serve } from "../native/harness.ts";
 
 async function start() {
   const served = await serve();

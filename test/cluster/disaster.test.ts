@@ -133,7 +133,7 @@ test("after a majority is lost, a new cluster can be made from the data folder o
 
 /** For `node --import`: a release with a bug, in which an entry that names the service `poison` cannot be applied. */
 const withBug = `data:text/javascript,${encodeURIComponent(`
-  import { Machine } from ${JSON.stringify(new URL("../../src/machine/machine.ts", import.meta.url).href)};
+  import { Machine } from ${JSON.stringify(new URL("../../src/state/machine/machine.ts", import.meta.url).href)};
   const { apply } = Machine.prototype;
   Machine.prototype.apply = function (batch, clusterTime) {
     if (JSON.stringify(batch).includes("poison")) throw new TypeError("a planted bug");

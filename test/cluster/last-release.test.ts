@@ -1,7 +1,7 @@
 // Upgrades from the last release with what only it can store, and from the state in which one of its bugs left a cluster.
 
 import { afterAll, beforeEach, expect, test } from "vitest";
-import { linksNamespace } from "../../src/lib/link-marks.ts";
+import { linksNamespace } from "../../src/base/lib/link-marks.ts";
 import { startRollcall } from "../links/move.ts";
 import { run, untilUpgraded } from "../release/members.ts";
 import { releases, unpackRelease, type Release } from "../release/releases.ts";

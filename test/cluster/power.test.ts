@@ -9,7 +9,7 @@ import { UnsyncedNames } from "../../scripts/lib/torture/power-names.ts";
 import { compileShim, PowerSupply } from "../../scripts/lib/torture/power.ts";
 import { needsPowerShim } from "../support/needs.ts";
 
-const durablePath = new URL("../../src/storage/disk/durable-path.ts", import.meta.url);
+const durablePath = new URL("../../src/cluster/storage/disk/durable-path.ts", import.meta.url);
 
 let root = "";
 let data = "";

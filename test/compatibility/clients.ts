@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, type TestContext } from "vitest";
-import { accessRights, type GrantsJson } from "../../src/lib/access-token.ts";
+import { accessRights, type GrantsJson } from "../../src/base/lib/access-token.ts";
 import { steadyLeader, TestCluster, type ClusterSettings } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";
 import type { MemberProcess } from "../support/member-process.ts";

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { readConfig } from "../../src/config/read-config.ts";
+import { readConfig } from "../../src/base/config/read-config.ts";
 import { needs } from "../support/needs.ts";
 
 const deploy = fileURLToPath(new URL("../../scripts/deploy", import.meta.url));

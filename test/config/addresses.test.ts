@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { advertisedUrls } from "../../src/config/addresses.ts";
-import { defaultConfig, type Config } from "../../src/config/options.ts";
+import { advertisedUrls } from "../../src/base/config/addresses.ts";
+import { defaultConfig, type Config } from "../../src/base/config/options.ts";
 
 const ports = { client: 7401, peer: 7501 };
 

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { optionNames, variableOf } from "../../src/config/options.ts";
-import { readConfig } from "../../src/config/read-config.ts";
+import { optionNames, variableOf } from "../../src/base/config/options.ts";
+import { readConfig } from "../../src/base/config/read-config.ts";
 import { needs } from "../support/needs.ts";
 
 function read(file: string): string {

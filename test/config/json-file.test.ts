@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decodeFile, parseJsonFile } from "../../src/config/json-file.ts";
+import { decodeFile, parseJsonFile } from "../../src/base/config/json-file.ts";
 
 const text = '{"id": "n1", "größe": 5}';
 const encodings: readonly [who: string, bytes: Buffer][] = [

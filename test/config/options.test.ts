@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { defaultConfig, flagOf, optionNames, options, variableOf } from "../../src/config/options.ts";
-import { optionInWords, optionsAsMarkdown } from "../../src/config/render-options.ts";
-import { defaultReplicaSettings } from "../../src/replica/settings.ts";
+import { defaultConfig, flagOf, optionNames, options, variableOf } from "../../src/base/config/options.ts";
+import { optionInWords, optionsAsMarkdown } from "../../src/base/config/render-options.ts";
+import { defaultReplicaSettings } from "../../src/cluster/replica/settings.ts";
 
 test("the flag and the variable are derived from the option's name", () => {
   expect(flagOf("peerListen")).toBe("peer-listen");

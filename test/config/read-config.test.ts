@@ -1,8 +1,8 @@
-import { advertisedUrls } from "../../src/config/addresses.ts";
+import { advertisedUrls } from "../../src/base/config/addresses.ts";
 import { expect, test } from "vitest";
-import { ConfigError } from "../../src/config/start-error.ts";
-import { optionNames, options, variableOf, type OptionName } from "../../src/config/options.ts";
-import { readConfig, type ConfigSources } from "../../src/config/read-config.ts";
+import { ConfigError } from "../../src/base/config/start-error.ts";
+import { optionNames, options, variableOf, type OptionName } from "../../src/base/config/options.ts";
+import { readConfig, type ConfigSources } from "../../src/base/config/read-config.ts";
 
 const minimal = { id: "n1", members: "n1=http://127.0.0.1:7501" };
 

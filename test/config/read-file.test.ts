@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { readConfigFile, readSecret } from "../../src/config/read-file.ts";
+import { readConfigFile, readSecret } from "../../src/base/config/read-file.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "rollcall-config-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readTokens } from "../../src/config/read-tokens.ts";
+import { readTokens } from "../../src/base/config/read-tokens.ts";
 
 const sha256 = "ab".repeat(32);
 const read = (text: unknown): ReturnType<typeof readTokens> =>

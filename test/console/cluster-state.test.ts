@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { problemsOfCluster } from "../../src/console/cluster-state.ts";
-import { headline, ifStopped, type Cluster, type ClusterMember } from "../../src/diagnosis/cluster.ts";
+import { headline, ifStopped, type Cluster, type ClusterMember } from "../../src/api/diagnosis/cluster.ts";
 
 function member(id: string, changes: Partial<ClusterMember> = {}): ClusterMember {
   const urls = { clientUrl: `http://${id}:7401`, peerUrl: `http://${id}:7501` };

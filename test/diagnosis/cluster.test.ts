@@ -7,8 +7,8 @@ import {
   type ClusterMember,
   type View,
   type Survey,
-} from "../../src/diagnosis/cluster.ts";
-import { stateChecks } from "../../src/diagnosis/states.ts";
+} from "../../src/api/diagnosis/cluster.ts";
+import { stateChecks } from "../../src/api/diagnosis/states.ts";
 import { expect, test } from "vitest";
 
 const member = (id: string, fields: Partial<ClusterMember> = {}): ClusterMember => ({

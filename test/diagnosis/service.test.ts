@@ -7,7 +7,7 @@ import {
   problemsOfService,
   type Instance,
   type Service,
-} from "../../src/diagnosis/service.ts";
+} from "../../src/api/diagnosis/service.ts";
 
 const nowMs = Date.parse("2026-12-23T03:00:00Z");
 

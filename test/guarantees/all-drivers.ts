@@ -1,6 +1,6 @@
 /** The drivers of our API and of every gateway. Loading fails if a gateway has none. */
 
-import { gateways } from "../../src/config/gateways.ts";
+import { gateways } from "../../src/base/config/gateways.ts";
 import type { Driver } from "./driver.ts";
 import type { Protocol } from "./world.ts";
 

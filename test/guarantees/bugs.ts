@@ -15,7 +15,7 @@ interface Bug extends Mutant {
 }
 
 const staleReadsRefused = {
-  file: "ports/endpoint.ts",
+  file: "serving/listeners/http/endpoint.ts",
   find: "const { consistency, waitMs, maxStaleMs = null } = level;",
   replace: "const { consistency, waitMs, maxStaleMs = 10_000 } = level;",
 };
@@ -33,7 +33,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   storesInLog: {
     name: "a member acknowledges a value that its own copy already has",
-    file: "gateways/nacos/change-keys.ts",
+    file: "protocols/nacos/change-keys.ts",
     find: "const compare =",
     replace: "if (success.length === 0) return result; const compare =",
     caughtBy: "Nacos HTTP",
@@ -112,7 +112,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   drainSurvives: {
     name: "a new registration ends a drain",
-    file: "registry/apply/register.ts",
+    file: "state/registry/apply/register.ts",
     find: "namesProcess && session !== before.session ? null : before.drain",
     replace: "null",
     caughtBy: "Nacos gRPC",
@@ -152,7 +152,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   manyWriters: {
     name: "a write that meets another one is not tried again",
-    file: "gateways/nacos/change-keys.ts",
+    file: "protocols/nacos/change-keys.ts",
     find: "while (performance.now() < endsAtMs)",
     replace: "while (false)",
     caughtBy: "Nacos gRPC",
@@ -160,7 +160,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   routesAtStart: {
     name: "a starting member says that there are no Consul sessions",
-    file: "gateways/consul/keys/sessions.ts",
+    file: "protocols/consul/keys/sessions.ts",
     find: "call.caller.confirmAbsence();",
     replace: ";",
     caughtBy: "every route",

@@ -4,12 +4,12 @@
  */
 
 import { expect } from "vitest";
-import { methods } from "../../src/gateways/etcd/methods.ts";
-import { jsonPaths } from "../../src/gateways/etcd/pages.ts";
-import { operations } from "../../src/gateways/zookeeper/operations.ts";
-import { configurationRequests } from "../../src/gateways/nacos/configuration-requests.ts";
-import { namingRequests } from "../../src/gateways/nacos/naming-requests.ts";
-import type { Endpoint as OwnEndpoint, Route } from "../../src/ports/endpoint.ts";
+import { methods } from "../../src/protocols/etcd/methods.ts";
+import { jsonPaths } from "../../src/protocols/etcd/pages.ts";
+import { operations } from "../../src/protocols/zookeeper/operations.ts";
+import { configurationRequests } from "../../src/protocols/nacos/configuration-requests.ts";
+import { namingRequests } from "../../src/protocols/nacos/naming-requests.ts";
+import type { Endpoint as OwnEndpoint, Route } from "../../src/serving/listeners/http/endpoint.ts";
 import type { Policy } from "../../src/serving/policy.ts";
 import { register } from "../support/commands.ts";
 import type { LocalMember } from "../support/local-member.ts";

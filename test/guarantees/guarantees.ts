@@ -2,8 +2,8 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, vi } from "vitest";
-import type { AccessToken, GrantsJson } from "../../src/lib/access-token.ts";
-import { effective, type Instance } from "../../src/registry/model.ts";
+import type { AccessToken, GrantsJson } from "../../src/base/lib/access-token.ts";
+import { effective, type Instance } from "../../src/state/registry/model.ts";
 import { timeouts } from "../../src/serving/timeouts.ts";
 import { deregister, register } from "../support/commands.ts";
 import type { LocalMember } from "../support/local-member.ts";

@@ -2,8 +2,8 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { gateways } from "../../src/config/gateways.ts";
-import { nodesPlace, type Instance } from "../../src/registry/model.ts";
+import { gateways } from "../../src/base/config/gateways.ts";
+import { nodesPlace, type Instance } from "../../src/state/registry/model.ts";
 import { deregister, register } from "../support/commands.ts";
 import type { LocalMember } from "../support/local-member.ts";
 import { checkAsyncProperty } from "../support/property.ts";

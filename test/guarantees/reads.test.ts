@@ -1,7 +1,7 @@
 /** The rows about reads, for every route of the route tables. `every-read.ts` finds the routes. */
 
 import { expect, test } from "vitest";
-import { gateways } from "../../src/config/gateways.ts";
+import { gateways } from "../../src/base/config/gateways.ts";
 import { unlessKnown } from "../support/known-failure.ts";
 import { allDrivers } from "./all-drivers.ts";
 import { everyRead, readsAboutMember, routesThatMayRead, team } from "./every-read.ts";

@@ -2,25 +2,30 @@
 
 import { createHash } from "node:crypto";
 import { expect, onTestFinished } from "vitest";
-import { gateways, type GatewayName } from "../../src/config/gateways.ts";
-import { defaultConfig, type Config } from "../../src/config/options.ts";
-import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
-import { nativeRoutes } from "../../src/http/endpoints.ts";
-import { accessRights, parseGrants, type AccessToken, type GrantsJson } from "../../src/lib/access-token.ts";
-import { RollcallError } from "../../src/lib/errors.ts";
-import type { Command, CommandResult } from "../../src/machine/commands.ts";
+import { gateways, type GatewayName } from "../../src/base/config/gateways.ts";
+import { defaultConfig, type Config } from "../../src/base/config/options.ts";
+import { storeEndpoints } from "../../src/protocols/native/own-endpoints.ts";
+import { nativeRoutes } from "../../src/protocols/native/endpoints.ts";
+import {
+  accessRights,
+  parseGrants,
+  type AccessToken,
+  type GrantsJson,
+} from "../../src/base/lib/access-token.ts";
+import { RollcallError } from "../../src/base/lib/errors.ts";
+import type { Command, CommandResult } from "../../src/state/machine/commands.ts";
 import { gatewayRoutes, startGateways } from "../../src/member/gateways.ts";
-import { silentLogger } from "../../src/observability/logger.ts";
-import type { Route } from "../../src/ports/endpoint.ts";
+import { silentLogger } from "../../src/base/observability/logger.ts";
+import type { Route } from "../../src/serving/listeners/http/endpoint.ts";
 import {
   unknownStaleMs,
   type ReadOptions,
   type Renewal,
   type RenewalResult,
   type WriteOptions,
-} from "../../src/replica/registry-member.ts";
+} from "../../src/cluster/replica/registry-member.ts";
 import type { MemberCore } from "../../src/serving/core.ts";
-import { serveNothing } from "../http/harness.ts";
+import { serveNothing } from "../native/harness.ts";
 import { freePortRun } from "../support/free-ports.ts";
 import { LocalMember } from "../support/local-member.ts";
 import type { Endpoint } from "./driver.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { configurationCounts } from "../../src/keyspace/configuration-keys.ts";
+import { configurationCounts } from "../../src/state/keyspace/configuration-keys.ts";
 import { Harness } from "../machine/harness.ts";
 import { put, transaction } from "./keys.ts";
 

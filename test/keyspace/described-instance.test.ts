@@ -1,7 +1,7 @@
 // Keys that describe instances: the two are registered, renewed, changed and removed together.
 
 import { expect, test } from "vitest";
-import type { Put } from "../../src/keyspace/model.ts";
+import type { Put } from "../../src/state/keyspace/model.ts";
 import { aDeclaration, aKey, deregister, register } from "../support/commands.ts";
 import { Harness } from "../machine/harness.ts";
 import { bytes, inWords, put, transaction } from "./keys.ts";

@@ -1,7 +1,7 @@
 /** Short ways to write transactions in tests. */
 
-import type { Transaction } from "../../src/keyspace/commands.ts";
-import type { Comparison, Key, Operation, Put } from "../../src/keyspace/model.ts";
+import type { Transaction } from "../../src/state/keyspace/commands.ts";
+import type { Comparison, Key, Operation, Put } from "../../src/state/keyspace/model.ts";
 
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 

@@ -1,8 +1,8 @@
 // Leases of keys: they live by the cluster clock, as those of instances.
 
 import { expect, test } from "vitest";
-import type { GrantLease } from "../../src/keyspace/commands.ts";
-import { versionBefore } from "../../src/state/versions.ts";
+import type { GrantLease } from "../../src/state/keyspace/commands.ts";
+import { versionBefore } from "../../src/state/common/versions.ts";
 import { Harness } from "../machine/harness.ts";
 import { bytes, inWords, put, transaction } from "./keys.ts";
 

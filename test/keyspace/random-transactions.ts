@@ -1,8 +1,8 @@
 /** Random transactions and leases over few names, so that they meet each other. */
 
 import fc from "fast-check";
-import type { Command } from "../../src/machine/commands.ts";
-import { keyRoots, type Comparison, type KeyRange, type Operation } from "../../src/keyspace/model.ts";
+import type { Command } from "../../src/state/machine/commands.ts";
+import { keyRoots, type Comparison, type KeyRange, type Operation } from "../../src/state/keyspace/model.ts";
 
 import { aDeclaration, aKey } from "../support/commands.ts";
 

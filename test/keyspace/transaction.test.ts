@@ -1,9 +1,9 @@
 // Transactions, as the protocols of other registries need them.
 
 import { expect, test } from "vitest";
-import { keyspaceLimits } from "../../src/keyspace/limits.ts";
-import { eventLimits } from "../../src/machine/events.ts";
-import type { Operation } from "../../src/keyspace/model.ts";
+import { keyspaceLimits } from "../../src/state/keyspace/limits.ts";
+import { eventLimits } from "../../src/state/machine/events.ts";
+import type { Operation } from "../../src/state/keyspace/model.ts";
 import { Harness } from "../machine/harness.ts";
 import { bytes, inWords, isMissing, put, transaction } from "./keys.ts";
 

@@ -1,10 +1,10 @@
 // The rights of a token that depend on the state are checked when its command is applied.
 
 import { expect, test } from "vitest";
-import { describedInstance } from "../../src/gateways/keys/described-instance.ts";
-import type { Operation } from "../../src/keyspace/model.ts";
-import { versionOf } from "../../src/machine/versions.ts";
-import { ruleVersions } from "../../src/state/versions.ts";
+import { describedInstance } from "../../src/protocols/common/keys/described-instance.ts";
+import type { Operation } from "../../src/state/keyspace/model.ts";
+import { versionOf } from "../../src/state/machine/versions.ts";
+import { ruleVersions } from "../../src/state/common/versions.ts";
 import { Harness } from "../machine/harness.ts";
 import { bytes, put, transaction } from "./keys.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Bag, type InBag } from "../../src/lib/bag.ts";
+import { Bag, type InBag } from "../../src/base/lib/bag.ts";
 
 function someThings(count: number): InBag[] {
   return Array.from({ length: count }, () => ({ place: -1 }));

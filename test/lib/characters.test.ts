@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { hasAtMost, withWholeCharacters } from "../../src/lib/characters.ts";
+import { hasAtMost, withWholeCharacters } from "../../src/base/lib/characters.ts";
 
 test("a text's length is that of its characters, however many units each takes", () => {
   expect(hasAtMost(3, "abc")).toBe(true);

@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import { request } from "node:https";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { connectionFailure } from "../../src/lib/connection-failure.ts";
+import { connectionFailure } from "../../src/base/lib/connection-failure.ts";
 
 test("https to a port without TLS is said in words", async () => {
   const server = createServer().listen(0, "127.0.0.1");

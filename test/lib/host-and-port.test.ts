@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { hostAndPort, hostOfUrl, parseHostAndPort } from "../../src/lib/host-and-port.ts";
+import { hostAndPort, hostOfUrl, parseHostAndPort } from "../../src/base/lib/host-and-port.ts";
 
 test.each([
   ["10.0.0.7:80", "10.0.0.7"],

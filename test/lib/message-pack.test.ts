@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { Packr } from "msgpackr";
 import { expect, test } from "vitest";
-import { decode, DecodeError, encode, type FieldReader } from "../../src/lib/message-pack.ts";
+import { decode, DecodeError, encode, type FieldReader } from "../../src/base/lib/message-pack.ts";
 import { checkProperty } from "../support/property.ts";
 
 /** A field as it is written, and what reads it back. */

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { MultiMap } from "../../src/lib/multi-map.ts";
+import { MultiMap } from "../../src/base/lib/multi-map.ts";
 import { checkProperty } from "../support/property.ts";
 
 test("a name has the objects that were added and not deleted, in their order", () => {

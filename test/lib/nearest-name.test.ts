@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { nearestName } from "../../src/lib/nearest-name.ts";
+import { nearestName } from "../../src/base/lib/nearest-name.ts";
 
 const fields = ["host", "port", "scheme", "version", "metadata", "ttlMs"];
 

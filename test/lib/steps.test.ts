@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { JsonPairs, jsonText } from "../../src/lib/long-text.ts";
-import { SortedByName } from "../../src/lib/sorted-by-name.ts";
-import { finish, sortInSteps } from "../../src/lib/steps.ts";
+import { JsonPairs, jsonText } from "../../src/base/lib/long-text.ts";
+import { SortedByName } from "../../src/base/lib/sorted-by-name.ts";
+import { finish, sortInSteps } from "../../src/base/lib/steps.ts";
 import { checkProperty } from "../support/property.ts";
 
 const file = "test/lib/steps.test.ts";

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { readName, writeInstance, writeName } from "../../src/lib/written-names.ts";
+import { readName, writeInstance, writeName } from "../../src/base/lib/written-names.ts";
 
 const names = [
   "web",

@@ -2,12 +2,12 @@
 
 import { onTestFinished } from "vitest";
 import { Registry } from "../../src/client/registry.ts";
-import { linkOf } from "../../src/diagnosis/links.ts";
-import { linksNamespace } from "../../src/lib/link-marks.ts";
+import { linkOf } from "../../src/api/diagnosis/links.ts";
+import { linksNamespace } from "../../src/base/lib/link-marks.ts";
 import { LinkProcess } from "../../src/links/link.ts";
 import { checkSettings, defaultSettings, type LinkSettings } from "../../src/links/settings.ts";
 import type { LinkContext } from "../../src/links/wiring.ts";
-import { silentLogger } from "../../src/observability/logger.ts";
+import { silentLogger } from "../../src/base/observability/logger.ts";
 
 type Given = Partial<LinkSettings> & Pick<LinkSettings, "url">;
 

@@ -1,10 +1,10 @@
 /** What is special about the keys of each protocol. `move.ts` has what they share. */
 
 import { expect, test } from "vitest";
-import { etcdServer } from "../../src/gateways/etcd/server.ts";
-import { zooKeeperServer } from "../../src/gateways/zookeeper/server.ts";
-import { serveConsul } from "../gateways/serve-consul.ts";
-import { serve, type Served } from "../http/harness.ts";
+import { etcdServer } from "../../src/protocols/etcd/server.ts";
+import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
+import { serveConsul } from "../protocols/serve-consul.ts";
+import { serve, type Served } from "../native/harness.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";
 import { protocols } from "./protocols.ts";

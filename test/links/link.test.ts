@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { problemsOfService } from "../../src/diagnosis/service.ts";
+import { problemsOfService } from "../../src/api/diagnosis/service.ts";
 import { parseAddress } from "../../src/links/address.ts";
 import { dryRun } from "../../src/links/operations.ts";
 import {
@@ -14,9 +14,9 @@ import {
   serviceFilter,
   type LinkSettings,
 } from "../../src/links/settings.ts";
-import { LinkMetrics } from "../../src/observability/link-metrics.ts";
-import { serveConsul } from "../gateways/serve-consul.ts";
-import { serve } from "../http/harness.ts";
+import { LinkMetrics } from "../../src/base/observability/link-metrics.ts";
+import { serveConsul } from "../protocols/serve-consul.ts";
+import { serve } from "../native/harness.ts";
 import { linkContext, listed, startLink, statusOf } from "./in-process.ts";
 
 const at = (port: number, more: object = {}) => ({ host: "10.0.0.1", port, ttlMs: 600_000, ...more });

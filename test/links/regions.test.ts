@@ -2,10 +2,10 @@
 
 import { Resolver } from "node:dns/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { DnsServer } from "../../src/gateways/dns/server.ts";
-import { xdsServer } from "../../src/gateways/xds/server.ts";
-import { serveConsul } from "../gateways/serve-consul.ts";
-import { serve } from "../http/harness.ts";
+import { DnsServer } from "../../src/protocols/dns/server.ts";
+import { xdsServer } from "../../src/protocols/xds/server.ts";
+import { serveConsul } from "../protocols/serve-consul.ts";
+import { serve } from "../native/harness.ts";
 import { XdsClient } from "../support/xds-client.ts";
 import { linkContext, listed, startLink } from "./in-process.ts";
 

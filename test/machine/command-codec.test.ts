@@ -1,20 +1,20 @@
 import fc from "fast-check";
 import { unpack } from "msgpackr";
 import { expect, test } from "vitest";
-import { DecodeError, encode } from "../../src/lib/message-pack.ts";
+import { DecodeError, encode } from "../../src/base/lib/message-pack.ts";
 import {
   commandToArray,
   decodeCommands,
   encodeCommands,
   UnknownCommandError,
-} from "../../src/machine/command-codec.ts";
-import type { Command, CommandBatch } from "../../src/machine/commands.ts";
-import { Machine } from "../../src/machine/machine.ts";
+} from "../../src/state/machine/command-codec.ts";
+import type { Command, CommandBatch } from "../../src/state/machine/commands.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
 import { aKey, register } from "../support/commands.ts";
 import { checkProperty } from "../support/property.ts";
 import { anEnvelope } from "./harness.ts";
 import { entry } from "./random-commands.ts";
-import { commandVersion } from "../../src/state/versions.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
 
 test("a batch is decoded as it was encoded", () => {
   checkProperty("registry/command-codec", 500, entry, ({ envelopes }) => {

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { eventLimits } from "../../src/machine/events.ts";
-import { registryLimits } from "../../src/registry/limits.ts";
-import { numberKey } from "../../src/state/records.ts";
+import { eventLimits } from "../../src/state/machine/events.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
+import { numberKey } from "../../src/state/common/records.ts";
 import { aKey, register, renewOne } from "../support/commands.ts";
 import { anEnvelope, Harness } from "./harness.ts";
-import { commandVersion, versionBefore } from "../../src/state/versions.ts";
+import { commandVersion, versionBefore } from "../../src/state/common/versions.ts";
 
 const { ttlMsMax, textChars, tagChars } = registryLimits;
 const { kept: eventsKept, keptMsBefore4: eventsKeptMs } = eventLimits;

@@ -3,15 +3,21 @@
  * codec as a real one does.
  */
 
-import { decodeCommands, encodeCommands } from "../../src/machine/command-codec.ts";
-import type { Command, CommandResult, Envelope, RegistryEvent, Success } from "../../src/machine/commands.ts";
-import type { Failure } from "../../src/state/failure.ts";
-import type { Instance, InstanceKey } from "../../src/registry/model.ts";
-import { compareText } from "../../src/lib/names.ts";
-import { Machine } from "../../src/machine/machine.ts";
-import type { StateRecord, Totals } from "../../src/state/record-format.ts";
-import type { InstanceFilter } from "../../src/registry/view.ts";
-import { commandVersion } from "../../src/state/versions.ts";
+import { decodeCommands, encodeCommands } from "../../src/state/machine/command-codec.ts";
+import type {
+  Command,
+  CommandResult,
+  Envelope,
+  RegistryEvent,
+  Success,
+} from "../../src/state/machine/commands.ts";
+import type { Failure } from "../../src/state/common/failure.ts";
+import type { Instance, InstanceKey } from "../../src/state/registry/model.ts";
+import { compareText } from "../../src/base/lib/names.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
+import type { StateRecord, Totals } from "../../src/state/common/record-format.ts";
+import type { InstanceFilter } from "../../src/state/registry/view.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
 
 export const everything: InstanceFilter = {
   statuses: null,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { numberKey } from "../../src/state/records.ts";
-import { registryLimits } from "../../src/registry/limits.ts";
+import { numberKey } from "../../src/state/common/records.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
 import { aKey, deregister, register, renewOne } from "../support/commands.ts";
 import { anEnvelope, Harness } from "./harness.ts";
 

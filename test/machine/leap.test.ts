@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Machine } from "../../src/machine/machine.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
 import { deregister, register } from "../support/commands.ts";
 
 const leap = 2 ** 40;

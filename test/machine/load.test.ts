@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { decode } from "../../src/lib/message-pack.ts";
-import { takeSteps } from "../../src/lib/steps.ts";
-import { Machine } from "../../src/machine/machine.ts";
-import type { Instance } from "../../src/registry/model.ts";
-import { encodeRecord, fieldsOf } from "../../src/state/record-format.ts";
+import { decode } from "../../src/base/lib/message-pack.ts";
+import { takeSteps } from "../../src/base/lib/steps.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
+import type { Instance } from "../../src/state/registry/model.ts";
+import { encodeRecord, fieldsOf } from "../../src/state/common/record-format.ts";
 import { put, transaction } from "../keyspace/keys.ts";
 import { aKey, deregister, register, renewOne } from "../support/commands.ts";
 import { anEnvelope, Harness } from "./harness.ts";

@@ -2,9 +2,9 @@
  * Random commands over few names, so that they meet each other; and random times, so that things become due.
  */
 
-import { declarationDefaults } from "../../src/registry/declaration.ts";
+import { declarationDefaults } from "../../src/state/registry/declaration.ts";
 import fc from "fast-check";
-import type { Command, CommandKind, Envelope } from "../../src/machine/commands.ts";
+import type { Command, CommandKind, Envelope } from "../../src/state/machine/commands.ts";
 import { grantLease, renewLease, revokeLease, transaction } from "../keyspace/random-transactions.ts";
 import {
   checkStatuses,
@@ -12,13 +12,13 @@ import {
   serviceCheckId,
   type CheckDefinition,
   type ProbeCheck,
-} from "../../src/registry/checks.ts";
+} from "../../src/state/registry/checks.ts";
 import {
   instanceStatuses,
   nodesPlace,
   type Declaration,
   type InstanceKey,
-} from "../../src/registry/model.ts";
+} from "../../src/state/registry/model.ts";
 import { administration } from "../administration/random-commands.ts";
 
 const keyInService: fc.Arbitrary<InstanceKey> = fc.record({

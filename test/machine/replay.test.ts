@@ -3,16 +3,16 @@
 import fc from "fast-check";
 import { unpack } from "msgpackr";
 import { expect, test } from "vitest";
-import type { Command } from "../../src/machine/commands.ts";
-import { FingerprintSum, fingerprint } from "../../src/state/hash.ts";
-import { fieldsOf, totalsOf } from "../../src/state/record-format.ts";
-import type { Machine } from "../../src/machine/machine.ts";
-import type { HistoryEvent } from "../../src/registry/view.ts";
-import { effective } from "../../src/registry/model.ts";
+import type { Command } from "../../src/state/machine/commands.ts";
+import { FingerprintSum, fingerprint } from "../../src/state/common/hash.ts";
+import { fieldsOf, totalsOf } from "../../src/state/common/record-format.ts";
+import type { Machine } from "../../src/state/machine/machine.ts";
+import type { HistoryEvent } from "../../src/state/registry/view.ts";
+import { effective } from "../../src/state/registry/model.ts";
 import { checkProperty } from "../support/property.ts";
 import { everything, Harness } from "./harness.ts";
 import { entry, type RandomEntry } from "./random-commands.ts";
-import { commandVersion } from "../../src/state/versions.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
 
 /** Long enough for things to run out; a failure is shrunk to a short one. */
 const log = fc.array(entry, { minLength: 40, maxLength: 60 });

@@ -1,7 +1,12 @@
 import { expect, test } from "vitest";
-import { listClockKey, perTermMs, putListClock, readListClock } from "../../src/keyspace/list-clock-key.ts";
-import { Machine } from "../../src/machine/machine.ts";
-import { continueAfterRestore, validTokens, type Restoration } from "../../src/machine/restore.ts";
+import {
+  listClockKey,
+  perTermMs,
+  putListClock,
+  readListClock,
+} from "../../src/state/keyspace/list-clock-key.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
+import { continueAfterRestore, validTokens, type Restoration } from "../../src/state/machine/restore.ts";
 import { transaction } from "../keyspace/keys.ts";
 import { register } from "../support/commands.ts";
 import { Harness } from "./harness.ts";

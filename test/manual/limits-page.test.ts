@@ -2,24 +2,24 @@
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { flagOf, optionNames, options } from "../../src/config/options.ts";
-import { keyspaceLimits as keys } from "../../src/keyspace/limits.ts";
-import { nameRule, serviceNameRule } from "../../src/lib/names.ts";
-import { eventLimits } from "../../src/machine/events.ts";
-import { bodyLimits } from "../../src/ports/body.ts";
-import { registryLimits as registry } from "../../src/registry/limits.ts";
+import { flagOf, optionNames, options } from "../../src/base/config/options.ts";
+import { keyspaceLimits as keys } from "../../src/state/keyspace/limits.ts";
+import { nameRule, serviceNameRule } from "../../src/base/lib/names.ts";
+import { eventLimits } from "../../src/state/machine/events.ts";
+import { bodyLimits } from "../../src/serving/listeners/http/body.ts";
+import { registryLimits as registry } from "../../src/state/registry/limits.ts";
 import { clientLimits } from "../../src/serving/clients.ts";
 import { timeouts } from "../../src/serving/timeouts.ts";
-import { administrationLimits as administration } from "../../src/administration/commands.ts";
-import { framedBytesMax } from "../../src/http/watch/frames.ts";
-import { snapshotBytesKept } from "../../src/http/watch/hub.ts";
-import { auditKinds } from "../../src/lib/audit.ts";
-import { measuredServicesMax } from "../../src/observability/service-metrics.ts";
+import { administrationLimits as administration } from "../../src/state/administration/commands.ts";
+import { framedBytesMax } from "../../src/protocols/native/watch/frames.ts";
+import { snapshotBytesKept } from "../../src/protocols/native/watch/hub.ts";
+import { auditKinds } from "../../src/base/lib/audit.ts";
+import { measuredServicesMax } from "../../src/base/observability/service-metrics.ts";
 import { longJobsMax } from "../../src/serving/long-work.ts";
-import { answerCacheBytesMax } from "../../src/ports/answer-cache.ts";
-import { connectionLimits } from "../../src/ports/http-server.ts";
-import { defaultReplicaSettings as replica } from "../../src/replica/settings.ts";
-import { emptyHeapBytes, heapLimitOfRegistry } from "../../src/runtime/memory.ts";
+import { answerCacheBytesMax } from "../../src/serving/listeners/http/answer-cache.ts";
+import { connectionLimits } from "../../src/serving/listeners/http/http-server.ts";
+import { defaultReplicaSettings as replica } from "../../src/cluster/replica/settings.ts";
+import { emptyHeapBytes, heapLimitOfRegistry } from "../../src/cluster/runtime/memory.ts";
 import { defaultPresenceLimits, defaultWatchLimits } from "../../src/serving/limits.ts";
 import { bodyBytesMaxDefault } from "../../src/serving/overload/overload.ts";
 
@@ -100,38 +100,42 @@ const replicated = [
   [
     "Instances with their checks and overrides; Consul's nodes; services that have instances or settings",
     guard,
-    "machine/command-facts.ts",
+    "state/machine/command-facts.ts",
   ],
-  ["Outputs of checks", `${guard}, which cuts new outputs to 100 characters`, "machine/command-facts.ts"],
+  [
+    "Outputs of checks",
+    `${guard}, which cuts new outputs to 100 characters`,
+    "state/machine/command-facts.ts",
+  ],
   [
     "Keys, with ZooKeeper's counters, Consul's events, and Nacos' records, old versions and deleted configurations",
     `[Keys](#keys), and ${guard}`,
-    "keyspace/limits.ts",
+    "state/keyspace/limits.ts",
   ],
-  ["Leases and sessions", `[Keys](#keys), and ${guard}`, "keyspace/limits.ts"],
-  ["Tokens and quotas", `[Teams](#teams), and ${guard} for new tokens`, "administration/commands.ts"],
-  ["Changes for watches", retention, "machine/events.ts"],
+  ["Leases and sessions", `[Keys](#keys), and ${guard}`, "state/keyspace/limits.ts"],
+  ["Tokens and quotas", `[Teams](#teams), and ${guard} for new tokens`, "state/administration/commands.ts"],
+  ["Changes for watches", retention, "state/machine/events.ts"],
   [
     "History, empty services, overrides of instances that are gone, results of repeated writes",
     retention,
-    "registry/limits.ts",
+    "state/registry/limits.ts",
   ],
-  ["Audit trail", retention, "administration/commands.ts"],
+  ["Audit trail", retention, "state/administration/commands.ts"],
 ];
 
 const local = [
   [
     "The log",
     `${size(replica.retainBytes)}, and half as much again until the next snapshot is durable`,
-    "replica/settings.ts",
+    "cluster/replica/settings.ts",
   ],
   [
     "Waiting writes; renewals; reads",
     `${size(replica.pendingBytesMax)}; ${count(replica.openRenewalsMax)}; ${count(replica.waitingReadsMax)}`,
-    "replica/settings.ts",
+    "cluster/replica/settings.ts",
   ],
   ["Request bodies", size(bodyBytesMaxDefault), "serving/overload/overload.ts"],
-  ["HTTP connections", count(connectionLimits.connectionsMax), "ports/http-server.ts"],
+  ["HTTP connections", count(connectionLimits.connectionsMax), "serving/listeners/http/http-server.ts"],
   [
     "Watches and long polls; presence connections",
     `${count(defaultWatchLimits.streamsMax)}; ${count(defaultPresenceLimits.sessionsMax)}`,
@@ -143,8 +147,12 @@ const local = [
     "serving/watched-names.ts",
   ],
   ["Responses that clients have not read", size(defaultWatchLimits.unreadBytesMax), "serving/limits.ts"],
-  ["Changes that wait for delivery to watches", "those from which a watch resumes", "http/watch/hub.ts"],
-  ["Encoded lists", size(answerCacheBytesMax), "ports/answer-cache.ts"],
+  [
+    "Changes that wait for delivery to watches",
+    "those from which a watch resumes",
+    "protocols/native/watch/hub.ts",
+  ],
+  ["Encoded lists", size(answerCacheBytesMax), "serving/listeners/http/answer-cache.ts"],
   ["Long lists that wait to be built", count(longJobsMax), "serving/long-work.ts"],
   [
     "Encoded snapshots; changes for watches",
@@ -155,7 +163,7 @@ const local = [
   [
     "Indexes of the gateways, and the schedule of checks",
     `a few entries for each instance, so ${guard}`,
-    "gateways/instance-feed.ts",
+    "protocols/common/instance-feed.ts",
   ],
   [
     "Tables by address or name: rate limits, wrong tokens, lock delays, round-robin turns, looked-up hosts, problems with peers",

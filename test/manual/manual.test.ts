@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { renderManual, renderPage } from "../../scripts/lib/manual.ts";
-import { codes, helpAddress, type Code } from "../../src/diagnosis/verdict.ts";
-import { manualAddress } from "../../src/lib/manual.ts";
+import { codes, helpAddress, type Code } from "../../src/api/diagnosis/verdict.ts";
+import { manualAddress } from "../../src/base/lib/manual.ts";
 
 const read = (file: string): string => readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
 const { chapters, pages } = renderManual();

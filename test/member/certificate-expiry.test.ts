@@ -1,9 +1,9 @@
 import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
-import { defaultConfig } from "../../src/config/options.ts";
+import { defaultConfig } from "../../src/base/config/options.ts";
 import { CertificateExpiry } from "../../src/member/certificate-expiry.ts";
-import { loggerTo } from "../../src/observability/logger.ts";
-import { Metrics } from "../../src/observability/metrics.ts";
+import { loggerTo } from "../../src/base/observability/logger.ts";
+import { Metrics } from "../../src/base/observability/metrics.ts";
 import { certificatesFor } from "../support/certificates.ts";
 
 const dayMs = 86_400_000;

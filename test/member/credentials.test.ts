@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { makeCertificates } from "../../src/cli/certificates.ts";
-import { defaultConfig } from "../../src/config/options.ts";
+import { defaultConfig } from "../../src/base/config/options.ts";
 import { Member } from "../../src/member/member.ts";
-import { loggerTo } from "../../src/observability/logger.ts";
+import { loggerTo } from "../../src/base/observability/logger.ts";
 import { certificatesFor } from "../support/certificates.ts";
 import { waitFor } from "../support/wait-for.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Elections } from "../../src/member/elections.ts";
-import { Activity } from "../../src/observability/activity.ts";
-import type { RaftEvent } from "../../src/raft/io.ts";
+import { Activity } from "../../src/base/observability/activity.ts";
+import type { RaftEvent } from "../../src/cluster/raft/io.ts";
 
 const leads = (leader: string | null, term: number): RaftEvent => ({ kind: "leaderChanged", leader, term });
 const votes = (candidate: string, term: number, isTransfer: boolean): RaftEvent => ({

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { LogFields, Logger } from "../../src/observability/logger.ts";
-import { Metrics } from "../../src/observability/metrics.ts";
-import type { RegistryEvent } from "../../src/machine/commands.ts";
+import type { LogFields, Logger } from "../../src/base/observability/logger.ts";
+import { Metrics } from "../../src/base/observability/metrics.ts";
+import type { RegistryEvent } from "../../src/state/machine/commands.ts";
 import { LogEvents } from "../../src/member/log-events.ts";
 
 function observed(): {

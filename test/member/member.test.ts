@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import type { Config } from "../../src/config/options.ts";
-import { defaultConfig } from "../../src/config/options.ts";
+import type { Config } from "../../src/base/config/options.ts";
+import { defaultConfig } from "../../src/base/config/options.ts";
 import { Member } from "../../src/member/member.ts";
-import { silentLogger } from "../../src/observability/logger.ts";
+import { silentLogger } from "../../src/base/observability/logger.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 /** The only member of its cluster, on ports that the system chooses. */

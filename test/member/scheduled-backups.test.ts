@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ScheduledBackups } from "../../src/member/scheduled-backups.ts";
-import { silentLogger } from "../../src/observability/logger.ts";
-import { Metrics } from "../../src/observability/metrics.ts";
+import { silentLogger } from "../../src/base/observability/logger.ts";
+import { Metrics } from "../../src/base/observability/metrics.ts";
 
 const hourMs = 3_600_000;
 const at = (hours: number): number => Date.UTC(2030, 0, 1) + hours * hourMs;

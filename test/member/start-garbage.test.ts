@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { StartGarbage } from "../../src/member/start-garbage.ts";
-import { collectGarbage } from "../../src/runtime/memory.ts";
+import { collectGarbage } from "../../src/cluster/runtime/memory.ts";
 
 function started({ voters }: { readonly voters: readonly string[] }) {
   const member = {

@@ -1,7 +1,7 @@
 /** The rule of --check-networks, as a function. Nothing here opens a connection. */
 
 import { expect, test } from "vitest";
-import { CheckNetworks } from "../../src/net/check-networks.ts";
+import { CheckNetworks } from "../../src/base/net/check-networks.ts";
 
 const linkLocal = [
   "169.254.1.2",

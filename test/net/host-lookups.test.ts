@@ -1,6 +1,6 @@
 import { lookup } from "node:dns/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { HostLookups, lookupWaitMsMax } from "../../src/net/host-lookups.ts";
+import { HostLookups, lookupWaitMsMax } from "../../src/base/net/host-lookups.ts";
 
 const threads = 14;
 const found = [{ address: "10.0.0.1", family: 4 }];

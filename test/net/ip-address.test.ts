@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOfIp, canonicalIp, ipOfBytes, isLoopback, remoteIp } from "../../src/net/ip-address.ts";
+import { bytesOfIp, canonicalIp, ipOfBytes, isLoopback, remoteIp } from "../../src/base/net/ip-address.ts";
 import { checkProperty } from "../support/property.ts";
 
 test("every spelling of an IPv6 address has the text that a URL gives it", () => {

@@ -5,7 +5,7 @@ import { constants, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { droppedLogLines, LogOutput } from "../../src/observability/log-output.ts";
+import { droppedLogLines, LogOutput } from "../../src/base/observability/log-output.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const line = `${"x".repeat(1_023)}\n`;

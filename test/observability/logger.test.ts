@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { loggerTo, type Logger, type LogLevel } from "../../src/observability/logger.ts";
-import { prettyLine } from "../../src/observability/pretty-line.ts";
+import { loggerTo, type Logger, type LogLevel } from "../../src/base/observability/logger.ts";
+import { prettyLine } from "../../src/base/observability/pretty-line.ts";
 
 function recording(level: LogLevel = "info"): { readonly logger: Logger; readonly lines: string[] } {
   const lines: string[] = [];

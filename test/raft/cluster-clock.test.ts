@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { ClusterClock, electionGraceMs, isClockEntryDue } from "../../src/raft/cluster-clock.ts";
-import { defaultRaftConfig } from "../../src/raft/config.ts";
+import { ClusterClock, electionGraceMs, isClockEntryDue } from "../../src/cluster/raft/cluster-clock.ts";
+import { defaultRaftConfig } from "../../src/cluster/raft/config.ts";
 import { checkProperty } from "../support/property.ts";
 import { RaftNetwork, text } from "../support/raft-network.ts";
 

@@ -1,8 +1,8 @@
 /** Effects and messages as lines of a transcript. Positions are written `index@term`, members `id@term`. */
 
-import type { Effect, RaftEvent, RaftStatus } from "../../src/raft/io.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import type { Entry, EntryId, NodeId, Term } from "../../src/raft/types.ts";
+import type { Effect, RaftEvent, RaftStatus } from "../../src/cluster/raft/io.ts";
+import type { Message } from "../../src/cluster/raft/messages.ts";
+import type { Entry, EntryId, NodeId, Term } from "../../src/cluster/raft/types.ts";
 import { describeEntry, describeMembership } from "../support/raft-network.ts";
 
 export function describeId({ index, term }: EntryId): string {

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { InvariantViolation } from "../../src/raft/assert.ts";
-import { Durability } from "../../src/raft/durability.ts";
-import { entryBytes } from "../../src/raft/entry.ts";
-import { RaftLog } from "../../src/raft/log.ts";
-import type { Entry, Membership, Term } from "../../src/raft/types.ts";
-import { emptyBase } from "../../src/storage/log-base.ts";
+import { InvariantViolation } from "../../src/cluster/raft/assert.ts";
+import { Durability } from "../../src/cluster/raft/durability.ts";
+import { entryBytes } from "../../src/cluster/raft/entry.ts";
+import { RaftLog } from "../../src/cluster/raft/log.ts";
+import type { Entry, Membership, Term } from "../../src/cluster/raft/types.ts";
+import { emptyBase } from "../../src/cluster/storage/log-base.ts";
 import { membershipOf, text } from "../support/raft-network.ts";
 
 /** No bound on the bytes of a page. */

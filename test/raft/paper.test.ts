@@ -1,9 +1,16 @@
 /** The rules of the extended Raft paper, section 5, one test each: what its Figure 2 tells servers to do. */
 
 import { expect, test } from "vitest";
-import { checkInvariants } from "../../src/raft/invariants.ts";
-import type { Append, AppendReply, Message, MessageType, Vote, VoteReply } from "../../src/raft/messages.ts";
-import type { Entry, NodeId, Term } from "../../src/raft/types.ts";
+import { checkInvariants } from "../../src/cluster/raft/invariants.ts";
+import type {
+  Append,
+  AppendReply,
+  Message,
+  MessageType,
+  Vote,
+  VoteReply,
+} from "../../src/cluster/raft/messages.ts";
+import type { Entry, NodeId, Term } from "../../src/cluster/raft/types.ts";
 import { RaftNetwork, text } from "../support/raft-network.ts";
 
 const stranger = { from: "n2", to: "n1" } as const;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { defaultRaftConfig } from "../../src/raft/config.ts";
-import { Inflight, Progress } from "../../src/raft/progress.ts";
+import { defaultRaftConfig } from "../../src/cluster/raft/config.ts";
+import { Inflight, Progress } from "../../src/cluster/raft/progress.ts";
 
 /** A follower of a leader whose log ends at 10. */
 function newProgress(): Progress {

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { hasQuorum, quorumSize, quorumValue, voteResult } from "../../src/raft/quorum.ts";
-import type { Voters } from "../../src/raft/quorum.ts";
-import type { NodeId } from "../../src/raft/types.ts";
+import { hasQuorum, quorumSize, quorumValue, voteResult } from "../../src/cluster/raft/quorum.ts";
+import type { Voters } from "../../src/cluster/raft/quorum.ts";
+import type { NodeId } from "../../src/cluster/raft/types.ts";
 import { checkProperty } from "../support/property.ts";
 
 const ids = ["a", "b", "c", "d", "e", "f", "g"];

@@ -1,17 +1,17 @@
 /** What the core does beyond the paper, where a single member's answer is enough to see it. */
 
-import { emptyBase } from "../../src/storage/log-base.ts";
+import { emptyBase } from "../../src/cluster/storage/log-base.ts";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { InvariantViolation } from "../../src/raft/assert.ts";
-import { defaultRaftConfig, validateRaftConfig } from "../../src/raft/config.ts";
-import { entryBytes } from "../../src/raft/entry.ts";
-import type { RaftConfig } from "../../src/raft/config.ts";
-import { checkInvariants } from "../../src/raft/invariants.ts";
-import type { Effect, Input, MembershipChange } from "../../src/raft/io.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import { RaftCore } from "../../src/raft/raft-core.ts";
-import type { Entry, MembershipEntry, NodeId } from "../../src/raft/types.ts";
+import { InvariantViolation } from "../../src/cluster/raft/assert.ts";
+import { defaultRaftConfig, validateRaftConfig } from "../../src/cluster/raft/config.ts";
+import { entryBytes } from "../../src/cluster/raft/entry.ts";
+import type { RaftConfig } from "../../src/cluster/raft/config.ts";
+import { checkInvariants } from "../../src/cluster/raft/invariants.ts";
+import type { Effect, Input, MembershipChange } from "../../src/cluster/raft/io.ts";
+import type { Message } from "../../src/cluster/raft/messages.ts";
+import { RaftCore } from "../../src/cluster/raft/raft-core.ts";
+import type { Entry, MembershipEntry, NodeId } from "../../src/cluster/raft/types.ts";
 import { checkProperty } from "../support/property.ts";
 import { incarnationOf, membershipOf, RaftNetwork, testConfig, text } from "../support/raft-network.ts";
 

@@ -19,10 +19,10 @@
  *     leases on|off, pass milliseconds, status [n1], show n1
  */
 
-import type { Effect, MembershipChange } from "../../src/raft/io.ts";
-import { checkInvariants } from "../../src/raft/invariants.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import type { Entry, NodeId } from "../../src/raft/types.ts";
+import type { Effect, MembershipChange } from "../../src/cluster/raft/io.ts";
+import { checkInvariants } from "../../src/cluster/raft/invariants.ts";
+import type { Message } from "../../src/cluster/raft/messages.ts";
+import type { Entry, NodeId } from "../../src/cluster/raft/types.ts";
 import type { Interpreter } from "../support/golden.ts";
 import { describeEntry, incarnationOf, membershipOf, RaftNetwork, text } from "../support/raft-network.ts";
 import type { TestMember } from "../support/raft-network.ts";

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { decode, DecodeError, encode, type FieldReader } from "../../src/lib/message-pack.ts";
-import type { Message, MessageType } from "../../src/raft/messages.ts";
-import type { Entry, EntryId, Membership, SnapshotMeta } from "../../src/raft/types.ts";
+import { decode, DecodeError, encode, type FieldReader } from "../../src/base/lib/message-pack.ts";
+import type { Message, MessageType } from "../../src/cluster/raft/messages.ts";
+import type { Entry, EntryId, Membership, SnapshotMeta } from "../../src/cluster/raft/types.ts";
 import {
   entryToArray,
   membershipToArray,
@@ -10,7 +10,7 @@ import {
   readEntry,
   readMembership,
   readMessage,
-} from "../../src/raft/wire.ts";
+} from "../../src/cluster/raft/wire.ts";
 import { checkProperty } from "../support/property.ts";
 import { membershipOf } from "../support/raft-network.ts";
 

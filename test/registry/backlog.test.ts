@@ -1,11 +1,11 @@
 /** Changes that reach more instances or keys than one entry may change. */
 
 import { expect, test } from "vitest";
-import { Machine } from "../../src/machine/machine.ts";
-import { serviceCheckId } from "../../src/registry/checks.ts";
-import { registryLimits } from "../../src/registry/limits.ts";
-import { nodesPlace } from "../../src/registry/model.ts";
-import { versionBefore } from "../../src/state/versions.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
+import { serviceCheckId } from "../../src/state/registry/checks.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
+import { nodesPlace } from "../../src/state/registry/model.ts";
+import { versionBefore } from "../../src/state/common/versions.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 import { checked, tcpCheck } from "../support/checks.ts";
 import { deregister } from "../support/commands.ts";

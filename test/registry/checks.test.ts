@@ -1,9 +1,9 @@
 /** Checks in the state machine: results, deadlines, confirmation, protection, and the check of a service. */
 
 import { expect, test } from "vitest";
-import { serviceCheckId, type CheckDefinition } from "../../src/registry/checks.ts";
-import { statusOf, type InstanceStatus } from "../../src/registry/model.ts";
-import { statusCause } from "../../src/registry/status.ts";
+import { serviceCheckId, type CheckDefinition } from "../../src/state/registry/checks.ts";
+import { statusOf, type InstanceStatus } from "../../src/state/registry/model.ts";
+import { statusCause } from "../../src/state/registry/status.ts";
 import { Harness } from "../machine/harness.ts";
 import { checked, httpCheck, report, tcpCheck, ttlCheck } from "../support/checks.ts";
 import { aKey, register } from "../support/commands.ts";

@@ -1,9 +1,14 @@
 /** What operators decide about instances and nodes, and how long it lasts. */
 
 import { expect, test } from "vitest";
-import type { Patch, Register } from "../../src/registry/commands.ts";
-import { registryLimits } from "../../src/registry/limits.ts";
-import { statusOf, connectionSession, nodesPlace, type InstanceStatus } from "../../src/registry/model.ts";
+import type { Patch, Register } from "../../src/state/registry/commands.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
+import {
+  statusOf,
+  connectionSession,
+  nodesPlace,
+  type InstanceStatus,
+} from "../../src/state/registry/model.ts";
 import { Harness } from "../machine/harness.ts";
 import { checked, report, ttlCheck } from "../support/checks.ts";
 import { aKey, register } from "../support/commands.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { registryLimits } from "../../src/registry/limits.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
 import { aKey, deregister, register } from "../support/commands.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 

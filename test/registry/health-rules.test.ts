@@ -1,8 +1,8 @@
 /** Instances whose health the cluster watches: they are `down` for a while before they are removed. */
 
 import { expect, test } from "vitest";
-import { registryLimits } from "../../src/registry/limits.ts";
-import { statusOf } from "../../src/registry/model.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
+import { statusOf } from "../../src/state/registry/model.ts";
 import { aKey, register } from "../support/commands.ts";
 import { Harness } from "../machine/harness.ts";
 

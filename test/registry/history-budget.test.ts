@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { Command } from "../../src/machine/commands.ts";
-import { eventLimits } from "../../src/machine/events.ts";
-import { registryLimits } from "../../src/registry/limits.ts";
-import type { HistoryEvent } from "../../src/registry/view.ts";
-import { commandVersion, versionBefore } from "../../src/state/versions.ts";
+import type { Command } from "../../src/state/machine/commands.ts";
+import { eventLimits } from "../../src/state/machine/events.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
+import type { HistoryEvent } from "../../src/state/registry/view.ts";
+import { commandVersion, versionBefore } from "../../src/state/common/versions.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 import { deregister, register } from "../support/commands.ts";
 

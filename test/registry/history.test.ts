@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { HistoryQuery } from "../../src/registry/view.ts";
-import { registryLimits } from "../../src/registry/limits.ts";
+import type { HistoryQuery } from "../../src/state/registry/view.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
 import { aKey, deregister, register, renewOne } from "../support/commands.ts";
 import { Harness } from "../machine/harness.ts";
-import { commandVersion } from "../../src/state/versions.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
 
 const all = { id: null, beforeRevision: null, limit: 1_000 };
 

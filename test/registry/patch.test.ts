@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { Patch } from "../../src/registry/commands.ts";
-import type { Declaration } from "../../src/registry/model.ts";
-import { registryLimits } from "../../src/registry/limits.ts";
+import type { Patch } from "../../src/state/registry/commands.ts";
+import type { Declaration } from "../../src/state/registry/model.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
 import { aKey, register } from "../support/commands.ts";
 import { Harness } from "../machine/harness.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { PresenceChange } from "../../src/registry/commands.ts";
-import { registryLimits } from "../../src/registry/limits.ts";
+import type { PresenceChange } from "../../src/state/registry/commands.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
 import { aKey, deregister, register, renewOne } from "../support/commands.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 

@@ -1,8 +1,8 @@
 import { unpack } from "msgpackr";
 import { expect, test } from "vitest";
-import type { RegistryEvent } from "../../src/machine/commands.ts";
-import type { ServiceSettings } from "../../src/registry/model.ts";
-import { fieldsOf } from "../../src/state/record-format.ts";
+import type { RegistryEvent } from "../../src/state/machine/commands.ts";
+import type { ServiceSettings } from "../../src/state/registry/model.ts";
+import { fieldsOf } from "../../src/state/common/record-format.ts";
 import { aKey, deregister, register, renewOne } from "../support/commands.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { InstanceFilter } from "../../src/registry/view.ts";
+import type { InstanceFilter } from "../../src/state/registry/view.ts";
 import { aKey, deregister, register } from "../support/commands.ts";
 import { everything, Harness } from "../machine/harness.ts";
 

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import type { Register } from "../../src/registry/commands.ts";
-import { registryLimits } from "../../src/registry/limits.ts";
-import type { Declaration } from "../../src/registry/model.ts";
+import type { Register } from "../../src/state/registry/commands.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
+import type { Declaration } from "../../src/state/registry/model.ts";
 import { aKey, deregister, register } from "../support/commands.ts";
-import { Machine } from "../../src/machine/machine.ts";
-import { versionOf } from "../../src/machine/versions.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
+import { versionOf } from "../../src/state/machine/versions.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 
 test("the first registration gets revision 1, which is also its incarnation", () => {

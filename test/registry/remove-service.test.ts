@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { deregister, register } from "../support/commands.ts";
-import type { Batch } from "../../src/machine/commands.ts";
-import { registryLimits } from "../../src/registry/limits.ts";
-import { Machine } from "../../src/machine/machine.ts";
+import type { Batch } from "../../src/state/machine/commands.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 
 const remove = { kind: "removeService", namespace: "default", service: "web" } as const;

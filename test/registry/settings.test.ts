@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { versionOf } from "../../src/machine/versions.ts";
-import { registryLimits } from "../../src/registry/limits.ts";
-import { defaultServiceSettings, type ServiceSettings } from "../../src/registry/model.ts";
+import { versionOf } from "../../src/state/machine/versions.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
+import { defaultServiceSettings, type ServiceSettings } from "../../src/state/registry/model.ts";
 import { Harness } from "../machine/harness.ts";
 
 function set(harness: Harness, changes: Partial<ServiceSettings>): ReturnType<Harness["do"]> {

@@ -1,9 +1,9 @@
 /** Members that change their release. */
 
 import { join } from "node:path";
-import { Machine } from "../../src/machine/machine.ts";
-import { commandVersion } from "../../src/state/versions.ts";
-import { saveBackup } from "../../src/storage/disaster/backup-file.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
+import { saveBackup } from "../../src/cluster/storage/disaster/backup-file.ts";
 import type { TestCluster } from "../support/cluster.ts";
 import type { MemberProcess } from "../support/member-process.ts";
 import { waitFor } from "../support/wait-for.ts";

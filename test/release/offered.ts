@@ -7,11 +7,11 @@ import { readFileSync } from "node:fs";
 import { Command } from "commander";
 import { addGlobalOptions } from "../../src/cli/global-options.ts";
 import { commandNames } from "../../src/cli/program.ts";
-import { flagOf, optionNames, variableOf } from "../../src/config/options.ts";
-import { storeEndpoints } from "../../src/gateways/own-endpoints.ts";
-import { openApiDocument } from "../../src/http/docs/openapi.ts";
-import { finish } from "../../src/lib/steps.ts";
-import { Metrics } from "../../src/observability/metrics.ts";
+import { flagOf, optionNames, variableOf } from "../../src/base/config/options.ts";
+import { storeEndpoints } from "../../src/protocols/native/own-endpoints.ts";
+import { openApiDocument } from "../../src/protocols/native/docs/openapi.ts";
+import { finish } from "../../src/base/lib/steps.ts";
+import { Metrics } from "../../src/base/observability/metrics.ts";
 
 export async function offered(): Promise<readonly string[]> {
   const lines = [

@@ -7,7 +7,7 @@
 
 import { join, resolve } from "node:path";
 import fc from "fast-check";
-import { decodeCommands } from "../../src/machine/command-codec.ts";
+import { decodeCommands } from "../../src/state/machine/command-codec.ts";
 import type * as Harnesses from "../machine/harness.ts";
 import type * as RandomCommands from "../machine/random-commands.ts";
 import { outcomesOf, recordedVersions, writeLog, type RecordedEntry } from "./recorded-log.ts";

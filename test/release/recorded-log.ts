@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
-import type { CommandResult } from "../../src/machine/commands.ts";
+import type { CommandResult } from "../../src/state/machine/commands.ts";
 
 export interface RecordedEntry {
   readonly clusterTime: number;

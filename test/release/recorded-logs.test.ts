@@ -1,11 +1,11 @@
 /**
  * Members of different releases apply the same log, and compare their state hashes. If this test fails, a change has
- * altered what an old entry does: put it behind a rule in src/state/versions.ts. That includes the words of a
+ * altered what an old entry does: put it behind a rule in src/state/common/versions.ts. That includes the words of a
  * `Failure`, because results are kept for repeated writes. Never record a log again.
  */
 
 import { expect, test } from "vitest";
-import { decodeCommands } from "../../src/machine/command-codec.ts";
+import { decodeCommands } from "../../src/state/machine/command-codec.ts";
 import { Harness } from "../machine/harness.ts";
 import { outcomesOf, readLog, recordedVersions } from "./recorded-log.ts";
 

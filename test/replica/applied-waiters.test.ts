@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { AppliedWaiters } from "../../src/replica/driver/applier.ts";
+import { AppliedWaiters } from "../../src/cluster/replica/driver/applier.ts";
 
 test("waiting ends at once for a value that is reached, else when it is reached, or at the deadline", () => {
   const waiters = new AppliedWaiters(10);

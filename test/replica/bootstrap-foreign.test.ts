@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
-import type { BootstrapClient, BootstrapIdentity } from "../../src/replica/bootstrap/bootstrap-port.ts";
-import { foreignCluster } from "../../src/replica/bootstrap/foreign-cluster.ts";
+import type {
+  BootstrapClient,
+  BootstrapIdentity,
+} from "../../src/cluster/replica/bootstrap/bootstrap-port.ts";
+import { foreignCluster } from "../../src/cluster/replica/bootstrap/foreign-cluster.ts";
 
 /** What each listed member says: its cluster, null for none, "away" for no answer, "silent" for none yet. */
 function clientOf(clusters: Readonly<Record<string, string | null>>): BootstrapClient {

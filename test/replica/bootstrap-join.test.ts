@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { JoinClient } from "../../src/replica/bootstrap/join-client.ts";
+import { JoinClient } from "../../src/cluster/replica/bootstrap/join-client.ts";
 import { fakeApi, nobody } from "../cli/fake-api.ts";
 
 const self = { id: "n4", peerUrl: "http://n4:1", clientUrl: "http://n4:2" };

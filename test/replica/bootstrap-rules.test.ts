@@ -1,11 +1,14 @@
 import { expect, test } from "vitest";
-import type { BootstrapIdentity, PromiseQuestion } from "../../src/replica/bootstrap/bootstrap-port.ts";
+import type {
+  BootstrapIdentity,
+  PromiseQuestion,
+} from "../../src/cluster/replica/bootstrap/bootstrap-port.ts";
 import {
   nextStep,
   refusal,
   type OwnIdentity,
   type Round,
-} from "../../src/replica/bootstrap/bootstrap-rules.ts";
+} from "../../src/cluster/replica/bootstrap/bootstrap-rules.ts";
 
 const list = ["n1", "n2", "n3"].map((id) => ({ id, peerUrl: `http://${id}` }));
 

@@ -4,17 +4,17 @@
  * member between any two events.
  */
 
-import type { Membership } from "../../src/raft/types.ts";
+import type { Membership } from "../../src/cluster/raft/types.ts";
 import type {
   BootstrapClient,
   BootstrapOutcome,
   BootstrapPeer,
-} from "../../src/replica/bootstrap/bootstrap-port.ts";
+} from "../../src/cluster/replica/bootstrap/bootstrap-port.ts";
 import {
   Bootstrap,
   type BootstrapState,
   type BootstrapStore,
-} from "../../src/replica/bootstrap/bootstrap.ts";
+} from "../../src/cluster/replica/bootstrap/bootstrap.ts";
 
 export interface Disk {
   readonly incarnation: string;

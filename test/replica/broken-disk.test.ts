@@ -1,8 +1,8 @@
 // A member whose disk fails no longer votes or leads. It stays up, so that it can say what is wrong.
 
 import { expect, test } from "vitest";
-import type { RollcallError } from "../../src/lib/errors.ts";
-import type { WriteAnswer } from "../../src/replica/writes/write-queue.ts";
+import type { RollcallError } from "../../src/base/lib/errors.ts";
+import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
 import { register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";

@@ -1,7 +1,7 @@
 /** The registry stops growing before the smallest voter runs out of memory. */
 
 import { beforeEach, expect, test } from "vitest";
-import type { Command } from "../../src/machine/commands.ts";
+import type { Command } from "../../src/state/machine/commands.ts";
 import { put, transaction } from "../keyspace/keys.ts";
 import { aKey, deregister, register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";

@@ -1,12 +1,12 @@
 /** When a leader proposes an expiry. */
 
 import { expect, test } from "vitest";
-import { decodeCommands } from "../../src/machine/command-codec.ts";
-import { defaultRaftConfig } from "../../src/raft/config.ts";
-import type { Applier } from "../../src/replica/driver/applier.ts";
-import type { RaftDriver, TimelessInput } from "../../src/replica/driver/raft-driver.ts";
-import { Expiry } from "../../src/replica/writes/expiry.ts";
-import { Proposals } from "../../src/replica/writes/proposals.ts";
+import { decodeCommands } from "../../src/state/machine/command-codec.ts";
+import { defaultRaftConfig } from "../../src/cluster/raft/config.ts";
+import type { Applier } from "../../src/cluster/replica/driver/applier.ts";
+import type { RaftDriver, TimelessInput } from "../../src/cluster/replica/driver/raft-driver.ts";
+import { Expiry } from "../../src/cluster/replica/writes/expiry.ts";
+import { Proposals } from "../../src/cluster/replica/writes/proposals.ts";
 import { aKey, register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { replicaOptions } from "../support/replica-options.ts";

@@ -6,8 +6,8 @@ import {
   signs,
   timesBetter,
   type LeaderCandidate,
-} from "../../src/replica/leadership/fitness.ts";
-import { defaultReplicaSettings as settings } from "../../src/replica/settings.ts";
+} from "../../src/cluster/replica/leadership/fitness.ts";
+import { defaultReplicaSettings as settings } from "../../src/cluster/replica/settings.ts";
 
 const fit = { writeMs: 0, lagMs: 0, spaceShortage: 0 };
 const noPause = { sinceMs: Infinity, pauseMs: 60_000 };

@@ -1,8 +1,8 @@
 // Whole clusters with slow, hanging and full disks, slow event loops, and states that differ.
 
 import { beforeEach, expect, test } from "vitest";
-import type { Checkpoint } from "../../src/replica/ports.ts";
-import { defaultReplicaSettings } from "../../src/replica/settings.ts";
+import type { Checkpoint } from "../../src/cluster/replica/ports.ts";
+import { defaultReplicaSettings } from "../../src/cluster/replica/settings.ts";
 import { aKey, deregister, register } from "../support/commands.ts";
 import { put, transaction } from "../keyspace/keys.ts";
 import { seededRandom } from "../support/random.ts";

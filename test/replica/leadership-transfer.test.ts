@@ -1,7 +1,7 @@
 // Leadership transfers that an operator asks for.
 
 import { beforeEach, expect, test } from "vitest";
-import type { RollcallError } from "../../src/lib/errors.ts";
+import type { RollcallError } from "../../src/base/lib/errors.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";
 

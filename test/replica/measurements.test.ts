@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { RaftDriver } from "../../src/replica/driver/raft-driver.ts";
-import { Measurements } from "../../src/replica/leadership/measurements.ts";
-import type { LogStore } from "../../src/replica/ports.ts";
+import type { RaftDriver } from "../../src/cluster/replica/driver/raft-driver.ts";
+import { Measurements } from "../../src/cluster/replica/leadership/measurements.ts";
+import type { LogStore } from "../../src/cluster/replica/ports.ts";
 import { replicaOptions } from "../support/replica-options.ts";
 import { VirtualProcess, VirtualTime } from "../support/virtual-time.ts";
 

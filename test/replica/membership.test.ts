@@ -1,8 +1,8 @@
 /** No membership change may leave a cluster that cannot decide. */
 
 import { expect, test } from "vitest";
-import type { RollcallError } from "../../src/lib/errors.ts";
-import type { MembershipChange } from "../../src/raft/io.ts";
+import type { RollcallError } from "../../src/base/lib/errors.ts";
+import type { MembershipChange } from "../../src/cluster/raft/io.ts";
 import { register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";

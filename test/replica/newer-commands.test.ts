@@ -1,12 +1,12 @@
 /** Commands of a newer release in the log. A member that skipped them would differ from the others. */
 
 import { expect, test } from "vitest";
-import { encode } from "../../src/lib/message-pack.ts";
-import { UnknownCommandError } from "../../src/machine/command-codec.ts";
+import { encode } from "../../src/base/lib/message-pack.ts";
+import { UnknownCommandError } from "../../src/state/machine/command-codec.ts";
 import { register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";
-import { commandVersion } from "../../src/state/versions.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
 
 test.each([
   ["of a later version", [commandVersion + 1, "whatever that may be"]],

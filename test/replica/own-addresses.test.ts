@@ -1,14 +1,14 @@
 /** When a member proposes its addresses. */
 
 import { expect, test } from "vitest";
-import { RollcallError } from "../../src/lib/errors.ts";
-import type { MembershipChange } from "../../src/raft/io.ts";
-import type { Membership } from "../../src/raft/types.ts";
-import type { Admin } from "../../src/replica/cluster/admin.ts";
-import { OwnAddresses } from "../../src/replica/cluster/own-addresses.ts";
-import type { RaftDriver } from "../../src/replica/driver/raft-driver.ts";
-import { silentObserver } from "../../src/replica/observer.ts";
-import { defaultReplicaSettings } from "../../src/replica/settings.ts";
+import { RollcallError } from "../../src/base/lib/errors.ts";
+import type { MembershipChange } from "../../src/cluster/raft/io.ts";
+import type { Membership } from "../../src/cluster/raft/types.ts";
+import type { Admin } from "../../src/cluster/replica/members/admin.ts";
+import { OwnAddresses } from "../../src/cluster/replica/members/own-addresses.ts";
+import type { RaftDriver } from "../../src/cluster/replica/driver/raft-driver.ts";
+import { silentObserver } from "../../src/cluster/replica/observer.ts";
+import { defaultReplicaSettings } from "../../src/cluster/replica/settings.ts";
 import { replicaOptions } from "../support/replica-options.ts";
 import { VirtualProcess, VirtualTime } from "../support/virtual-time.ts";
 

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { Message } from "../../src/raft/messages.ts";
-import { PersistQueue } from "../../src/replica/driver/persist-queue.ts";
-import type { RaftDriver, TimelessInput } from "../../src/replica/driver/raft-driver.ts";
-import type { Measurements } from "../../src/replica/leadership/measurements.ts";
-import type { LogStore, PeerNetwork, StorageDone, StorageFailure } from "../../src/replica/ports.ts";
+import type { Message } from "../../src/cluster/raft/messages.ts";
+import { PersistQueue } from "../../src/cluster/replica/driver/persist-queue.ts";
+import type { RaftDriver, TimelessInput } from "../../src/cluster/replica/driver/raft-driver.ts";
+import type { Measurements } from "../../src/cluster/replica/leadership/measurements.ts";
+import type { LogStore, PeerNetwork, StorageDone, StorageFailure } from "../../src/cluster/replica/ports.ts";
 import { replicaOptions } from "../support/replica-options.ts";
 import { VirtualProcess, VirtualTime } from "../support/virtual-time.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Proposals, type ProposalOutcome } from "../../src/replica/writes/proposals.ts";
+import { Proposals, type ProposalOutcome } from "../../src/cluster/replica/writes/proposals.ts";
 
 function open(proposals: Proposals, deadlineMs = 1000): { context: number; ends: ProposalOutcome[] } {
   const ends: ProposalOutcome[] = [];

@@ -1,9 +1,9 @@
 import { beforeEach, expect, test } from "vitest";
-import { defaultRaftConfig } from "../../src/raft/config.ts";
-import type { ReadOptions, RenewalResult } from "../../src/replica/registry-member.ts";
-import type { RollcallError } from "../../src/lib/errors.ts";
-import type { Patch } from "../../src/registry/commands.ts";
-import type { WriteAnswer } from "../../src/replica/writes/write-queue.ts";
+import { defaultRaftConfig } from "../../src/cluster/raft/config.ts";
+import type { ReadOptions, RenewalResult } from "../../src/cluster/replica/registry-member.ts";
+import type { RollcallError } from "../../src/base/lib/errors.ts";
+import type { Patch } from "../../src/state/registry/commands.ts";
+import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
 import { aKey, deregister, register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster, type VirtualClusterOptions } from "../support/virtual-cluster.ts";

@@ -1,10 +1,10 @@
 /** All members apply the bytes of the log, also the member that proposed them. */
 
 import { expect, test } from "vitest";
-import { encodeCommands } from "../../src/machine/command-codec.ts";
-import type { Command } from "../../src/machine/commands.ts";
-import type { WriteAnswer } from "../../src/replica/writes/write-queue.ts";
-import { commandVersion, versionBefore } from "../../src/state/versions.ts";
+import { encodeCommands } from "../../src/state/machine/command-codec.ts";
+import type { Command } from "../../src/state/machine/commands.ts";
+import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
+import { commandVersion, versionBefore } from "../../src/state/common/versions.ts";
 import { checked, tcpCheck } from "../support/checks.ts";
 import { aKey, register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";

@@ -1,20 +1,20 @@
 import { expect, test } from "vitest";
-import { encodeCommands } from "../../src/machine/command-codec.ts";
-import { Applier } from "../../src/replica/driver/applier.ts";
-import { SnapshotWriter } from "../../src/replica/snapshots/snapshot-writer.ts";
-import type { RaftDriver, TimelessInput } from "../../src/replica/driver/raft-driver.ts";
-import { StateHashes } from "../../src/replica/leadership/state-hashes.ts";
-import type { StateBatch, StateStore, StorageDone, StorageFailure } from "../../src/replica/ports.ts";
-import { Proposals } from "../../src/replica/writes/proposals.ts";
-import { numberKey } from "../../src/state/records.ts";
-import { eventLimits } from "../../src/machine/events.ts";
-import { Machine } from "../../src/machine/machine.ts";
-import type { Entry } from "../../src/raft/types.ts";
+import { encodeCommands } from "../../src/state/machine/command-codec.ts";
+import { Applier } from "../../src/cluster/replica/driver/applier.ts";
+import { SnapshotWriter } from "../../src/cluster/replica/snapshots/snapshot-writer.ts";
+import type { RaftDriver, TimelessInput } from "../../src/cluster/replica/driver/raft-driver.ts";
+import { StateHashes } from "../../src/cluster/replica/leadership/state-hashes.ts";
+import type { StateBatch, StateStore, StorageDone, StorageFailure } from "../../src/cluster/replica/ports.ts";
+import { Proposals } from "../../src/cluster/replica/writes/proposals.ts";
+import { numberKey } from "../../src/state/common/records.ts";
+import { eventLimits } from "../../src/state/machine/events.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
+import type { Entry } from "../../src/cluster/raft/types.ts";
 import { register } from "../support/commands.ts";
 import { replicaOptions } from "../support/replica-options.ts";
-import { emptyBase } from "../../src/storage/log-base.ts";
+import { emptyBase } from "../../src/cluster/storage/log-base.ts";
 import { VirtualProcess, VirtualTime } from "../support/virtual-time.ts";
-import { commandVersion } from "../../src/state/versions.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
 
 function bench() {
   const time = new VirtualTime();

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { RaftDriver } from "../../src/replica/driver/raft-driver.ts";
+import type { RaftDriver } from "../../src/cluster/replica/driver/raft-driver.ts";
 import {
   disagreementOf,
   encodedPerTurn,
@@ -7,8 +7,8 @@ import {
   StateHashes,
   unencodedKept,
   unencodedKeptInReplay,
-} from "../../src/replica/leadership/state-hashes.ts";
-import type { Checkpoint } from "../../src/replica/ports.ts";
+} from "../../src/cluster/replica/leadership/state-hashes.ts";
+import type { Checkpoint } from "../../src/cluster/replica/ports.ts";
 import { replicaOptions } from "../support/replica-options.ts";
 import { VirtualProcess, VirtualTime } from "../support/virtual-time.ts";
 

@@ -5,7 +5,7 @@ import {
   failureCountsMs,
   TransferAttempts,
   transferPauseMs,
-} from "../../src/replica/leadership/transfer-attempts.ts";
+} from "../../src/cluster/replica/leadership/transfer-attempts.ts";
 
 /** The first pause is five times this. */
 const electionMs = 1_000;

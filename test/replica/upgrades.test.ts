@@ -1,11 +1,11 @@
 /** Upgrades of a running cluster: members of an older release beside newer ones. */
 
 import { expect, test } from "vitest";
-import type { WriteAnswer } from "../../src/replica/writes/write-queue.ts";
+import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
 import { aKey, deregister, register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";
-import { commandVersion } from "../../src/state/versions.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
 
 const newCommand = { kind: "removeService", namespace: "default", service: "old" } as const;
 

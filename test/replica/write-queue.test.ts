@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { encodeCommands } from "../../src/machine/command-codec.ts";
-import type { Command } from "../../src/machine/commands.ts";
-import { WriteQueue, type PendingWrite } from "../../src/replica/writes/write-queue.ts";
+import { encodeCommands } from "../../src/state/machine/command-codec.ts";
+import type { Command } from "../../src/state/machine/commands.ts";
+import { WriteQueue, type PendingWrite } from "../../src/cluster/replica/writes/write-queue.ts";
 import { deregister, register, renewOne } from "../support/commands.ts";
 import { put, transaction } from "../keyspace/keys.ts";
 

@@ -1,24 +1,24 @@
 import { expect, test } from "vitest";
-import { decodeCommands, encodeCommands } from "../../src/machine/command-codec.ts";
-import type { Input } from "../../src/raft/io.ts";
-import type { Command, CommandBatch } from "../../src/machine/commands.ts";
-import { Machine } from "../../src/machine/machine.ts";
-import { AppliedWaiters } from "../../src/replica/driver/applier.ts";
-import type { Applier } from "../../src/replica/driver/applier.ts";
-import type { RaftDriver, TimelessInput } from "../../src/replica/driver/raft-driver.ts";
-import type { Upgrades } from "../../src/replica/cluster/upgrades.ts";
-import type { Capacity } from "../../src/replica/leadership/capacity.ts";
-import type { Health } from "../../src/replica/leadership/health.ts";
-import type { PeerNetwork, PeerOutcome, PeerReply } from "../../src/replica/ports.ts";
-import type { ReplicaSettings } from "../../src/replica/settings.ts";
-import { Proposals } from "../../src/replica/writes/proposals.ts";
-import type { WriteAnswer } from "../../src/replica/writes/write-queue.ts";
-import { Writes } from "../../src/replica/writes/writes.ts";
+import { decodeCommands, encodeCommands } from "../../src/state/machine/command-codec.ts";
+import type { Input } from "../../src/cluster/raft/io.ts";
+import type { Command, CommandBatch } from "../../src/state/machine/commands.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
+import { AppliedWaiters } from "../../src/cluster/replica/driver/applier.ts";
+import type { Applier } from "../../src/cluster/replica/driver/applier.ts";
+import type { RaftDriver, TimelessInput } from "../../src/cluster/replica/driver/raft-driver.ts";
+import type { Upgrades } from "../../src/cluster/replica/members/upgrades.ts";
+import type { Capacity } from "../../src/cluster/replica/leadership/capacity.ts";
+import type { Health } from "../../src/cluster/replica/leadership/health.ts";
+import type { PeerNetwork, PeerOutcome, PeerReply } from "../../src/cluster/replica/ports.ts";
+import type { ReplicaSettings } from "../../src/cluster/replica/settings.ts";
+import { Proposals } from "../../src/cluster/replica/writes/proposals.ts";
+import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
+import { Writes } from "../../src/cluster/replica/writes/writes.ts";
 import { deregister, register, renewOne } from "../support/commands.ts";
 import { put, transaction } from "../keyspace/keys.ts";
 import { replicaOptions } from "../support/replica-options.ts";
 import { VirtualProcess, VirtualTime } from "../support/virtual-time.ts";
-import { commandVersion } from "../../src/state/versions.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
 
 /** The writes of n1. A batch that was forwarded is answered by the test. */
 function bench(leader: string | null, settings: Partial<ReplicaSettings> = {}) {

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { cgroupMemoryLimit } from "../../src/runtime/cgroup.ts";
+import { cgroupMemoryLimit } from "../../src/cluster/runtime/cgroup.ts";
 
 const none = "9223372036854771712";
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { EventLoopMonitor } from "../../src/runtime/event-loop.ts";
+import { EventLoopMonitor } from "../../src/cluster/runtime/event-loop.ts";
 
 let now = 0;
 beforeEach(() => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ownMemory, ProcessMemoryGauge, type ProcessMemory } from "../../src/runtime/memory.ts";
+import { ownMemory, ProcessMemoryGauge, type ProcessMemory } from "../../src/cluster/runtime/memory.ts";
 
 const mebibyte = 1024 * 1024;
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { every, nodeScheduler } from "../../src/runtime/node-runtime.ts";
+import { every, nodeScheduler } from "../../src/cluster/runtime/node-runtime.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseGrants } from "../../src/lib/access-token.ts";
+import { parseGrants } from "../../src/base/lib/access-token.ts";
 import { clientLimits, Clients, type Who } from "../../src/serving/clients.ts";
 import { Rights } from "../../src/serving/rights.ts";
 

@@ -1,6 +1,6 @@
 import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
-import { silentLogger } from "../../src/observability/logger.ts";
+import { silentLogger } from "../../src/base/observability/logger.ts";
 import { Feeds, type FeedSubscriber, type Topic } from "../../src/serving/feeds.ts";
 import { policies } from "../../src/serving/policy.ts";
 import { aToken } from "../guarantees/world.ts";

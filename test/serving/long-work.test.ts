@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Steps } from "../../src/lib/steps.ts";
+import type { Steps } from "../../src/base/lib/steps.ts";
 import { inTurns, longJobsMax, ownWorkInTurns, restOfWriteInTurns } from "../../src/serving/long-work.ts";
 
 /** Takes steps until it is told to end, however fast the machine is. */

@@ -6,7 +6,7 @@ import {
   parseSelector,
   resourceKinds,
   selectorOf,
-} from "../../src/lib/access-token.ts";
+} from "../../src/base/lib/access-token.ts";
 import { Rights } from "../../src/serving/rights.ts";
 import { checkProperty } from "../support/property.ts";
 

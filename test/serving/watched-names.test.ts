@@ -1,11 +1,11 @@
 /** The clients of all protocols share one budget for the names that they watch, and give their part back. */
 
 import { expect, test } from "vitest";
-import { etcdServer } from "../../src/gateways/etcd/server.ts";
-import { xdsServer } from "../../src/gateways/xds/server.ts";
-import { zooKeeperServer } from "../../src/gateways/zookeeper/server.ts";
+import { etcdServer } from "../../src/protocols/etcd/server.ts";
+import { xdsServer } from "../../src/protocols/xds/server.ts";
+import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
 import { WatchedNames } from "../../src/serving/watched-names.ts";
-import { listen, serveHttp } from "../gateways/serve-nacos.ts";
+import { listen, serveHttp } from "../protocols/serve-nacos.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 import { XdsClient } from "../support/xds-client.ts";
 import { ZooKeeperClient } from "../support/zookeeper-client.ts";

@@ -4,8 +4,8 @@
  * take new writes, and to answer every open request.
  */
 
-import type { Membership, NodeId } from "../../src/raft/types.ts";
-import type { WriteAnswer } from "../../src/replica/writes/write-queue.ts";
+import type { Membership, NodeId } from "../../src/cluster/raft/types.ts";
+import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
 import type { VirtualTime } from "../support/virtual-time.ts";
 import type { Checkers } from "./checkers/checkers.ts";
 import type { Watcher } from "./clients/watcher.ts";

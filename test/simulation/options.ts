@@ -5,9 +5,9 @@
  * would hide each other (swarm testing).
  */
 
-import { defaultRaftConfig } from "../../src/raft/config.ts";
-import { defaultReplicaSettings, type ReplicaSettings } from "../../src/replica/settings.ts";
-import type { WalLimits } from "../../src/storage/wal/write-ahead-log.ts";
+import { defaultRaftConfig } from "../../src/cluster/raft/config.ts";
+import { defaultReplicaSettings, type ReplicaSettings } from "../../src/cluster/replica/settings.ts";
+import type { WalLimits } from "../../src/cluster/storage/wal/write-ahead-log.ts";
 import { Random } from "./random.ts";
 import type { DiskTiming } from "./world/disk.ts";
 import type { PartitionShape } from "./world/links.ts";

@@ -6,8 +6,8 @@
  * have one again later.
  */
 
-import type { Membership } from "../../src/raft/types.ts";
-import { isAtLeast } from "../../src/raft/entry.ts";
+import type { Membership } from "../../src/cluster/raft/types.ts";
+import { isAtLeast } from "../../src/cluster/raft/entry.ts";
 import type { Random } from "./random.ts";
 import type { Links, PartitionShape } from "./world/links.ts";
 import type { SimMember } from "./world/member.ts";

@@ -2,7 +2,7 @@
  * Situations that the seeds have to reach. A simulator that never gets there looks clean and proves nothing.
  */
 
-import { signs } from "../../src/replica/leadership/fitness.ts";
+import { signs } from "../../src/cluster/replica/leadership/fitness.ts";
 import { partitionShapes } from "./world/links.ts";
 
 export const rareMarks: readonly string[] = [

@@ -3,10 +3,10 @@
  * and checkers. First there are faults (safety), then they end and the cluster has to recover (liveness).
  */
 
-import type { Message } from "../../src/raft/messages.ts";
-import type { Membership, NodeId } from "../../src/raft/types.ts";
-import type { Disk } from "../../src/storage/disk/disk.ts";
-import { readWatermark } from "../../src/storage/watermark.ts";
+import type { Message } from "../../src/cluster/raft/messages.ts";
+import type { Membership, NodeId } from "../../src/cluster/raft/types.ts";
+import type { Disk } from "../../src/cluster/storage/disk/disk.ts";
+import { readWatermark } from "../../src/cluster/storage/watermark.ts";
 import { membershipOf } from "../support/replica-options.ts";
 import { VirtualTime } from "../support/virtual-time.ts";
 import { Checkers } from "./checkers/checkers.ts";
@@ -39,7 +39,7 @@ import { Installations } from "./world/installations.ts";
 import { SimMember, type MemberHooks } from "./world/member.ts";
 import { SimNetwork } from "./world/network.ts";
 import type { SimProcess } from "./world/process.ts";
-import { commandVersion } from "../../src/state/versions.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
 
 export interface RunResult {
   readonly seed: number;

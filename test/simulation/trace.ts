@@ -3,7 +3,7 @@
  * columns.
  */
 
-import type { Message } from "../../src/raft/messages.ts";
+import type { Message } from "../../src/cluster/raft/messages.ts";
 import type { SimMember } from "./world/member.ts";
 
 export type TraceSink = (line: string) => void;

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { DueHeap } from "../../src/state/due-heap.ts";
+import { DueHeap } from "../../src/state/common/due-heap.ts";
 import { checkProperty } from "../support/property.ts";
 
 const operation = fc.record({

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FingerprintSum, fingerprint, fingerprintText } from "../../src/state/hash.ts";
+import { FingerprintSum, fingerprint, fingerprintText } from "../../src/state/common/hash.ts";
 
 const of = (value: unknown, key = "k"): string => fingerprintText(fingerprint(key, value));
 

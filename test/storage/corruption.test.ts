@@ -2,11 +2,11 @@
 // there before, or say that it is recovering, or refuse to start.
 
 import { expect, test } from "vitest";
-import { must } from "../../src/raft/assert.ts";
-import { DiskError } from "../../src/storage/disk/disk.ts";
-import { StorageRefusal } from "../../src/storage/refusal.ts";
-import { type MemberStores, openStorage, type Storage } from "../../src/storage/open-storage.ts";
-import { run } from "../../src/storage/steps.ts";
+import { must } from "../../src/cluster/raft/assert.ts";
+import { DiskError } from "../../src/cluster/storage/disk/disk.ts";
+import { StorageRefusal } from "../../src/cluster/storage/refusal.ts";
+import { type MemberStores, openStorage, type Storage } from "../../src/cluster/storage/open-storage.ts";
+import { run } from "../../src/cluster/storage/steps.ts";
 import { seededRandom } from "../support/random.ts";
 import { anEntry, baseAt, entriesFrom, Machine, memoryOf } from "./machine.ts";
 import { recordOf } from "../support/records.ts";

@@ -2,13 +2,13 @@
 // the member again. Everything acknowledged must be there, and nothing may be there in part.
 
 import { expect, test } from "vitest";
-import { must } from "../../src/raft/assert.ts";
-import type { Entry, HardState, LogBase } from "../../src/raft/types.ts";
-import { entryToArray } from "../../src/raft/wire.ts";
-import type { LogWrite, StorageFailure } from "../../src/replica/ports.ts";
-import { baseToArray, emptyBase } from "../../src/storage/log-base.ts";
-import { type MemberStores, openStorage, type Storage } from "../../src/storage/open-storage.ts";
-import { run, type Steps } from "../../src/storage/steps.ts";
+import { must } from "../../src/cluster/raft/assert.ts";
+import type { Entry, HardState, LogBase } from "../../src/cluster/raft/types.ts";
+import { entryToArray } from "../../src/cluster/raft/wire.ts";
+import type { LogWrite, StorageFailure } from "../../src/cluster/replica/ports.ts";
+import { baseToArray, emptyBase } from "../../src/cluster/storage/log-base.ts";
+import { type MemberStores, openStorage, type Storage } from "../../src/cluster/storage/open-storage.ts";
+import { run, type Steps } from "../../src/cluster/storage/steps.ts";
 import { Random } from "../simulation/random.ts";
 import { baseAt, entriesFrom, Machine, membership, smallLimits, withFiles } from "./machine.ts";
 import { numberIn, recordOf } from "../support/records.ts";

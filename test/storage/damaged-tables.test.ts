@@ -2,12 +2,12 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { must } from "../../src/raft/assert.ts";
-import { removeDamagedTables } from "../../src/storage/state/damaged-tables.ts";
-import { LevelStores } from "../../src/storage/state/level-stores.ts";
-import type { StateRecord } from "../../src/state/record-format.ts";
-import type { RecordStore } from "../../src/storage/state/record-store.ts";
-import { promiseOf, wait } from "../../src/storage/steps.ts";
+import { must } from "../../src/cluster/raft/assert.ts";
+import { removeDamagedTables } from "../../src/cluster/storage/snapshot/damaged-tables.ts";
+import { LevelStores } from "../../src/cluster/storage/snapshot/level-stores.ts";
+import type { StateRecord } from "../../src/state/common/record-format.ts";
+import type { RecordStore } from "../../src/cluster/storage/snapshot/record-store.ts";
+import { promiseOf, wait } from "../../src/cluster/storage/steps.ts";
 
 let root = "";
 

@@ -7,10 +7,10 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { decodeCommands } from "../../src/machine/command-codec.ts";
-import { must } from "../../src/raft/assert.ts";
-import { Machine } from "../../src/machine/machine.ts";
-import { openMemberStorage } from "../../src/storage/open-member.ts";
+import { decodeCommands } from "../../src/state/machine/command-codec.ts";
+import { must } from "../../src/cluster/raft/assert.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
+import { openMemberStorage } from "../../src/cluster/storage/open-member.ts";
 
 const kept = new URL("../fixtures/data-folders/", import.meta.url);
 

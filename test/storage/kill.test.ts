@@ -7,15 +7,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, test } from "vitest";
-import { must } from "../../src/raft/assert.ts";
-import { openMemberStorage } from "../../src/storage/open-member.ts";
+import { must } from "../../src/cluster/raft/assert.ts";
+import { openMemberStorage } from "../../src/cluster/storage/open-member.ts";
 import { seededRandom } from "../support/random.ts";
 
 const rounds = 5;
 
 /** Goes on where the log ends, in small segments, and prints each index once it is durable. */
 const program = (dir: string): string => `
-  import { openMemberStorage } from ${JSON.stringify(new URL("../../src/storage/open-member.ts", import.meta.url).href)};
+  import { openMemberStorage } from ${JSON.stringify(new URL("../../src/cluster/storage/open-member.ts", import.meta.url).href)};
   const limits = { segmentBytesMax: 5000 };
   const storage = await openMemberStorage({ dir: ${JSON.stringify(dir)}, memberId: "n1", limits });
   if (storage.log === null) {

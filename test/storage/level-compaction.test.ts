@@ -3,9 +3,9 @@ import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { LevelStores } from "../../src/storage/state/level-stores.ts";
-import type { RecordStore } from "../../src/storage/state/record-store.ts";
-import { promiseOf, wait } from "../../src/storage/steps.ts";
+import { LevelStores } from "../../src/cluster/storage/snapshot/level-stores.ts";
+import type { RecordStore } from "../../src/cluster/storage/snapshot/record-store.ts";
+import { promiseOf, wait } from "../../src/cluster/storage/steps.ts";
 
 const mebibyte = 1024 * 1024;
 

@@ -2,8 +2,8 @@
 // something durable was lost.
 
 import { expect, test } from "vitest";
-import { must } from "../../src/raft/assert.ts";
-import type { Storage } from "../../src/storage/open-storage.ts";
+import { must } from "../../src/cluster/raft/assert.ts";
+import type { Storage } from "../../src/cluster/storage/open-storage.ts";
 import { anEntry, Machine, smallLimits } from "./machine.ts";
 
 const oneSegment = { ...smallLimits, segmentBytesMax: 1_000_000, watermarkLagEntries: 1_000 };

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { LogRecord } from "../../src/storage/wal/format.ts";
-import { emptyBase } from "../../src/storage/log-base.ts";
-import { advance, type LogShape, shapeAt, termAt } from "../../src/storage/wal/log-shape.ts";
+import type { LogRecord } from "../../src/cluster/storage/wal/format.ts";
+import { emptyBase } from "../../src/cluster/storage/log-base.ts";
+import { advance, type LogShape, shapeAt, termAt } from "../../src/cluster/storage/wal/log-shape.ts";
 import { anEntry, baseAt } from "./machine.ts";
 
 const entry = (index: number, term: number): LogRecord => ({ kind: "entry", entry: anEntry(index, term) });

@@ -3,21 +3,25 @@
  * start it again.
  */
 
-import type { RecoveredState } from "../../src/replica/ports.ts";
-import type { Entry, LogBase, Membership } from "../../src/raft/types.ts";
-import type { Disk, DiskFile } from "../../src/storage/disk/disk.ts";
-import { openStorage, type Storage, type StorageEnvironment } from "../../src/storage/open-storage.ts";
-import { run, type Steps } from "../../src/storage/steps.ts";
-import type { WalLimits } from "../../src/storage/wal/write-ahead-log.ts";
+import type { RecoveredState } from "../../src/cluster/replica/ports.ts";
+import type { Entry, LogBase, Membership } from "../../src/cluster/raft/types.ts";
+import type { Disk, DiskFile } from "../../src/cluster/storage/disk/disk.ts";
+import {
+  openStorage,
+  type Storage,
+  type StorageEnvironment,
+} from "../../src/cluster/storage/open-storage.ts";
+import { run, type Steps } from "../../src/cluster/storage/steps.ts";
+import type { WalLimits } from "../../src/cluster/storage/wal/write-ahead-log.ts";
 import { Random } from "../simulation/random.ts";
 import { SimDisk } from "../simulation/world/disk.ts";
 import { Folder } from "../simulation/world/folder.ts";
 import { DiskQueue } from "../simulation/world/disk-queue.ts";
 import { SimProcess } from "../simulation/world/process.ts";
 import { SimRecordStores } from "../simulation/world/record-stores.ts";
-import type { StateRecord } from "../../src/state/record-format.ts";
-import type { StateChanges } from "../../src/state/records.ts";
-import { summaryKey } from "../../src/storage/state/summary.ts";
+import type { StateRecord } from "../../src/state/common/record-format.ts";
+import type { StateChanges } from "../../src/state/common/records.ts";
+import { summaryKey } from "../../src/cluster/storage/snapshot/summary.ts";
 import { changesOf } from "../support/records.ts";
 import { VirtualTime } from "../support/virtual-time.ts";
 

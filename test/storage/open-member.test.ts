@@ -6,14 +6,14 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { must } from "../../src/raft/assert.ts";
-import type { LogWrite, StateBatch, StateSnapshot, StorageFailure } from "../../src/replica/ports.ts";
-import { makeDurablePath } from "../../src/storage/disk/durable-path.ts";
-import { inspectFolder } from "../../src/storage/disaster/inspect.ts";
-import { openMemberStorage, type OpenedStorage } from "../../src/storage/open-member.ts";
-import { storageFormat } from "../../src/storage/identity.ts";
-import { StorageRefusal } from "../../src/storage/refusal.ts";
-import { collectGarbage } from "../../src/runtime/memory.ts";
+import { must } from "../../src/cluster/raft/assert.ts";
+import type { LogWrite, StateBatch, StateSnapshot, StorageFailure } from "../../src/cluster/replica/ports.ts";
+import { makeDurablePath } from "../../src/cluster/storage/disk/durable-path.ts";
+import { inspectFolder } from "../../src/cluster/storage/disaster/inspect.ts";
+import { openMemberStorage, type OpenedStorage } from "../../src/cluster/storage/open-member.ts";
+import { storageFormat } from "../../src/cluster/storage/identity.ts";
+import { StorageRefusal } from "../../src/cluster/storage/refusal.ts";
+import { collectGarbage } from "../../src/cluster/runtime/memory.ts";
 import { seededRandom } from "../support/random.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { anEntry, baseAt, entriesFrom, membership, plainEntry } from "./machine.ts";
@@ -235,7 +235,7 @@ test("a damaged identity.json is restored from the log, and refused without one"
 
 test("only one process can use a folder, and another one can after kill -9", async () => {
   const program = `
-    import { openMemberStorage } from ${JSON.stringify(new URL("../../src/storage/open-member.ts", import.meta.url).href)};
+    import { openMemberStorage } from ${JSON.stringify(new URL("../../src/cluster/storage/open-member.ts", import.meta.url).href)};
     await openMemberStorage({ dir: ${JSON.stringify(dir)}, memberId: "n1" });
     console.log("open");
     setInterval(() => {}, 1000);`;

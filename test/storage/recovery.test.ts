@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { Entry } from "../../src/raft/types.ts";
-import { decideRecovery, type Recovery } from "../../src/storage/recovery.ts";
-import { advance, type LogShape, shapeAt } from "../../src/storage/wal/log-shape.ts";
-import { chainStart } from "../../src/storage/wal/format.ts";
-import type { WalScan } from "../../src/storage/wal/scan.ts";
+import type { Entry } from "../../src/cluster/raft/types.ts";
+import { decideRecovery, type Recovery } from "../../src/cluster/storage/recovery.ts";
+import { advance, type LogShape, shapeAt } from "../../src/cluster/storage/wal/log-shape.ts";
+import { chainStart } from "../../src/cluster/storage/wal/format.ts";
+import type { WalScan } from "../../src/cluster/storage/wal/scan.ts";
 import { anEntry, baseAt } from "./machine.ts";
 
 const hardState = { term: 5, vote: null };

@@ -2,10 +2,10 @@
 // member. Their own checksums cannot show that.
 
 import { expect, test } from "vitest";
-import { must } from "../../src/raft/assert.ts";
-import type { LogWrite } from "../../src/replica/ports.ts";
-import type { Storage } from "../../src/storage/open-storage.ts";
-import { readRecord } from "../../src/storage/wal/format.ts";
+import { must } from "../../src/cluster/raft/assert.ts";
+import type { LogWrite } from "../../src/cluster/replica/ports.ts";
+import type { Storage } from "../../src/cluster/storage/open-storage.ts";
+import { readRecord } from "../../src/cluster/storage/wal/format.ts";
 import { anEntry, baseAt, Machine, smallLimits } from "./machine.ts";
 
 const oneSegment = { ...smallLimits, segmentBytesMax: 1_000_000 };

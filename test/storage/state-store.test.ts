@@ -1,12 +1,17 @@
 // The snapshot of the state machine, over a simulated LevelDB.
 
 import { expect, test } from "vitest";
-import { must } from "../../src/raft/assert.ts";
-import type { SnapshotSource, StateSnapshot, StateStore, StorageFailure } from "../../src/replica/ports.ts";
-import type { LogBase } from "../../src/raft/types.ts";
+import { must } from "../../src/cluster/raft/assert.ts";
+import type {
+  SnapshotSource,
+  StateSnapshot,
+  StateStore,
+  StorageFailure,
+} from "../../src/cluster/replica/ports.ts";
+import type { LogBase } from "../../src/cluster/raft/types.ts";
 import { baseAt, Machine } from "./machine.ts";
 import { contentsOf, recordOf } from "../support/records.ts";
-import type { StateRecord } from "../../src/state/record-format.ts";
+import type { StateRecord } from "../../src/state/common/record-format.ts";
 
 const someRecords: readonly StateRecord[] = [
   recordOf("a", 1),

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { LogWrite, StorageFailure } from "../../src/replica/ports.ts";
-import { must } from "../../src/raft/assert.ts";
-import { type Disk, DiskError } from "../../src/storage/disk/disk.ts";
-import { type MemberStores, openStorage, type Storage } from "../../src/storage/open-storage.ts";
-import type { WalLimits } from "../../src/storage/wal/write-ahead-log.ts";
+import type { LogWrite, StorageFailure } from "../../src/cluster/replica/ports.ts";
+import { must } from "../../src/cluster/raft/assert.ts";
+import { type Disk, DiskError } from "../../src/cluster/storage/disk/disk.ts";
+import { type MemberStores, openStorage, type Storage } from "../../src/cluster/storage/open-storage.ts";
+import type { WalLimits } from "../../src/cluster/storage/wal/write-ahead-log.ts";
 import {
   anEntry,
   baseAt,

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished, TestRunner } from "vitest";
 import { makeCertificates } from "../../src/cli/certificates.ts";
-import type { TlsCredentials } from "../../src/lib/tls-credentials.ts";
+import type { TlsCredentials } from "../../src/base/lib/tls-credentials.ts";
 import { needs } from "./needs.ts";
 
 export interface TestCertificates {

@@ -6,8 +6,8 @@ import {
   type HttpCheck,
   type TcpCheck,
   type TtlCheck,
-} from "../../src/registry/checks.ts";
-import type { CheckReport, Monitoring, Register, ReportChecks } from "../../src/registry/commands.ts";
+} from "../../src/state/registry/checks.ts";
+import type { CheckReport, Monitoring, Register, ReportChecks } from "../../src/state/registry/commands.ts";
 import { aKey, register } from "./commands.ts";
 
 export function tcpCheck(changes: Partial<TcpCheck> = {}): TcpCheck {

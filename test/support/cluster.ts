@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, onTestFailed, onTestFinished } from "vitest";
-import { accessRights } from "../../src/lib/access-token.ts";
+import { accessRights } from "../../src/base/lib/access-token.ts";
 import { freePorts } from "./free-ports.ts";
 import { MemberProcess } from "./member-process.ts";
 import { waitFor } from "./wait-for.ts";

@@ -1,8 +1,8 @@
 /** Commands for tests, with default values. */
 
-import { declarationDefaults } from "../../src/registry/declaration.ts";
-import type { Deregister, Register, RenewOne } from "../../src/registry/commands.ts";
-import type { Declaration, InstanceKey } from "../../src/registry/model.ts";
+import { declarationDefaults } from "../../src/state/registry/declaration.ts";
+import type { Deregister, Register, RenewOne } from "../../src/state/registry/commands.ts";
+import type { Declaration, InstanceKey } from "../../src/state/registry/model.ts";
 
 export function aKey(id: string, service = "web"): InstanceKey {
   return { namespace: "default", service, id };

@@ -7,9 +7,9 @@ import {
   type IncomingHttpHeaders,
 } from "node:http2";
 import { onTestFinished } from "vitest";
-import * as of from "../../src/gateways/etcd/messages.ts";
-import { MessageReader, withPrefix } from "../../src/gateways/grpc/framing.ts";
-import type { Decoded, Message, Sendable } from "../../src/gateways/grpc/protobuf.ts";
+import * as of from "../../src/protocols/etcd/messages.ts";
+import { MessageReader, withPrefix } from "../../src/serving/listeners/grpc/framing.ts";
+import type { Decoded, Message, Sendable } from "../../src/serving/listeners/grpc/protobuf.ts";
 
 export class EtcdError extends Error {
   readonly code: number;

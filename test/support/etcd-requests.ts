@@ -4,8 +4,8 @@
  */
 
 import fc from "fast-check";
-import type { Compare, RangeRequest, RequestOp, TxnRequest } from "../../src/gateways/etcd/messages.ts";
-import type { Sendable } from "../../src/gateways/grpc/protobuf.ts";
+import type { Compare, RangeRequest, RequestOp, TxnRequest } from "../../src/protocols/etcd/messages.ts";
+import type { Sendable } from "../../src/serving/listeners/grpc/protobuf.ts";
 import type { Asked } from "./etcd-client.ts";
 
 const bytes = (...texts: readonly string[]): fc.Arbitrary<Uint8Array> =>

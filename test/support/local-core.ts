@@ -1,8 +1,8 @@
 /** A `Core` without ports, for tests of what stands directly on it. */
 
 import { onTestFinished } from "vitest";
-import { silentLogger } from "../../src/observability/logger.ts";
-import { Metrics } from "../../src/observability/metrics.ts";
+import { silentLogger } from "../../src/base/observability/logger.ts";
+import { Metrics } from "../../src/base/observability/metrics.ts";
 import type { Arrival, Output } from "../../src/serving/arrival.ts";
 import { MemberCore, type CoreOptions } from "../../src/serving/core.ts";
 import { LocalMember } from "./local-member.ts";

@@ -3,11 +3,11 @@
  * only moves when the test says so. A test can order every error that a cluster may return.
  */
 
-import type { ReadinessCheck } from "../../src/diagnosis/member.ts";
-import { RollcallError } from "../../src/lib/errors.ts";
-import { decodeCommands, encodeCommands } from "../../src/machine/command-codec.ts";
-import type { Command, CommandResult, RegistryEvent } from "../../src/machine/commands.ts";
-import { Machine } from "../../src/machine/machine.ts";
+import type { ReadinessCheck } from "../../src/api/diagnosis/member.ts";
+import { RollcallError } from "../../src/base/lib/errors.ts";
+import { decodeCommands, encodeCommands } from "../../src/state/machine/command-codec.ts";
+import type { Command, CommandResult, RegistryEvent } from "../../src/state/machine/commands.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
 import type {
   ClusterPicture,
   MembershipRequest,
@@ -16,12 +16,12 @@ import type {
   Renewal,
   RenewalResult,
   WriteOptions,
-} from "../../src/replica/registry-member.ts";
-import type { ClientsByMember, LocalClients } from "../../src/replica/cluster/clients.ts";
-import type { ClientsQuery } from "../../src/replica/ports.ts";
-import type { WatchProgress } from "../../src/replica/cluster/watch-progress.ts";
-import { commandVersion } from "../../src/state/versions.ts";
-import { originFor } from "../../src/machine/command-facts.ts";
+} from "../../src/cluster/replica/registry-member.ts";
+import type { ClientsByMember, LocalClients } from "../../src/cluster/replica/members/clients.ts";
+import type { ClientsQuery } from "../../src/cluster/replica/ports.ts";
+import type { WatchProgress } from "../../src/cluster/replica/members/watch-progress.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
+import { originFor } from "../../src/state/machine/command-facts.ts";
 
 type Listener = (events: readonly RegistryEvent[]) => void;
 

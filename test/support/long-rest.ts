@@ -1,8 +1,8 @@
 /** Lets a member rest for longer than every time limit of the state machine. */
 
-import { eventLimits } from "../../src/machine/events.ts";
-import { Machine } from "../../src/machine/machine.ts";
-import { registryLimits } from "../../src/registry/limits.ts";
+import { eventLimits } from "../../src/state/machine/events.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
+import { registryLimits } from "../../src/state/registry/limits.ts";
 import { register } from "./commands.ts";
 import type { LocalMember } from "./local-member.ts";
 

@@ -2,8 +2,8 @@
 
 import { connect, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 import { onTestFinished } from "vitest";
-import { MessageReader, withPrefix } from "../../src/gateways/grpc/framing.ts";
-import { fieldsOf, payload, typeOf } from "../../src/gateways/nacos/payload.ts";
+import { MessageReader, withPrefix } from "../../src/serving/listeners/grpc/framing.ts";
+import { fieldsOf, payload, typeOf } from "../../src/protocols/nacos/payload.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- a test looks into it freely
 export type Fields = any;

@@ -5,13 +5,20 @@
  * crashes.
  */
 
-import { emptyBase } from "../../src/storage/log-base.ts";
-import type { Effect, Input } from "../../src/raft/io.ts";
-import { defaultRaftConfig } from "../../src/raft/config.ts";
-import type { RaftConfig } from "../../src/raft/config.ts";
-import type { Message } from "../../src/raft/messages.ts";
-import { RaftCore } from "../../src/raft/raft-core.ts";
-import type { Entry, HardState, LogBase, Membership, NodeId, SnapshotMeta } from "../../src/raft/types.ts";
+import { emptyBase } from "../../src/cluster/storage/log-base.ts";
+import type { Effect, Input } from "../../src/cluster/raft/io.ts";
+import { defaultRaftConfig } from "../../src/cluster/raft/config.ts";
+import type { RaftConfig } from "../../src/cluster/raft/config.ts";
+import type { Message } from "../../src/cluster/raft/messages.ts";
+import { RaftCore } from "../../src/cluster/raft/raft-core.ts";
+import type {
+  Entry,
+  HardState,
+  LogBase,
+  Membership,
+  NodeId,
+  SnapshotMeta,
+} from "../../src/cluster/raft/types.ts";
 
 type EffectOf<K extends Effect["kind"]> = Extract<Effect, { kind: K }>;
 type Write = EffectOf<"persist"> | EffectOf<"compactLog"> | EffectOf<"recovered">;

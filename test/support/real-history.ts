@@ -8,13 +8,13 @@
 
 import * as fs from "node:fs";
 import { pathToFileURL } from "node:url";
-import type { SnapshotMeta } from "../../src/raft/types.ts";
-import { must } from "../../src/raft/assert.ts";
-import type { LogWrite, StorageDone } from "../../src/replica/ports.ts";
-import type { StateRecord } from "../../src/state/record-format.ts";
-import { createCluster } from "../../src/storage/disaster/new-cluster.ts";
-import { saveBackup } from "../../src/storage/disaster/backup-file.ts";
-import { openMemberStorage, type OpenedStorage } from "../../src/storage/open-member.ts";
+import type { SnapshotMeta } from "../../src/cluster/raft/types.ts";
+import { must } from "../../src/cluster/raft/assert.ts";
+import type { LogWrite, StorageDone } from "../../src/cluster/replica/ports.ts";
+import type { StateRecord } from "../../src/state/common/record-format.ts";
+import { createCluster } from "../../src/cluster/storage/disaster/new-cluster.ts";
+import { saveBackup } from "../../src/cluster/storage/disaster/backup-file.ts";
+import { openMemberStorage, type OpenedStorage } from "../../src/cluster/storage/open-member.ts";
 import { baseAt, entriesFrom, membership } from "../storage/machine.ts";
 import { changesOf, recordOf, recordsIn, restoration } from "./records.ts";
 

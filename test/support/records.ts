@@ -1,10 +1,10 @@
 /** Records of the state snapshot, for tests that do not depend on their contents. */
 
-import { decode } from "../../src/lib/message-pack.ts";
-import type { StateStore } from "../../src/replica/ports.ts";
-import { encodeRecord, fieldsOf, type StateRecord, totalsOf } from "../../src/state/record-format.ts";
-import type { StateChanges } from "../../src/state/records.ts";
-import { decodeChunk } from "../../src/storage/state/snapshot-transfer.ts";
+import { decode } from "../../src/base/lib/message-pack.ts";
+import type { StateStore } from "../../src/cluster/replica/ports.ts";
+import { encodeRecord, fieldsOf, type StateRecord, totalsOf } from "../../src/state/common/record-format.ts";
+import type { StateChanges } from "../../src/state/common/records.ts";
+import { decodeChunk } from "../../src/cluster/storage/snapshot/snapshot-transfer.ts";
 
 export function recordOf(key: string, value: string | number): StateRecord {
   return [key, encodeRecord(key, [value])];

@@ -1,13 +1,13 @@
 /** What replicas are given in tests. */
 
-import type { Member, Membership, NodeId } from "../../src/raft/types.ts";
-import { silentObserver } from "../../src/replica/observer.ts";
+import type { Member, Membership, NodeId } from "../../src/cluster/raft/types.ts";
+import { silentObserver } from "../../src/cluster/replica/observer.ts";
 import {
   defaultReplicaSettings,
   type ReplicaOptions,
   type ReplicaPorts,
   type ReplicaSettings,
-} from "../../src/replica/settings.ts";
+} from "../../src/cluster/replica/settings.ts";
 import type { VirtualProcess } from "./virtual-time.ts";
 
 /** Tests add members with their incarnation, so nobody is asked for it. */

@@ -3,27 +3,27 @@
  * disks that survive crashes.
  */
 
-import { silentObserver } from "../../src/replica/observer.ts";
-import type { NodeId, SnapshotMeta } from "../../src/raft/types.ts";
-import type { Message } from "../../src/raft/messages.ts";
+import { silentObserver } from "../../src/cluster/replica/observer.ts";
+import type { NodeId, SnapshotMeta } from "../../src/cluster/raft/types.ts";
+import type { Message } from "../../src/cluster/raft/messages.ts";
 import type {
   PeerHandler,
   PeerNetwork,
   PeerOutcome,
   PeerRequest,
   StorageDone,
-} from "../../src/replica/ports.ts";
-import { Replica } from "../../src/replica/replica.ts";
-import { defaultReplicaSettings, type ReplicaSettings } from "../../src/replica/settings.ts";
-import type { WriteAnswer } from "../../src/replica/writes/write-queue.ts";
-import type { RaftEvent } from "../../src/raft/io.ts";
-import type { Command, CommandResult } from "../../src/machine/commands.ts";
-import { Machine } from "../../src/machine/machine.ts";
+} from "../../src/cluster/replica/ports.ts";
+import { Replica } from "../../src/cluster/replica/replica.ts";
+import { defaultReplicaSettings, type ReplicaSettings } from "../../src/cluster/replica/settings.ts";
+import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
+import type { RaftEvent } from "../../src/cluster/raft/io.ts";
+import type { Command, CommandResult } from "../../src/state/machine/commands.ts";
+import { Machine } from "../../src/state/machine/machine.ts";
 import { memberOf, membershipOf, noNewcomers } from "./replica-options.ts";
 import { VirtualProcess, VirtualTime } from "./virtual-time.ts";
-import type { BootstrapClient, BootstrapPeer } from "../../src/replica/bootstrap/bootstrap-port.ts";
+import type { BootstrapClient, BootstrapPeer } from "../../src/cluster/replica/bootstrap/bootstrap-port.ts";
 import { VirtualDisk, VirtualLog, VirtualState } from "./virtual-storage.ts";
-import { commandVersion } from "../../src/state/versions.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
 
 export interface VirtualClusterOptions {
   readonly members: number;

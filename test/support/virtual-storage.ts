@@ -1,8 +1,8 @@
 /** Storage for tests of the replica. Durable data is in plain fields and survives a crash. */
 
-import { emptyBase } from "../../src/storage/log-base.ts";
-import { compareText } from "../../src/lib/names.ts";
-import { type BootState, type Entry, type HardState, type Membership } from "../../src/raft/types.ts";
+import { emptyBase } from "../../src/cluster/storage/log-base.ts";
+import { compareText } from "../../src/base/lib/names.ts";
+import { type BootState, type Entry, type HardState, type Membership } from "../../src/cluster/raft/types.ts";
 import type {
   Clock,
   SnapshotSink,
@@ -16,9 +16,9 @@ import type {
   StateStore,
   StorageDone,
   StorageFailure,
-} from "../../src/replica/ports.ts";
-import type { LogBase } from "../../src/raft/types.ts";
-import type { StateRecord } from "../../src/state/record-format.ts";
+} from "../../src/cluster/replica/ports.ts";
+import type { LogBase } from "../../src/cluster/raft/types.ts";
+import type { StateRecord } from "../../src/state/common/record-format.ts";
 
 /** The data folder of a member. */
 export class VirtualDisk {

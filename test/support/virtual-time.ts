@@ -1,6 +1,6 @@
 /** Virtual time: a queue of tasks, ordered by time and then by the order in which they were planned. */
 
-import type { Clock, Scheduler } from "../../src/replica/ports.ts";
+import type { Clock, Scheduler } from "../../src/cluster/replica/ports.ts";
 
 interface Task {
   readonly atMs: number;

@@ -2,10 +2,10 @@
 
 import { connect } from "node:http2";
 import { onTestFinished } from "vitest";
-import * as of from "../../src/gateways/xds/messages.ts";
-import { typeUrls } from "../../src/gateways/xds/resources.ts";
-import { streamPath } from "../../src/gateways/xds/server.ts";
-import type { Message, Sendable } from "../../src/gateways/grpc/protobuf.ts";
+import * as of from "../../src/protocols/xds/messages.ts";
+import { typeUrls } from "../../src/protocols/xds/resources.ts";
+import { streamPath } from "../../src/protocols/xds/server.ts";
+import type { Message, Sendable } from "../../src/serving/listeners/grpc/protobuf.ts";
 import { EtcdStream } from "./etcd-client.ts";
 
 export type ResourceType = keyof typeof typeUrls;

@@ -1,9 +1,9 @@
 /** A client of ZooKeeper that sends one request at a time, for tests. */
 
 import { connect, type Socket } from "node:net";
-import { zooKeeperErrors } from "../../src/gateways/zookeeper/errors.ts";
-import { JuteReader, JuteWriter } from "../../src/lib/jute.ts";
-import { operations } from "../../src/gateways/zookeeper/operations.ts";
+import { zooKeeperErrors } from "../../src/protocols/zookeeper/errors.ts";
+import { JuteReader, JuteWriter } from "../../src/base/lib/jute.ts";
+import { operations } from "../../src/protocols/zookeeper/operations.ts";
 
 type Operation = keyof typeof operations;
 type Write = (request: JuteWriter) => JuteWriter;

@@ -1,14 +1,14 @@
 // The questions of a cluster's first start, between members that may belong to no cluster yet.
 
 import { expect, test } from "vitest";
-import { encode } from "../../src/lib/message-pack.ts";
-import type { Membership } from "../../src/raft/types.ts";
+import { encode } from "../../src/base/lib/message-pack.ts";
+import type { Membership } from "../../src/cluster/raft/types.ts";
 import type {
   BootstrapHandler,
   BootstrapIdentity,
   PromiseAnswer,
   PromiseQuestion,
-} from "../../src/replica/bootstrap/bootstrap-port.ts";
+} from "../../src/cluster/replica/bootstrap/bootstrap-port.ts";
 import { startPeer, type TestPeer } from "./support/peers.ts";
 import { call, handshakeOf, headersOf } from "./support/raw.ts";
 

@@ -2,8 +2,8 @@
 
 import { connect } from "node:net";
 import { expect, test } from "vitest";
-import { encodeFrame } from "../../src/transport/wire/frames.ts";
-import { messageFrame } from "../../src/transport/wire/stream-frames.ts";
+import { encodeFrame } from "../../src/cluster/transport/wire/frames.ts";
+import { messageFrame } from "../../src/cluster/transport/wire/stream-frames.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { startChild } from "./support/child.ts";
 import { eventually } from "./support/eventually.ts";

@@ -3,8 +3,8 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
-import type { PeerOutcome, PeerReply, PeerRequest } from "../../src/replica/ports.ts";
-import type { TransportLimits } from "../../src/transport/limits.ts";
+import type { PeerOutcome, PeerReply, PeerRequest } from "../../src/cluster/replica/ports.ts";
+import type { TransportLimits } from "../../src/cluster/transport/limits.ts";
 import { startChild } from "./support/child.ts";
 import { eventually } from "./support/eventually.ts";
 import { append, appendIndexes, ask, introduce, startPeer, type TestPeer } from "./support/peers.ts";

@@ -2,8 +2,8 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { DecodeError } from "../../src/lib/message-pack.ts";
-import { decodeFrames, encodeFrame, FrameDecoder } from "../../src/transport/wire/frames.ts";
+import { DecodeError } from "../../src/base/lib/message-pack.ts";
+import { decodeFrames, encodeFrame, FrameDecoder } from "../../src/cluster/transport/wire/frames.ts";
 import { checkProperty } from "../support/property.ts";
 
 const limit = 1000;

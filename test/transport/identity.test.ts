@@ -2,12 +2,12 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { serverOptions } from "../../src/transport/peer-server.ts";
-import { commonProtocol, readHandshake, handshakeHeaders } from "../../src/transport/handshake.ts";
-import { Authenticator } from "../../src/transport/authenticator.ts";
-import { encodeFrame } from "../../src/transport/wire/frames.ts";
-import { messageFrame } from "../../src/transport/wire/stream-frames.ts";
-import { noEntry, type Member } from "../../src/raft/types.ts";
+import { serverOptions } from "../../src/cluster/transport/peer-server.ts";
+import { commonProtocol, readHandshake, handshakeHeaders } from "../../src/cluster/transport/handshake.ts";
+import { Authenticator } from "../../src/cluster/transport/authenticator.ts";
+import { encodeFrame } from "../../src/cluster/transport/wire/frames.ts";
+import { messageFrame } from "../../src/cluster/transport/wire/stream-frames.ts";
+import { noEntry, type Member } from "../../src/cluster/raft/types.ts";
 import { checkProperty } from "../support/property.ts";
 import { eventually } from "./support/eventually.ts";
 import {

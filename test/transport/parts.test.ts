@@ -3,15 +3,19 @@
 import fc from "fast-check";
 import { Agent } from "node:http";
 import { expect, test } from "vitest";
-import { loggerTo } from "../../src/observability/logger.ts";
-import { Authenticator } from "../../src/transport/authenticator.ts";
-import { Backoff } from "../../src/transport/backoff.ts";
-import { Dialer, Resolver, type DialFailure } from "../../src/transport/dialer.ts";
-import { defaultTransportLimits } from "../../src/transport/limits.ts";
-import { FrameQueue, OutgoingChannel, type ChannelOwner } from "../../src/transport/outgoing-channel.ts";
-import { PeerAddresses } from "../../src/transport/peer-link.ts";
-import { Problems } from "../../src/transport/problems.ts";
-import { TokenBucket } from "../../src/transport/snapshots.ts";
+import { loggerTo } from "../../src/base/observability/logger.ts";
+import { Authenticator } from "../../src/cluster/transport/authenticator.ts";
+import { Backoff } from "../../src/cluster/transport/backoff.ts";
+import { Dialer, Resolver, type DialFailure } from "../../src/cluster/transport/dialer.ts";
+import { defaultTransportLimits } from "../../src/cluster/transport/limits.ts";
+import {
+  FrameQueue,
+  OutgoingChannel,
+  type ChannelOwner,
+} from "../../src/cluster/transport/outgoing-channel.ts";
+import { PeerAddresses } from "../../src/cluster/transport/peer-link.ts";
+import { Problems } from "../../src/cluster/transport/problems.ts";
+import { TokenBucket } from "../../src/cluster/transport/snapshots.ts";
 import { checkProperty } from "../support/property.ts";
 import { eventually } from "./support/eventually.ts";
 import { handshakeOf } from "./support/raw.ts";

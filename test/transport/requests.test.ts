@@ -1,16 +1,16 @@
 // Requests and replies between members: every kind survives, and every end is one of three outcomes.
 
 import { expect, test } from "vitest";
-import { DecodeError, encode } from "../../src/lib/message-pack.ts";
-import type { Failure } from "../../src/state/failure.ts";
-import type { PeerOutcome, PeerReply, PeerRequest } from "../../src/replica/ports.ts";
-import { encodeFrame } from "../../src/transport/wire/frames.ts";
+import { DecodeError, encode } from "../../src/base/lib/message-pack.ts";
+import type { Failure } from "../../src/state/common/failure.ts";
+import type { PeerOutcome, PeerReply, PeerRequest } from "../../src/cluster/replica/ports.ts";
+import { encodeFrame } from "../../src/cluster/transport/wire/frames.ts";
 import {
   decodeReply,
   decodeRequest,
   encodeReply,
   encodeRequest,
-} from "../../src/transport/wire/request-wire.ts";
+} from "../../src/cluster/transport/wire/request-wire.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { startChild } from "./support/child.ts";
 import { eventually } from "./support/eventually.ts";

@@ -1,9 +1,9 @@
 // Snapshots pulled from a peer: whole, throttled, resumed where they were cut.
 
 import { expect, test } from "vitest";
-import type { Member } from "../../src/raft/types.ts";
-import type { StorageFailure } from "../../src/replica/ports.ts";
-import { encodeFrame } from "../../src/transport/wire/frames.ts";
+import type { Member } from "../../src/cluster/raft/types.ts";
+import type { StorageFailure } from "../../src/cluster/replica/ports.ts";
+import { encodeFrame } from "../../src/cluster/transport/wire/frames.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { seededRandom } from "../support/random.ts";
 import { eventually } from "./support/eventually.ts";

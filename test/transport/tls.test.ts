@@ -1,6 +1,6 @@
 import { request } from "node:https";
 import { expect, test } from "vitest";
-import type { TlsCredentials } from "../../src/lib/tls-credentials.ts";
+import type { TlsCredentials } from "../../src/base/lib/tls-credentials.ts";
 import { certificatesFor } from "../support/certificates.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { areConnected, introduce, startPeer } from "./support/peers.ts";

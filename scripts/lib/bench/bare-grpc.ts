@@ -3,10 +3,10 @@
 
 import { createServer } from "node:http2";
 import { useMemberSettings } from "../../../src/cli/member-process.ts";
-import * as etcd from "../../../src/gateways/etcd/messages.ts";
-import { releaseEndedCalls } from "../../../src/gateways/grpc/ended-calls.ts";
-import { Responder, type Encoded } from "../../../src/gateways/grpc/framing.ts";
-import { answerOf } from "../../../src/gateways/nacos/payload.ts";
+import * as etcd from "../../../src/protocols/etcd/messages.ts";
+import { releaseEndedCalls } from "../../../src/serving/listeners/grpc/ended-calls.ts";
+import { Responder, type Encoded } from "../../../src/serving/listeners/grpc/framing.ts";
+import { answerOf } from "../../../src/protocols/nacos/payload.ts";
 
 useMemberSettings();
 

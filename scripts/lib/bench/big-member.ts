@@ -1,17 +1,17 @@
 // The only member of a cluster with many instances.
 
 import { join } from "node:path";
-import { encodeCommands } from "../../../src/machine/command-codec.ts";
-import { must } from "../../../src/raft/assert.ts";
-import type { Entry, LogBase } from "../../../src/raft/types.ts";
-import type { Command, Envelope } from "../../../src/machine/commands.ts";
-import { Machine } from "../../../src/machine/machine.ts";
-import type { StorageDone } from "../../../src/replica/ports.ts";
-import { openMemberStorage } from "../../../src/storage/open-member.ts";
+import { encodeCommands } from "../../../src/state/machine/command-codec.ts";
+import { must } from "../../../src/cluster/raft/assert.ts";
+import type { Entry, LogBase } from "../../../src/cluster/raft/types.ts";
+import type { Command, Envelope } from "../../../src/state/machine/commands.ts";
+import { Machine } from "../../../src/state/machine/machine.ts";
+import type { StorageDone } from "../../../src/cluster/replica/ports.ts";
+import { openMemberStorage } from "../../../src/cluster/storage/open-member.ts";
 import { register } from "../../../test/support/commands.ts";
 import { freePorts } from "../../../test/support/free-ports.ts";
 import { MemberProcess } from "../../../test/support/member-process.ts";
-import { commandVersion } from "../../../src/state/versions.ts";
+import { commandVersion } from "../../../src/state/common/versions.ts";
 
 const perEntry = 500;
 const ttlMs = 86_400_000;

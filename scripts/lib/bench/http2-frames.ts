@@ -1,7 +1,7 @@
 // What thousands of gRPC clients send and get, without an HTTP/2 library: Node's own would need more processor time
 // than the member that is measured. RFC 9113, and RFC 7541 for the headers.
 
-import { prefixBytes } from "../../../src/gateways/grpc/framing.ts";
+import { prefixBytes } from "../../../src/serving/listeners/grpc/framing.ts";
 
 export const frameTypes = { data: 0, headers: 1, settings: 4, windowUpdate: 8 } as const;
 /** The flag of the last frame of a stream in its direction. */

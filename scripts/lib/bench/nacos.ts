@@ -6,9 +6,9 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { prefixBytes, withPrefix } from "../../../src/gateways/grpc/framing.ts";
-import { fieldsOf, payload, typeOf } from "../../../src/gateways/nacos/payload.ts";
-import { grpcPortOffset } from "../../../src/gateways/nacos/server.ts";
+import { prefixBytes, withPrefix } from "../../../src/serving/listeners/grpc/framing.ts";
+import { fieldsOf, payload, typeOf } from "../../../src/protocols/nacos/payload.ts";
+import { grpcPortOffset } from "../../../src/protocols/nacos/server.ts";
 import { freePortRun } from "../../../test/support/free-ports.ts";
 import { BenchCluster, residentBytes, toMiB } from "./cluster.ts";
 import {

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import { must } from "../../../src/raft/assert.ts";
-import { openMemberStorage } from "../../../src/storage/open-member.ts";
+import { must } from "../../../src/cluster/raft/assert.ts";
+import { openMemberStorage } from "../../../src/cluster/storage/open-member.ts";
 import { bigMember, ended } from "./big-member.ts";
 import { metric, residentBytes, toMiB, untilReady } from "./cluster.ts";
 

@@ -3,10 +3,10 @@
 
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { prefixBytes, withPrefix } from "../../../src/gateways/grpc/framing.ts";
-import { discoveryRequest, discoveryResponse } from "../../../src/gateways/xds/messages.ts";
-import { typeUrls } from "../../../src/gateways/xds/resources.ts";
-import { streamPath } from "../../../src/gateways/xds/server.ts";
+import { prefixBytes, withPrefix } from "../../../src/serving/listeners/grpc/framing.ts";
+import { discoveryRequest, discoveryResponse } from "../../../src/protocols/xds/messages.ts";
+import { typeUrls } from "../../../src/protocols/xds/resources.ts";
+import { streamPath } from "../../../src/protocols/xds/server.ts";
 import { freePorts } from "../../../test/support/free-ports.ts";
 import type { MemberProcess } from "../../../test/support/member-process.ts";
 import { waitFor } from "../../../test/support/wait-for.ts";

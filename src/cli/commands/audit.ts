@@ -1,7 +1,7 @@
 import { Option, type Command } from "commander";
 import { queryString } from "../../client/paths.ts";
-import { auditKinds } from "../../lib/audit.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import { auditKinds } from "../../base/lib/audit.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 import type { Api } from "../api.ts";
 import { numberBetween, pointInTime } from "../arguments.ts";
 import { contextOf } from "../context.ts";

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { hostname } from "node:os";
-import { hostAndPort, withoutBrackets } from "../../lib/host-and-port.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import { hostAndPort, withoutBrackets } from "../../base/lib/host-and-port.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 import { forEnvoy } from "../envoy.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import type { GlobalOptions } from "../global-options.ts";

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { options } from "../../config/options.ts";
-import { hostOfUrl } from "../../lib/host-and-port.ts";
+import { options } from "../../base/config/options.ts";
+import { hostOfUrl } from "../../base/lib/host-and-port.ts";
 import { makeCertificates, makeTokens } from "../certificates.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { note } from "../output.ts";

@@ -10,9 +10,9 @@ import {
   type ConfigurationName,
   type ImportResult,
   type ListedConfiguration,
-} from "../../lib/configurations.ts";
-import { counted } from "../../lib/in-words.ts";
-import { rollcall } from "../../lib/own-command.ts";
+} from "../../base/lib/configurations.ts";
+import { counted } from "../../base/lib/in-words.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 import { bytesOfFile, fileOption, givenValue, printValue } from "../contents.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";

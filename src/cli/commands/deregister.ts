@@ -1,5 +1,5 @@
-import { registersAgain } from "../../diagnosis/service.ts";
-import { writeInstance } from "../../lib/written-names.ts";
+import { registersAgain } from "../../api/diagnosis/service.ts";
+import { writeInstance } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { instancePath } from "../../client/paths.ts";
 import { contextOf } from "../context.ts";
@@ -7,7 +7,7 @@ import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
 import { note } from "../output.ts";
 import { existingInstance } from "../registry.ts";
 import { addSelectionOptions, changeSelected, selects, type SelectionOptions } from "../selection.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 
 export function define(command: Command): void {
   addSelectionOptions(addInstanceArguments(command))

@@ -1,6 +1,6 @@
-import { rollcall } from "../../lib/own-command.ts";
-import { helpAddress, worstFirst, type Code, type Verdict } from "../../diagnosis/verdict.ts";
-import { counted } from "../../lib/in-words.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
+import { helpAddress, worstFirst, type Code, type Verdict } from "../../api/diagnosis/verdict.ts";
+import { counted } from "../../base/lib/in-words.ts";
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
 import { examine, examineInstances, examineServices, examineTeams, nameLargestUsers } from "../examine.ts";

@@ -1,8 +1,8 @@
-import { problemsOf, type Survey } from "../../diagnosis/cluster.ts";
-import { connectionRefused } from "../../lib/connection-failure.ts";
-import { timeInWords } from "../../lib/in-words.ts";
-import { rollcall } from "../../lib/own-command.ts";
-import { writeInstance } from "../../lib/written-names.ts";
+import { problemsOf, type Survey } from "../../api/diagnosis/cluster.ts";
+import { connectionRefused } from "../../base/lib/connection-failure.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
+import { writeInstance } from "../../base/lib/written-names.ts";
 import { Option, type Command } from "commander";
 import { instancePath, type InstanceName } from "../../client/paths.ts";
 import { duration } from "../arguments.ts";

@@ -1,10 +1,10 @@
-import { timeInWords } from "../../lib/in-words.ts";
-import { isCausedByChecks, remarkOn, type Instance } from "../../diagnosis/service.ts";
-import { remarksOnChecks } from "../../diagnosis/checks.ts";
-import { percentInWords, sharesOf, type VersionShare } from "../../diagnosis/split.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
+import { isCausedByChecks, remarkOn, type Instance } from "../../api/diagnosis/service.ts";
+import { remarksOnChecks } from "../../api/diagnosis/checks.ts";
+import { percentInWords, sharesOf, type VersionShare } from "../../api/diagnosis/split.ts";
 import type { Command } from "commander";
 import { queryString, servicePath } from "../../client/paths.ts";
-import { writeName } from "../../lib/written-names.ts";
+import { writeName } from "../../base/lib/written-names.ts";
 import { collect, collectPair } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";

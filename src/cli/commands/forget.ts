@@ -1,7 +1,7 @@
-import type { Service } from "../../diagnosis/service.ts";
+import type { Service } from "../../api/diagnosis/service.ts";
 import { servicePath } from "../../client/paths.ts";
-import { counted } from "../../lib/in-words.ts";
-import { readName, writeName } from "../../lib/written-names.ts";
+import { counted } from "../../base/lib/in-words.ts";
+import { readName, writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
 import { changeEach, mustAgree, mustHaveWorked } from "../many.ts";

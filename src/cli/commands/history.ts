@@ -1,6 +1,6 @@
-import { timeInWords } from "../../lib/in-words.ts";
-import { rollcall } from "../../lib/own-command.ts";
-import { writeInstance, writeName } from "../../lib/written-names.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
+import { writeInstance, writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { namedNamespace, queryString, servicePath } from "../../client/paths.ts";
 import type { Api } from "../api.ts";

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { existsSync, statSync } from "node:fs";
-import { inspectBackup, inspectFolder } from "../../storage/disaster/inspect.ts";
+import { inspectBackup, inspectFolder } from "../../cluster/storage/disaster/inspect.ts";
 import { wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";

@@ -1,17 +1,17 @@
-import { shownMetadata } from "../../lib/shown-metadata.ts";
-import { timeInWords } from "../../lib/in-words.ts";
-import { isPermanent, remarkOn, type Instance } from "../../diagnosis/service.ts";
+import { shownMetadata } from "../../base/lib/shown-metadata.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
+import { isPermanent, remarkOn, type Instance } from "../../api/diagnosis/service.ts";
 import type { Command } from "commander";
-import { readName, writeInstance, writeName } from "../../lib/written-names.ts";
+import { readName, writeInstance, writeName } from "../../base/lib/written-names.ts";
 import { collect } from "../arguments.ts";
 import { contextOf, type Context } from "../context.ts";
 import type { Column } from "../output.ts";
-import { writeSplit } from "../../lib/traffic-split.ts";
+import { writeSplit } from "../../base/lib/traffic-split.ts";
 import { addressOf, instancesOf, mustKnowService, type ServiceList } from "../registry.ts";
 import type { Target } from "../selection.ts";
 import { show, watchOption, type WatchOptions } from "../show.ts";
-import { linkMarks } from "../../lib/link-marks.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import { linkMarks } from "../../base/lib/link-marks.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 
 interface Options extends WatchOptions {
   readonly allNamespaces?: true;

@@ -1,6 +1,6 @@
 import { Argument, type Command } from "commander";
 import { queryString } from "../../client/paths.ts";
-import { counted } from "../../lib/in-words.ts";
+import { counted } from "../../base/lib/in-words.ts";
 import {
   keyPath,
   keyStoreNames,
@@ -8,8 +8,8 @@ import {
   type KeyStoreName,
   type KeyWithValue,
   type ListedKey,
-} from "../../lib/key-stores.ts";
-import { rollcall } from "../../lib/own-command.ts";
+} from "../../base/lib/key-stores.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 import type { Api } from "../api.ts";
 import { wholeNumber } from "../arguments.ts";
 import { fileOption, givenValue, printValue } from "../contents.ts";

@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option, type Command } from "commander";
-import { parseHostAndPort, type HostAndPort } from "../../lib/host-and-port.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import { parseHostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 import { defaultSettings } from "../../links/settings.ts";
 import { collect, duration, numberBetween } from "../arguments.ts";
 import { contextOf } from "../context.ts";

@@ -1,5 +1,5 @@
-import type { Cluster } from "../../diagnosis/cluster.ts";
-import { readStart } from "../../diagnosis/member.ts";
+import type { Cluster } from "../../api/diagnosis/cluster.ts";
+import { readStart } from "../../api/diagnosis/member.ts";
 import type { Command } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";
 import { contextOf, type Context } from "../context.ts";
@@ -8,7 +8,7 @@ import { TransportError } from "../../client/transport.ts";
 import { reasonOf } from "../http.ts";
 import { note } from "../output.ts";
 import { define as defineMembers } from "./members.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 
 interface Urls {
   readonly peerUrl: string;

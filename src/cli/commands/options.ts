@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { flagOf, optionNames, options, variableOf } from "../../config/options.ts";
-import { optionInWords, optionsAsMarkdown } from "../../config/render-options.ts";
+import { flagOf, optionNames, options, variableOf } from "../../base/config/options.ts";
+import { optionInWords, optionsAsMarkdown } from "../../base/config/render-options.ts";
 import { contextOf } from "../context.ts";
 
 export function define(command: Command): void {

@@ -1,9 +1,9 @@
-import type { Instance } from "../../diagnosis/service.ts";
-import { writeInstance } from "../../lib/written-names.ts";
+import type { Instance } from "../../api/diagnosis/service.ts";
+import { writeInstance } from "../../base/lib/written-names.ts";
 import { Option, type Command } from "commander";
 import { instancePath, type InstanceName } from "../../client/paths.ts";
 import { collect, duration, wholeNumber } from "../arguments.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 import { contextOf, type Context } from "../context.ts";
 import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
 import { addSelectionOptions, changeSelected, selects, type SelectionOptions } from "../selection.ts";

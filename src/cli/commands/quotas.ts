@@ -1,7 +1,7 @@
 import { Argument, type Command } from "commander";
-import type { QuotaFacts } from "../../diagnosis/teams.ts";
-import { bytesInWords } from "../../lib/in-words.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import type { QuotaFacts } from "../../api/diagnosis/teams.ts";
+import { bytesInWords } from "../../base/lib/in-words.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 import { size, wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";

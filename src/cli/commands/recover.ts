@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { mostKnowing, readSurvivor, type Survivor } from "../../storage/disaster/survivors.ts";
+import { mostKnowing, readSurvivor, type Survivor } from "../../cluster/storage/disaster/survivors.ts";
 import { wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";

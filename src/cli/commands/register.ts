@@ -1,16 +1,16 @@
-import { timeInWords } from "../../lib/in-words.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
 import { Option, type Command } from "commander";
 import { instancePath, namedNamespace } from "../../client/paths.ts";
 import { readFileSync } from "node:fs";
-import { decodeFile, parseJsonFile } from "../../config/json-file.ts";
-import { permanentMark } from "../../lib/permanent.ts";
-import { writeInstance } from "../../lib/written-names.ts";
+import { decodeFile, parseJsonFile } from "../../base/config/json-file.ts";
+import { permanentMark } from "../../base/lib/permanent.ts";
+import { writeInstance } from "../../base/lib/written-names.ts";
 import { contextOf, type Context } from "../context.ts";
 import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../declaration.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { serviceAndId } from "../instance-arguments.ts";
 import { note } from "../output.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 
 interface Options extends DeclarationOptions {
   readonly keep?: true;

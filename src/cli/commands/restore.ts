@@ -1,6 +1,6 @@
 import { statSync } from "node:fs";
 import type { Command } from "commander";
-import { readBackup } from "../../storage/disaster/backup-file.ts";
+import { readBackup } from "../../cluster/storage/disaster/backup-file.ts";
 import { contextOf } from "../context.ts";
 import {
   addAddressOptions,

@@ -1,5 +1,5 @@
-import { timeInWords } from "../../lib/in-words.ts";
-import { writeInstance } from "../../lib/written-names.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
+import { writeInstance } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -7,13 +7,13 @@ import { connect } from "node:net";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Declaration, Registry } from "../../client/registry.ts";
-import { onStopSignals } from "../../runtime/stop-signals.ts";
+import { onStopSignals } from "../../cluster/runtime/stop-signals.ts";
 import { contextOf } from "../context.ts";
 import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../declaration.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { openRegistry } from "../keep-registered.ts";
 import { note } from "../output.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 
 interface Options extends DeclarationOptions {
   readonly service: string;

@@ -1,6 +1,6 @@
 import { Option, type Command } from "commander";
-import { flagOf, optionNames, options, type OptionName } from "../../config/options.ts";
-import { groupOf, optionInWords } from "../../config/render-options.ts";
+import { flagOf, optionNames, options, type OptionName } from "../../base/config/options.ts";
+import { groupOf, optionInWords } from "../../base/config/render-options.ts";
 
 /** Its flags are the table of options. */
 export function define(command: Command): void {

@@ -1,7 +1,7 @@
-import { isStopped, problemsOfService, type Service } from "../../diagnosis/service.ts";
-import { counted } from "../../lib/in-words.ts";
-import { rollcall } from "../../lib/own-command.ts";
-import { writeName } from "../../lib/written-names.ts";
+import { isStopped, problemsOfService, type Service } from "../../api/diagnosis/service.ts";
+import { counted } from "../../base/lib/in-words.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
+import { writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
 import type { Column } from "../output.ts";

@@ -1,7 +1,7 @@
 import { servicePath } from "../../client/paths.ts";
-import { timeInWords } from "../../lib/in-words.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
 import { Option, type Command } from "commander";
-import { readName } from "../../lib/written-names.ts";
+import { readName } from "../../base/lib/written-names.ts";
 import { duration, wholeNumber } from "../arguments.ts";
 import { addCheckOptions, checksOf, writeCheck, type CheckOptions } from "../check-options.ts";
 import type { CheckDeclaration } from "../../client/types.ts";

@@ -1,9 +1,9 @@
-import { percentInWords, sharesOf } from "../../diagnosis/split.ts";
-import { printableLine } from "../../lib/printable.ts";
-import { nearestName } from "../../lib/nearest-name.ts";
-import { rollcall } from "../../lib/own-command.ts";
-import { sumOf, type TrafficSplit, type TrafficSplitJson } from "../../lib/traffic-split.ts";
-import { readName, writeName } from "../../lib/written-names.ts";
+import { percentInWords, sharesOf } from "../../api/diagnosis/split.ts";
+import { printableLine } from "../../base/lib/printable.ts";
+import { nearestName } from "../../base/lib/nearest-name.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
+import { sumOf, type TrafficSplit, type TrafficSplitJson } from "../../base/lib/traffic-split.ts";
+import { readName, writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { servicePath } from "../../client/paths.ts";
 import { contextOf } from "../context.ts";

@@ -1,13 +1,13 @@
-import { toleranceInWords, type Cluster } from "../../diagnosis/cluster.ts";
-import { worstFirst, type Verdict } from "../../diagnosis/verdict.ts";
-import { counted } from "../../lib/in-words.ts";
+import { toleranceInWords, type Cluster } from "../../api/diagnosis/cluster.ts";
+import { worstFirst, type Verdict } from "../../api/diagnosis/verdict.ts";
+import { counted } from "../../base/lib/in-words.ts";
 import type { Command } from "commander";
 import { contextOf, type Context } from "../context.ts";
 import { examine, examineServices } from "../examine.ts";
 import { CommandFailure } from "../exit-codes.ts";
 import { memberTable } from "../member-table.ts";
 import { show, watchOption, type WatchOptions } from "../show.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 
 /** `doctor` has all of them. */
 const shownMax = 10;

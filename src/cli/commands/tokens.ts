@@ -1,7 +1,7 @@
 import { Option, type Command } from "commander";
-import { grantsInWords, grantsJson, grantsOf, type AccessToken } from "../../lib/access-token.ts";
-import { nearestName } from "../../lib/nearest-name.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import { grantsInWords, grantsJson, grantsOf, type AccessToken } from "../../base/lib/access-token.ts";
+import { nearestName } from "../../base/lib/nearest-name.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { addGrantOptions, allowedBy, hasGrantOptions } from "../grant-options.ts";

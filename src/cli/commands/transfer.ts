@@ -1,4 +1,4 @@
-import type { Cluster } from "../../diagnosis/cluster.ts";
+import type { Cluster } from "../../api/diagnosis/cluster.ts";
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
 

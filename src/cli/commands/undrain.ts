@@ -1,5 +1,5 @@
-import type { Instance } from "../../diagnosis/service.ts";
-import { writeInstance } from "../../lib/written-names.ts";
+import type { Instance } from "../../api/diagnosis/service.ts";
+import { writeInstance } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { instancePath, type InstanceName } from "../../client/paths.ts";
 import { contextOf, type Context } from "../context.ts";

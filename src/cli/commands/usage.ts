@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import type { LargestUsers } from "../../diagnosis/usage.ts";
-import { bytesInWords } from "../../lib/in-words.ts";
-import { writeName } from "../../lib/written-names.ts";
+import type { LargestUsers } from "../../api/diagnosis/usage.ts";
+import { bytesInWords } from "../../base/lib/in-words.ts";
+import { writeName } from "../../base/lib/written-names.ts";
 import { contextOf } from "../context.ts";
 
 export function define(command: Command): void {

@@ -1,4 +1,4 @@
-import { timeInWords } from "../../lib/in-words.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
 import { Option, type Command } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";
 import { duration } from "../arguments.ts";

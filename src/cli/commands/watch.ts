@@ -1,6 +1,6 @@
-import { remarkOn, type Instance } from "../../diagnosis/service.ts";
+import { remarkOn, type Instance } from "../../api/diagnosis/service.ts";
 import type { Command } from "commander";
-import { readName, writeInstance, writeName } from "../../lib/written-names.ts";
+import { readName, writeInstance, writeName } from "../../base/lib/written-names.ts";
 import type { WatchEvent } from "../../client/registry.ts";
 import { collect, wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";

@@ -2,8 +2,8 @@
 
 import { useState } from "preact/hooks";
 import { queryString } from "../../client/paths.ts";
-import { auditKinds } from "../../lib/audit.ts";
-import { manualAddress } from "../../lib/manual.ts";
+import { auditKinds } from "../../base/lib/audit.ts";
+import { manualAddress } from "../../base/lib/manual.ts";
 import type { App } from "../app.ts";
 import { useList } from "../use-answer.ts";
 import { Search } from "./search.tsx";

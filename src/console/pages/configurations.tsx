@@ -1,8 +1,8 @@
 /** The configurations that Nacos clients read. */
 
 import { useState } from "preact/hooks";
-import type { ListedConfiguration } from "../../lib/configurations.ts";
-import { timeInWords } from "../../lib/in-words.ts";
+import type { ListedConfiguration } from "../../base/lib/configurations.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
 import { send } from "../api.ts";
 import type { App } from "../app.ts";
 import { ConfigurationDialog, ImportDialog, NewConfigurationDialog } from "../configuration-dialog.tsx";

@@ -2,8 +2,8 @@
 
 import { useState } from "preact/hooks";
 import { instancePath } from "../../client/paths.ts";
-import { manualAddress } from "../../lib/manual.ts";
-import { rollcall } from "../../lib/own-command.ts";
+import { manualAddress } from "../../base/lib/manual.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
 import { memberUrl, token } from "../api.ts";
 import { Code } from "../code.tsx";
 import { Mark } from "../marks.tsx";

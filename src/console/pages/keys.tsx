@@ -1,8 +1,8 @@
 /** The keys of etcd, ZooKeeper and Consul clients. */
 
 import { useState } from "preact/hooks";
-import { counted, timeInWords } from "../../lib/in-words.ts";
-import { keyStoreNames, keyStoreTitles, type KeyPage, type ListedKey } from "../../lib/key-stores.ts";
+import { counted, timeInWords } from "../../base/lib/in-words.ts";
+import { keyStoreNames, keyStoreTitles, type KeyPage, type ListedKey } from "../../base/lib/key-stores.ts";
 import type { App } from "../app.ts";
 import { KeyDialog, NewKeyDialog } from "../key-dialog.tsx";
 import { writeRoute } from "../route.ts";

@@ -7,8 +7,8 @@ import {
   troublesOf,
   type Link,
   type Sample,
-} from "../../diagnosis/links.ts";
-import { linksNamespace } from "../../lib/link-marks.ts";
+} from "../../api/diagnosis/links.ts";
+import { linksNamespace } from "../../base/lib/link-marks.ts";
 import type { App } from "../app.ts";
 import { Mark } from "../marks.tsx";
 import { writeRoute } from "../route.ts";

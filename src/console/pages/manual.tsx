@@ -1,7 +1,7 @@
 /** The manual of this release. It needs neither a token nor a leader, and is loaded when it is first opened. */
 
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
-import { manualAddress, type Manual, type ManualPage as Page } from "../../lib/manual.ts";
+import { manualAddress, type Manual, type ManualPage as Page } from "../../base/lib/manual.ts";
 import type { App } from "../app.ts";
 import { findSections, sectionsOf } from "../manual-search.ts";
 

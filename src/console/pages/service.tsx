@@ -1,14 +1,14 @@
 /** One service: its instances, why some of them are not found, and what has happened to it. */
 
 import { useMemo, useState } from "preact/hooks";
-import { shownMetadata } from "../../lib/shown-metadata.ts";
+import { shownMetadata } from "../../base/lib/shown-metadata.ts";
 import { instancePath, servicePath } from "../../client/paths.ts";
 import { actionsFor } from "../actions.ts";
 import { ActionDialog } from "../action-dialog.tsx";
 import type { App } from "../app.ts";
 import { Checks, checksInShort } from "../checks.tsx";
-import { counted, timeInWords } from "../../lib/in-words.ts";
-import { remarkOn } from "../../diagnosis/service.ts";
+import { counted, timeInWords } from "../../base/lib/in-words.ts";
+import { remarkOn } from "../../api/diagnosis/service.ts";
 import { Consumers } from "../consumers.tsx";
 import { ageOf, EventRow, wordOf } from "../events.tsx";
 import { Leases } from "../leases.ts";

@@ -1,8 +1,8 @@
 /** All services of a namespace, the worst first, and who has left lately. */
 
 import { useState } from "preact/hooks";
-import { healths } from "../../diagnosis/service.ts";
-import { counted, timeInWords } from "../../lib/in-words.ts";
+import { healths } from "../../api/diagnosis/service.ts";
+import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
 import { Mark, stateOfService } from "../marks.tsx";
 import type { Departure, WatchedRegistry, Service } from "../registry.ts";

@@ -1,8 +1,8 @@
 /** The tokens, with what each may do. */
 
 import { useState } from "preact/hooks";
-import { manualAddress } from "../../lib/manual.ts";
-import { counted } from "../../lib/in-words.ts";
+import { manualAddress } from "../../base/lib/manual.ts";
+import { counted } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
 import { writeRoute } from "../route.ts";
 import { expiryInWords, grantLines, NewTokenDialog, TokenDialog, type Token } from "../token-dialog.tsx";

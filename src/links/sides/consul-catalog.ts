@@ -6,7 +6,7 @@
 import { hash } from "node:crypto";
 import { z } from "zod";
 import { clock, sleep } from "../../client/clock.ts";
-import { joinNames, splitNames } from "../../lib/names.ts";
+import { joinNames, splitNames } from "../../base/lib/names.ts";
 import type { InstanceEntry, LinkedInstance } from "../instances.ts";
 import { bodyOf, inTurns } from "../remote.ts";
 import type { Follower } from "../side.ts";

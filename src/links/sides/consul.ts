@@ -1,6 +1,6 @@
 /** The instances in Consul's catalog: https://developer.hashicorp.com/consul/api-docs/catalog */
 
-import { joinNames } from "../../lib/names.ts";
+import { joinNames } from "../../base/lib/names.ts";
 import {
   foreignEntry,
   foreignMarks,

@@ -5,7 +5,7 @@ import { hash } from "node:crypto";
 import { z } from "zod";
 import { clock, sleep } from "../../client/clock.ts";
 import type { Reply } from "../../client/transport.ts";
-import { firstLeaseOf, isLeaseOfLink, isLinkLease, leasesOfLink } from "../../lib/link-marks.ts";
+import { firstLeaseOf, isLeaseOfLink, isLinkLease, leasesOfLink } from "../../base/lib/link-marks.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import { bodyOf, inTurns, refusalOf, RemoteHttp, unexpected, type Remote, type Request } from "../remote.ts";
 import { copyTtlMs, type Follower, type Owner, type Put, type Refusal, type Target } from "../side.ts";

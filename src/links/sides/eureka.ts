@@ -3,8 +3,8 @@
 import { z } from "zod";
 import { clock, sleep } from "../../client/clock.ts";
 import type { InstanceStatus } from "../../client/types.ts";
-import { hostAndPort } from "../../lib/host-and-port.ts";
-import { joinNames, splitNames } from "../../lib/names.ts";
+import { hostAndPort } from "../../base/lib/host-and-port.ts";
+import { joinNames, splitNames } from "../../base/lib/names.ts";
 import {
   foreignEntry,
   foreignMarks,

@@ -4,8 +4,8 @@ import { hash } from "node:crypto";
 import { BlockList, isIP } from "node:net";
 import { z } from "zod";
 import { queryString } from "../../client/paths.ts";
-import { hostAndPort, type HostAndPort } from "../../lib/host-and-port.ts";
-import { joinNames } from "../../lib/names.ts";
+import { hostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
+import { joinNames } from "../../base/lib/names.ts";
 import { takesCalls, type InstanceEntry, type LinkedInstance } from "../instances.ts";
 import { bodyOf, inTurns, isSuccess, refusalOf, type Remote, type Request } from "../remote.ts";
 import {

@@ -1,7 +1,7 @@
 /** The endpoints of labelled Kubernetes Services, as instances. Kubernetes gives each slice the labels of its Service. */
 
-import { hostAndPort } from "../../lib/host-and-port.ts";
-import { joinNames } from "../../lib/names.ts";
+import { hostAndPort } from "../../base/lib/host-and-port.ts";
+import { joinNames } from "../../base/lib/names.ts";
 import type { InstanceEntry, LinkedInstance } from "../instances.ts";
 import type { Remote } from "../remote.ts";
 import { digestOf, type Follower, type Source } from "../side.ts";

@@ -2,8 +2,8 @@
 
 import { z } from "zod";
 import { clock, sleep } from "../../client/clock.ts";
-import { hostAndPort } from "../../lib/host-and-port.ts";
-import { joinNames } from "../../lib/names.ts";
+import { hostAndPort } from "../../base/lib/host-and-port.ts";
+import { joinNames } from "../../base/lib/names.ts";
 import {
   foreignEntry,
   foreignMarks,

@@ -6,8 +6,8 @@ import { RegistryError } from "../../client/errors.ts";
 import { servicesPath } from "../../client/paths.ts";
 import type { Registry } from "../../client/registry.ts";
 import type { Instance } from "../../client/types.ts";
-import { linkMarks } from "../../lib/link-marks.ts";
-import { joinNames } from "../../lib/names.ts";
+import { linkMarks } from "../../base/lib/link-marks.ts";
+import { joinNames } from "../../base/lib/names.ts";
 import { ownerOf, sorted, type InstanceEntry, type LinkedInstance } from "../instances.ts";
 import { reasonOf } from "../link-error.ts";
 import {

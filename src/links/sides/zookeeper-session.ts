@@ -3,9 +3,9 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { connectionFailure } from "../../lib/connection-failure.ts";
-import { hostAndPort, type HostAndPort } from "../../lib/host-and-port.ts";
-import { JuteReader, JuteWriter } from "../../lib/jute.ts";
+import { connectionFailure } from "../../base/lib/connection-failure.ts";
+import { hostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
+import { JuteReader, JuteWriter } from "../../base/lib/jute.ts";
 import type { Remote } from "../remote.ts";
 
 /** https://github.com/apache/zookeeper/blob/master/zookeeper-server/src/main/java/org/apache/zookeeper/ZooDefs.java */

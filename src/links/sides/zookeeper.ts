@@ -1,7 +1,7 @@
 /** Znodes in ZooKeeper or at Rollcall's ZooKeeper port. It uses only one-time watches, which every version has. */
 
-import type { JuteReader, JuteWriter } from "../../lib/jute.ts";
-import { linkSessionsPath } from "../../lib/link-marks.ts";
+import type { JuteReader, JuteWriter } from "../../base/lib/jute.ts";
+import { linkSessionsPath } from "../../base/lib/link-marks.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import { inTurns, type Remote } from "../remote.ts";
 import type { Follower, Owner, Put, Refusal, Target } from "../side.ts";

@@ -1,9 +1,9 @@
 /** Says what is wrong with a request: one `invalid_argument` that names each field and its rule. */
 
 import type { z } from "zod";
-import { shorten } from "../../lib/characters.ts";
-import { RollcallError, type FieldError } from "../../lib/errors.ts";
-import { nearestName } from "../../lib/nearest-name.ts";
+import { shorten } from "../../base/lib/characters.ts";
+import { RollcallError, type FieldError } from "../../base/lib/errors.ts";
+import { nearestName } from "../../base/lib/nearest-name.ts";
 
 /** A hostile body could have a million errors, and nobody reads more than a few. */
 const errorsMax = 20;

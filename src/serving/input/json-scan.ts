@@ -4,7 +4,7 @@
  * its findings mean nothing.
  */
 
-import type { FieldError } from "../../lib/errors.ts";
+import type { FieldError } from "../../base/lib/errors.ts";
 import { jsonPointer } from "./invalid.ts";
 
 export interface JsonFindings {

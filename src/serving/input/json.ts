@@ -1,7 +1,7 @@
 /** Parses and validates JSON from clients, within bounds. */
 
 import type { z } from "zod";
-import { withWholeCharacters } from "../../lib/characters.ts";
+import { withWholeCharacters } from "../../base/lib/characters.ts";
 import { fieldErrors, invalidArgument } from "./invalid.ts";
 import { scanJson } from "./json-scan.ts";
 

@@ -2,11 +2,11 @@
 
 import { isIPv4, isIPv6 } from "node:net";
 import { z } from "zod";
-import { withoutBrackets } from "../../lib/host-and-port.ts";
-import { permanentMark } from "../../lib/permanent.ts";
-import { declarationDefaults } from "../../registry/declaration.ts";
-import { registryLimits } from "../../registry/limits.ts";
-import type { Declaration } from "../../registry/model.ts";
+import { withoutBrackets } from "../../base/lib/host-and-port.ts";
+import { permanentMark } from "../../base/lib/permanent.ts";
+import { declarationDefaults } from "../../state/registry/declaration.ts";
+import { registryLimits } from "../../state/registry/limits.ts";
+import type { Declaration } from "../../state/registry/model.ts";
 import { integer, listOf, pairs, pattern, status, strict, text } from "./schema-parts.ts";
 
 const hostRule = `must be a host name, an IPv4 or an IPv6 address, without a port, of 1-${registryLimits.hostChars} characters`;

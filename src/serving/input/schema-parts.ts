@@ -4,8 +4,8 @@
  */
 
 import { z } from "zod";
-import { registryLimits } from "../../registry/limits.ts";
-import { instanceStatuses } from "../../registry/model.ts";
+import { registryLimits } from "../../state/registry/limits.ts";
+import { instanceStatuses } from "../../state/registry/model.ts";
 import {
   isName,
   isServiceName,
@@ -13,7 +13,7 @@ import {
   serviceNameChars,
   serviceNamePattern,
   serviceNameRule,
-} from "../../lib/names.ts";
+} from "../../base/lib/names.ts";
 import { unknownName } from "./invalid.ts";
 
 /** An object without other fields. The error for an unknown field names the one that was probably meant. */

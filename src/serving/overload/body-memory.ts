@@ -5,7 +5,7 @@
  */
 
 import type { Writable } from "node:stream";
-import { Bag, type InBag } from "../../lib/bag.ts";
+import { Bag, type InBag } from "../../base/lib/bag.ts";
 
 interface HeldBody extends InBag {
   bytes: number;

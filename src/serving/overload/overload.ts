@@ -1,7 +1,7 @@
 /** The limits that requests of all protocols share. README.md says what each is for. */
 
-import { RollcallError } from "../../lib/errors.ts";
-import type { Metrics } from "../../observability/metrics.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import type { Metrics } from "../../base/observability/metrics.ts";
 import type { Output } from "../arrival.ts";
 import { priorities, type Priority } from "../policy.ts";
 import { Admission, defaultAdmissionLimits, type AdmissionLimits } from "./admission.ts";

@@ -10,7 +10,7 @@
  * Only lag by this thread's own work counts. When others use the processor, refusing clients would not help.
  */
 
-import { eventLoop, type Lag } from "../../runtime/event-loop.ts";
+import { eventLoop, type Lag } from "../../cluster/runtime/event-loop.ts";
 
 /** The targets under load. */
 export interface PressureLimits {

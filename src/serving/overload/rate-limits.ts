@@ -3,7 +3,7 @@
  * Requests of high priority, such as renewals and deregistrations, are neither counted nor refused.
  */
 
-import { RollcallError } from "../../lib/errors.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
 import type { Policy } from "../policy.ts";
 
 /** Requests a second; 0 for no limit. */

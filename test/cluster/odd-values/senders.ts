@@ -1,7 +1,7 @@
 /** Sends fields in each protocol, whatever their values are. */
 
 import { request } from "node:http";
-import type { JuteWriter } from "../../../src/lib/jute.ts";
+import type { JuteWriter } from "../../../src/base/lib/jute.ts";
 import { NacosClient } from "../../support/nacos-client.ts";
 import { ZooKeeperClient } from "../../support/zookeeper-client.ts";
 import { textOf, type Field, type Fields } from "./variants.ts";

@@ -1,8 +1,8 @@
 /** A valid write of every kind, in every protocol. Each list has subjects of its own, so the lists can run at once. */
 
-import { operations } from "../../../src/gateways/zookeeper/operations.ts";
-import type { JuteWriter } from "../../../src/lib/jute.ts";
-import { recordedKeys } from "../../gateways/keys/recorded-keys.ts";
+import { operations } from "../../../src/protocols/zookeeper/operations.ts";
+import type { JuteWriter } from "../../../src/base/lib/jute.ts";
+import { recordedKeys } from "../../protocols/keys/recorded-keys.ts";
 import {
   http,
   nacosGrpc,

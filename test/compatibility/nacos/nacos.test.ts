@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { nacosRoutes } from "../../../src/gateways/nacos/routes.ts";
-import { grpcPortOffset, nacosServer } from "../../../src/gateways/nacos/server.ts";
-import { serve } from "../../http/harness.ts";
+import { nacosRoutes } from "../../../src/protocols/nacos/routes.ts";
+import { grpcPortOffset, nacosServer } from "../../../src/protocols/nacos/server.ts";
+import { serve } from "../../native/harness.ts";
 import { certificatesFor } from "../../support/certificates.ts";
 import { TestCluster } from "../../support/cluster.ts";
 import { freePortRun, freePorts } from "../../support/free-ports.ts";

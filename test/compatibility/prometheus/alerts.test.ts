@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { codes } from "../../../src/diagnosis/verdict.ts";
+import { codes } from "../../../src/api/diagnosis/verdict.ts";
 import { needs } from "../../support/needs.ts";
 
 const rules = fileURLToPath(new URL("../../../scripts/monitoring/alerts.yml", import.meta.url));

@@ -3,8 +3,8 @@
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { onTestFinished } from "vitest";
-import * as of from "../../../src/gateways/etcd/messages.ts";
-import type { Message, Sendable } from "../../../src/gateways/grpc/protobuf.ts";
+import * as of from "../../../src/protocols/etcd/messages.ts";
+import type { Message, Sendable } from "../../../src/serving/listeners/grpc/protobuf.ts";
 import { EtcdClient, EtcdError } from "../../support/etcd-client.ts";
 import { host, type Driver, type Endpoint } from "../driver.ts";
 import { grpcRefusal, httpRefusal, StatusError } from "../refusal.ts";

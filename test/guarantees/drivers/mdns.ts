@@ -1,5 +1,5 @@
 import { decode, encode } from "dns-packet";
-import { respond } from "../../../src/gateways/mdns/announcer.ts";
+import { respond } from "../../../src/protocols/mdns/announcer.ts";
 import type { Driver } from "../driver.ts";
 import { noKeys, onlyPolls, onlyReads } from "../driver-parts.ts";
 

@@ -3,7 +3,7 @@
  * (paper §5.3).
  */
 
-import type { AppendReply } from "../../../src/raft/messages.ts";
+import type { AppendReply } from "../../../src/cluster/raft/messages.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 

@@ -5,15 +5,15 @@
  * This applies the committed log once more and compares every member with the result.
  */
 
-import { decodeCommands } from "../../../src/machine/command-codec.ts";
-import type { Entry, Index } from "../../../src/raft/types.ts";
-import type { CommandResult, Envelope, RegistryEvent } from "../../../src/machine/commands.ts";
-import type { KeyChange } from "../../../src/keyspace/model.ts";
-import { eventLimits } from "../../../src/machine/events.ts";
-import { Machine } from "../../../src/machine/machine.ts";
+import { decodeCommands } from "../../../src/state/machine/command-codec.ts";
+import type { Entry, Index } from "../../../src/cluster/raft/types.ts";
+import type { CommandResult, Envelope, RegistryEvent } from "../../../src/state/machine/commands.ts";
+import type { KeyChange } from "../../../src/state/keyspace/model.ts";
+import { eventLimits } from "../../../src/state/machine/events.ts";
+import { Machine } from "../../../src/state/machine/machine.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
-import { isInForce } from "../../../src/state/versions.ts";
+import { isInForce } from "../../../src/state/common/versions.ts";
 
 const checker = "state machine safety";
 

@@ -1,9 +1,17 @@
 /** Holds all checkers of a run, and passes every event to those that need it. */
 
-import type { RaftEvent } from "../../../src/raft/io.ts";
-import type { Message } from "../../../src/raft/messages.ts";
-import type { Entry, EntryId, HardState, Index, Member, NodeId, Term } from "../../../src/raft/types.ts";
-import type { RegistryEvent } from "../../../src/machine/commands.ts";
+import type { RaftEvent } from "../../../src/cluster/raft/io.ts";
+import type { Message } from "../../../src/cluster/raft/messages.ts";
+import type {
+  Entry,
+  EntryId,
+  HardState,
+  Index,
+  Member,
+  NodeId,
+  Term,
+} from "../../../src/cluster/raft/types.ts";
+import type { RegistryEvent } from "../../../src/state/machine/commands.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 import type { Endpoint } from "../world/network.ts";

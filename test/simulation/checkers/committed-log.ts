@@ -5,7 +5,15 @@
  * This keeps the one log that the cluster has agreed on.
  */
 
-import type { Entry, EntryId, Index, Member, Membership, NodeId, Term } from "../../../src/raft/types.ts";
+import type {
+  Entry,
+  EntryId,
+  Index,
+  Member,
+  Membership,
+  NodeId,
+  Term,
+} from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 

@@ -3,8 +3,8 @@
  * no vote until the cluster has restored what it lost.
  */
 
-import type { Message } from "../../../src/raft/messages.ts";
-import type { NodeId } from "../../../src/raft/types.ts";
+import type { Message } from "../../../src/cluster/raft/messages.ts";
+import type { NodeId } from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 

@@ -3,7 +3,7 @@
  * Promises are checked against this log, not against what the member believes.
  */
 
-import type { EntryId, HardState, Index, Term } from "../../../src/raft/types.ts";
+import type { EntryId, HardState, Index, Term } from "../../../src/cluster/raft/types.ts";
 import {
   decodeGroupHeader,
   decodeLogRecord,
@@ -14,7 +14,7 @@ import {
   recordTypes,
   segmentNumber,
   segmentPath,
-} from "../../../src/storage/wal/format.ts";
+} from "../../../src/cluster/storage/wal/format.ts";
 import type { Folder } from "../world/folder.ts";
 import type { Inode } from "../world/inode.ts";
 

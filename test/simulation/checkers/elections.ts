@@ -11,8 +11,8 @@
  *   win an old term after a later leader has committed more, so entries of later leaders do not count.
  */
 
-import type { Message } from "../../../src/raft/messages.ts";
-import type { EntryId, NodeId, Term } from "../../../src/raft/types.ts";
+import type { Message } from "../../../src/cluster/raft/messages.ts";
+import type { EntryId, NodeId, Term } from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 import type { CommittedLog } from "./committed-log.ts";

@@ -6,8 +6,8 @@
  * - An instance without a lease expires only if it has a critical check that may remove it.
  */
 
-import type { Instance, InstanceKey } from "../../../src/registry/model.ts";
-import { keyText } from "../../../src/registry/state/registration.ts";
+import type { Instance, InstanceKey } from "../../../src/state/registry/model.ts";
+import { keyText } from "../../../src/state/registry/data/registration.ts";
 import type { Violate } from "../violation.ts";
 import type { AgreedChange } from "./agreed-state.ts";
 

@@ -7,9 +7,9 @@
  * - Cluster time is held for a new leader at most once in each interval.
  */
 
-import type { Index } from "../../../src/raft/types.ts";
-import type { RegistryEvent } from "../../../src/machine/commands.ts";
-import type { KeyChange } from "../../../src/keyspace/model.ts";
+import type { Index } from "../../../src/cluster/raft/types.ts";
+import type { RegistryEvent } from "../../../src/state/machine/commands.ts";
+import type { KeyChange } from "../../../src/state/keyspace/model.ts";
 import type { Violate } from "../violation.ts";
 import type { AgreedState } from "./agreed-state.ts";
 import type { CommittedBy } from "./committed-log.ts";

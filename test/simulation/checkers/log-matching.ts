@@ -4,7 +4,7 @@
  * This is checked on durable entries: in all logs, each (index, term) has one content and one predecessor.
  */
 
-import type { Index, Term } from "../../../src/raft/types.ts";
+import type { Index, Term } from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import type { DurableEntry } from "./durable-log.ts";
 

@@ -3,8 +3,8 @@
  * follower is in a later term, because a later leader may have removed the entry.
  */
 
-import { memberOf } from "../../../src/raft/membership.ts";
-import type { EntryId, Member, Term } from "../../../src/raft/types.ts";
+import { memberOf } from "../../../src/cluster/raft/membership.ts";
+import type { EntryId, Member, Term } from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 

@@ -4,7 +4,7 @@
  * leaving first. New addresses are addresses at which the member was started.
  */
 
-import type { Member, Membership, NodeId } from "../../../src/raft/types.ts";
+import type { Member, Membership, NodeId } from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import { areEqual, type Addresses } from "../world/addresses.ts";
 

@@ -1,10 +1,10 @@
 /**
  * While a process runs, its term, commit index, applied index and revision never decrease. Its term never
- * decreases over restarts either. The invariants of src/raft/invariants.ts hold.
+ * decreases over restarts either. The invariants of src/cluster/raft/invariants.ts hold.
  */
 
-import { checkInvariants } from "../../../src/raft/invariants.ts";
-import type { Index, Term } from "../../../src/raft/types.ts";
+import { checkInvariants } from "../../../src/cluster/raft/invariants.ts";
+import type { Index, Term } from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 

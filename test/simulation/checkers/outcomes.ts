@@ -6,9 +6,9 @@
  * Each attempt has a name of its own, which the log entry carries (`by`).
  */
 
-import type { RollcallError } from "../../../src/lib/errors.ts";
-import type { Index } from "../../../src/raft/types.ts";
-import type { CommandResult, Envelope } from "../../../src/machine/commands.ts";
+import type { RollcallError } from "../../../src/base/lib/errors.ts";
+import type { Index } from "../../../src/cluster/raft/types.ts";
+import type { CommandResult, Envelope } from "../../../src/state/machine/commands.ts";
 import type { Violate } from "../violation.ts";
 
 const checker = "outcomes";

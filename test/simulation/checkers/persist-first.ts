@@ -3,8 +3,8 @@
  * (paper Figure 2: "Updated on stable storage before responding to RPCs").
  */
 
-import type { Message } from "../../../src/raft/messages.ts";
-import type { Index, NodeId } from "../../../src/raft/types.ts";
+import type { Message } from "../../../src/cluster/raft/messages.ts";
+import type { Index, NodeId } from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import type { DurableLog } from "./durable-log.ts";
 

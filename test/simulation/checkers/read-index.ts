@@ -4,9 +4,9 @@
  * newest value.
  */
 
-import { isSoleVoter } from "../../../src/raft/membership.ts";
-import type { Message } from "../../../src/raft/messages.ts";
-import type { Membership, NodeId, Term } from "../../../src/raft/types.ts";
+import { isSoleVoter } from "../../../src/cluster/raft/membership.ts";
+import type { Message } from "../../../src/cluster/raft/messages.ts";
+import type { Membership, NodeId, Term } from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 

@@ -7,9 +7,9 @@
  * - A read with `maxStaleMs` sees everything that was committed that long ago.
  */
 
-import { stalenessUnknownMs } from "../../../src/raft/staleness.ts";
-import type { Index } from "../../../src/raft/types.ts";
-import type { ReadOptions } from "../../../src/replica/registry-member.ts";
+import { stalenessUnknownMs } from "../../../src/cluster/raft/staleness.ts";
+import type { Index } from "../../../src/cluster/raft/types.ts";
+import type { ReadOptions } from "../../../src/cluster/replica/registry-member.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 import type { CommittedLog } from "./committed-log.ts";

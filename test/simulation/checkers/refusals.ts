@@ -3,8 +3,8 @@
  * older one. It may be the only member from which they can learn the newer one.
  */
 
-import { isAtLeast } from "../../../src/raft/entry.ts";
-import type { EntryId, NodeId } from "../../../src/raft/types.ts";
+import { isAtLeast } from "../../../src/cluster/raft/entry.ts";
+import type { EntryId, NodeId } from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import type { MembershipEntry } from "./committed-log.ts";
 

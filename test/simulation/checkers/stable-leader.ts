@@ -7,7 +7,7 @@
  * replies may still be under way.
  */
 
-import type { Membership, Term } from "../../../src/raft/types.ts";
+import type { Membership, Term } from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 import type { Elections } from "./elections.ts";

@@ -1,9 +1,9 @@
 /**
  * A leader that has been unfit to lead for long, while others could lead, has tried to transfer its
- * leadership (src/replica/leadership/fitness.ts).
+ * leadership (src/cluster/replica/leadership/fitness.ts).
  */
 
-import type { Term } from "../../../src/raft/types.ts";
+import type { Term } from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 

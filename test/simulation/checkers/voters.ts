@@ -5,7 +5,7 @@
  * Members that are down or recovering, or whose disk has failed, are not checked.
  */
 
-import type { Membership, NodeId } from "../../../src/raft/types.ts";
+import type { Membership, NodeId } from "../../../src/cluster/raft/types.ts";
 import type { Violate } from "../violation.ts";
 import type { SimMember } from "../world/member.ts";
 

@@ -1,9 +1,9 @@
 /** Stored tokens, and a namespace with a quota. The state hashes of the members cover them, and the audit trail. */
 
 import { hash } from "node:crypto";
-import type { Command } from "../../../src/machine/commands.ts";
-import type { MachineView } from "../../../src/machine/view.ts";
-import type { Register } from "../../../src/registry/commands.ts";
+import type { Command } from "../../../src/state/machine/commands.ts";
+import type { MachineView } from "../../../src/state/machine/view.ts";
+import type { Register } from "../../../src/state/registry/commands.ts";
 import type { Violate } from "../violation.ts";
 
 const namespace = "limited";

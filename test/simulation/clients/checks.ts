@@ -1,8 +1,8 @@
 /** Requests about health: registrations with checks, their results, drains, and the node that the instances run on. */
 
-import type { Command } from "../../../src/machine/commands.ts";
-import { serviceCheckId, type CheckDefinition } from "../../../src/registry/checks.ts";
-import { nodesPlace, type InstanceKey } from "../../../src/registry/model.ts";
+import type { Command } from "../../../src/state/machine/commands.ts";
+import { serviceCheckId, type CheckDefinition } from "../../../src/state/registry/checks.ts";
+import { nodesPlace, type InstanceKey } from "../../../src/state/registry/model.ts";
 import { checked, tcpCheck, ttlCheck } from "../../support/checks.ts";
 import type { Random } from "../random.ts";
 

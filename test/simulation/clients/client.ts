@@ -3,11 +3,11 @@
  * every answer to the checkers.
  */
 
-import { RollcallError } from "../../../src/lib/errors.ts";
-import type { Command, CommandResult } from "../../../src/machine/commands.ts";
-import type { Declaration, InstanceKey } from "../../../src/registry/model.ts";
-import type { ReadOptions, RenewalResult } from "../../../src/replica/registry-member.ts";
-import type { WriteAnswer } from "../../../src/replica/writes/write-queue.ts";
+import { RollcallError } from "../../../src/base/lib/errors.ts";
+import type { Command, CommandResult } from "../../../src/state/machine/commands.ts";
+import type { Declaration, InstanceKey } from "../../../src/state/registry/model.ts";
+import type { ReadOptions, RenewalResult } from "../../../src/cluster/replica/registry-member.ts";
+import type { WriteAnswer } from "../../../src/cluster/replica/writes/write-queue.ts";
 import type { VirtualTime } from "../../support/virtual-time.ts";
 import type { Checkers } from "../checkers/checkers.ts";
 import type { Random } from "../random.ts";

@@ -3,7 +3,7 @@
  * the process ends.
  */
 
-import type { NodeId } from "../../../src/raft/types.ts";
+import type { NodeId } from "../../../src/cluster/raft/types.ts";
 import type { VirtualTime } from "../../support/virtual-time.ts";
 import type { Random } from "../random.ts";
 import type { SimMember } from "../world/member.ts";

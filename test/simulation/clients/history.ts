@@ -3,8 +3,8 @@
  * checker judges it.
  */
 
-import type { Command, CommandResult } from "../../../src/machine/commands.ts";
-import type { InstanceKey } from "../../../src/registry/model.ts";
+import type { Command, CommandResult } from "../../../src/state/machine/commands.ts";
+import type { InstanceKey } from "../../../src/state/registry/model.ts";
 import type { Operation } from "../linearizability/operation.ts";
 import { pairOperation } from "./keys.ts";
 

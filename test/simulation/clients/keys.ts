@@ -6,11 +6,11 @@
  * is a lease with a key of the same name.
  */
 
-import { declarationDefaults } from "../../../src/registry/declaration.ts";
-import type { Command, CommandResult } from "../../../src/machine/commands.ts";
-import type { Comparison, Operation as KeyOperation } from "../../../src/keyspace/model.ts";
-import type { InstanceKey } from "../../../src/registry/model.ts";
-import type { MachineView } from "../../../src/machine/view.ts";
+import { declarationDefaults } from "../../../src/state/registry/declaration.ts";
+import type { Command, CommandResult } from "../../../src/state/machine/commands.ts";
+import type { Comparison, Operation as KeyOperation } from "../../../src/state/keyspace/model.ts";
+import type { InstanceKey } from "../../../src/state/registry/model.ts";
+import type { MachineView } from "../../../src/state/machine/view.ts";
 import type { Operation } from "../linearizability/operation.ts";
 import type { Random } from "../random.ts";
 import type { Violate } from "../violation.ts";

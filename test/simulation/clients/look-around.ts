@@ -3,8 +3,8 @@
  * same thing must agree.
  */
 
-import type { Replica } from "../../../src/replica/replica.ts";
-import type { InstanceKey } from "../../../src/registry/model.ts";
+import type { Replica } from "../../../src/cluster/replica/replica.ts";
+import type { InstanceKey } from "../../../src/state/registry/model.ts";
 import { checkUsage } from "./administration.ts";
 import { checkLeases } from "./keys.ts";
 import type { Violate } from "../violation.ts";

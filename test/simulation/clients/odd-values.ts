@@ -1,7 +1,7 @@
 /** Values that do not survive encoding, or only just. Whatever becomes of such a write, all members must agree on it. */
 
 import { hash } from "node:crypto";
-import type { Command } from "../../../src/machine/commands.ts";
+import type { Command } from "../../../src/state/machine/commands.ts";
 
 const oddTexts = ["disk \ud83d", "\udc00", "a\0b", "__proto__", "80808080808080808080"];
 const oddNumbers = [-0, 0.5, Number.MAX_SAFE_INTEGER, 2 ** 53 + 2, 8.08e19, Infinity, Number.NaN];

@@ -3,8 +3,8 @@
  * changes since then, the watch gets a snapshot, which is not older than what it has seen.
  */
 
-import type { RegistryEvent } from "../../../src/machine/commands.ts";
-import type { Replica } from "../../../src/replica/replica.ts";
+import type { RegistryEvent } from "../../../src/state/machine/commands.ts";
+import type { Replica } from "../../../src/cluster/replica/replica.ts";
 import type { VirtualTime } from "../../support/virtual-time.ts";
 import { describe, type AgreedState } from "../checkers/agreed-state.ts";
 import type { Random } from "../random.ts";

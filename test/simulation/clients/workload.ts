@@ -3,9 +3,9 @@
  * an idempotency key.
  */
 
-import { declarationDefaults } from "../../../src/registry/declaration.ts";
-import type { Command, CommandResult } from "../../../src/machine/commands.ts";
-import type { Declaration, InstanceKey, InstanceStatus } from "../../../src/registry/model.ts";
+import { declarationDefaults } from "../../../src/state/registry/declaration.ts";
+import type { Command, CommandResult } from "../../../src/state/machine/commands.ts";
+import type { Declaration, InstanceKey, InstanceStatus } from "../../../src/state/registry/model.ts";
 import type { Random } from "../random.ts";
 import { healthCommand } from "./checks.ts";
 import { isStable } from "./history.ts";

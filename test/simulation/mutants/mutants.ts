@@ -6,43 +6,43 @@ export const mutants: readonly Mutant[] = [
   // Elections.
   {
     name: "a vote is not written",
-    file: "raft/voting.ts",
+    file: "cluster/raft/voting.ts",
     find: `node.setHardState({ term: node.term, vote: message.from });`,
     replace: `void 0;`,
   },
   {
     name: "a vote is given to any log",
-    file: "raft/voting.ts",
+    file: "cluster/raft/voting.ts",
     find: `const granted = isFree && node.mayVote && node.log.isUpToDate(message.last);`,
     replace: `const granted = isFree && node.mayVote;`,
   },
   {
     name: "a vote is given twice in a term",
-    file: "raft/voting.ts",
+    file: "cluster/raft/voting.ts",
     find: `const isFree = node.vote === null ? node.leader === null : node.vote === message.from;`,
     replace: `const isFree = node.leader === null && node.vote !== node.id;`,
   },
   {
     name: "a majority of an even number is half of it",
-    file: "raft/quorum.ts",
+    file: "cluster/raft/quorum.ts",
     find: `return Math.floor(voterCount / 2) + 1;`,
     replace: `return Math.ceil(voterCount / 2);`,
   },
   {
     name: "messages leave before their term is durable",
-    file: "raft/node.ts",
+    file: "cluster/raft/node.ts",
     find: `this.outbox.send(message, Math.max(afterSeq, this.#hardStateSeq));`,
     replace: `this.outbox.send(message, afterSeq);`,
   },
   {
     name: "a member that has lost its log votes",
-    file: "raft/node.ts",
+    file: "cluster/raft/node.ts",
     find: `return !this.isStorageFailed && !this.recovery.isRecovering;`,
     replace: `return !this.isStorageFailed;`,
   },
   {
     name: "a member that has lost its log counts again after an entry from before its return",
-    file: "raft/leader.ts",
+    file: "cluster/raft/leader.ts",
     find: `peer.forget(this.#node.log.lastIndex);`,
     replace: `peer.forget(this.#node.log.commitIndex);`,
     unitTest: {
@@ -52,51 +52,51 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "members campaign without a pre-vote",
-    file: "raft/raft-core.ts",
+    file: "cluster/raft/raft-core.ts",
     find: `  becomePreCandidate(): void {`,
     replace: `  becomePreCandidate(): void { if (this.#node.term >= 0) return this.becomeCandidate({ transfer: false });`,
   },
   // Replication and commit.
   {
     name: "entries of earlier terms are committed by counting",
-    file: "raft/leader.ts",
+    file: "cluster/raft/leader.ts",
     find: `if (index <= log.commitIndex || log.termAt(index) !== term) return;`,
     replace: `if (index <= log.commitIndex) return;`,
   },
   {
     name: "a shorter append that matches truncates the log",
-    file: "raft/follower.ts",
+    file: "cluster/raft/follower.ts",
     find: `const first = entries.find((entry) => !log.has(entry));`,
     replace: `const first = entries[0];`,
   },
   {
     name: "an append is acknowledged before it is durable",
-    file: "raft/follower.ts",
+    file: "cluster/raft/follower.ts",
     find: `hintTerm: 0, recovering, }, seq,`,
     replace: `hintTerm: 0, recovering, }, 0,`,
   },
   {
     name: "a leader counts entries that it has not written",
-    file: "raft/replication.ts",
+    file: "cluster/raft/replication.ts",
     find: `return id === this.#node.id ? this.#node.log.durableIndex : (this.#counting(id)?.matchIndex ?? 0);`,
     replace: `return id === this.#node.id ? this.#node.log.lastIndex : (this.#counting(id)?.matchIndex ?? 0);`,
   },
   {
     name: "a truncation of the log is not written",
-    file: "raft/outbox.ts",
+    file: "cluster/raft/outbox.ts",
     find: `persist.truncateAfter = Math.min(persist.truncateAfter ?? truncateAfter, truncateAfter);`,
     replace: `void 0;`,
   },
   {
     name: "a probe that got lost is never repeated",
-    file: "raft/replication.ts",
+    file: "cluster/raft/replication.ts",
     find: `    peer.resume();`,
     replace: ``,
   },
   // Snapshots.
   {
     name: "a snapshot that was not synced lets the log go",
-    file: "replica/snapshots/snapshot-writer.ts",
+    file: "cluster/replica/snapshots/snapshot-writer.ts",
     find: `    if (sync) {
       this.#syncedIndex = index;`,
     replace: `    if (true) {
@@ -104,63 +104,63 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a snapshot deletes the matching end of the log",
-    file: "raft/node.ts",
+    file: "cluster/raft/node.ts",
     find: `if (this.log.has(base.last)) this.#skipTo(base.last.index);`,
     replace: `if (base.last.index <= this.log.commitIndex) this.#skipTo(base.last.index);`,
   },
   {
     name: "a follower that needs a snapshot never gets one",
-    file: "raft/replication.ts",
+    file: "cluster/raft/replication.ts",
     find: `if (!peer.isRecentlyActive) return peer.becomePaused();`,
     replace: `return peer.becomePaused();`,
   },
   {
     name: "leases are missing from the snapshot",
-    file: "state/leases.ts",
+    file: "state/common/leases.ts",
     find: `    this.#changed.put(this.#block(blockOf(holder.slot)));`,
     replace: ``,
   },
   // Membership.
   {
     name: "learners count as voters",
-    file: "raft/quorum.ts",
+    file: "cluster/raft/quorum.ts",
     find: `const incoming = majorityValue(voters.voters, valueOf);`,
     replace: `const incoming = majorityValue([...voters.voters, ...voters.learners], valueOf);`,
   },
   {
     name: "a truncated membership stays in force",
-    file: "raft/log.ts",
+    file: "cluster/raft/log.ts",
     find: `    this.#memberships.truncateAfter(index);`,
     replace: ``,
   },
   {
     name: "only the new half of a joint membership decides",
-    file: "raft/quorum.ts",
+    file: "cluster/raft/quorum.ts",
     find: `: Math.min(incoming, majorityValue(voters.outgoing, valueOf));`,
     replace: `: incoming;`,
   },
   // Reads.
   {
     name: "a leader answers reads without asking anybody",
-    file: "raft/leader.ts",
+    file: "cluster/raft/leader.ts",
     find: `this.heartbeats.addRead({ kind: "local", ctx });`,
     replace: `this.#node.outbox.push({ kind: "readReady", ctx, index: this.#node.log.commitIndex });`,
   },
   {
     name: "a heartbeat sent before the read confirms it",
-    file: "raft/read-index.ts",
+    file: "cluster/raft/read-index.ts",
     find: `const proof = { round, index: this.#node.log.commitIndex };`,
     replace: `const proof = { round: round - 1, index: this.#node.log.commitIndex };`,
   },
   {
     name: "a confirmed read does not wait for the state machine",
-    file: "replica/reads.ts",
+    file: "cluster/replica/reads.ts",
     find: `this.#applier.appliedIndex.wait(index, read.deadlineMs, (isReached) => {`,
     replace: `this.#applier.appliedIndex.wait(0, read.deadlineMs, (isReached) => {`,
   },
   {
     name: "a heartbeat that waited in the socket of a paused process counts as fresh",
-    file: "replica/driver/raft-driver.ts",
+    file: "cluster/replica/driver/raft-driver.ts",
     find: `this.core.step({ kind: "message", nowMs, unreadSinceMs: this.#previousTurnMs, message });`,
     replace: `this.core.step({ kind: "message", nowMs, message });`,
     unitTest: {
@@ -171,110 +171,110 @@ export const mutants: readonly Mutant[] = [
   // Leases.
   {
     name: "cluster time jumps with a new leader",
-    file: "raft/cluster-clock.ts",
+    file: "cluster/raft/cluster-clock.ts",
     find: `this.#countedToMs = options.nowMs + options.graceMs;`,
     replace: `this.#countedToMs = options.nowMs - 900;`,
   },
   {
     name: "a lease runs out half a second early",
-    file: "machine/renew-and-expire.ts",
+    file: "state/machine/renew-and-expire.ts",
     find: `if (due === null || due.at > state.now) break;`,
     replace: `if (due === null || due.at > state.now + 500) break;`,
   },
   {
     name: "a leader removes expired leases only once",
-    file: "replica/writes/leader-proposal.ts",
+    file: "cluster/replica/writes/leader-proposal.ts",
     find: `        this.#isUndecided = false;`,
     replace: ``,
   },
   // Writes and their outcome.
   {
     name: "a write that timed out is called not applied",
-    file: "replica/writes/proposals.ts",
+    file: "cluster/replica/writes/proposals.ts",
     find: `if (isOver(proposal)) this.#decide(proposal, { kind: "unknown" });`,
     replace: `if (isOver(proposal)) this.#decide(proposal, { kind: "rejected", reason: "notLeader" });`,
   },
   {
     name: "a write with an unknown outcome is repeated without an idempotency key",
-    file: "replica/writes/writes.ts",
+    file: "cluster/replica/writes/writes.ts",
     find: `return idempotencyKey !== null || isPlainRenewal;`,
     replace: `return true;`,
   },
   {
     name: "a write is answered before this member has applied it",
-    file: "replica/writes/writes.ts",
+    file: "cluster/replica/writes/writes.ts",
     find: `answer(false);`,
     replace: `answer(false);
     answer(true);`,
   },
   {
     name: "a write whose time is over stays in the queue",
-    file: "replica/writes/write-queue.ts",
+    file: "cluster/replica/writes/write-queue.ts",
     find: `this.#ordinary = this.#ordinary.filter((write) => !isExpired(write));`,
     replace: ``,
   },
   {
     name: "an idempotency key is not looked up",
-    file: "machine/apply.ts",
+    file: "state/machine/apply.ts",
     find: `  if (kept !== null) {`,
     replace: `  if (kept !== null && kept.key === "") {`,
   },
   // Disks.
   {
     name: "the log is never synced",
-    file: "storage/wal/write-ahead-log.ts",
+    file: "cluster/storage/wal/write-ahead-log.ts",
     find: `    yield* wait((done) => file.sync(done));
     segment.bytes += bytes.length;`,
     replace: `    segment.bytes += bytes.length;`,
   },
   {
     name: "a new segment's name is not synced",
-    file: "storage/wal/write-ahead-log.ts",
+    file: "cluster/storage/wal/write-ahead-log.ts",
     find: `    yield* wait((done) => disk.syncFolder("wal", done));
     // Everything in the old file`,
     replace: `    // Everything in the old file`,
   },
   {
     name: "checksums are not checked",
-    file: "storage/wal/format.ts",
+    file: "cluster/storage/wal/format.ts",
     find: `if (checksum !== crc32(segment.subarray(position + 4, end))) return null;`,
     replace: ``,
   },
   {
     name: "a log that ends before its watermark counts as complete",
-    file: "storage/recovery.ts",
+    file: "cluster/storage/recovery.ts",
     find: `if (scan.shape !== null && watermark.group > scan.lastGroup) {`,
     replace: `if (false) {`,
   },
   {
     name: "the damage is forgotten with the next start",
-    file: "storage/recovery.ts",
+    file: "cluster/storage/recovery.ts",
     find: `const earlier = findings.watermark.watermark?.damage ?? null;`,
     replace: `const earlier = null;`,
   },
   // Health checks.
   {
     name: "the timeout of one member takes an instance down",
-    file: "registry/apply/checks.ts",
+    file: "state/registry/apply/checks.ts",
     find: `silentFor.length >= Math.min(2, voters.length)`,
     replace: `true`,
   },
   {
     name: "the deadlines of checks are not loaded",
-    file: "machine/load.ts",
+    file: "state/machine/load.ts",
     find: `this.state.registry.noteCheckDeadlines(registration);`,
     replace: ``,
   },
   // The replicated state.
   {
     name: "a watch that is resumed skips a change",
-    file: "machine/events.ts",
+    file: "state/machine/events.ts",
     find: `this.#events.slice(this.#events.length - missed)`,
     replace: `this.#events.slice(this.#events.length - missed + 1)`,
   },
   {
     name: "a transaction keeps what it did before a check failed",
-    file: "keyspace/transaction.ts",
+    file: "state/keyspace/transaction.ts",
     find: `    changes.undo();`,
     replace: ``,
   },

@@ -3,8 +3,8 @@
  * has moved again or was replaced.
  */
 
-import type { MembershipChange } from "../../../src/raft/io.ts";
-import type { NodeId } from "../../../src/raft/types.ts";
+import type { MembershipChange } from "../../../src/cluster/raft/io.ts";
+import type { NodeId } from "../../../src/cluster/raft/types.ts";
 import type { Random } from "../random.ts";
 import { addressesAfter, areEqual } from "../world/addresses.ts";
 import type { VirtualTime } from "../../support/virtual-time.ts";

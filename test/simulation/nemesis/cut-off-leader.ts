@@ -2,7 +2,7 @@
  * Cuts a leader off, alone or with a minority. The others can elect a new leader while it goes on appending.
  */
 
-import type { NodeId } from "../../../src/raft/types.ts";
+import type { NodeId } from "../../../src/cluster/raft/types.ts";
 import type { Random } from "../random.ts";
 import type { Links } from "../world/links.ts";
 

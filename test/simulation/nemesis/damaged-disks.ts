@@ -3,7 +3,7 @@
  * the voters may be damaged at any time. A member counts as damaged until the cluster has restored it.
  */
 
-import type { Membership, NodeId } from "../../../src/raft/types.ts";
+import type { Membership, NodeId } from "../../../src/cluster/raft/types.ts";
 
 /** `rotten`: the member recovers by itself. `replaced`: an operator has to add the new member. */
 export type Damage = "rotten" | "replaced";

@@ -7,7 +7,7 @@
  * meanwhile.
  */
 
-import { isJoint } from "../../../src/raft/membership.ts";
+import { isJoint } from "../../../src/cluster/raft/membership.ts";
 import type { Random } from "../random.ts";
 import type { SimMember } from "../world/member.ts";
 import type { NemesisWorld } from "./nemesis.ts";

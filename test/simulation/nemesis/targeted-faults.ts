@@ -3,7 +3,7 @@
  * entry that changes the membership is uncommitted for only a few milliseconds.
  */
 
-import type { EntryId } from "../../../src/raft/types.ts";
+import type { EntryId } from "../../../src/cluster/raft/types.ts";
 import type { TargetedFaultOptions } from "../options.ts";
 import type { Random } from "../random.ts";
 import type { SimMember } from "../world/member.ts";

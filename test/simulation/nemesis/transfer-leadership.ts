@@ -1,4 +1,4 @@
-import type { NodeId } from "../../../src/raft/types.ts";
+import type { NodeId } from "../../../src/cluster/raft/types.ts";
 import type { SimMember } from "../world/member.ts";
 
 /** The timeout of a transfer. Nothing looks at its outcome. */

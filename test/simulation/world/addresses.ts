@@ -3,7 +3,7 @@
  * membership says.
  */
 
-import type { NodeId } from "../../../src/raft/types.ts";
+import type { NodeId } from "../../../src/cluster/raft/types.ts";
 
 export interface Addresses {
   readonly peerUrl: string;

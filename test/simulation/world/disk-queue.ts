@@ -4,7 +4,7 @@
  * An operation changes the disk when it completes. The process is told then, if it still runs.
  */
 
-import { DiskError } from "../../../src/storage/disk/disk.ts";
+import { DiskError } from "../../../src/cluster/storage/disk/disk.ts";
 import type { VirtualTime } from "../../support/virtual-time.ts";
 import type { Random } from "../random.ts";
 import type { SimProcess } from "./process.ts";

@@ -1,6 +1,11 @@
 /** The files of one member. The disk can lose data that was not synced, leave writes incomplete, and fail. */
 
-import { type Disk, type DiskDone, DiskError, type DiskFile } from "../../../src/storage/disk/disk.ts";
+import {
+  type Disk,
+  type DiskDone,
+  DiskError,
+  type DiskFile,
+} from "../../../src/cluster/storage/disk/disk.ts";
 import type { Random } from "../random.ts";
 import { Folder } from "./folder.ts";
 import type { Inode } from "./inode.ts";

@@ -3,7 +3,7 @@
  * them.
  */
 
-import type { Index, Term } from "../../../src/raft/types.ts";
+import type { Index, Term } from "../../../src/cluster/raft/types.ts";
 import type { SimMember } from "./member.ts";
 import type { SimProcess } from "./process.ts";
 

@@ -1,6 +1,6 @@
 /** Which member can hear which. Each cut has one direction, and a partition is a set of cuts. */
 
-import type { NodeId } from "../../../src/raft/types.ts";
+import type { NodeId } from "../../../src/cluster/raft/types.ts";
 import type { Random } from "../random.ts";
 
 export const partitionShapes = ["isolate", "halves", "ring", "bridge", "oneWay", "deaf"] as const;

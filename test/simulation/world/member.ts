@@ -1,23 +1,23 @@
 /** One member: a disk, and at most one process, which runs the production code. */
 
-import { DiskError } from "../../../src/storage/disk/disk.ts";
+import { DiskError } from "../../../src/cluster/storage/disk/disk.ts";
 import {
   openStorage,
   type MemberStores,
   type Storage,
   type StorageReport,
-} from "../../../src/storage/open-storage.ts";
-import { run } from "../../../src/storage/steps.ts";
-import type { WalLimits } from "../../../src/storage/wal/write-ahead-log.ts";
-import type { RaftCore } from "../../../src/raft/raft-core.ts";
-import { noEntry, type Index, type Membership, type NodeId } from "../../../src/raft/types.ts";
-import type { RaftEvent } from "../../../src/raft/io.ts";
-import type { RegistryEvent } from "../../../src/machine/commands.ts";
-import type { Machine } from "../../../src/machine/machine.ts";
-import { silentObserver } from "../../../src/replica/observer.ts";
-import { loadInTurns } from "../../../src/replica/snapshots/load-registry.ts";
-import { Replica } from "../../../src/replica/replica.ts";
-import type { ReplicaOptions, ReplicaSettings } from "../../../src/replica/settings.ts";
+} from "../../../src/cluster/storage/open-storage.ts";
+import { run } from "../../../src/cluster/storage/steps.ts";
+import type { WalLimits } from "../../../src/cluster/storage/wal/write-ahead-log.ts";
+import type { RaftCore } from "../../../src/cluster/raft/raft-core.ts";
+import { noEntry, type Index, type Membership, type NodeId } from "../../../src/cluster/raft/types.ts";
+import type { RaftEvent } from "../../../src/cluster/raft/io.ts";
+import type { RegistryEvent } from "../../../src/state/machine/commands.ts";
+import type { Machine } from "../../../src/state/machine/machine.ts";
+import { silentObserver } from "../../../src/cluster/replica/observer.ts";
+import { loadInTurns } from "../../../src/cluster/replica/snapshots/load-registry.ts";
+import { Replica } from "../../../src/cluster/replica/replica.ts";
+import type { ReplicaOptions, ReplicaSettings } from "../../../src/cluster/replica/settings.ts";
 import { noNewcomers } from "../../support/replica-options.ts";
 import type { VirtualTime } from "../../support/virtual-time.ts";
 import type { Random } from "../random.ts";
@@ -27,7 +27,7 @@ import { DiskQueue, type DiskQueueHooks } from "./disk-queue.ts";
 import type { Endpoint, SimNetwork } from "./network.ts";
 import { SimProcess } from "./process.ts";
 import { SimRecordStores } from "./record-stores.ts";
-import { commandVersion } from "../../../src/state/versions.ts";
+import { commandVersion } from "../../../src/state/common/versions.ts";
 
 export const clusterId = "simulated";
 

@@ -3,10 +3,10 @@
  * of three outcomes. Members refuse connections by the same rule as the real transport.
  */
 
-import { decode, encode } from "../../../src/lib/message-pack.ts";
-import type { Message } from "../../../src/raft/messages.ts";
-import type { EntryId, Index, NodeId, SnapshotMeta } from "../../../src/raft/types.ts";
-import { messageToArray, readMessage } from "../../../src/raft/wire.ts";
+import { decode, encode } from "../../../src/base/lib/message-pack.ts";
+import type { Message } from "../../../src/cluster/raft/messages.ts";
+import type { EntryId, Index, NodeId, SnapshotMeta } from "../../../src/cluster/raft/types.ts";
+import { messageToArray, readMessage } from "../../../src/cluster/raft/wire.ts";
 import type {
   PeerHandler,
   PeerNetwork,
@@ -14,8 +14,8 @@ import type {
   PeerReply,
   PeerRequest,
   StorageDone,
-} from "../../../src/replica/ports.ts";
-import { acceptsIncarnation } from "../../../src/transport/handshake.ts";
+} from "../../../src/cluster/replica/ports.ts";
+import { acceptsIncarnation } from "../../../src/cluster/transport/handshake.ts";
 import type { VirtualTime } from "../../support/virtual-time.ts";
 import type { Random } from "../random.ts";
 import { Links } from "./links.ts";

@@ -5,7 +5,7 @@
  * process ends, everything that it has planned is dropped.
  */
 
-import type { Clock, Scheduler } from "../../../src/replica/ports.ts";
+import type { Clock, Scheduler } from "../../../src/cluster/replica/ports.ts";
 import type { VirtualTime } from "../../support/virtual-time.ts";
 
 const wallOriginMs = 1_700_000_000_000;

@@ -3,15 +3,15 @@
  * take back the newest batches that were not synced.
  */
 
-import type { StateRecord } from "../../../src/state/record-format.ts";
-import type { DiskDone, DiskError } from "../../../src/storage/disk/disk.ts";
+import type { StateRecord } from "../../../src/state/common/record-format.ts";
+import type { DiskDone, DiskError } from "../../../src/cluster/storage/disk/disk.ts";
 import type {
   RecordBatch,
   RecordStore,
   RecordStores,
   RecordView,
   StoreDone,
-} from "../../../src/storage/state/record-store.ts";
+} from "../../../src/cluster/storage/snapshot/record-store.ts";
 import type { Random } from "../random.ts";
 import type { DiskTiming } from "./disk.ts";
 import type { DiskQueue } from "./disk-queue.ts";

@@ -3,7 +3,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { onTestFinished } from "vitest";
-import type { Member } from "../../../src/raft/types.ts";
+import type { Member } from "../../../src/cluster/raft/types.ts";
 import { eventually } from "./eventually.ts";
 import type { PeerProcessSettings } from "./peer-process.ts";
 import { clusterId, quickLimits } from "./peers.ts";

@@ -2,10 +2,10 @@
 // by JSON in its first argument; prints "listening PORT" and then a line for each request that reaches its
 // handler. Ends by itself when its input ends: nothing may keep it alive.
 
-import { silentLogger } from "../../../src/observability/logger.ts";
-import type { Member } from "../../../src/raft/types.ts";
-import { HttpPeerNetwork } from "../../../src/transport/http-peer-network.ts";
-import type { TransportLimits } from "../../../src/transport/limits.ts";
+import { silentLogger } from "../../../src/base/observability/logger.ts";
+import type { Member } from "../../../src/cluster/raft/types.ts";
+import { HttpPeerNetwork } from "../../../src/cluster/transport/http-peer-network.ts";
+import type { TransportLimits } from "../../../src/cluster/transport/limits.ts";
 
 export interface PeerProcessSettings {
   readonly id: string;

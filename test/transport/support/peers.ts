@@ -1,19 +1,22 @@
 // Peer networks on free ports of this machine, with handlers that write down what they hear.
 
 import { onTestFinished } from "vitest";
-import { loggerTo } from "../../../src/observability/logger.ts";
-import type { Append, Heartbeat, Message } from "../../../src/raft/messages.ts";
-import type { Member, NodeId, SnapshotMeta } from "../../../src/raft/types.ts";
-import type { BootstrapHandler } from "../../../src/replica/bootstrap/bootstrap-port.ts";
+import { loggerTo } from "../../../src/base/observability/logger.ts";
+import type { Append, Heartbeat, Message } from "../../../src/cluster/raft/messages.ts";
+import type { Member, NodeId, SnapshotMeta } from "../../../src/cluster/raft/types.ts";
+import type { BootstrapHandler } from "../../../src/cluster/replica/bootstrap/bootstrap-port.ts";
 import type {
   CommandVersions,
   PeerHandler,
   PeerOutcome,
   PeerReply,
   PeerRequest,
-} from "../../../src/replica/ports.ts";
-import { HttpPeerNetwork, type PeerNetworkOptions } from "../../../src/transport/http-peer-network.ts";
-import type { TransportLimits } from "../../../src/transport/limits.ts";
+} from "../../../src/cluster/replica/ports.ts";
+import {
+  HttpPeerNetwork,
+  type PeerNetworkOptions,
+} from "../../../src/cluster/transport/http-peer-network.ts";
+import type { TransportLimits } from "../../../src/cluster/transport/limits.ts";
 
 export const clusterId = "9f3a5c1e00000000";
 

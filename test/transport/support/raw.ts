@@ -9,9 +9,9 @@ import {
 } from "node:http";
 import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
-import { Authenticator } from "../../../src/transport/authenticator.ts";
-import { headerNames, protocolRange, type Handshake } from "../../../src/transport/handshake.ts";
-import { noEntry } from "../../../src/raft/types.ts";
+import { Authenticator } from "../../../src/cluster/transport/authenticator.ts";
+import { headerNames, protocolRange, type Handshake } from "../../../src/cluster/transport/handshake.ts";
+import { noEntry } from "../../../src/cluster/raft/types.ts";
 import { clusterId } from "./peers.ts";
 
 export interface RawAnswer {

@@ -1,7 +1,7 @@
 // Whether a request of any protocol costs more in a larger registry: the processor time of one member for each request,
 // beside more and more instances and keys that have nothing to do with it.
 
-import { grpcPortOffset } from "../../../../src/gateways/nacos/server.ts";
+import { grpcPortOffset } from "../../../../src/protocols/nacos/server.ts";
 import { freePortRun } from "../../../../test/support/free-ports.ts";
 import { BenchCluster } from "../cluster.ts";
 import { cpuMsOf } from "../rounds.ts";

@@ -1,6 +1,6 @@
 // Fills a cluster with instances, in requests as large as they may be.
 
-import { registryLimits } from "../../../../src/registry/limits.ts";
+import { registryLimits } from "../../../../src/state/registry/limits.ts";
 import { encode, type Pool } from "../wire-client.ts";
 
 export interface Many {

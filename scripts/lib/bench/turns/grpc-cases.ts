@@ -2,15 +2,15 @@
 
 import { once } from "node:events";
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
-import { methods } from "../../../../src/gateways/etcd/methods.ts";
-import { MessageReader, withPrefix } from "../../../../src/gateways/grpc/framing.ts";
-import { configurationRequests } from "../../../../src/gateways/nacos/configuration-requests.ts";
-import { namingRequests } from "../../../../src/gateways/nacos/naming-requests.ts";
-import { payload, typeOf } from "../../../../src/gateways/nacos/payload.ts";
-import { grpcPortOffset } from "../../../../src/gateways/nacos/server.ts";
-import { discoveryRequest } from "../../../../src/gateways/xds/messages.ts";
-import { typeUrls } from "../../../../src/gateways/xds/resources.ts";
-import { streamPath } from "../../../../src/gateways/xds/server.ts";
+import { methods } from "../../../../src/protocols/etcd/methods.ts";
+import { MessageReader, withPrefix } from "../../../../src/serving/listeners/grpc/framing.ts";
+import { configurationRequests } from "../../../../src/protocols/nacos/configuration-requests.ts";
+import { namingRequests } from "../../../../src/protocols/nacos/naming-requests.ts";
+import { payload, typeOf } from "../../../../src/protocols/nacos/payload.ts";
+import { grpcPortOffset } from "../../../../src/protocols/nacos/server.ts";
+import { discoveryRequest } from "../../../../src/protocols/xds/messages.ts";
+import { typeUrls } from "../../../../src/protocols/xds/resources.ts";
+import { streamPath } from "../../../../src/protocols/xds/server.ts";
 import type { Case, Ports } from "./case.ts";
 import { send } from "./http-cases.ts";
 import { largeLease, service } from "./shapes.ts";

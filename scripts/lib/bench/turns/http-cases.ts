@@ -2,15 +2,15 @@
 // The tables name only routes that need more, or that have variants with other work.
 
 import { request } from "node:http";
-import { readConfig } from "../../../../src/config/read-config.ts";
-import { consulRoutes } from "../../../../src/gateways/consul/routes.ts";
-import { pages } from "../../../../src/gateways/etcd/pages.ts";
-import { nacosRoutes } from "../../../../src/gateways/nacos/routes.ts";
-import { storeEndpoints } from "../../../../src/gateways/own-endpoints.ts";
-import { allExamples } from "../../../../src/http/docs/store-examples.ts";
-import { nativeRoutes } from "../../../../src/http/endpoints.ts";
+import { readConfig } from "../../../../src/base/config/read-config.ts";
+import { consulRoutes } from "../../../../src/protocols/consul/routes.ts";
+import { pages } from "../../../../src/protocols/etcd/pages.ts";
+import { nacosRoutes } from "../../../../src/protocols/nacos/routes.ts";
+import { storeEndpoints } from "../../../../src/protocols/native/own-endpoints.ts";
+import { allExamples } from "../../../../src/protocols/native/docs/store-examples.ts";
+import { nativeRoutes } from "../../../../src/protocols/native/endpoints.ts";
 import { gatewayRoutes } from "../../../../src/member/gateways.ts";
-import type { Route } from "../../../../src/ports/endpoint.ts";
+import type { Route } from "../../../../src/serving/listeners/http/endpoint.ts";
 import type { Case, Ports } from "./case.ts";
 import { node, service } from "./shapes.ts";
 

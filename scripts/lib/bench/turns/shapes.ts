@@ -1,13 +1,13 @@
 // What the member stores while it is measured. All shapes have the same names, so the same requests fit them.
 
-import { packContent } from "../../../../src/gateways/consul/keys/entry.ts";
-import { leaseNameOf } from "../../../../src/gateways/etcd/names.ts";
-import { encodeConfiguration } from "../../../../src/gateways/nacos/stored-configuration.ts";
-import { nodeName } from "../../../../src/gateways/zookeeper/tree.ts";
-import { marks } from "../../../../src/health/untyped-checks.ts";
-import { configurationKeyName } from "../../../../src/keyspace/configuration-keys.ts";
-import { keyRoots } from "../../../../src/keyspace/model.ts";
-import type { Command } from "../../../../src/machine/commands.ts";
+import { packContent } from "../../../../src/protocols/consul/keys/entry.ts";
+import { leaseNameOf } from "../../../../src/protocols/etcd/names.ts";
+import { encodeConfiguration } from "../../../../src/protocols/nacos/stored-configuration.ts";
+import { nodeName } from "../../../../src/protocols/zookeeper/tree.ts";
+import { marks } from "../../../../src/serving/legacy/untyped-checks.ts";
+import { configurationKeyName } from "../../../../src/state/keyspace/configuration-keys.ts";
+import { keyRoots } from "../../../../src/state/keyspace/model.ts";
+import type { Command } from "../../../../src/state/machine/commands.ts";
 import { register } from "../../../../test/support/commands.ts";
 
 /** The service and the node that requests name. The node is the machine of the benchmark, as Consul sees it. */

@@ -3,7 +3,7 @@
  * keeps its quorum, and every write waits for ever.
  */
 
-import { hangPauseMs } from "../../../../src/replica/leadership/fitness.ts";
+import { hangPauseMs } from "../../../../src/cluster/replica/leadership/fitness.ts";
 import { checkLetsOthersLead } from "../../checkers/unfit-leader.ts";
 import type { Scenario, Setup } from "../scenario.ts";
 

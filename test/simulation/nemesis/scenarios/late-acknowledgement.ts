@@ -8,8 +8,8 @@
  * the follower.
  */
 
-import type { Message } from "../../../../src/raft/messages.ts";
-import type { EntryId, Index } from "../../../../src/raft/types.ts";
+import type { Message } from "../../../../src/cluster/raft/messages.ts";
+import type { EntryId, Index } from "../../../../src/cluster/raft/types.ts";
 import type { SimMember } from "../../world/member.ts";
 import { askForTransfer } from "../transfer-leadership.ts";
 import type { Scenario, Setup } from "../scenario.ts";

@@ -9,8 +9,8 @@
  * becomes leader.
  */
 
-import type { Index, NodeId } from "../../../../src/raft/types.ts";
-import type { RaftLog } from "../../../../src/raft/log.ts";
+import type { Index, NodeId } from "../../../../src/cluster/raft/types.ts";
+import type { RaftLog } from "../../../../src/cluster/raft/log.ts";
 import { retainedMax } from "../../options.ts";
 import type { SimMember } from "../../world/member.ts";
 import type { Scenario, Setup } from "../scenario.ts";

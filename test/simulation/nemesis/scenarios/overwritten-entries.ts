@@ -8,8 +8,8 @@
  * leader has answered about them must be true.
  */
 
-import type { Message } from "../../../../src/raft/messages.ts";
-import type { Index } from "../../../../src/raft/types.ts";
+import type { Message } from "../../../../src/cluster/raft/messages.ts";
+import type { Index } from "../../../../src/cluster/raft/types.ts";
 import type { SimMember } from "../../world/member.ts";
 import { askForTransfer } from "../transfer-leadership.ts";
 import type { Scenario, Setup } from "../scenario.ts";

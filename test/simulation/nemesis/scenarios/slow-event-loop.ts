@@ -3,7 +3,7 @@
  * still arrive in time, so nobody starts an election, but it slows down the whole cluster.
  */
 
-import { transferPauseMs } from "../../../../src/replica/leadership/transfer-attempts.ts";
+import { transferPauseMs } from "../../../../src/cluster/replica/leadership/transfer-attempts.ts";
 import { checkLetsOthersLead } from "../../checkers/unfit-leader.ts";
 import type { Scenario, Setup } from "../scenario.ts";
 

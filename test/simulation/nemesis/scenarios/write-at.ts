@@ -1,4 +1,4 @@
-import type { WriteAnswer } from "../../../../src/replica/writes/write-queue.ts";
+import type { WriteAnswer } from "../../../../src/cluster/replica/writes/write-queue.ts";
 import type { SimMember } from "../../world/member.ts";
 import type { NemesisWorld } from "../nemesis.ts";
 

@@ -1,0 +1,25 @@
+/** Whether a member's scheduled backups work. */
+
+import { timeInWords } from "../../base/lib/in-words.ts";
+import type { ReadinessCheck } from "./member.ts";
+
+export interface BackupFacts {
+  readonly intervalMs: number;
+  /** The age of the newest backup. Without one, the time since the member began to serve. */
+  readonly ageMs: number;
+  /** Why the last attempt failed; null if it did not. */
+  readonly failure: string | null;
+}
+
+/** One missed backup is tolerated, because a backup takes time. The member is still ready. */
+export function backupChecks(
+  id: string,
+  { intervalMs, ageMs, failure }: BackupFacts,
+): readonly ReadinessCheck[] {
+  if (failure === null && ageMs <= 2 * intervalMs) return [];
+  const detail =
+    failure === null
+      ? `no backup of ${id} was written for ${timeInWords(ageMs)}`
+      : `the last backup of ${id} failed: ${failure}`;
+  return [{ name: "backup", ok: true, detail, code: "backup_overdue", member: id }];
+}

@@ -1,0 +1,28 @@
+/** The health checks of an instance in words, for the command line and the console. */
+
+import type { CheckState } from "../../base/lib/check-state.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
+
+export function checkName({ id, name }: CheckState): string {
+  return name ?? (id === "_service" ? "service check" : `check ${id}`);
+}
+
+/** As in "failing for 5 s, seen by n2: connection refused". `nowMs`: milliseconds since 1970. */
+export function checkInWords(check: CheckState, nowMs: number): string {
+  const { status, output, since, member, silentFor = [], held } = check;
+  const silent = `no response at ${silentFor.join(" and ")}`;
+  if (held === true) return `silent, kept by mass-expiry protection: ${output}`;
+  const age = timeInWords(Math.max(0, nowMs - Date.parse(since)));
+  const unconfirmed = silentFor.length === 1 && status !== "critical" ? `; ${silent}` : "";
+  if (member === undefined) return `no result yet${silentFor.length === 0 ? "" : `; ${silent}`}`;
+  const seenBy = silentFor.length > 1 ? silentFor.join(" and ") : member;
+  const word = status === "critical" ? "failing" : status;
+  return `${word} for ${age}, seen by ${seenBy}${output === "" ? "" : `: ${output}`}${unconfirmed}`;
+}
+
+/** One remark for each check that is not simply passing. */
+export function remarksOnChecks(checks: readonly CheckState[], nowMs: number): string[] {
+  return checks
+    .filter(({ status, silentFor, held }) => status !== "passing" || silentFor !== undefined || held === true)
+    .map((check) => `${checkName(check)}: ${checkInWords(check, nowMs)}`);
+}

@@ -1,0 +1,462 @@
+/**
+ * What is wrong with the cluster. The command line asks every member (`problemsOf`). The console and `/metrics`
+ * know what one member says (`problemsSeenByOne`).
+ */
+
+import { rollcall } from "../../base/lib/own-command.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
+import type { ReadinessCheck } from "./member.ts";
+import { adviceOnDifference } from "./states.ts";
+import { verdict, isTrouble, type Code, type Verdict } from "./verdict.ts";
+
+/** The answer of `GET /v1/cluster`, as far as commands use it. */
+export interface Cluster {
+  readonly clusterId: string;
+  /** The member that answered. */
+  readonly member: string;
+  readonly leader: string | null;
+  readonly term: number;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  readonly revision: number;
+  readonly quorum: number;
+  readonly failuresTolerated: number;
+  readonly members: readonly ClusterMember[];
+  /** Missing in answers of older releases. */
+  readonly checks?: readonly ReadinessCheck[];
+}
+
+export interface ClusterMember {
+  readonly id: string;
+  readonly role: string;
+  readonly voter: boolean;
+  readonly clientUrl: string;
+  readonly peerUrl: string;
+  readonly reachable: boolean;
+  readonly lastContactMs: number | null;
+  readonly matchIndex: number | null;
+  readonly appliedIndex: number | null;
+  readonly version: string | null;
+  /** Missing in answers of older releases, and null while unknown. */
+  readonly diskWriteMs?: number | null;
+  readonly eventLoopLagMs?: number | null;
+}
+
+/** One address, and the answer from there. */
+export type View =
+  | {
+      readonly url: string;
+      readonly cluster: Cluster;
+      readonly staleMs: number;
+      /** How far the clock there is ahead of the one here, milliseconds; absent if it is not known. */
+      readonly clockMs?: number;
+    }
+  | {
+      readonly url: string;
+      readonly cluster: null;
+      /** The reason, in a few words. */
+      readonly why: string;
+      /**
+       * `refused`: answered with an HTTP error. `silent`: accepts connections and does not answer. `untrusted`:
+       * its certificate was refused.
+       */
+      readonly kind: "refused" | "silent" | "unreached" | "untrusted";
+      /** The HTTP status, if it refused. */
+      readonly status?: number;
+    };
+
+export interface Survey {
+  readonly views: readonly View[];
+  /** The answer of the member that knows most; null if none answered. */
+  readonly cluster: Cluster | null;
+}
+
+/** A member is cut off if it has not heard from its leader for this long, milliseconds. */
+const cutOffMs = 3_000;
+/** A member with fewer missing entries is not behind: some are always on their way. */
+const entriesBehind = 1_000;
+/** A disk that takes longer for a write, or an event loop that is later, is slow, milliseconds. */
+const slowMs = { disk: 500, eventLoop: 1_000 };
+/** HTTP tells a clock to the second, and the answer takes a part of one. */
+const clocksDifferMs = 5_000;
+
+export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
+  if (cluster === null)
+    return [nobodyAnswers(views.flatMap((view) => (view.cluster === null ? [view] : [])))];
+  const verdicts = [
+    ...(cluster.leader === null ? [noLeader(views, cluster)] : fewVoters(views, cluster)),
+    ...cluster.members.flatMap((member) => onMember(member, viewOf(member, views), cluster)),
+    ...otherClusters(views, cluster),
+    ...differentClocks(views),
+    ...differentVersions(cluster),
+  ];
+  // It has exited on purpose, and starting it again does not help.
+  const isExplained = ({ code, member }: Verdict): boolean =>
+    code === "member_down" && verdicts.some((one) => one.code === "state_differs" && one.member === member);
+  // Several members may report the same problem, such as a full disk.
+  return verdicts
+    .filter((one) => !isExplained(one))
+    .filter(({ problem }, index, all) => all.findIndex((one) => one.problem === problem) === index);
+}
+
+/**
+ * What the answer of one member tells, if the others cannot be asked. What it says about them comes from the leader.
+ */
+export function problemsSeenByOne(cluster: Cluster, staleMs: number): readonly Verdict[] {
+  if (cluster.leader === null) return withoutLeader(cluster, staleMs);
+  const views = cluster.members.map(({ id, clientUrl: url, reachable }): View => {
+    if (id === cluster.member) return { url, cluster, staleMs };
+    if (reachable) return { url, cluster: { ...cluster, member: id, checks: [] }, staleMs: 0 };
+    return { url, cluster: null, why: `${cluster.leader} does not hear from it`, kind: "unreached" };
+  });
+  return problemsOf({ views, cluster });
+}
+
+/** Without a leader a member cannot know whether the others are down, or only out of its reach. */
+function withoutLeader(cluster: Cluster, staleMs: number): readonly Verdict[] {
+  const { member, members, quorum } = cluster;
+  const voters = members.filter(({ voter }) => voter);
+  const reached = voters.filter(({ reachable }) => reachable).length;
+  const age = ageInWords(staleMs);
+  const own = onChecks(member, cluster, cluster);
+  if (reached >= quorum) {
+    // An election takes about a second, and is nothing to report.
+    if (!isCutOff(staleMs)) return own;
+    const problem = `There is no leader: nothing can be registered or changed. Lists still work; their data is ${age}.`;
+    return [verdict("no_leader", { problem, advice: checkNetwork(voters) }), ...own];
+  }
+  const missing = voters.filter(({ reachable }) => !reachable).map(({ id }) => id);
+  const problem = `${member} is cut off. It reaches ${reached} of ${voters.length} voters, and ${quorum} are needed. It takes no writes, and its data is ${age}.`;
+  const advice = `Start ${inList(missing)} again (${startCommand}), or repair the network between them and ${member}. To see which: ${rollcall} doctor`;
+  return [verdict("no_leader", { member, state: "cut off", problem, advice }), ...own];
+}
+
+/** For the console, which has lost its member. `seenAt`: when it last heard from it. */
+export function memberLost(member: string, why: string, seenAt: string): Verdict {
+  return verdict("no_answer", {
+    member,
+    state: "no answer",
+    problem: `${member} ${why} What you see is from ${seenAt}.`,
+    advice: `This page recovers by itself when the member answers again. To ask all members: ${rollcall} doctor`,
+  });
+}
+
+/** `asked`: each address, and why there is no answer from it. */
+export function nobodyAnswers(asked: readonly { readonly url: string; readonly why: string }[]): Verdict {
+  return verdict("no_answer", {
+    problem: `No member answers (${asked.map(({ url, why }) => `${url}: ${why}`).join("; ")}).`,
+    advice: `If the cluster is running, give its address: --server URL (https:// with TLS). If not, start its members: ${startCommand}. Their logs say why they exited.`,
+  });
+}
+
+function noLeader(views: readonly View[], { members, quorum }: Cluster): Verdict {
+  const voters = members.filter(({ voter }) => voter);
+  const silent = voters.filter((member) => viewOf(member, views)?.cluster == null).map(({ id }) => id);
+  const answering = voters.length - silent.length;
+  const problem = `There is no leader: nothing can be registered or changed, and reads are stale. ${answering} of ${voters.length} voters can be reached, and ${quorum} are needed.`;
+  const advice =
+    answering < quorum
+      ? `Start ${inList(silent)} again: ${startCommand}. If the disks of a majority are lost permanently: ${rollcall} recover --help`
+      : checkNetwork(voters);
+  return verdict("no_leader", { problem, advice });
+}
+
+const startCommand = `systemctl start rollcall, or ${rollcall} serve with the options that it had`;
+
+function checkNetwork(voters: readonly ClusterMember[]): string {
+  return `An election takes a few seconds. If it lasts longer, the members do not reach each other: check the network between ${voters.map(({ peerUrl }) => peerUrl).join(", ")}.`;
+}
+
+/** A cluster that cannot lose a voter though all are there, because it is small, is as its operator wants it. */
+function fewVoters(views: readonly View[], { members, quorum }: Cluster): readonly Verdict[] {
+  const voters = members.filter(({ voter }) => voter);
+  const missing = voters.filter((member) => !confirmsWrites(member, viewOf(member, views)));
+  const left = voters.length - missing.length;
+  if (missing.length === 0 || left > quorum) return [];
+  const names = inList(missing.map(({ id }) => id));
+  const count = `${left} of ${voters.length} voters can confirm a write, and ${quorum} are needed.`;
+  if (left < quorum)
+    return [
+      verdict("no_quorum", {
+        problem: `Nothing can be registered or changed: ${count}`,
+        advice: `Bring back ${names}. To watch them return: ${rollcall} status -w`,
+      }),
+    ];
+  return [
+    verdict("one_failure_left", {
+      problem: `One more failure stops all writes: ${count}`,
+      advice: `Bring back ${names} before you stop any other member. To watch it return: ${rollcall} status -w`,
+    }),
+  ];
+}
+
+/** Whether it follows the leader, and its disk and its vote count. */
+function confirmsWrites({ reachable, role }: ClusterMember, view: View | undefined): boolean {
+  const own = view?.cluster ?? null;
+  const isFollowing = reachable || (own !== null && own.leader !== null);
+  const isHindered =
+    own?.checks?.some(({ name, ok }) => !ok && (name === "disk" || name === "vote")) === true;
+  return isFollowing && !isHindered && role !== "recovering";
+}
+
+function onMember(member: ClusterMember, view: View | undefined, cluster: Cluster): readonly Verdict[] {
+  if (view === undefined) return [];
+  if (view.cluster === null) return [onSilence(member, view, cluster)];
+  const { id, peerUrl } = member;
+  if (cluster.leader !== null && view.cluster.leader === null && isCutOff(view.staleMs)) {
+    return [
+      verdict("member_cut_off", {
+        member: id,
+        state: "cut off",
+        problem: `${id} is cut off from the other members: its data is ${ageInWords(view.staleMs)}, and it takes no writes.`,
+        advice: `Check the network between ${peerUrl} and the other members. Clients that know only ${id} need the other members' addresses too.`,
+      }),
+    ];
+  }
+  return [...onChecks(id, view.cluster, cluster), ...onProgress(member, cluster), ...onSpeed(member)];
+}
+
+/** The problem of a member that did not describe the cluster. */
+function onSilence(
+  member: ClusterMember,
+  { why, kind }: Extract<View, { readonly cluster: null }>,
+  { leader, member: answering }: Cluster,
+): Verdict {
+  const { id, clientUrl, reachable, lastContactMs } = member;
+  if (kind === "silent") {
+    const isLeader = leader === id ? " It is the leader, so another member takes over in a few seconds." : "";
+    return verdict("member_silent", {
+      member: id,
+      state: "no answer",
+      problem: `${id} does not answer: ${clientUrl} ${why}.${isLeader}`,
+      advice: `Check its process: is it suspended (kill -CONT PID), short of CPU or memory, or blocked on its disk? If it does not recover, kill and restart it. It resumes from its data folder.`,
+    });
+  }
+  if (kind === "refused") {
+    return verdict("member_not_ready", {
+      member: id,
+      state: "not ready",
+      problem: `${id} is not ready: ${why}`,
+      advice: `For details: ${rollcall} check ready --server ${clientUrl}`,
+    });
+  }
+  if (kind === "untrusted") {
+    return verdict("member_not_trusted", {
+      member: id,
+      state: "not trusted",
+      problem: `${id} cannot be asked (${clientUrl}: ${why}).`,
+      advice: `Its process may be fine. ${newCertificate}`,
+    });
+  }
+  if (reachable && leader !== null) {
+    return verdict("member_not_reached", {
+      member: id,
+      state: "not reached",
+      problem: `${id} cannot be reached from here (${clientUrl}: ${why}), but ${leader === id ? answering : leader} hears from it.`,
+      advice: `The cluster is not affected. If clients reach it elsewhere, ${id} needs another --advertise.`,
+    });
+  }
+  const lastHeard = lastContactMs === null ? "" : `; last heard ${timeInWords(lastContactMs)} ago`;
+  return verdict("member_down", {
+    member: id,
+    state: "down",
+    problem: `${id} is down (${clientUrl}: ${why}${lastHeard}).`,
+    advice: `Start it again: ${startCommand}. It resumes from its data folder. If its disk is lost, start it with an empty folder, then: ${rollcall} member replace ${id}`,
+  });
+}
+
+/**
+ * What a member says about itself in its checks. A missing leader is left out, because it is reported once for the
+ * cluster.
+ */
+function onChecks(id: string, { checks = [] }: Cluster, { leader }: Cluster): readonly Verdict[] {
+  return checks
+    .filter(({ name, detail }) => detail !== "" && (name !== "leader" || leader !== null))
+    .map((check) => onCheck(id, check));
+}
+
+/** The verdict on a check that has a detail. */
+export function onCheck(id: string, check: ReadinessCheck): Verdict {
+  const { name, ok, detail, code = codeBefore(name), member } = check;
+  const advice =
+    code === "state_differs"
+      ? adviceOnDifference(ok ? member : id)
+      : (adviceOn[code] ?? `The log of ${member ?? id} says more.`);
+  // A member that is ready may warn of another one's disk.
+  if (ok)
+    return verdict(code, { ...(member !== undefined && { member }), problem: sentence(detail), advice });
+  return verdict(code, { member: id, state: "not ready", problem: `${id} is not ready: ${detail}.`, advice });
+}
+
+/** Members of older releases do not send a code. */
+function codeBefore(name: string): Code {
+  const known: Readonly<Record<string, Code>> = { disk: "disk_full", certificate: "certificate_expires" };
+  return known[name] ?? "member_not_ready";
+}
+
+const newCertificate =
+  "Write a new certificate into the same file: the member reads it within 10 s, without a restart.";
+
+const lessMemory = `Stop the program that stores too much, and remove its instances: ${rollcall} deregister SERVICE --all. Or restart the member with more memory. To see who stores what: ${rollcall} usage`;
+
+const fewerKeys = `Delete the keys that are no longer needed. To see who stores what: ${rollcall} usage`;
+
+/** What to do about a check. For the others, the log says more. */
+const adviceOn: Partial<Record<Code, string>> = {
+  disk_full:
+    "On its machine, df -h shows which disk is full. Instances that are listed are not affected. New ones can register again as soon as there is more free disk space than --disk-soft-bytes.",
+  memory_full: lessMemory,
+  memory_low: lessMemory,
+  keys_full: fewerKeys,
+  keys_low: fewerKeys,
+  backup_overdue:
+    "Check that its --backup-dir is writable and has free space. A member without a leader writes no backups. It retries by itself.",
+  certificate_expires: `${newCertificate} Once it has expired, clients and other members refuse the connection.`,
+};
+
+function sentence(text: string): string {
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
+}
+
+function onProgress(
+  { id, role, appliedIndex }: ClusterMember,
+  { commitIndex, leader }: Cluster,
+): readonly Verdict[] {
+  const behind = commitIndex - (appliedIndex ?? commitIndex);
+  if (leader === null || behind <= entriesBehind) return [];
+  const learner = role === "learner" ? " It can become a voter when it has caught up." : "";
+  return [
+    verdict("member_behind", {
+      member: id,
+      state: "behind",
+      problem: `${id} is ${behind.toLocaleString("en-US")} log entries behind the leader.`,
+      advice: `It catches up by itself.${learner} If the number does not fall, its disk or its network is too slow. To watch it: ${rollcall} status -w`,
+    }),
+  ];
+}
+
+/** What a member measures of itself. */
+function onSpeed({ id, diskWriteMs, eventLoopLagMs }: ClusterMember): readonly Verdict[] {
+  const verdicts: Verdict[] = [];
+  if ((diskWriteMs ?? 0) >= slowMs.disk)
+    verdicts.push(
+      verdict("disk_slow", {
+        member: id,
+        state: "slow",
+        problem: `The disk of ${id} takes ${timeInWords(diskWriteMs ?? 0)} for a write.`,
+        advice:
+          "See what else uses it; iostat -x 1 shows how busy it is. The log of a member needs a disk of its own.",
+      }),
+    );
+  if ((eventLoopLagMs ?? 0) >= slowMs.eventLoop)
+    verdicts.push(
+      verdict("member_slow", {
+        member: id,
+        state: "slow",
+        problem: `${id} has an event-loop lag of ${timeInWords(eventLoopLagMs ?? 0)}.`,
+        advice:
+          "Its machine is short of CPU or memory (see top), or too many clients use this member: spread them over all members.",
+      }),
+    );
+  return verdicts;
+}
+
+function otherClusters(views: readonly View[], { clusterId }: Cluster): readonly Verdict[] {
+  return views.flatMap(({ url, cluster }) =>
+    cluster === null || cluster.clusterId === clusterId
+      ? []
+      : [
+          verdict("other_cluster", {
+            problem: `${url} belongs to another cluster (${cluster.clusterId}).`,
+            advice: "Name members of one cluster only: --server URL",
+          }),
+        ],
+  );
+}
+
+function differentClocks(views: readonly View[]): readonly Verdict[] {
+  const clocks = views
+    .flatMap((view) =>
+      view.cluster === null || view.clockMs === undefined
+        ? []
+        : [{ id: view.cluster.member, ms: view.clockMs }],
+    )
+    .toSorted((left, right) => left.ms - right.ms);
+  const [slowest, fastest] = [clocks[0], clocks.at(-1)];
+  if (slowest === undefined || fastest === undefined || fastest.ms - slowest.ms < clocksDifferMs) return [];
+  return [
+    verdict("clocks_differ", {
+      problem: `The clock of ${fastest.id} is ${timeInWords(fastest.ms - slowest.ms)} ahead of the clock of ${slowest.id}.`,
+      advice:
+        "Leases are not affected, but times in the history are wrong, and certificates may be refused. On both machines, timedatectl shows whether the clock is synchronized.",
+    }),
+  ];
+}
+
+function differentVersions({ members }: Cluster): readonly Verdict[] {
+  const known = members.filter(({ version }) => version !== null);
+  if (new Set(known.map(({ version }) => version)).size <= 1) return [];
+  const list = known.map(({ id, version }) => `${id} ${version}`).join(", ");
+  return [
+    verdict("versions_differ", {
+      problem: `The members run different versions: ${list}.`,
+      advice: "Finish the upgrade: new features wait until every member has the new version.",
+    }),
+  ];
+}
+
+/** The answer of this member, found by its name or else by its address. */
+function viewOf({ id, clientUrl }: ClusterMember, views: readonly View[]): View | undefined {
+  return views.find(({ cluster }) => cluster?.member === id) ?? views.find(({ url }) => url === clientUrl);
+}
+
+function inList(names: readonly string[]): string {
+  return names.join(" and ");
+}
+
+function ageInWords(staleMs: number): string {
+  // A member that has heard from no leader since its start sends the largest 32-bit number.
+  return staleMs < 2 ** 31 - 1 ? `${Math.round(staleMs / 1_000)} s old` : "of unknown age";
+}
+
+/** Followers hear from their leader ten times a second. */
+export function isCutOff(staleMs: number): boolean {
+  return staleMs > cutOffMs;
+}
+
+/** For what was read from a member that is cut off. */
+export function oldAnswer(url: string, staleMs: number): string {
+  return `What ${url} says is ${ageInWords(staleMs)}: it is cut off from the leader.`;
+}
+
+/** Whether the cluster is healthy, and what it can stand. */
+export function headline(cluster: Cluster, verdicts: readonly Verdict[]): string {
+  const lost = verdicts.find(({ code }) => code === "no_answer")?.member;
+  if (lost !== undefined) return `${lost} does not answer`;
+  const words = toleranceInWords(cluster, verdicts);
+  if (!verdicts.some(isTrouble))
+    return cluster.failuresTolerated > 0 ? `Healthy: ${words}` : `Healthy, but ${words}`;
+  return words.charAt(0).toUpperCase() + words.slice(1);
+}
+
+/** How many more members the cluster can lose. */
+export function toleranceInWords(
+  { leader, members, failuresTolerated }: Cluster,
+  verdicts: readonly Verdict[],
+): string {
+  const has = (code: Code): boolean => verdicts.some((one) => one.code === code);
+  if (leader === null) return "no writes until a majority of the voters agrees on a leader";
+  if (has("no_quorum")) return "no writes until more voters are back";
+  if (members.filter(({ voter }) => voter).length === 1) return "nothing works without it";
+  if (failuresTolerated === 0 || has("one_failure_left")) return "one more failure stops writes";
+  return `can lose ${failuresTolerated} more and go on`;
+}
+
+/** What happens when the process of this member is stopped now, for example for an upgrade. */
+export function ifStopped({ id, voter }: ClusterMember, { members, quorum, leader }: Cluster): string {
+  if (!voter) return "Nothing changes: it does not vote.";
+  const others = members.filter((one) => one.voter && one.id !== id && confirmsWrites(one, undefined)).length;
+  if (others < quorum) return "Writes stop until it is back.";
+  const handover = id === leader ? "Another member leads first. " : "";
+  return `${handover}Writes go on${others === quorum ? "; until it is back, one more failure stops them" : ""}.`;
+}

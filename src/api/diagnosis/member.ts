@@ -1,0 +1,195 @@
+/**
+ * What a member knows to be wrong with itself: the checks of `/readyz`. It is ready when it has a leader, has caught
+ * up, can write to its disk, and its vote counts. Other members and services have no part in this, or one fault would
+ * make all members unready.
+ */
+
+import { rollcall } from "../../base/lib/own-command.ts";
+import type { Code } from "./verdict.ts";
+
+export interface ReadinessCheck {
+  readonly name: string;
+  readonly ok: boolean;
+  /** What is wrong and what to do. May also hold a warning when the check is ok. */
+  readonly detail: string;
+  /** Only with a detail. */
+  readonly code?: Code;
+  /** The member that has the problem, if the check itself is ok. */
+  readonly member?: string;
+}
+
+/** Before the member has read its disk, or while it waits for its cluster. */
+export function startChecks(reasons: readonly string[]): readonly ReadinessCheck[] {
+  return (reasons.length === 0 ? [starting] : reasons).map((detail) => ({
+    name: "start",
+    ok: false,
+    detail,
+  }));
+}
+
+const starting = "the member is starting";
+
+/** The answer of `/readyz`: a line for each check. One that is ok may still have something to tell. */
+export function readinessInWords(checks: readonly ReadinessCheck[]): string {
+  const lines = checks.map(({ name, ok, detail }) => {
+    if (!ok) return `[-]${name} ${detail}`;
+    return detail === "" ? `[+]${name} ok` : `[+]${name} ok, but ${detail}`;
+  });
+  return `${lines.join("\n")}\n`;
+}
+
+/**
+ * What such an answer says of a member that may replace another one: `member`: it has data, so it is one already.
+ * `waiting`: it has none, and waits for a cluster.
+ */
+export function readStart(answer: string): "member" | "waiting" | "starting" {
+  if (answer.includes("[+]")) return "member";
+  return answer.startsWith("[-]start ") && !answer.startsWith(`[-]start ${starting}`)
+    ? "waiting"
+    : "starting";
+}
+
+/** A write to the disk that did not work. */
+interface DiskFailure {
+  readonly kind: "full" | "shortage" | "failed";
+  readonly message: string;
+}
+
+export interface MemberFacts {
+  readonly status: {
+    readonly id: string;
+    readonly leader: string | null;
+    readonly term: number;
+    readonly appliedIndex: number;
+    readonly commitIndex: number;
+    readonly membership: { readonly voters: readonly string[] };
+    readonly removed: boolean;
+    readonly recovering: boolean;
+  };
+  readonly hasCaughtUp: boolean;
+  /** What writes to the log wait for; null while they go on. */
+  readonly logFailure: DiskFailure | null;
+  /** The same for the state snapshot, which may wait: the log has everything. */
+  readonly snapshotFailure: DiskFailure | null;
+  /** Why this member no longer votes or leads; null while it does. */
+  readonly diskFailure: DiskFailure | null;
+  /** The member whose lack of disk space keeps the registry from growing; null when it may grow. */
+  readonly memberWithoutSpace: string | null;
+  /** Age of the oldest unfinished write to the log, milliseconds. */
+  readonly diskPendingMs: number;
+  readonly diskStallMs: number;
+  readonly stopping: boolean;
+}
+
+export function readinessChecks(facts: MemberFacts): ReadinessCheck[] {
+  const { status, hasCaughtUp, stopping } = facts;
+  return [
+    stopping ? failed("running", "member_not_ready", "this member is stopping") : passed("running"),
+    status.leader === null ? failed("leader", "member_cut_off", whyNoLeader(facts)) : passed("leader"),
+    hasCaughtUp
+      ? passed("caught-up")
+      : failed(
+          "caught-up",
+          "member_behind",
+          `applied ${status.appliedIndex} of ${status.commitIndex} entries known to be committed, and has not caught up with a leader since it started`,
+        ),
+    diskCheck(facts),
+    status.removed
+      ? failed("member", "member_not_ready", "this member was removed from the cluster")
+      : passed("member"),
+    status.recovering
+      ? failed(
+          "vote",
+          "member_not_ready",
+          "this disk may have lost acknowledged entries; the member votes again when the others have committed new entries without it",
+        )
+      : passed("vote"),
+  ];
+}
+
+function passed(name: string): ReadinessCheck {
+  return { name, ok: true, detail: "" };
+}
+
+function failed(name: string, code: Code, detail: string): ReadinessCheck {
+  return { name, ok: false, detail, code };
+}
+
+function whyNoLeader({ status, diskFailure }: MemberFacts): string {
+  if (diskFailure !== null) return "this member has followed no leader since its disk failed";
+  return `no leader is known in term ${status.term}; is a majority of the voters ${status.membership.voters.join(", ")} up and reachable?`;
+}
+
+/**
+ * A member that refuses only registrations, or cannot write its snapshot for the moment, is ready, with a
+ * warning.
+ */
+function diskCheck(facts: MemberFacts): ReadinessCheck {
+  const { status, diskFailure, logFailure, snapshotFailure, memberWithoutSpace, diskPendingMs } = facts;
+  const disk = (code: Code, detail: string): ReadinessCheck => failed("disk", code, detail);
+  if (diskFailure !== null)
+    return disk(
+      "disk_failed",
+      `${diskFailure.message}; this member no longer votes or leads. Repair the disk and restart the member; if its data folder is lost, replace it: ${rollcall} member replace ${status.id}`,
+    );
+  if (logFailure?.kind === "full")
+    return disk("disk_full", "the disk is full; free some space, and writing continues by itself");
+  if (logFailure !== null) return disk("out_of_resources", shortage(logFailure));
+  if (diskPendingMs >= facts.diskStallMs)
+    return disk("disk_slow", `a write has been waiting for the disk for ${Math.round(diskPendingMs)} ms`);
+  if (snapshotFailure?.kind === "shortage")
+    return {
+      name: "disk",
+      ok: true,
+      code: "out_of_resources",
+      member: status.id,
+      detail: shortage(snapshotFailure),
+    };
+  if (memberWithoutSpace === null) return passed("disk");
+  // Only this member's disk is short: the others take registrations.
+  const isAlone = memberWithoutSpace === status.id && status.leader !== status.id;
+  return {
+    name: "disk",
+    ok: true,
+    code: "disk_full",
+    member: memberWithoutSpace,
+    detail: `the disk of ${memberWithoutSpace} has too little free space, so ${isAlone ? `${status.id} refuses registrations` : "registrations are refused"}; free some space there`,
+  };
+}
+
+function shortage({ message }: DiskFailure): string {
+  return `the process is short of file descriptors or memory (${message}); writing continues by itself when it has them`;
+}
+
+/** How long before its end a certificate is reported: less for those with a short life, which are renewed later. */
+const warnedMsMax = 30 * 86_400_000;
+const warnedShareOfLife = 0.25;
+
+export interface CertificateFacts {
+  readonly file: string;
+  /** Milliseconds since 1970. */
+  readonly validFromMs: number;
+  readonly expiresAtMs: number;
+}
+
+export function expiresSoon(
+  { validFromMs, expiresAtMs }: Omit<CertificateFacts, "file">,
+  nowMs: number,
+): boolean {
+  return nowMs >= expiresAtMs - Math.min(warnedMsMax, (expiresAtMs - validFromMs) * warnedShareOfLife);
+}
+
+/** One for each certificate that expires soon. The member is still ready. */
+export function certificateChecks(
+  id: string,
+  certificates: readonly CertificateFacts[],
+  nowMs: number,
+): readonly ReadinessCheck[] {
+  return certificates
+    .filter((certificate) => expiresSoon(certificate, nowMs))
+    .map(({ file, expiresAtMs }) => {
+      const [day] = new Date(expiresAtMs).toISOString().split("T");
+      const detail = `the certificate ${file} of ${id} ${expiresAtMs > nowMs ? "expires" : "expired"} on ${day}`;
+      return { name: "certificate", ok: true, detail, code: "certificate_expires", member: id };
+    });
+}

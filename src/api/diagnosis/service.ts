@@ -1,0 +1,194 @@
+/** What is wrong with a service, and what is unusual about its instances. */
+
+import type { CheckState } from "../../base/lib/check-state.ts";
+import { remarksOnChecks } from "./checks.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
+import { timeInWords } from "../../base/lib/in-words.ts";
+import { linksNamespace } from "../../base/lib/link-marks.ts";
+import { permanentMark } from "../../base/lib/permanent.ts";
+import { writeInstance, writeName } from "../../base/lib/written-names.ts";
+import { problemsOfLink } from "./links.ts";
+import { verdict, type Verdict } from "./verdict.ts";
+
+export interface Service {
+  readonly namespace: string;
+  readonly name: string;
+  readonly revision: number;
+  readonly protected: boolean;
+  readonly instances: Readonly<Record<"total" | "up" | "starting" | "draining" | "down" | "suspect", number>>;
+  /** Only while it has no instance: the one that left last. Missing in answers of older releases. */
+  readonly lastInstance?: LastInstance;
+}
+
+export interface LastInstance {
+  readonly id: string;
+  readonly reason: "expired" | "deregistered";
+  /** RFC 3339, or milliseconds since 1970. */
+  readonly at: string | number;
+}
+
+interface Layer {
+  readonly weight?: number;
+  readonly tags?: readonly string[];
+  readonly status?: string;
+}
+
+export interface Instance {
+  readonly id: string;
+  readonly host: string;
+  readonly port: number;
+  readonly status: string;
+  readonly version?: string | null;
+  readonly zone?: string | null;
+  readonly weight: number;
+  readonly tags: readonly string[];
+  readonly metadata: Readonly<Record<string, string>>;
+  readonly ttlMs: number;
+  readonly revision: number;
+  readonly registeredAt: string;
+  readonly suspect?: boolean;
+  readonly statusReason?: string;
+  readonly heartbeats?: boolean;
+  readonly checks?: readonly CheckState[];
+  /** The operator's override, and the values that it replaces. */
+  readonly override?: Layer & { readonly reason: string; readonly endsInMs?: number };
+  readonly declared?: Layer;
+  /** Only in the answer about a single instance. */
+  readonly expiresInMs?: number;
+}
+
+/**
+ * From bad to good: no instance can be called; some have stopped renewing; some are out of use; all are up. `empty`: it
+ * was stopped on purpose, because its last instance deregistered.
+ */
+export const healths = ["none", "suspect", "partial", "up", "empty"] as const;
+export type Health = (typeof healths)[number];
+
+export function healthOf({
+  instances: { total, up, suspect },
+  protected: isProtected,
+  lastInstance,
+}: Service): Health {
+  if (total === 0) return lastInstance?.reason === "expired" ? "none" : "empty";
+  if (up === 0) return "none";
+  if (isProtected || suspect > 0) return "suspect";
+  return up < total ? "partial" : "up";
+}
+
+/** Whether it has no instance on purpose. One whose last instance expired is a fault, which must be seen. */
+export function isStopped({ instances, lastInstance }: Pick<Service, "instances" | "lastInstance">): boolean {
+  return instances.total === 0 && lastInstance?.reason === "deregistered";
+}
+
+/** `nowMs`: milliseconds since 1970. */
+export function problemsOfService(service: Service, nowMs: number): readonly Verdict[] {
+  if (service.namespace === linksNamespace) return problemsOfLink(service);
+  const { namespace, name, protected: isProtected, instances, lastInstance } = service;
+  const { total, starting, draining, down, suspect } = instances;
+  const flag = flagFor(namespace);
+  const title = titleOf(service);
+  // In a command that will be pasted, no part of a name may be a command of its own.
+  const written = writeName(name);
+  const place = { namespace, service: name };
+  const problems: Verdict[] = [];
+  if (healthOf(service) === "none") {
+    const left =
+      lastInstance === undefined
+        ? ""
+        : `: the last one, ${lastInstance.id}, expired ${timeInWords(Math.max(0, nowMs - new Date(lastInstance.at).getTime()))} ago`;
+    problems.push(
+      total === 0
+        ? verdict("service_empty", {
+            ...place,
+            problem: `${title} has no instance left${left}.`,
+            advice: `Start one: it registers by itself. To see which instances left, and why: ${rollcall} history ${written}${flag}`,
+          })
+        : verdict("service_not_up", {
+            ...place,
+            problem: `${title} has no instance that is up: ${starting} starting, ${draining} draining, ${down} down.`,
+            advice: `See why: ${rollcall} explain ${written}${flag}`,
+          }),
+    );
+  }
+  if (isProtected) {
+    problems.push(
+      verdict("service_protected", {
+        ...place,
+        problem: `${title} is under mass-expiry protection: ${suspect} of its ${total} instances stopped renewing at once and are still listed.`,
+        advice: `Do they still run? Then check their network path to the members, and the member addresses that they use. For silent health checks, check the path from the members to them. If they are dead, they are removed after the hold time (${rollcall} settings ${written}${flag}); to remove one now: ${rollcall} deregister ${written}/ID${flag}`,
+      }),
+    );
+  }
+  return problems;
+}
+
+/** An operator's override that is still in force; empty if there is none. */
+export function problemsOfInstance(service: Service, instance: Instance): readonly Verdict[] {
+  const { namespace, name } = service;
+  const { id, status, weight, override } = instance;
+  if (override === undefined) return [];
+  return [
+    verdict("instance_overridden", {
+      namespace,
+      service: name,
+      problem: `${id} of ${titleOf(service)} is ${status} with weight ${weight}, ${remarkOn(instance)}.`,
+      advice: `If the reason no longer applies: ${rollcall} override ${writeInstance({ service: name, id })} --clear${flagFor(namespace)}`,
+    }),
+  ];
+}
+
+/**
+ * A warning before somebody deregisters an instance whose process seems to run; null if it does not. Clients renew
+ * after a third of the TTL.
+ */
+export function registersAgain(instance: Instance): string | null {
+  const { ttlMs, expiresInMs = 0, suspect } = instance;
+  const sinceRenewalMs = ttlMs - expiresInMs;
+  if (
+    suspect === true ||
+    instance.heartbeats === false ||
+    isPermanent(instance) ||
+    sinceRenewalMs > ttlMs / 2
+  )
+    return null;
+  return `Its lease was renewed ${timeInWords(sinceRenewalMs)} ago. If its process still runs, it registers again within ${timeInWords(ttlMs / 3)}.`;
+}
+
+/** Whether the members renew the lease themselves. */
+export function isPermanent({ metadata }: Pick<Instance, "metadata">): boolean {
+  const [key, value] = permanentMark;
+  return metadata[key] === value;
+}
+
+/** Anything unusual about an instance, in a few words; empty for nothing. */
+export function remarkOn(instance: Instance): string {
+  const { suspect, override, declared, statusReason, checks = [] } = instance;
+  const remarks = remarksOnChecks(checks, Date.now());
+  if (statusReason !== undefined && !isCausedByChecks(instance)) remarks.unshift(statusReason);
+  if (suspect === true && !checks.some(({ held }) => held))
+    remarks.push("its lease expired or its connection broke; kept for now");
+  if (override !== undefined) remarks.push(overrideInWords(override, declared));
+  return remarks.join("; ");
+}
+
+/** Whether `statusReason` names the instance's own checks, and not a drain or its node. */
+export function isCausedByChecks({ statusReason = "" }: Instance): boolean {
+  return /^\w+ check "/.test(statusReason);
+}
+
+function overrideInWords(override: NonNullable<Instance["override"]>, declared: Layer = {}): string {
+  const { reason, endsInMs } = override;
+  const changes = (["status", "weight", "tags"] as const)
+    .filter((field) => override[field] !== undefined)
+    .map((field) => `${field} was ${String(declared[field]) || "empty"}`);
+  const end = endsInMs === undefined ? "" : `, for another ${timeInWords(endsInMs)}`;
+  return `overridden by an operator${end}: ${reason} (${changes.join(", ")})`;
+}
+
+export function titleOf({ namespace, name }: Pick<Service, "namespace" | "name">): string {
+  return namespace === "default" ? name : `${name} (namespace ${namespace})`;
+}
+
+export function flagFor(namespace: string): string {
+  return namespace === "default" ? "" : ` -n ${namespace}`;
+}

@@ -1,0 +1,31 @@
+/** What it means when the state hashes of members differ. */
+
+import { rollcall } from "../../base/lib/own-command.ts";
+import type { ReadinessCheck } from "./member.ts";
+
+export interface StateFacts {
+  readonly id: string;
+  /** The members whose hash differed from this member's when they were last compared. */
+  readonly differing: readonly string[];
+  /** Whether a quorum has this member's hash, or a quorum has another one. Null if neither is known. */
+  readonly isWithMajority: boolean | null;
+}
+
+/** All members word a difference alike, so that `doctor` lists it once. */
+export function stateChecks({ id, differing, isWithMajority }: StateFacts): readonly ReadinessCheck[] {
+  const check = { name: "state", code: "state_differs" } as const;
+  const odd = (member: string): string => `the state of ${member} differs from that of the majority`;
+  if (isWithMajority === false) return [{ ...check, ok: false, detail: odd(id) }];
+  return differing.map((member) =>
+    isWithMajority === true
+      ? { ...check, ok: true, detail: odd(member), member }
+      : { ...check, ok: true, detail: `the states of ${[id, member].sort().join(" and ")} differ` },
+  );
+}
+
+/** `odd`: the member that differs from the majority, if there is a majority. */
+export function adviceOnDifference(odd: string | undefined): string {
+  const recover = `stop all members, and continue from one data folder: ${rollcall} recover --help`;
+  if (odd === undefined) return `If no majority agrees, ${recover}`;
+  return `${odd} exits for this reason. If it has led, it may hold acknowledged writes that the others lack, so keep a copy of its data folder. To continue with the majority's data, start ${odd} with an empty folder, then: ${rollcall} member replace ${odd}. To continue with the data of ${odd}, ${recover}`;
+}

@@ -1,0 +1,61 @@
+/** Names the largest users in the verdicts about memory and keys. `/readyz` needs no token, so its checks cannot. */
+
+import { bytesInWords, counted } from "../../base/lib/in-words.ts";
+import type { Code, Verdict } from "./verdict.ts";
+
+interface User {
+  readonly name: string;
+  readonly instances: number;
+  readonly bytes: number;
+}
+
+/** The answer of `GET /v1/usage`. Each list has the largest first. */
+export interface LargestUsers {
+  readonly instanceBytes: number;
+  readonly keyBytes: number;
+  /** Members of earlier releases leave it out. */
+  readonly historyBytes?: number;
+  readonly namespaces: readonly User[];
+  readonly tokens: readonly User[];
+  readonly services: readonly (User & { readonly namespace: string })[];
+  readonly keys: readonly {
+    readonly store: string;
+    readonly prefix: string;
+    readonly keys: number;
+    readonly bytes: number;
+  }[];
+}
+
+const ofKeys: readonly Code[] = ["keys_low", "keys_full"];
+const ofMemory: readonly Code[] = ["memory_low", "memory_full"];
+const namedMax = 3;
+
+export function isAboutRoom({ code }: Verdict): boolean {
+  return ofKeys.includes(code) || ofMemory.includes(code);
+}
+
+export function withLargestUsers(verdict: Verdict, usage: LargestUsers): Verdict {
+  if (!isAboutRoom(verdict)) return verdict;
+  const { services, keys, tokens, historyBytes = 0 } = usage;
+  const isOfMemory = ofMemory.includes(verdict.code);
+  const users = [
+    ...keys.map(({ store, prefix, keys: count, bytes }) => ({
+      bytes,
+      what: `${counted(count, `${store} key`)}${prefix === "" ? "" : ` under ${prefix}`}`,
+    })),
+    ...(isOfMemory ? services : []).map(({ namespace, name, instances, bytes }) => ({
+      bytes,
+      what: `${counted(instances, "instance")} of ${name} in namespace ${namespace}`,
+    })),
+    ...(isOfMemory && historyBytes > 0 ? [{ bytes: historyBytes, what: "the history of all services" }] : []),
+  ];
+  const named = users
+    .toSorted((left, right) => right.bytes - left.bytes)
+    .slice(0, namedMax)
+    .map(({ what, bytes }) => `${what} (${bytesInWords(bytes)})`);
+  if (named.length === 0) return verdict;
+  const [token] = tokens;
+  const by =
+    token === undefined ? "" : ` The token ${token.name} has stored most (${bytesInWords(token.bytes)}).`;
+  return { ...verdict, problem: `${verdict.problem} The largest users: ${named.join(", ")}.${by}` };
+}

@@ -1,0 +1,296 @@
+/**
+ * The requests of operators: the status of the cluster, a leadership transfer, a membership change. The leader
+ * answers; the other members forward the request to it.
+ */
+
+import { RollcallError } from "../../../base/lib/errors.ts";
+import type { MembershipChange, PeerStatus, RejectReason } from "../../raft/io.ts";
+import type { RaftCore } from "../../raft/raft-core.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { RaftDriver } from "../driver/raft-driver.ts";
+import type { PeerOutcome, PeerReply, PeerRequest, PeerView } from "../ports.ts";
+import type { ReplicaOptions } from "../settings.ts";
+import type { Proposals } from "../writes/proposals.ts";
+
+/** Null for success. */
+export type AdminDone = (error: RollcallError | null) => void;
+
+/** How long a member waits for the leader's status, milliseconds. The command line waits one second. */
+const clusterStatusWaitMs = 400;
+
+export class Admin {
+  readonly #options: ReplicaOptions;
+  readonly #driver: RaftDriver;
+  readonly #proposals: Proposals;
+
+  constructor(options: ReplicaOptions, driver: RaftDriver, proposals: Proposals) {
+    this.#options = options;
+    this.#driver = driver;
+    this.#proposals = proposals;
+  }
+
+  /** All members as the leader sees them, or as this member does when no leader answers. */
+  clusterStatus(done: (views: readonly PeerView[]) => void): void {
+    const { leader } = this.#core;
+    if (leader === null || this.#driver.isLeader) return done(this.#views());
+    this.#options.ports.peers.request(leader, { kind: "clusterStatus" }, clusterStatusWaitMs, (outcome) => {
+      const reply = outcome.kind === "reply" ? outcome.reply : null;
+      done(reply?.kind === "clusterStatus" ? reply.members : this.#views());
+    });
+  }
+
+  /** `to`: null for the most caught-up voter. Ends when this member knows the new leader. */
+  transferLeadership(to: NodeId | null, timeoutMs: number, done: AdminDone): void {
+    const what = `the leadership transfer${to === null ? "" : ` to ${to}`}`;
+    const { leader: oldLeader, term: oldTerm } = this.#core;
+    if (to !== null && to === oldLeader) return done(null);
+    const hasNewLeader = (): boolean => {
+      const { leader, term } = this.#core;
+      if (leader === null) return false;
+      return to === null ? leader !== oldLeader || term > oldTerm : leader === to;
+    };
+    let refused: RollcallError | null = null;
+    this.#askLeader(what, { kind: "transfer", to }, timeoutMs, (error) => (refused = error));
+    this.#until(
+      () => refused !== null || hasNewLeader(),
+      this.#nowMs + timeoutMs,
+      (isOver) => done(refused ?? (isOver ? null : undecided(what, "no new leader was found in time"))),
+    );
+  }
+
+  /** Ends when the change is committed. */
+  changeMembership(change: MembershipChange, timeoutMs: number, done: AdminDone): void {
+    const what = `the membership change (${change.kind} ${change.id})`;
+    this.#askLeader(what, { kind: "changeMembership", budgetMs: timeoutMs, change }, timeoutMs, done);
+  }
+
+  /** Answers another member that takes this one for the leader. */
+  answer(
+    request: Extract<PeerRequest, { kind: "transfer" | "changeMembership" | "clusterStatus" }>,
+    reply: (reply: PeerReply) => void,
+  ): void {
+    switch (request.kind) {
+      case "clusterStatus":
+        return reply({ kind: "clusterStatus", members: this.#views() });
+      case "transfer":
+        return this.#transfer(request.to, reply);
+      case "changeMembership":
+        return this.#changeMembership(request.change, request.budgetMs, reply);
+    }
+  }
+
+  /** Transfers leadership if another member can lead, and waits for it, at most `transferWaitMs`. */
+  resign(done: () => void): void {
+    if (!this.#driver.isLeader || !this.#hasOtherVoters()) return done();
+    this.#driver.enqueue({ kind: "transfer", to: null });
+    this.#until(
+      () => this.#hasOtherLeader || !this.#hasOtherVoters(),
+      this.#nowMs + this.#options.settings.transferWaitMs,
+      () => done(),
+    );
+  }
+
+  get #core(): RaftCore {
+    return this.#driver.core;
+  }
+
+  get #nowMs(): number {
+    return this.#options.ports.clock.monotonicMs();
+  }
+
+  get #hasOtherLeader(): boolean {
+    return this.#core.leader !== null && !this.#driver.isLeader;
+  }
+
+  /** Whether another voter is connected. */
+  #hasOtherVoters(): boolean {
+    const { self, ports } = this.#options;
+    return this.#core.membership.voters.some((id) => id !== self.id && ports.peers.connection(id).connected);
+  }
+
+  /** The leader knows the progress of all members; the others know only which ones are connected. */
+  #views(): readonly PeerView[] {
+    const { self, version, ports } = this.#options;
+    const { status } = this.#core;
+    const progress = new Map(status.peers.map((peer) => [peer.id, peer]));
+    return status.membership.members.map(({ id }) => {
+      if (id === self.id) return ownView(id, version, status);
+      const connection = ports.peers.connection(id);
+      const peer = progress.get(id);
+      return {
+        id,
+        reachable: peer === undefined ? connection.connected : isReachable(peer),
+        lastContactMs: rounded(peer?.lastContactMs ?? null),
+        matchIndex: peer?.matchIndex ?? 0,
+        appliedIndex: peer?.appliedIndex ?? 0,
+        recovering: peer?.recovering ?? false,
+        version: connection.version,
+      };
+    });
+  }
+
+  #askLeader(
+    what: string,
+    request: Extract<PeerRequest, { kind: "transfer" | "changeMembership" }>,
+    timeoutMs: number,
+    done: AdminDone,
+  ): void {
+    const { leader } = this.#core;
+    if (leader === null) {
+      const detail = `${what} needs a leader, and there is none now; try again`;
+      return done(new RollcallError("no_leader", detail, { retryAfterMs: 1000 }));
+    }
+    const ended = (outcome: PeerOutcome): void => done(errorOf(what, outcome));
+    if (this.#driver.isLeader) this.answer(request, (reply) => ended({ kind: "reply", reply }));
+    else this.#options.ports.peers.request(leader, request, timeoutMs, ended);
+  }
+
+  /** Replies when another member leads, or when Raft has given up the transfer. */
+  #transfer(to: NodeId | null, reply: (reply: PeerReply) => void): void {
+    const { ports, settings } = this.#options;
+    const { leader, membership } = this.#core;
+    if (!this.#driver.isLeader) return reply({ kind: "rejected", reason: "notLeader", leader });
+    if (to !== null && !membership.voters.includes(to))
+      return reply({ kind: "rejected", reason: "invalidChange", leader });
+    this.#driver.enqueue({ kind: "transfer", to });
+    const isGivenUp = (): boolean => this.#driver.isLeader && this.#core.status.transferringTo === null;
+    // Raft begins the transfer in the next turn.
+    ports.scheduler.after(settings.raft.tickMs, () =>
+      this.#until(
+        () => this.#hasOtherLeader || isGivenUp(),
+        this.#nowMs + settings.transferWaitMs,
+        (isOver) => {
+          const { leader, status } = this.#core;
+          if (isGivenUp()) reply({ kind: "rejected", reason: "notCaughtUp", leader });
+          else if (!isOver) reply({ kind: "unknown" });
+          else if (to === null || leader === to) reply({ kind: "done", index: status.commitIndex });
+          else reply({ kind: "rejected", reason: "notLeader", leader });
+        },
+      ),
+    );
+  }
+
+  /**
+   * Raft refuses a change that leaves too few voters that answer. So first each of them gets the time to
+   * answer.
+   */
+  #changeMembership(change: MembershipChange, timeoutMs: number, reply: (reply: PeerReply) => void): void {
+    const propose = (): void => this.#proposeMembership(change, timeoutMs, reply);
+    const changesVoters = change.kind === "promote" || change.kind === "remove";
+    if (!this.#driver.isLeader || !changesVoters) return propose();
+    const startedMs = this.#nowMs;
+    const hasAnswered = ({ lastContactMs }: PeerStatus): boolean =>
+      lastContactMs !== null && this.#driver.nowMs - lastContactMs > startedMs;
+    const { electionTicks, tickMs } = this.#options.settings.raft;
+    this.#until(
+      () => this.#core.status.peers.every(hasAnswered),
+      startedMs + (electionTicks + 1) * tickMs,
+      propose,
+    );
+  }
+
+  #proposeMembership(change: MembershipChange, timeoutMs: number, reply: (reply: PeerReply) => void): void {
+    const ctx = this.#proposals.open({
+      deadlineMs: this.#nowMs + timeoutMs,
+      decided: (outcome) => {
+        if (outcome.kind === "committed") reply({ kind: "done", index: outcome.entry.index });
+        else if (outcome.kind === "rejected") reply(this.#rejection(change, outcome.reason));
+        else reply({ kind: "unknown" });
+      },
+    });
+    this.#driver.enqueue({ kind: "changeMembership", ctx, change });
+  }
+
+  #rejection(change: MembershipChange, reason: RejectReason): PeerReply {
+    const { leader, peers, membership } = this.#core.status;
+    const rejection = { kind: "rejected", reason, leader } as const;
+    if (reason !== "noQuorumAnswers") return rejection;
+    const silent = peers.filter(({ id, answersNow }) => !answersNow && id !== change.id);
+    return {
+      ...rejection,
+      silent: silent.map(({ id }) => id).filter((id) => membership.voters.includes(id)),
+    };
+  }
+
+  /** Checks the condition every tick. Ends with false at the deadline. */
+  #until(isTrue: () => boolean, deadlineMs: number, done: (isTrue: boolean) => void): void {
+    const { ports, settings } = this.#options;
+    const check = (): void => {
+      if (isTrue()) return done(true);
+      if (this.#nowMs >= deadlineMs) return done(false);
+      ports.scheduler.after(settings.raft.tickMs, check);
+    };
+    check();
+  }
+}
+
+function rounded(ms: number | null): number | null {
+  return ms === null ? null : Math.round(ms);
+}
+
+function ownView(id: NodeId, version: string, status: RaftCore["status"]): PeerView {
+  const { durableIndex: matchIndex, appliedIndex, recovering } = status;
+  return { id, reachable: true, lastContactMs: 0, matchIndex, appliedIndex, recovering, version };
+}
+
+function errorOf(what: string, outcome: PeerOutcome): RollcallError | null {
+  if (outcome.kind === "notSent") {
+    const detail = `${what} did not reach the leader: ${outcome.reason}; try again`;
+    return new RollcallError("unavailable", detail, { retryAfterMs: 500 });
+  }
+  if (outcome.kind === "broken") return undecided(what, outcome.reason);
+  const { reply } = outcome;
+  if (reply.kind === "done") return null;
+  if (reply.kind === "rejected") return refusal(what, reply);
+  return undecided(what, "it was not committed in time");
+}
+
+function undecided(what: string, why: string): RollcallError {
+  const detail = `${what} may still take effect: ${why}. Look at GET /v1/cluster`;
+  return new RollcallError("commit_timeout", detail, { outcome: "unknown" });
+}
+
+function refusal(what: string, { reason, silent }: Extract<PeerReply, { kind: "rejected" }>): RollcallError {
+  switch (reason) {
+    case "noQuorumAnswers": {
+      const names = silent === undefined || silent.length === 0 ? "some of them" : silent.join(" and ");
+      const detail = `${what} was refused: the cluster would lose its quorum, because too few of its voters respond. No response from ${names}: start or remove these members first`;
+      return new RollcallError("conflict", detail);
+    }
+    case "invalidChange":
+      return new RollcallError(
+        "conflict",
+        `${what} conflicts with the current membership; look at GET /v1/cluster`,
+      );
+    case "changeInProgress":
+      return new RollcallError(
+        "conflict",
+        `${what} was refused: another change is in progress; try again when it is done`,
+      );
+    case "notCaughtUp":
+      return new RollcallError(
+        "conflict",
+        `${what} failed: the member does not have all of the leader's log yet, or does not answer; try again`,
+      );
+    case "malformed":
+      return new RollcallError(
+        "internal",
+        `the leader could not read ${what}; do all members run the same version?`,
+      );
+    case "notLeader":
+    case "termChanged":
+    case "transferring":
+    case "overloaded":
+    case "notReady":
+    case "stopped":
+    case "expired":
+      return new RollcallError("unavailable", `${what} was refused by the leader (${reason}); try again`, {
+        retryAfterMs: 500,
+      });
+  }
+}
+
+/** The leader clears `recentlyActive` of all peers now and then, to see who replies after that. */
+export function isReachable({ recentlyActive, answersNow }: PeerStatus): boolean {
+  return recentlyActive || answersNow;
+}

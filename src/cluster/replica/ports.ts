@@ -1,0 +1,290 @@
+/**
+ * The interfaces that a replica needs: a log, a state snapshot, the other members, a clock and a scheduler.
+ * `storage/`, `transport/` and `runtime/` implement these interfaces, and so does the simulator.
+ *
+ * An operation ends with exactly one callback, which never runs within the call itself. There are no promises,
+ * because the simulator could not control their order.
+ */
+
+import type { MemoryUse } from "../../api/diagnosis/capacity.ts";
+import type { Message } from "../raft/messages.ts";
+import type { MembershipChange, RejectReason } from "../raft/io.ts";
+import type {
+  BootState,
+  Entry,
+  EntryId,
+  HardState,
+  Index,
+  LogBase,
+  Member,
+  NodeId,
+  SnapshotMeta,
+  Term,
+} from "../raft/types.ts";
+import type { CommandResult } from "../../state/machine/commands.ts";
+import type { StateRecord } from "../../state/common/record-format.ts";
+import type { StateChanges } from "../../state/common/records.ts";
+
+/**
+ * `full`: no free disk space. `shortage`: the system was short of file descriptors or memory. After both
+ * nothing was written and nothing is lost, so the same is tried again. `failed`: this disk can no longer be
+ * trusted.
+ */
+export interface StorageFailure {
+  readonly kind: "full" | "shortage" | "failed";
+  readonly message: string;
+}
+
+export type StorageDone = (failure: StorageFailure | null) => void;
+
+/** One atomic change of the log: first the hard state, then the truncation, then the entries. */
+export interface LogWrite {
+  readonly hardState: HardState | null;
+  readonly truncateAfter: Index | null;
+  readonly entries: readonly Entry[];
+}
+
+/** The Raft log and hard state. First in, first out: a later write is never durable before an earlier one. */
+export interface LogStore {
+  /** After a `failed` every later write fails too. */
+  persist(write: LogWrite, done: StorageDone): void;
+  /** Records the boundary and drops segments that lie wholly below it. */
+  compact(base: LogBase, done: StorageDone): void;
+  /**
+   * Replaces the whole log by an installed snapshot's boundary; keeps the entries after it when `keepTail`.
+   */
+  reset(base: LogBase, keepTail: boolean, done: StorageDone): void;
+  /** Records that this member has recovered what its disk had lost. */
+  markRecovered(done: StorageDone): void;
+  /** How long the oldest unfinished write has been waiting for the disk, milliseconds; 0 when idle. */
+  oldestPendingMs(nowMs: number): number;
+}
+
+/** The records that changed since the last batch. They are written atomically. */
+export interface StateBatch extends StateChanges {
+  /** The position in the log that the snapshot stands for afterwards. */
+  readonly base: LogBase;
+  /** Whether the batch is synced before it is done. The log may be compacted only up to such a batch. */
+  readonly sync: boolean;
+}
+
+/** A state snapshot read from disk: the position that it stands for, and all its records. */
+export interface StateSnapshot {
+  readonly base: LogBase;
+  readonly records: Iterable<StateRecord>;
+}
+
+/** A consistent view of the durable snapshot, read in chunks while writing continues. */
+export interface SnapshotSource {
+  readonly base: LogBase;
+  /** The chunk at this position (0, 1, 2, ...); null after the last one. It is always the same. */
+  read(position: number, done: (failure: StorageFailure | null, chunk: Uint8Array | null) => void): void;
+  close(): void;
+}
+
+/** Receives a snapshot from another member. The present one stays until `commit` is done. */
+export interface SnapshotSink {
+  write(chunk: Uint8Array, done: StorageDone): void;
+  /** Verifies the snapshot, makes it durable, replaces the old one with it, and returns its contents. */
+  commit(done: (failure: StorageFailure | null, snapshot: StateSnapshot | null) => void): void;
+  abort(): void;
+}
+
+/** The durable snapshot of the registry. */
+export interface StateStore {
+  /** The caller waits for `done` before it writes the next batch. */
+  write(batch: StateBatch, done: StorageDone): void;
+  openSnapshot(done: (failure: StorageFailure | null, source: SnapshotSource | null) => void): void;
+  receiveSnapshot(meta: SnapshotMeta): SnapshotSink;
+}
+
+/** Requests from one member to another, besides Raft's messages. */
+export type PeerRequest =
+  /** A batch for the leader to propose, if it still leads this term. `budgetMs`: the time left. */
+  | { readonly kind: "propose"; readonly term: Term; readonly budgetMs: number; readonly payload: Uint8Array }
+  | { readonly kind: "changeMembership"; readonly budgetMs: number; readonly change: MembershipChange }
+  | { readonly kind: "transfer"; readonly to: NodeId | null }
+  /** The leader's view of all members. */
+  | { readonly kind: "clusterStatus" }
+  /** Answered when every watch open at the receiver has been sent `revision`, or after `budgetMs`. */
+  | { readonly kind: "awaitWatches"; readonly revision: number; readonly budgetMs: number }
+  /** Answered with the clients that the receiver has seen. */
+  | { readonly kind: "clients"; readonly query: ClientsQuery }
+  /** Answered with the receiver's own report. The asker's is read by members of the first release only. */
+  | { readonly kind: "report"; readonly report: MemberReport };
+
+/** The report on its own health that each member regularly sends to the others. */
+export interface MemberReport {
+  /** How long a write to the log takes, milliseconds; null while it is not known. */
+  readonly writeMs: number | null;
+  /** Whether there is too little free disk space for the registry to grow. */
+  readonly isSpaceShort: boolean;
+  /** How late the member is with its own work, milliseconds; null while it is not known. */
+  readonly lagMs: number | null;
+  /** The newest state hashes. All members take them at the same indexes. */
+  readonly checkpoints: readonly Checkpoint[];
+  readonly memory?: MemoryReport | undefined;
+}
+
+export interface MemoryReport extends MemoryUse {
+  /** `heapBytes` of the member's state when it measured. */
+  readonly stateBytes: number;
+}
+
+/** How well a member can lead. The higher a figure, the worse. */
+export interface Fitness {
+  /** How long its disk takes for a write, milliseconds. */
+  readonly writeMs: number;
+  /** How late it is with its own work, milliseconds. */
+  readonly lagMs: number;
+  /** 1 when its free disk space is short, else 0. */
+  readonly spaceShortage: number;
+}
+
+/** The hash of the registry right after the entry at `index`. */
+export interface Checkpoint {
+  readonly index: Index;
+  readonly hash: string;
+}
+
+export type PeerReply =
+  /** Committed at this index; one result for each envelope of the batch. */
+  | {
+      readonly kind: "committed";
+      readonly term: Term;
+      readonly index: Index;
+      readonly results: readonly CommandResult[];
+    }
+  /** It has no effect, and will have none. */
+  | {
+      readonly kind: "rejected";
+      readonly reason: RejectReason | "expired" | "malformed";
+      readonly leader: NodeId | null;
+      /** For `noQuorumAnswers`: the voters that would remain and do not answer. */
+      readonly silent?: readonly NodeId[];
+    }
+  /** It may still take effect. */
+  | { readonly kind: "unknown" }
+  | { readonly kind: "done"; readonly index: Index }
+  | { readonly kind: "clusterStatus"; readonly members: readonly PeerView[] }
+  | { readonly kind: "watches"; readonly reached: boolean }
+  | { readonly kind: "clients"; readonly clients: readonly SeenClient[] }
+  | { readonly kind: "report"; readonly report: MemberReport };
+
+/** The consumers of this service; null for all clients. */
+export type ClientsQuery = { readonly namespace: string; readonly service: string } | null;
+
+/** A client as one member has seen it. In a list of consumers, the last three fields are about that service. */
+export interface SeenClient {
+  readonly protocol: string;
+  readonly address: string;
+  /** The name of its token. */
+  readonly token: string | null;
+  readonly idleMs: number;
+  readonly isSubscribed: boolean;
+  /** False if it has only read lists of many services. */
+  readonly isByName: boolean;
+}
+
+/** How the leader sees a member. */
+export interface PeerView {
+  readonly id: NodeId;
+  readonly reachable: boolean;
+  readonly lastContactMs: number | null;
+  readonly matchIndex: Index;
+  readonly appliedIndex: Index;
+  readonly recovering: boolean;
+  readonly version: string | null;
+}
+
+/** `notSent`: it never left this member. `broken`: it may have taken effect, but no answer came. */
+export type PeerOutcome =
+  | { readonly kind: "reply"; readonly reply: PeerReply }
+  | { readonly kind: "notSent"; readonly reason: string }
+  | { readonly kind: "broken"; readonly reason: string };
+
+/** Connects this member to the others. Messages may be lost. Every request ends with exactly one outcome. */
+export interface PeerNetwork {
+  send(message: Message): void;
+  request(to: NodeId, request: PeerRequest, timeoutMs: number, done: (outcome: PeerOutcome) => void): void;
+  /**
+   * Sets the peers to the members of the current membership, and ends connections to all others. `at`: where
+   * in the log this membership stands. When two members disagree about an incarnation, the later membership
+   * is right.
+   */
+  setPeers(members: readonly Member[], at: EntryId): void;
+  /** Fetches a snapshot in chunks, with retries. `done(null)` comes after `onChunk` took the last chunk. */
+  fetchSnapshot(
+    from: NodeId,
+    meta: SnapshotMeta,
+    onChunk: (chunk: Uint8Array, taken: StorageDone) => void,
+    done: (failure: { readonly message: string } | null) => void,
+  ): void;
+  connection(id: NodeId): PeerConnection;
+}
+
+/** The connection to a peer, and the versions that the peer runs. */
+export interface PeerConnection {
+  /** Whether there is a working connection from this peer. */
+  readonly connected: boolean;
+  /** The version of its program, for people; null before the first connection. */
+  readonly version: string | null;
+  /** The newest version of the commands that it knows; null before the first connection. */
+  readonly commandVersion: number | null;
+}
+
+/** Which commands a member has to know, and which it knows. Members tell each other when they connect. */
+export interface CommandVersions {
+  /** In force in its cluster: a member that does not know this version could not read the log. */
+  readonly inForce: number;
+  /** The newest that the member knows. */
+  readonly known: number;
+}
+
+/** Receives messages and requests from the network. */
+export interface PeerHandler {
+  readonly commandVersions: CommandVersions;
+  receive(message: Message): void;
+  answer(from: NodeId, request: PeerRequest, reply: (reply: PeerReply) => void): void;
+  /** A chunk of an offered snapshot; null after the last one, undefined when it is no longer offered. */
+  readSnapshot(id: string, position: number, done: (chunk: Uint8Array | null | undefined) => void): void;
+  streamLost(id: NodeId): void;
+  unreachable(id: NodeId): void;
+}
+
+/** The free space of the disk that holds the data folder, with a reserve for when it is full. */
+export interface DiskVolume {
+  /** `freeBytes`: what this process can still write; null when it cannot be measured. */
+  measure(done: (freeBytes: number | null) => void): void;
+  /** Frees the reserve, so that deregistrations and expiries can still be written. */
+  releaseReserve(): void;
+  /** Sets the reserve aside again, unless it still is. */
+  restoreReserve(): void;
+}
+
+/** The memory of this process. */
+export interface MemoryGauge {
+  /** `stateBytes`: the estimated size of the state in the heap, by which the gauge follows it between collections. */
+  measure(stateBytes: number): MemoryUse;
+}
+
+export interface Clock {
+  /** Milliseconds since any fixed moment. Never goes back. */
+  monotonicMs(): number;
+  /** Milliseconds since 1970. Only for people: no decision depends on it. */
+  wallMs(): number;
+}
+
+export interface Scheduler {
+  /** Runs the task in a later round of the event loop, after pending socket reads. */
+  soon(task: () => void): void;
+  /** Runs the task after at least `ms`. Returns how to cancel it. */
+  after(ms: number, task: () => void): () => void;
+}
+
+/** The state that storage has recovered at the start of this member. */
+export interface RecoveredState {
+  readonly boot: BootState;
+  /** Stands for the state at `boot.appliedIndex`. Without records for a new member. */
+  readonly snapshot: StateSnapshot;
+}

@@ -1,0 +1,162 @@
+/** Backups as files. `cluster/replica/snapshots/backup.ts` has their format, and writes what comes from a member. */
+
+import { createHash } from "node:crypto";
+import { type FileHandle, open, readFile, rename, rm } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
+import {
+  type BackupHeader,
+  backupFormat,
+  backupFrames,
+  frameHeaderBytes,
+} from "../../replica/snapshots/backup.ts";
+import {
+  areEqual,
+  checksumOf,
+  isWhole,
+  RecordTotals,
+  type StateRecord,
+  type Totals,
+} from "../../../state/common/record-format.ts";
+import type { LogBase } from "../../raft/types.ts";
+import { Machine } from "../../../state/machine/machine.ts";
+import { syncPath } from "../disk/durable-path.ts";
+import { StorageRefusal } from "../refusal.ts";
+import type { StateSize } from "./read-folder.ts";
+import { decodeChunk } from "../snapshot/snapshot-transfer.ts";
+
+export interface Backup {
+  readonly header: BackupHeader;
+  readonly base: LogBase;
+  readonly records: readonly StateRecord[];
+  readonly size: StateSize & { readonly keys: number };
+}
+
+/** Not all of a backup arrived, or it could not be written. Nothing is left of it. */
+export class BackupBrokeOffError extends Error {}
+
+/**
+ * Writes a backup to a file, which gets its name only once all of it was read back and is durable. So every
+ * file with that name can be restored. Throws BackupBrokeOffError, or StorageRefusal when what came is no
+ * backup or the file cannot be created.
+ */
+export function saveBackup(parts: AsyncIterable<Uint8Array>, file: string): Promise<Backup> {
+  return writeBackup(parts, file, readBackup);
+}
+
+/** Like `saveBackup`, with a check of the caller's choice before the file gets its name. */
+export async function writeBackup<Checked>(
+  parts: AsyncIterable<Uint8Array>,
+  file: string,
+  check: (path: string) => Promise<Checked>,
+): Promise<Checked> {
+  const unfinished = `${file}.unfinished`;
+  try {
+    await write(parts, unfinished);
+    const checked = await check(unfinished);
+    await rename(unfinished, file);
+    await syncPath(dirname(resolve(file)));
+    return checked;
+  } finally {
+    await rm(unfinished, { force: true });
+  }
+}
+
+async function write(parts: AsyncIterable<Uint8Array>, path: string): Promise<void> {
+  const file = await create(path);
+  try {
+    for await (const part of parts) await file.appendFile(part);
+    await file.sync();
+  } catch (error) {
+    throw new BackupBrokeOffError((error as Error).message, { cause: error });
+  } finally {
+    await file.close();
+  }
+}
+
+async function create(path: string): Promise<FileHandle> {
+  try {
+    return await open(path, "w", 0o600);
+  } catch (error) {
+    throw new StorageRefusal(`the backup cannot be written: ${(error as Error).message}`, { cause: error });
+  }
+}
+
+/** Throws StorageRefusal when the file is not exactly what a member has sent. */
+export async function readBackup(path: string): Promise<Backup> {
+  const bytes = await readFile(path).catch((error: Error) => {
+    throw new StorageRefusal(`the backup ${path} cannot be read: ${error.message}`);
+  });
+  try {
+    return parse(bytes);
+  } catch (error) {
+    if (error instanceof StorageRefusal) throw error;
+    throw new StorageRefusal(
+      `${path} is not a backup, or it is damaged: ${(error as Error).message}. Use another copy of it`,
+      { cause: error },
+    );
+  }
+}
+
+function parse(bytes: Buffer): Backup {
+  const frames = framesOf(bytes);
+  const [first, ...rest] = frames;
+  const end = rest.pop();
+  if (first?.type !== backupFrames.header) throw new Error("it has no backup header");
+  const header = JSON.parse(Buffer.from(first.body).toString()) as BackupHeader;
+  if (header.format > backupFormat) {
+    throw new StorageRefusal(
+      `the backup has format ${header.format}, and this version of Rollcall reads formats up to ${backupFormat}: use a newer version`,
+    );
+  }
+  if (end?.type !== backupFrames.end) throw new Error("its end is missing");
+  const digest = createHash("sha256").update(bytes.subarray(0, end.from)).digest();
+  if (!digest.equals(end.body)) throw new Error("its checksum is wrong");
+  const { base, records } = recordsOf(rest);
+  const machine = Machine.load(records);
+  const keys = machine.keys({ name: "", end: "\xff" }, { limit: 0 })?.count ?? 0;
+  return {
+    header,
+    base,
+    records,
+    size: { instances: machine.instanceCount, keys, revision: machine.revision },
+  };
+}
+
+interface Frame {
+  readonly from: number;
+  readonly type: number;
+  readonly body: Buffer;
+}
+
+function framesOf(bytes: Buffer): readonly Frame[] {
+  const frames: Frame[] = [];
+  for (let from = 0; from < bytes.length;) {
+    if (from + frameHeaderBytes > bytes.length) throw new Error("it is truncated");
+    const to = from + frameHeaderBytes + bytes.readUInt32LE(from);
+    if (to > bytes.length) throw new Error("it is truncated");
+    frames.push({ from, type: bytes.readUInt8(from + 4), body: bytes.subarray(from + frameHeaderBytes, to) });
+    from = to;
+  }
+  return frames;
+}
+
+function recordsOf(frames: readonly Frame[]): Pick<Backup, "base" | "records"> {
+  const records: StateRecord[] = [];
+  const totals = new RecordTotals();
+  let announced: Totals | null = null;
+  let base: LogBase | null = null;
+  for (const [position, { type, body }] of frames.entries()) {
+    const chunk = type === backupFrames.chunk ? decodeChunk(body) : null;
+    if (chunk === null || chunk.position !== position) throw new Error(`part ${position} is damaged`);
+    base = chunk.base;
+    announced = chunk.totals;
+    for (const record of chunk.records) {
+      if (!isWhole(record)) throw new Error(`the record ${record[0]} is damaged`);
+      totals.add(checksumOf(record[1]));
+      records.push(record);
+    }
+  }
+  if (base === null || announced === null || !areEqual(announced, totals))
+    throw new Error("some of its records are missing");
+  return { base, records };
+}

@@ -1,0 +1,207 @@
+/**
+ * Describes a data folder or a backup, for people: whose it is, how the member voted, what log and snapshot
+ * hold, and what is damaged. Changes nothing. Meant for a member that is stopped: of a running one it may
+ * show an earlier state.
+ */
+
+import * as fs from "node:fs";
+import { join } from "node:path";
+import { decodeEntry } from "../../../state/machine/command-codec.ts";
+import type { Entry } from "../../raft/types.ts";
+import type { Command } from "../../../state/machine/commands.ts";
+import { readBackup } from "./backup-file.ts";
+import { type IdentityReading, storageFormat } from "../identity.ts";
+import type { Recovery } from "../recovery.ts";
+import { StorageRefusal } from "../refusal.ts";
+import type { SnapshotSearch } from "../snapshot/read-snapshot.ts";
+import { segmentPath } from "../wal/format.ts";
+import { nameOf } from "../wal/log-shape.ts";
+import type { WalScan } from "../wal/scan.ts";
+import type { WatermarkReading } from "../watermark.ts";
+import { type FolderContents, readFolder, replayedState } from "./read-folder.ts";
+
+export interface InspectOptions {
+  readonly dir: string;
+  /** How many of the newest entries are listed. Default 100. */
+  readonly entriesMax?: number;
+}
+
+const entriesMaxDefault = 100;
+
+/** The lines to print. Throws StorageRefusal for a folder of another format, or of something else. */
+export async function inspectFolder({
+  dir,
+  entriesMax = entriesMaxDefault,
+}: InspectOptions): Promise<string[]> {
+  if (!fs.existsSync(dir)) return [`${dir}: there is no such folder`];
+  if (fs.readdirSync(dir).length === 0) return [`${dir}: empty; a member that starts here is a new one`];
+  const folder = await readFolder(dir);
+  const { identity, watermark, scan, search } = folder;
+  const isEmpty = !watermark.exists && scan.segments.length === 0 && search.snapshot === null;
+  if (identity.kind === "missing" && isEmpty)
+    throw new StorageRefusal(`${dir} is not a member's data folder: it has no identity, log or snapshot`);
+  return [
+    ...identityLines(identity),
+    ...watermarkLines(watermark),
+    ...logLines(scan),
+    ...snapshotLines(dir, search),
+    ...otherLines(dir),
+    ...damageLines(folder),
+    ...entryLines(scan.entries, entriesMax),
+  ];
+}
+
+/** The lines to print. Throws StorageRefusal when the file is not a complete backup. */
+export async function inspectBackup(path: string): Promise<string[]> {
+  const { header, base, records, size } = await readBackup(path);
+  const { member, clusterId, version } = header;
+  return [
+    `backup of cluster ${clusterId}, by member ${member}, written by version ${version}`,
+    `state: ${size.instances} instances and ${size.keys} keys at revision ${size.revision}, at ${nameOf(base.last)}, ${records.length} records`,
+    "damage: none found",
+  ];
+}
+
+function identityLines(reading: IdentityReading): string[] {
+  if (reading.kind !== "read") return [`identity.json: ${reading.kind}`];
+  const { memberId, clusterId, incarnation, promisedClusterId } = reading.identity;
+  const cluster = clusterId === null ? "of no cluster yet" : `of cluster ${clusterId}`;
+  const promise =
+    clusterId === null && promisedClusterId !== null ? `, promised to cluster ${promisedClusterId}` : "";
+  return [
+    `member ${memberId} ${cluster}${promise}, incarnation ${incarnation}, folder format ${storageFormat}`,
+  ];
+}
+
+function watermarkLines({ watermark, exists }: WatermarkReading): string[] {
+  if (watermark === null) return [`watermark: ${exists ? "cannot be read" : "missing"}`];
+  const { hardState, group, end, generation, damage } = watermark;
+  return [
+    `watermark: generation ${generation}, ${voteInWords(hardState)}, log durable up to ${nameOf(end)} (group ${group})`,
+    ...(damage === null ? [] : [`recovering: ${damage}`]),
+  ];
+}
+
+function logLines(scan: WalScan): string[] {
+  if (scan.shape === null) return ["log: none"];
+  const { hardState, base, end } = scan.shape;
+  const bytes = scan.segments.reduce((sum, segment) => sum + segment.fileBytes, 0);
+  return [
+    `hard state: ${voteInWords(hardState)}`,
+    `log: after ${nameOf(base.last)} up to ${nameOf(end)}, ${scan.segments.length} segments, ${bytes} bytes`,
+    ...scan.segments.map(
+      ({ number, fileBytes, groups, indexBefore }) =>
+        `  ${segmentPath(number)}: ${fileBytes} bytes, ${groups} groups, begins after index ${indexBefore}`,
+    ),
+    ...(scan.tail === null
+      ? []
+      : [
+          `  ${segmentPath(scan.tail.segment)}: the last ${scan.tail.tornBytes} bytes are an incomplete write`,
+        ]),
+  ];
+}
+
+function snapshotLines(dir: string, { snapshot }: SnapshotSearch): string[] {
+  if (snapshot === null) return ["state snapshot: none"];
+  const { number, summary, records } = snapshot;
+  const received = summary.isReceived ? ", received from another member" : "";
+  const kinds = new Map<string, number>();
+  for (const [key] of records) {
+    const kind = key.split("/")[0] ?? key;
+    kinds.set(kind, (kinds.get(kind) ?? 0) + 1);
+  }
+  return [
+    `state snapshot: state.${number} at ${nameOf(summary.base.last)}, ${summary.totals.count} records, ${sizeOf(join(dir, `state.${number}`))} bytes${received}`,
+    ...[...kinds].map(([kind, count]) => `  ${kind}: ${count}`),
+  ];
+}
+
+/** Files that a start does not read. */
+function otherLines(dir: string): string[] {
+  const unfinished = fs.readdirSync(dir).filter((name) => name.endsWith(".tmp"));
+  return [...unfinished, "wal/damaged", "reserve"]
+    .filter((name) => fs.existsSync(join(dir, name)))
+    .map((name) => `also in the folder: ${name}, ${sizeOf(join(dir, name))} bytes`);
+}
+
+/** The size of a file, or of all files in a folder. */
+function sizeOf(path: string): number {
+  const about = fs.statSync(path, { throwIfNoEntry: false });
+  if (about === undefined || !about.isDirectory()) return about?.size ?? 0;
+  return fs.readdirSync(path).reduce((sum, name) => sum + sizeOf(join(path, name)), 0);
+}
+
+function damageLines(folder: FolderContents): string[] {
+  const { identity, recovery, search } = folder;
+  if (identity.kind === "read" && identity.identity.clusterId === null) return ["damage: none found"];
+  const problems = [...recovery.damage, ...search.damage];
+  const state = replayedState(folder);
+  return [
+    ...(problems.length === 0 ? ["damage: none found"] : problems.map((problem) => `damage: ${problem}`)),
+    startInWords(recovery, search),
+    typeof state === "string"
+      ? `after the whole log: ${state}`
+      : `after the whole log: ${state.instances} instances at revision ${state.revision}`,
+  ];
+}
+
+function startInWords(
+  { recovering, base, entries, usesSnapshot }: Recovery,
+  { snapshot }: SnapshotSearch,
+): string {
+  const at = usesSnapshot ? snapshot?.summary.base.last : undefined;
+  const state = at === undefined ? "no state" : `the snapshot at ${nameOf(at)}`;
+  const what = `${state} and ${entries.length} entries after ${nameOf(base.last)}`;
+  if (recovering === null) return `the next start begins with ${what}`;
+  return `the next start begins with ${what}; the member does not vote until it has recovered`;
+}
+
+function entryLines(entries: readonly Entry[], entriesMax: number): string[] {
+  const shown = entries.slice(Math.max(0, entries.length - entriesMax));
+  const left = entries.length - shown.length;
+  return [
+    `entries: ${entries.length}`,
+    ...(left === 0 ? [] : [`  ... ${left} earlier ones`]),
+    ...shown.map((entry) => `  ${nameOf(entry)} ${summaryOf(entry)}`),
+  ];
+}
+
+function summaryOf(entry: Entry): string {
+  switch (entry.kind) {
+    case "command":
+      return `command ${commandsInWords(entry.payload)}`;
+    case "election":
+      return `election, grace ${entry.graceMs} ms`;
+    case "membership": {
+      const { voters, outgoing, learners } = entry.membership;
+      const parts = [`voters ${voters.join(" ")}`];
+      if (outgoing.length > 0) parts.push(`outgoing ${outgoing.join(" ")}`);
+      if (learners.length > 0) parts.push(`learners ${learners.join(" ")}`);
+      return `membership ${parts.join(", ")}`;
+    }
+    case "clock":
+      return `clock ${entry.clusterTime}`;
+  }
+}
+
+function commandsInWords(payload: Uint8Array): string {
+  try {
+    return decodeEntry(payload)
+      .envelopes.map(({ command }) => commandInWords(command))
+      .join(", ");
+  } catch (error) {
+    return `of ${payload.length} bytes that cannot be decoded: ${String(error)}`;
+  }
+}
+
+function commandInWords(command: Command): string {
+  if ("id" in command && "service" in command)
+    return `${command.kind} ${command.namespace}/${command.service}/${command.id}`;
+  if (command.kind === "renew") return `renew ${command.incarnations.length} leases`;
+  if (command.kind === "batch") return `batch of ${command.operations.length}`;
+  return command.kind;
+}
+
+function voteInWords({ term, vote }: { readonly term: number; readonly vote: string | null }): string {
+  return `term ${term}, ${vote === null ? "no vote" : `voted for ${vote}`}`;
+}

@@ -1,0 +1,113 @@
+/**
+ * Creates the data folder of a new cluster with one member, which begins with existing records: from a
+ * backup, or from what is left after the loss of a majority. The cluster id is new, so that members of the
+ * old cluster are refused. The revision leaps ahead, so that no client takes an older state for a newer one.
+ */
+
+import { randomUUID } from "node:crypto";
+import * as fs from "node:fs/promises";
+import { existsSync, readdirSync } from "node:fs";
+import { dirname } from "node:path";
+import { must } from "../../raft/assert.ts";
+import type { LogBase, Member, Membership } from "../../raft/types.ts";
+import { checksumOf, RecordTotals, type StateRecord } from "../../../state/common/record-format.ts";
+import { Machine } from "../../../state/machine/machine.ts";
+import { continueAfterRestore, validTokens, type Restoration } from "../../../state/machine/restore.ts";
+import { syncPath } from "../disk/durable-path.ts";
+import { openMemberStorage, type OpenedStorage } from "../open-member.ts";
+import { StorageRefusal } from "../refusal.ts";
+import { promiseOf, type Steps, wait } from "../steps.ts";
+
+/** How many records are written at once. */
+const batchRecords = 10_000;
+
+export interface NewCluster {
+  /** Must be empty or missing. */
+  readonly dir: string;
+  readonly member: Omit<Member, "incarnation">;
+  readonly records: readonly StateRecord[];
+  readonly restoration: Restoration;
+  /** Called after each batch with the number of records written so far. */
+  readonly onWritten?: ((count: number) => void) | undefined;
+}
+
+export interface CreatedCluster {
+  readonly clusterId: string;
+  readonly revisionBefore: number;
+  readonly revision: number;
+  readonly instances: number;
+  /** The names of the stored tokens that have not expired. */
+  readonly tokens: readonly string[];
+}
+
+/**
+ * The folder gets its name last, so it is complete or not there. Throws StorageRefusal when it is not empty.
+ */
+export async function createCluster({
+  dir,
+  member,
+  records,
+  restoration,
+  onWritten,
+}: NewCluster): Promise<CreatedCluster> {
+  mustBeEmpty(dir);
+  const registry = Machine.load(records);
+  const revisionBefore = registry.revision;
+  continueAfterRestore(registry, restoration);
+  const clusterId = randomUUID();
+  const unfinished = `${dir}.unfinished`;
+  await fs.rm(unfinished, { recursive: true, force: true });
+  const storage = await openMemberStorage({ dir: unfinished, memberId: member.id });
+  try {
+    const membership = membershipOf({ ...member, incarnation: storage.identity.incarnation });
+    await storage.join(clusterId, membership);
+    const base = {
+      // After the first entry, which `join` has written. Cluster time continues from the state's.
+      last: { term: 1, index: 1 },
+      clusterTime: registry.clusterTime,
+      membership,
+      membershipIndex: 1,
+      lastGraceAt: -1,
+    };
+    await promiseOf(writeSnapshot(storage, registry, { records, onWritten }, base));
+  } finally {
+    await storage.close();
+  }
+  await fs.rm(dir, { recursive: true, force: true });
+  await fs.rename(unfinished, dir);
+  await syncPath(dirname(dir));
+  const { revision, instanceCount: instances } = registry;
+  return { clusterId, revisionBefore, revision, instances, tokens: validTokens(registry, restoration.nowMs) };
+}
+
+function mustBeEmpty(dir: string): void {
+  if (!existsSync(dir) || readdirSync(dir).length === 0) return;
+  throw new StorageRefusal(
+    `${dir} is not empty, and a restore never overwrites data: name a folder that does not exist yet`,
+  );
+}
+
+function membershipOf(member: Member): Membership {
+  return { voters: [member.id], outgoing: [], learners: [], members: [member] };
+}
+
+/** First the records, then what the restore has changed. Then the log begins after them. */
+function* writeSnapshot(
+  storage: OpenedStorage,
+  registry: Machine,
+  { records, onWritten }: Pick<NewCluster, "records" | "onWritten">,
+  base: LogBase,
+): Steps {
+  const state = must(storage.state, "a member has a state snapshot");
+  const log = must(storage.log, "a member has a log");
+  const totals = new RecordTotals();
+  for (let from = 0; from < records.length; from += batchRecords) {
+    const puts = records.slice(from, from + batchRecords);
+    for (const [, bytes] of puts) totals.add(checksumOf(bytes));
+    yield* wait((done) => state.write({ puts, deletes: [], totals, base, sync: false }, done));
+    onWritten?.(from + puts.length);
+  }
+  const changes = registry.takeChanges();
+  yield* wait((done) => state.write({ ...changes, base, sync: true }, done));
+  yield* wait((done) => log.compact(base, done));
+}

@@ -1,0 +1,157 @@
+/**
+ * The questions that members ask each other before they belong to a cluster (`cluster/replica/bootstrap/bootstrap-port.ts`):
+ * the client and the routes. A member also answers them while it belongs to a cluster.
+ */
+
+import type { Agent } from "node:http";
+import { DecodeError } from "../../base/lib/message-pack.ts";
+import type { Logger } from "../../base/observability/logger.ts";
+import type {
+  BootstrapClient,
+  BootstrapHandler,
+  BootstrapIdentity,
+  BootstrapOutcome,
+  BootstrapPeer,
+  PromiseAnswer,
+  PromiseQuestion,
+} from "../replica/bootstrap/bootstrap-port.ts";
+import { readBody } from "../../base/net/read-body.ts";
+import type { Dialer } from "./dialer.ts";
+import type { PeerExchange } from "./exchange.ts";
+import type { TransportLimits } from "./limits.ts";
+import type { PeerRoute } from "./peer-server.ts";
+import {
+  bootstrapBytesMax,
+  encodeIdentity,
+  encodePromiseAnswer,
+  encodePromiseQuestion,
+  identityPath,
+  promisePath,
+  readIdentity,
+  readPromiseAnswer,
+  readPromiseQuestion,
+} from "./wire/bootstrap-wire.ts";
+
+// ------------------------------------------------------------------ asking
+
+interface BootstrapRequest<Answer> {
+  readonly path: string;
+  /** Null: a GET. */
+  readonly body: Buffer | null;
+  readonly read: (bytes: Buffer) => Answer;
+}
+
+export class HttpBootstrapClient implements BootstrapClient {
+  readonly #dialer: Dialer;
+  readonly #agent: Agent;
+  readonly #limits: TransportLimits;
+
+  constructor(dialer: Dialer, agent: Agent, limits: TransportLimits) {
+    this.#dialer = dialer;
+    this.#agent = agent;
+    this.#limits = limits;
+  }
+
+  identity(peer: BootstrapPeer): Promise<BootstrapOutcome<BootstrapIdentity>> {
+    return this.#ask(peer, { path: identityPath, body: null, read: readIdentity });
+  }
+
+  promise(peer: BootstrapPeer, question: PromiseQuestion): Promise<BootstrapOutcome<PromiseAnswer>> {
+    const body = encodePromiseQuestion(question);
+    return this.#ask(peer, { path: promisePath, body, read: readPromiseAnswer });
+  }
+
+  #ask<Answer>(
+    peer: BootstrapPeer,
+    { path, body, read }: BootstrapRequest<Answer>,
+  ): Promise<BootstrapOutcome<Answer>> {
+    // The other side writes to its disk before it answers.
+    const timeoutMs = this.#limits.bodyTimeoutMs;
+    const question = {
+      target: { id: peer.id, incarnation: null, url: peer.peerUrl },
+      method: body === null ? "GET" : "POST",
+      path,
+      body,
+      agent: this.#agent,
+      sameCluster: false,
+      timeoutMs,
+    } as const;
+    return new Promise((resolve) => {
+      this.#dialer.ask(question, {
+        onAnswer: (answer) => {
+          readBody(answer, { bytesMax: bootstrapBytesMax, timeoutMs }, (failure, bytes) => {
+            if (failure === null) return resolve(parse(bytes, read, peer));
+            answer.destroy();
+            resolve(unreachable(peer, `its response broke off (${failure})`));
+          });
+        },
+        onFailure: ({ kind, reason }) =>
+          resolve({ kind: kind === "refused" || kind === "distrusted" ? "refused" : "unreachable", reason }),
+      });
+    });
+  }
+}
+
+function parse<Answer>(
+  bytes: Buffer,
+  read: (bytes: Buffer) => Answer,
+  peer: BootstrapPeer,
+): BootstrapOutcome<Answer> {
+  try {
+    return { kind: "answer", answer: read(bytes) };
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    return unreachable(peer, `its response cannot be read: ${error.message}`);
+  }
+}
+
+function unreachable(
+  peer: BootstrapPeer,
+  what: string,
+): { readonly kind: "unreachable"; readonly reason: string } {
+  return { kind: "unreachable", reason: `${peer.id} at ${peer.peerUrl}: ${what}` };
+}
+
+// ------------------------------------------------------------------ answering
+
+export interface BootstrapRoutesOptions {
+  readonly limits: TransportLimits;
+  readonly logger: Logger;
+  /** Null while the member starts. */
+  readonly handler: () => BootstrapHandler | null;
+}
+
+const notReady = { status: 503, code: "not_ready", detail: "it is starting" } as const;
+
+export function bootstrapRoutes(options: BootstrapRoutesOptions): readonly PeerRoute[] {
+  const { limits, logger, handler } = options;
+
+  const tellIdentity = (exchange: PeerExchange): void => {
+    const current = handler();
+    if (current === null) exchange.refuse(notReady);
+    else exchange.end(encodeIdentity(current.identity()));
+  };
+
+  const promise = async (exchange: PeerExchange, body: Buffer): Promise<void> => {
+    const current = handler();
+    if (current === null) return exchange.refuse(notReady);
+    exchange.end(encodePromiseAnswer(await current.promise(readPromiseQuestion(body))));
+  };
+
+  const takeQuestion = (exchange: PeerExchange): void => {
+    exchange.readBody({ bytesMax: bootstrapBytesMax, timeoutMs: limits.bodyTimeoutMs }, (body) => {
+      promise(exchange, body).catch((error: unknown) => {
+        if (error instanceof DecodeError)
+          return exchange.refuse({ status: 400, code: "malformed", detail: error.message });
+        const message = "could not answer a member that is creating the cluster";
+        logger.error({ err: error, peer: exchange.asker.id }, message);
+        exchange.fail("it could not answer; its log says why");
+      });
+    });
+  };
+
+  return [
+    { method: "GET", path: identityPath, sameCluster: false, handle: tellIdentity },
+    { method: "POST", path: promisePath, sameCluster: false, handle: takeQuestion },
+  ];
+}

@@ -1,0 +1,323 @@
+/**
+ * Sends one HTTP request to another member, and checks the handshake of the answer. It decides whether a failed
+ * request may have had an effect. The caller reads the body of the answer.
+ */
+
+import { ADDRCONFIG, type LookupAddress } from "node:dns";
+import { lookup as dnsLookup } from "node:dns/promises";
+import { request as httpRequest, type Agent, type ClientRequest, type IncomingMessage } from "node:http";
+import { request as httpsRequest } from "node:https";
+import type { LookupFunction } from "node:net";
+import { connectionFailure } from "../../base/lib/connection-failure.ts";
+import { withoutBrackets } from "../../base/lib/host-and-port.ts";
+import type { TlsCredentials } from "../../base/lib/tls-credentials.ts";
+import type { Authenticator } from "./authenticator.ts";
+import { readBody } from "../../base/net/read-body.ts";
+import {
+  checkAnswerer,
+  headerNames,
+  readHandshake,
+  type ExpectedMember,
+  type Handshake,
+  type PeerIdentity,
+} from "./handshake.ts";
+
+/** The member to ask. */
+export interface DialTarget extends ExpectedMember {
+  /** Such as http://10.0.0.7:7501, or https:// with TLS. */
+  readonly url: string;
+}
+
+export interface DialRequest {
+  readonly target: DialTarget;
+  readonly method: "GET" | "POST";
+  /** With the query. */
+  readonly path: string;
+  readonly body: Uint8Array | null;
+  readonly agent: Agent;
+  /** Whether the answerer must belong to this member's cluster. */
+  readonly sameCluster: boolean;
+  /** Until the head of the answer has arrived, milliseconds. */
+  readonly timeoutMs: number;
+}
+
+export interface DialFailure {
+  /**
+   * `unreached`: there was no connection, so the request had no effect. `refused`: it was not handled, so it
+   * had no effect either. `notReady`: the same, but a later attempt may succeed. `broken`: it was sent, and
+   * may have been handled. `distrusted`: another process than the expected member answered, and may have done
+   * anything with it.
+   */
+  readonly kind: "unreached" | "refused" | "notReady" | "broken" | "distrusted";
+  /** Such as "n2 at 127.0.0.1:7502 cannot be reached: connection refused". */
+  readonly reason: string;
+  /** The address that was dialled. */
+  readonly url: string;
+  /** The connection was not new, so the peer may just have closed it. A second attempt is worthwhile. */
+  readonly reusedConnection: boolean;
+}
+
+/** One of the two is called, once, and never within `ask`. */
+export interface DialCallbacks {
+  /** The handshake has been checked. The caller must read or destroy the body. */
+  onAnswer(answer: IncomingMessage, answerer: Handshake): void;
+  onFailure(failure: DialFailure): void;
+}
+
+export interface PendingDial {
+  /** Fails the request with this reason; after `onAnswer`, cuts off the body. */
+  cancel(reason: string): void;
+}
+
+const refusalBytesMax = 4096;
+const refusalTimeoutMs = 1000;
+/** A reason that another process gives is cut to this length. */
+const reasonCharactersMax = 400;
+
+export class Dialer {
+  readonly #self: () => PeerIdentity;
+  readonly #authenticator: Authenticator;
+  readonly #resolver: Resolver;
+  #tls: TlsCredentials | null;
+
+  /** `tls`: null for plain HTTP. A member with TLS never sends anything without it. */
+  constructor(
+    self: () => PeerIdentity,
+    authenticator: Authenticator,
+    resolver: Resolver,
+    tls: TlsCredentials | null = null,
+  ) {
+    this.#self = self;
+    this.#authenticator = authenticator;
+    this.#resolver = resolver;
+    this.#tls = tls;
+  }
+
+  /** New connections use these. */
+  setTls(tls: TlsCredentials): void {
+    this.#tls = tls;
+  }
+
+  ask(question: DialRequest, answered: DialCallbacks): PendingDial {
+    const { target, method, path, body } = question;
+    const scheme = this.#tls === null ? "http" : "https";
+    const address = parseAddress(target.url, scheme);
+    if (address === null) {
+      const reason = `${target.id} cannot be reached: its address ${JSON.stringify(target.url)} is not of the form ${scheme}://HOST:PORT`;
+      setImmediate(() =>
+        answered.onFailure({ kind: "unreached", reason, url: target.url, reusedConnection: false }),
+      );
+      return { cancel: () => {} };
+    }
+    const handshake: Handshake = { ...this.#self(), toId: target.id, toIncarnation: target.incarnation };
+    const headers: Record<string, string> = this.#authenticator.requestHeaders(handshake, method, path);
+    const options = {
+      host: address.hostname,
+      port: address.port,
+      method,
+      path,
+      agent: question.agent,
+      lookup: this.#resolver.lookup,
+      headers: {
+        ...headers,
+        ...(body === null
+          ? {}
+          : { "content-type": "application/octet-stream", "content-length": body.byteLength }),
+      },
+    };
+    const request =
+      this.#tls === null
+        ? httpRequest(options)
+        : httpsRequest({ ...options, ...this.#tls, ca: this.#tls.ca ?? undefined });
+    const nonce = headers[headerNames.nonce] ?? "";
+    const dialled = this.#listen(request, { question, address, nonce }, answered);
+    request.end(body ?? undefined);
+    return dialled;
+  }
+
+  #listen(
+    request: ClientRequest,
+    asked: { readonly question: DialRequest; readonly address: Address; readonly nonce: string },
+    answered: DialCallbacks,
+  ): PendingDial {
+    const { question, address, nonce } = asked;
+    const name = `${question.target.id} at ${address.text}`;
+    let connected = false;
+    let cancelled: string | null = null;
+    let decided = false;
+
+    const fail = (kind: DialFailure["kind"], reason: string): void => {
+      if (decided) return;
+      decided = true;
+      clearTimeout(timer);
+      // Whatever the failure: another program may have taken over the address.
+      this.#resolver.refresh(address.hostname);
+      answered.onFailure({ kind, reason, url: question.target.url, reusedConnection: request.reusedSocket });
+    };
+    const cancel = (reason: string): void => {
+      cancelled ??= reason;
+      request.destroy();
+    };
+    const { timeoutMs } = question;
+    const timer = setTimeout(() => cancel(`no answer within ${Math.round(timeoutMs)} ms`), timeoutMs);
+
+    request.on("socket", (socket) => {
+      // A socket that is not connecting is a reused one.
+      connected = !socket.connecting;
+      // With TLS nothing is sent before the handshake.
+      const ready = this.#tls === null ? "connect" : "secureConnect";
+      if (socket.connecting) socket.once(ready, () => (connected = true));
+    });
+    request.on("error", (error: NodeJS.ErrnoException) => {
+      const why = cancelled ?? connectionFailure(error);
+      if (connected) fail("broken", `the connection to ${name} broke: ${why}`);
+      else fail("unreached", `${name} cannot be reached: ${why}`);
+    });
+    request.on("response", (answer) => {
+      clearTimeout(timer);
+      // Without a listener, a broken body would be an uncaught error.
+      answer.on("error", () => {});
+      if (decided || cancelled !== null) return answer.destroy();
+      const ok = answer.statusCode === 200 || answer.statusCode === 204;
+      if (!ok) return this.#readRefusal(answer, name, fail);
+      const checked = this.#checkHead(answer, question, nonce);
+      if (typeof checked === "string") {
+        answer.destroy();
+        return fail("distrusted", `${name} is not the expected member: ${checked}`);
+      }
+      decided = true;
+      answered.onAnswer(answer, checked);
+    });
+    request.on("close", () =>
+      fail("broken", `the connection to ${name} broke: ${cancelled ?? "it was closed"}`),
+    );
+    return { cancel };
+  }
+
+  /** The handshake of the answerer, or what is wrong with it. */
+  #checkHead(answer: IncomingMessage, question: DialRequest, nonce: string): Handshake | string {
+    const answerer = readHandshake(answer.headers);
+    if (answerer === null) return "the process that answered there is not a member";
+    if (!this.#authenticator.acceptsAnswer(answer.headers, answerer, nonce)) {
+      return "it did not prove that it knows the peer secret: all members must have the same secret, or none";
+    }
+    const expected = { ...question.target, sameCluster: question.sameCluster };
+    return checkAnswerer(answerer, this.#self(), expected) ?? answerer;
+  }
+
+  /**
+   * With a 4xx, or a 503 with a reason, the request was not handled. After any other status it may have had
+   * an effect.
+   */
+  #readRefusal(
+    answer: IncomingMessage,
+    name: string,
+    fail: (kind: DialFailure["kind"], reason: string) => void,
+  ): void {
+    const status = answer.statusCode ?? 0;
+    readBody(answer, { bytesMax: refusalBytesMax, timeoutMs: refusalTimeoutMs }, (failure, body) => {
+      if (failure !== null) answer.destroy();
+      const detail = failure === null ? readDetail(body) : null;
+      const why = detail ?? `status ${status}, without a reason`;
+      if (status >= 400 && status < 500) fail("refused", `refused by ${name}: ${why}`);
+      else if (status === 503 && detail !== null) fail("notReady", `refused by ${name}: ${why}`);
+      else fail("broken", `${name} answered with an error: ${why}`);
+    });
+  }
+}
+
+interface Address {
+  readonly hostname: string;
+  readonly port: number;
+  /** Host and port, for sentences. */
+  readonly text: string;
+}
+
+function parseAddress(url: string, scheme: "http" | "https"): Address | null {
+  if (!URL.canParse(url)) return null;
+  const { protocol, hostname, port, host } = new URL(url);
+  if (protocol !== `${scheme}:` || hostname === "") return null;
+  return {
+    hostname: withoutBrackets(hostname),
+    port: port === "" ? (scheme === "http" ? 80 : 443) : Number(port),
+    text: host,
+  };
+}
+
+/** The reason in the body of a refusal, made safe for a log line; null if there is none. */
+function readDetail(body: Buffer): string | null {
+  try {
+    const parsed: unknown = JSON.parse(body.toString("utf8"));
+    const detail = typeof parsed === "object" && parsed !== null && "detail" in parsed ? parsed.detail : null;
+    return typeof detail === "string" ? detail.replace(/\p{Cc}/gu, " ").slice(0, reasonCharactersMax) : null;
+  } catch {
+    return null;
+  }
+}
+
+type Addresses = readonly LookupAddress[];
+type Find = (hostname: string) => Promise<Addresses>;
+
+/** More than any cluster has. Beyond this number the oldest name is forgotten. */
+const namesMax = 256;
+
+/**
+ * Remembers the addresses of host names, and keeps each until a lookup has found a new one. `dns.lookup` needs a DNS
+ * server and shares its threads with the disk: while either hangs, a peer must still be reachable.
+ */
+export class Resolver {
+  readonly #find: Find;
+  readonly #known = new Map<string, Addresses>();
+  /** One lookup for each name at a time, however many attempts fail meanwhile. */
+  readonly #underWay = new Map<string, Promise<Addresses>>();
+
+  constructor(find: Find = askSystem) {
+    this.#find = find;
+  }
+
+  /** For the `lookup` option of Node's sockets. */
+  readonly lookup: LookupFunction = (hostname, options, done) => {
+    const answer = (addresses: Addresses): void => {
+      const first = addresses[0];
+      if (options.all === true) done(null, [...addresses]);
+      else done(null, first?.address ?? "", first?.family ?? 0);
+    };
+    const known = this.#known.get(hostname);
+    // Sockets expect the answer in a later turn.
+    if (known !== undefined) return process.nextTick(answer, known);
+    this.#lookUp(hostname).then(answer, (error: NodeJS.ErrnoException) => done(error, []));
+  };
+
+  /** After a failed request: the name may have another address by now. */
+  refresh(hostname: string): void {
+    if (this.#known.has(hostname)) this.#lookUp(hostname).catch(() => {});
+  }
+
+  #lookUp(hostname: string): Promise<Addresses> {
+    const underWay =
+      this.#underWay.get(hostname) ??
+      this.#find(hostname)
+        .then((addresses) => this.#remember(hostname, addresses))
+        .finally(() => this.#underWay.delete(hostname));
+    this.#underWay.set(hostname, underWay);
+    return underWay;
+  }
+
+  #remember(hostname: string, addresses: Addresses): Addresses {
+    if (addresses.length === 0) throw noAddress(hostname);
+    this.#known.delete(hostname);
+    const [oldest] = this.#known.keys();
+    if (this.#known.size >= namesMax) this.#known.delete(oldest!);
+    this.#known.set(hostname, addresses);
+    return addresses;
+  }
+}
+
+/** With the hints that Node's sockets give. */
+function askSystem(hostname: string): Promise<Addresses> {
+  return dnsLookup(hostname, { all: true, hints: process.platform === "win32" ? 0 : ADDRCONFIG });
+}
+
+function noAddress(hostname: string): NodeJS.ErrnoException {
+  return Object.assign(new Error(`${hostname} has no address`), { code: "ENOTFOUND" });
+}

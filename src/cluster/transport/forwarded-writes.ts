@@ -1,0 +1,102 @@
+/**
+ * The writes that a follower forwards to the leader, and their replies. They travel on the streams for log entries,
+ * because a request of its own for each batch costs more than the batch.
+ *
+ * What is written here is never dropped from a queue. So only the end of a stream, or of the time, leaves a forwarded
+ * batch without a reply, and then it may have been applied.
+ */
+
+import { randomInt } from "node:crypto";
+import type { ServerResponse } from "node:http";
+import { Bag, type InBag } from "../../base/lib/bag.ts";
+import type { PeerOutcome, PeerReply, PeerRequest } from "../replica/ports.ts";
+import type { TransportLimits } from "./limits.ts";
+import { frameHeaderBytes } from "./wire/frames.ts";
+import { replyFrame, requestFrame } from "./wire/stream-frames.ts";
+
+/** The first version of the protocol with these frames. With an older member, requests of their own are used. */
+const firstProtocol = 2;
+
+interface Pending extends InBag {
+  readonly number: number;
+  readonly timer: NodeJS.Timeout;
+  readonly done: (outcome: PeerOutcome) => void;
+}
+
+export class ForwardedWrites {
+  readonly #limits: TransportLimits;
+  readonly #pending = new Bag<Pending>();
+  /** Begins anywhere, so that a late reply to an earlier process of this member finds no request here. */
+  #lastNumber = randomInt(2 ** 47);
+  /** To the peer; null while there is none, or the peer does not know these frames. */
+  #stream: ServerResponse | null = null;
+
+  constructor(limits: TransportLimits) {
+    this.#limits = limits;
+  }
+
+  /** The peer has opened a stream for log entries. `protocol`: the version that both speak. */
+  attach(stream: ServerResponse, protocol: number | null): void {
+    this.endAll("it opened another stream");
+    this.#stream = protocol !== null && protocol >= firstProtocol ? stream : null;
+    stream.on("close", () => {
+      if (this.#stream !== stream) return;
+      this.#stream = null;
+      this.endAll("the stream to it broke");
+    });
+  }
+
+  /**
+   * Returns false if the request cannot go this way. Otherwise it calls `done` exactly once, never within this call.
+   * Only while the stream for the reply is open.
+   */
+  ask(request: PeerRequest, timeoutMs: number, done: (outcome: PeerOutcome) => void): boolean {
+    const { frameBytesMax, queueBytesMax, requestsInFlightMax } = this.#limits;
+    const stream = this.#stream;
+    if (stream === null || stream.writableLength > queueBytesMax) return false;
+    if (this.#pending.size >= requestsInFlightMax) return false;
+    const number = this.#lastNumber + 1;
+    const frame = requestFrame(number, request);
+    if (frame.byteLength - frameHeaderBytes > frameBytesMax) return false;
+    this.#lastNumber = number;
+    const end = (): void => this.#end(number, broken(`no answer within ${Math.round(timeoutMs)} ms`));
+    this.#pending.add({ number, timer: setTimeout(end, timeoutMs), done, place: -1 });
+    this.#write(frame);
+    return true;
+  }
+
+  /** A reply of the peer. Its request may have ended before. */
+  answered(number: number, reply: PeerReply): void {
+    this.#end(number, { kind: "reply", reply });
+  }
+
+  /** Answers a request of the peer. */
+  reply(number: number, reply: PeerReply): void {
+    const frame = replyFrame(number, reply);
+    const isTooLarge = frame.byteLength - frameHeaderBytes > this.#limits.replyBytesMax;
+    this.#write(isTooLarge ? replyFrame(number, { kind: "unknown" }) : frame);
+  }
+
+  /** At the end of this turn, as messages do: Node then sends both with one system call. */
+  #write(frame: Buffer): void {
+    const stream = this.#stream;
+    queueMicrotask(() => stream?.write(frame));
+  }
+
+  /** No reply comes any more. */
+  endAll(reason: string): void {
+    for (const { number } of this.#pending) setImmediate(() => this.#end(number, broken(reason)));
+  }
+
+  #end(number: number, outcome: PeerOutcome): void {
+    const pending = this.#pending.find((one) => one.number === number);
+    if (pending === null) return;
+    this.#pending.delete(pending);
+    clearTimeout(pending.timer);
+    pending.done(outcome);
+  }
+}
+
+function broken(reason: string): PeerOutcome {
+  return { kind: "broken", reason };
+}

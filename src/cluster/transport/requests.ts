@@ -1,0 +1,149 @@
+/**
+ * Requests between members outside of Raft: the client and the route. Most writes are forwarded on a stream instead.
+ */
+
+import type { Agent } from "node:http";
+import { DecodeError } from "../../base/lib/message-pack.ts";
+import type { NodeId } from "../raft/types.ts";
+import type { PeerHandler, PeerOutcome, PeerRequest } from "../replica/ports.ts";
+import { wasCallerGone } from "../../base/net/caller-gone.ts";
+import { readBody } from "../../base/net/read-body.ts";
+import type { Dialer, PendingDial, DialTarget } from "./dialer.ts";
+import type { PeerExchange } from "./exchange.ts";
+import type { TransportLimits } from "./limits.ts";
+import type { PeerRoute } from "./peer-server.ts";
+import { frameHeaderBytes } from "./wire/frames.ts";
+import { decodeReply, decodeRequest, encodeReply, encodeRequest } from "./wire/request-wire.ts";
+
+const requestPath = "/peer/request";
+
+// ------------------------------------------------------------------ asking
+
+interface Pending {
+  readonly to: NodeId;
+  cancel(reason: string): void;
+}
+
+export class RequestClient {
+  readonly #dialer: Dialer;
+  readonly #agent: Agent;
+  readonly #limits: TransportLimits;
+  readonly #pending = new Set<Pending>();
+
+  constructor(dialer: Dialer, agent: Agent, limits: TransportLimits) {
+    this.#dialer = dialer;
+    this.#agent = agent;
+    this.#limits = limits;
+  }
+
+  /** Calls `done` exactly once, never within this call. */
+  ask(
+    target: DialTarget,
+    request: PeerRequest,
+    timeoutMs: number,
+    done: (outcome: PeerOutcome) => void,
+  ): void {
+    const { frameBytesMax, requestsInFlightMax } = this.#limits;
+    const refuse = (reason: string): void => void setImmediate(() => done({ kind: "notSent", reason }));
+    const body = encodeRequest(request);
+    if (body.byteLength - frameHeaderBytes > frameBytesMax)
+      return refuse(`a request of ${body.byteLength} bytes is over the limit of ${frameBytesMax}`);
+    const inFlight = [...this.#pending].filter((pending) => pending.to === target.id).length;
+    if (inFlight >= requestsInFlightMax)
+      return refuse(`${inFlight} requests to ${target.id} are in flight already`);
+    this.#ask(target, body, timeoutMs, done);
+  }
+
+  /** Ends every request in flight, as `broken` or `notSent`. */
+  stop(): void {
+    for (const pending of this.#pending) pending.cancel("this member is stopping");
+  }
+
+  #ask(target: DialTarget, body: Buffer, timeoutMs: number, done: (outcome: PeerOutcome) => void): void {
+    const { replyBytesMax } = this.#limits;
+    let cancelledFor: string | null = null;
+    const pending: Pending = {
+      to: target.id,
+      cancel: (reason) => {
+        cancelledFor ??= reason;
+        dialled.cancel(reason);
+      },
+    };
+    const end = (outcome: PeerOutcome): void => {
+      if (!this.#pending.delete(pending)) return;
+      clearTimeout(timer);
+      done(outcome);
+    };
+    // The dialer's timeout ends with the head of the answer. This one covers the body too.
+    const timer = setTimeout(() => pending.cancel(`no answer within ${Math.round(timeoutMs)} ms`), timeoutMs);
+    this.#pending.add(pending);
+
+    const question = {
+      target,
+      method: "POST",
+      path: requestPath,
+      body,
+      agent: this.#agent,
+      sameCluster: true,
+      timeoutMs: timeoutMs + 1000,
+    } as const;
+    const dialled: PendingDial = this.#dialer.ask(question, {
+      onAnswer: (answer) => {
+        const bytesMax = replyBytesMax + frameHeaderBytes;
+        readBody(answer, { bytesMax, timeoutMs: null }, (failure, bytes) => {
+          if (failure === null) return end(readOutcome(bytes, replyBytesMax, target));
+          answer.destroy();
+          end({ kind: "broken", reason: `the reply of ${target.id} broke off: ${cancelledFor ?? failure}` });
+        });
+      },
+      onFailure: ({ kind, reason }) => {
+        const mayBeHandled = kind === "broken" || kind === "distrusted";
+        end({ kind: mayBeHandled ? "broken" : "notSent", reason });
+      },
+    });
+  }
+}
+
+function readOutcome(bytes: Buffer, replyBytesMax: number, target: DialTarget): PeerOutcome {
+  try {
+    return { kind: "reply", reply: decodeReply(bytes, replyBytesMax) };
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    return { kind: "broken", reason: `the reply of ${target.id} cannot be read: ${error.message}` };
+  }
+}
+
+// ------------------------------------------------------------------ answering
+
+/** `handler`: null while this member starts or stops. */
+export function requestRoute(limits: TransportLimits, handler: () => PeerHandler | null): PeerRoute {
+  const { frameBytesMax, replyBytesMax, bodyTimeoutMs } = limits;
+
+  const answer = (exchange: PeerExchange, body: Buffer): void => {
+    const current = handler();
+    if (current === null)
+      return exchange.refuse({ status: 503, code: "not_ready", detail: "it is starting or stopping" });
+    let request: PeerRequest;
+    try {
+      request = decodeRequest(body, frameBytesMax);
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      const detail = `the request cannot be read: ${error.message}`;
+      return exchange.refuse({ status: 400, code: "malformed", detail });
+    }
+    current.answer(exchange.asker.id, request, (reply) => {
+      const bytes = encodeReply(reply);
+      if (bytes.byteLength - frameHeaderBytes <= replyBytesMax) exchange.end(bytes);
+      else exchange.fail(`its reply of ${bytes.byteLength} bytes is over the limit of ${replyBytesMax}`);
+    });
+  };
+
+  const handle = (exchange: PeerExchange): void => {
+    exchange.readBody({ bytesMax: frameBytesMax + frameHeaderBytes, timeoutMs: bodyTimeoutMs }, (body) => {
+      void wasCallerGone(exchange).then((isGone) => {
+        if (!isGone) answer(exchange, body);
+      });
+    });
+  };
+  return { method: "POST", path: requestPath, sameCluster: true, handle };
+}

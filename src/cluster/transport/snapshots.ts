@@ -1,0 +1,318 @@
+/**
+ * Snapshots between members. The receiver pulls the chunks it lacks and continues after a broken connection.
+ * The sender limits the rate of all transfers together. A frame without a body ends the snapshot; an answer
+ * that ends without one was cut off.
+ *
+ * Each chunk is compressed if the receiver asks for it (`chunks=gzip`) and the sender says that it does (the header
+ * `rollcall-chunks`). A member of an older release does neither, so a rolling upgrade works.
+ */
+
+import type { Agent, IncomingMessage, ServerResponse } from "node:http";
+import { constants, gunzip, gzip } from "node:zlib";
+import { DecodeError } from "../../base/lib/message-pack.ts";
+import type { PeerHandler, StorageDone } from "../replica/ports.ts";
+import { Backoff } from "./backoff.ts";
+import type { Dialer, DialFailure, PendingDial, DialTarget } from "./dialer.ts";
+import type { PeerExchange } from "./exchange.ts";
+import type { Refusal } from "./handshake.ts";
+import type { TransportLimits } from "./limits.ts";
+import type { PeerRoute } from "./peer-server.ts";
+import { encodeFrame, FrameDecoder } from "./wire/frames.ts";
+
+const snapshotPath = "/peer/snapshot";
+const chunksHeader = "rollcall-chunks";
+
+// ------------------------------------------------------------------ receiving
+
+export interface SnapshotFetchOptions {
+  readonly dialer: Dialer;
+  readonly agent: Agent;
+  readonly limits: TransportLimits;
+  readonly id: string;
+  /** The member to ask now; null if it is not a peer any more. */
+  readonly target: () => DialTarget | null;
+  /** Takes one chunk at a time: the next one is read after `taken`, so a slow disk slows the sender. */
+  readonly onChunk: (chunk: Uint8Array, taken: StorageDone) => void;
+  readonly done: (failure: { readonly message: string } | null) => void;
+}
+
+export class SnapshotFetch {
+  readonly #options: SnapshotFetchOptions;
+  readonly #backoff: Backoff;
+  /** The number of chunks taken, and so the position to continue from. */
+  #position = 0;
+  /** Attempts in a row without a new chunk. */
+  #failedAttempts = 0;
+  #isTaking = false;
+  #isDone = false;
+  #dialled: PendingDial | null = null;
+  #answer: IncomingMessage | null = null;
+  /** Link heartbeats without a byte, while one is expected. */
+  #silentTicks = 0;
+
+  constructor(options: SnapshotFetchOptions) {
+    this.#options = options;
+    this.#backoff = new Backoff(options.limits);
+  }
+
+  start(): void {
+    const { dialer, agent, limits, id, target } = this.#options;
+    const from = target();
+    if (from === null) {
+      const message = "the member that offered the snapshot is not a peer any more";
+      return void setImmediate(() => this.#finish({ message }));
+    }
+    const question = {
+      target: from,
+      method: "GET",
+      path: `${snapshotPath}?id=${encodeURIComponent(id)}&position=${this.#position}&chunks=gzip`,
+      body: null,
+      agent,
+      sameCluster: true,
+      // The answer begins with the first chunk, which may have to be read from a busy disk.
+      timeoutMs: limits.answerTimeoutMs * 5,
+    } as const;
+    this.#dialled = dialer.ask(question, {
+      onAnswer: (answer) => this.#read(answer),
+      onFailure: (failure) => this.#attemptFailed(failure),
+    });
+  }
+
+  /** Once per link heartbeat. */
+  tick(): void {
+    if (this.#answer === null || this.#isTaking) return;
+    this.#silentTicks += 1;
+    if (this.#silentTicks > this.#options.limits.silenceHeartbeatsMax)
+      this.#cut(this.#answer, "the sender fell silent");
+  }
+
+  stop(reason: string): void {
+    this.#finish({ message: reason });
+  }
+
+  #read(answer: IncomingMessage): void {
+    if (this.#isDone) return void answer.destroy();
+    const decoder = new FrameDecoder(this.#options.limits.frameBytesMax);
+    this.#answer = answer;
+    this.#silentTicks = 0;
+    answer.on("data", (bytes: Buffer) => {
+      if (this.#answer !== answer) return;
+      this.#silentTicks = 0;
+      const chunks: Buffer[] = [];
+      try {
+        decoder.push(bytes, (chunk) => chunks.push(chunk));
+      } catch (error) {
+        if (!(error instanceof DecodeError)) throw error;
+        return this.#cut(answer, error.message);
+      }
+      this.#takeAll(answer, chunks);
+    });
+    answer.on("close", () => {
+      // While a chunk is being taken, the transfer continues after it.
+      if (!this.#isTaking) this.#cut(answer, "the connection broke");
+    });
+  }
+
+  /** Passes on one chunk after the other, and pauses the connection meanwhile. */
+  #takeAll(answer: IncomingMessage, chunks: readonly Buffer[]): void {
+    const [chunk, ...rest] = chunks;
+    if (chunk === undefined) {
+      answer.resume();
+      if (answer.destroyed) this.#cut(answer, "the connection broke");
+      return;
+    }
+    if (chunk.byteLength === 0) return this.#finish(null);
+    answer.pause();
+    this.#isTaking = true;
+    this.#unpack(answer, chunk, (bytes) => this.#take(answer, bytes, rest));
+  }
+
+  /** Calls `take` with the chunk as it was before the sender compressed it. */
+  #unpack(answer: IncomingMessage, chunk: Buffer, take: (bytes: Uint8Array) => void): void {
+    if (answer.headers[chunksHeader] !== "gzip") return take(new Uint8Array(chunk));
+    gunzip(chunk, { maxOutputLength: this.#options.limits.frameBytesMax }, (error, bytes) => {
+      if (this.#isDone) return;
+      if (error === null) return take(new Uint8Array(bytes));
+      this.#isTaking = false;
+      this.#cut(answer, `a chunk is not valid gzip: ${error.message}`);
+    });
+  }
+
+  #take(answer: IncomingMessage, bytes: Uint8Array, rest: readonly Buffer[]): void {
+    this.#options.onChunk(bytes, (failure) => {
+      this.#isTaking = false;
+      if (this.#isDone) return;
+      if (failure !== null)
+        return this.#finish({ message: `a chunk could not be written: ${failure.message}` });
+      this.#position += 1;
+      this.#failedAttempts = 0;
+      this.#backoff.reset();
+      if (this.#answer === answer) this.#takeAll(answer, rest);
+    });
+  }
+
+  #attemptFailed({ kind, reason }: DialFailure): void {
+    if (this.#isDone) return;
+    // The sender does not offer the snapshot any more: a later attempt would fail as well.
+    if (kind === "refused" || kind === "distrusted") return this.#finish({ message: reason });
+    this.#retry(reason);
+  }
+
+  #cut(answer: IncomingMessage, reason: string): void {
+    if (this.#isDone || this.#answer !== answer) return;
+    this.#answer = null;
+    answer.destroy();
+    this.#retry(reason);
+  }
+
+  #retry(reason: string): void {
+    this.#failedAttempts += 1;
+    if (this.#failedAttempts < this.#options.limits.snapshotAttemptsMax)
+      return void this.#backoff.wait(() => this.start());
+    const message = `${this.#failedAttempts} attempts in a row made no progress; the last: ${reason}`;
+    this.#finish({ message });
+  }
+
+  #finish(failure: { readonly message: string } | null): void {
+    if (this.#isDone) return;
+    this.#isDone = true;
+    this.#backoff.stop();
+    this.#dialled?.cancel("the snapshot transfer has ended");
+    this.#answer?.destroy();
+    this.#answer = null;
+    this.#options.done(failure);
+  }
+}
+
+// ------------------------------------------------------------------ sending
+
+const noPosition: Refusal = {
+  status: 400,
+  code: "malformed",
+  detail: "the position of a snapshot must be the number of chunks that have arrived, from 0",
+};
+const noSnapshot: Refusal = {
+  status: 404,
+  code: "no_such_snapshot",
+  detail: "it does not offer that snapshot any more",
+};
+
+/** `handler`: null while this member starts or stops. */
+export function snapshotRoute(rate: TokenBucket, handler: () => PeerHandler | null): PeerRoute {
+  const handle = (exchange: PeerExchange): void => {
+    const position = readPosition(exchange.query.get("position"));
+    const current = handler();
+    if (position === null) return exchange.refuse(noPosition);
+    if (current === null) return exchange.refuse(noSnapshot);
+    new SnapshotResponse(exchange, current, rate, exchange.query.get("id") ?? "").sendFrom(position);
+  };
+  return { method: "GET", path: snapshotPath, sameCluster: true, handle };
+}
+
+function readPosition(text: string | null): number | null {
+  const position = /^\d+$/.test(text ?? "") ? Number(text) : Number.NaN;
+  return Number.isSafeInteger(position) ? position : null;
+}
+
+class SnapshotResponse {
+  readonly #exchange: PeerExchange;
+  readonly #handler: PeerHandler;
+  readonly #rate: TokenBucket;
+  readonly #id: string;
+  #response: ServerResponse | null = null;
+
+  constructor(exchange: PeerExchange, handler: PeerHandler, rate: TokenBucket, id: string) {
+    this.#exchange = exchange;
+    this.#handler = handler;
+    this.#rate = rate;
+    this.#id = id;
+  }
+
+  sendFrom(position: number): void {
+    if (this.#exchange.isAbandoned) return;
+    this.#handler.readSnapshot(this.#id, position, (chunk) => {
+      if (chunk === undefined) return this.#breakOff();
+      // The head is sent with the first chunk, so that a snapshot that is gone can still be refused.
+      const isCompressed = this.#exchange.query.get("chunks") === "gzip";
+      this.#response ??= this.#exchange.begin(isCompressed ? { [chunksHeader]: "gzip" } : {});
+      if (chunk === null) return void this.#response.end(encodeFrame(new Uint8Array()));
+      this.#rate.take(chunk.byteLength, () => {
+        if (!isCompressed) return this.#write(chunk, position + 1);
+        gzip(chunk, { level: constants.Z_BEST_SPEED }, (error, packed) => {
+          if (error === null) this.#write(packed, position + 1);
+          else this.#breakOff();
+        });
+      });
+    });
+  }
+
+  /** Reads the next chunk when the socket can take it. */
+  #write(chunk: Uint8Array, next: number): void {
+    const response = this.#response;
+    if (response === null || this.#exchange.isAbandoned) return;
+    if (response.write(encodeFrame(chunk))) this.sendFrom(next);
+    else response.once("drain", () => this.sendFrom(next));
+  }
+
+  #breakOff(): void {
+    if (this.#response === null) this.#exchange.refuse(noSnapshot);
+    else this.#response.destroy();
+  }
+}
+
+/**
+ * A rate limit in bytes per second, first come, first served. A piece may overdraw what is left, and delays
+ * those after it.
+ */
+export class TokenBucket {
+  readonly #bytesPerSecond: number;
+  readonly #now: () => number;
+  readonly #waiting: { readonly bytes: number; readonly go: () => void }[] = [];
+  /**
+   * Bytes that may pass now. Below zero after an overdraft, and never more than a tenth of a second's worth.
+   */
+  #tokens: number;
+  #filledAt: number;
+  #timer: NodeJS.Timeout | null = null;
+
+  constructor(bytesPerSecond: number, now: () => number = () => performance.now()) {
+    this.#bytesPerSecond = bytesPerSecond;
+    this.#now = now;
+    this.#tokens = bytesPerSecond / 10;
+    this.#filledAt = now();
+  }
+
+  /** Calls `go`, now or later; never if the bucket is stopped before. */
+  take(bytes: number, go: () => void): void {
+    this.#waiting.push({ bytes, go });
+    if (this.#timer === null) this.#serve();
+  }
+
+  stop(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer = null;
+    this.#waiting.length = 0;
+  }
+
+  #serve(): void {
+    this.#timer = null;
+    this.#fill();
+    while (this.#tokens > 0) {
+      const next = this.#waiting.shift();
+      if (next === undefined) return;
+      this.#tokens -= next.bytes;
+      next.go();
+    }
+    // `go` may have called `take`, and so set the timer already.
+    if (this.#waiting.length === 0 || this.#timer !== null) return;
+    const waitMs = (-this.#tokens / this.#bytesPerSecond) * 1000;
+    this.#timer = setTimeout(() => this.#serve(), Math.max(1, Math.ceil(waitMs)));
+  }
+
+  #fill(): void {
+    const now = this.#now();
+    const gained = ((now - this.#filledAt) / 1000) * this.#bytesPerSecond;
+    this.#tokens = Math.min(this.#bytesPerSecond / 10, this.#tokens + gained);
+    this.#filledAt = now;
+  }
+}

@@ -1,0 +1,244 @@
+/**
+ * Requests between members and their replies as frames, and back. Each is an array of a kind and its fields.
+ * Every `decode` and `read` function throws a DecodeError for bytes that make no sense.
+ */
+
+import { decode, DecodeError, encode, type FieldReader } from "../../../base/lib/message-pack.ts";
+import type { MembershipChange } from "../../raft/io.ts";
+import { readResult, resultToArray } from "../../../state/machine/result-codec.ts";
+import type { MemberReport, PeerReply, PeerRequest, PeerView, SeenClient } from "../../replica/ports.ts";
+import { decodeFrames, encodeFrame } from "./frames.ts";
+
+export function encodeRequest(request: PeerRequest): Buffer {
+  return encodeFrame(encode(requestToArray(request)));
+}
+
+export function encodeReply(reply: PeerReply): Buffer {
+  return encodeFrame(encode(replyToArray(reply)));
+}
+
+export function decodeRequest(bytes: Buffer, frameBytesMax: number): PeerRequest {
+  return decode(singleFrame(bytes, frameBytesMax), "request", readRequest);
+}
+
+export function decodeReply(bytes: Buffer, frameBytesMax: number): PeerReply {
+  return decode(singleFrame(bytes, frameBytesMax), "reply", readReply);
+}
+
+function singleFrame(bytes: Buffer, frameBytesMax: number): Buffer {
+  const [body, ...more] = decodeFrames(bytes, frameBytesMax);
+  if (body === undefined || more.length > 0) throw new DecodeError("expected exactly one frame");
+  return body;
+}
+
+// ------------------------------------------------------------------ requests
+
+export function requestToArray(request: PeerRequest): readonly unknown[] {
+  return [request.kind, ...requestFields(request)];
+}
+
+function requestFields(request: PeerRequest): readonly unknown[] {
+  switch (request.kind) {
+    case "propose":
+      return [request.term, request.budgetMs, request.payload];
+    case "changeMembership":
+      return [request.budgetMs, changeFields(request.change)];
+    case "transfer":
+      return [request.to];
+    case "clusterStatus":
+      return [];
+    case "awaitWatches":
+      return [request.revision, request.budgetMs];
+    case "clients":
+      return request.query === null ? [] : [request.query.namespace, request.query.service];
+    case "report":
+      return [reportFields(request.report)];
+  }
+}
+
+export function readRequest(fields: FieldReader): PeerRequest {
+  const kind = fields.text() as PeerRequest["kind"];
+  switch (kind) {
+    case "propose":
+      return { kind, term: fields.integer(0), budgetMs: fields.number(0), payload: fields.bytes() };
+    case "changeMembership":
+      return { kind, budgetMs: fields.number(0), change: fields.nested("membership change", readChange) };
+    case "transfer":
+      return { kind, to: fields.textOrNull() };
+    case "clusterStatus":
+      return { kind };
+    case "awaitWatches":
+      return { kind, revision: fields.integer(0), budgetMs: fields.number(0) };
+    case "clients":
+      return { kind, query: fields.hasMore() ? { namespace: fields.text(), service: fields.text() } : null };
+    case "report":
+      return { kind, report: fields.nested("report", readReport) };
+    default:
+      return fields.refuse(`a request of kind ${JSON.stringify(kind)} is unknown here`);
+  }
+}
+
+function changeFields(change: MembershipChange): readonly unknown[] {
+  const { kind, id } = change;
+  if (kind === "promote" || kind === "remove") return [kind, id];
+  return [kind, id, change.incarnation, change.peerUrl, change.clientUrl];
+}
+
+function readChange(fields: FieldReader): MembershipChange {
+  const kind = fields.oneOf(["promote", "remove", "addLearner", "readdress"]);
+  const id = fields.text();
+  if (kind === "promote" || kind === "remove") return { kind, id };
+  return { kind, id, incarnation: fields.text(), peerUrl: fields.text(), clientUrl: fields.text() };
+}
+
+// ------------------------------------------------------------------ replies
+
+export function replyToArray(reply: PeerReply): readonly unknown[] {
+  return [reply.kind, ...replyFields(reply)];
+}
+
+function replyFields(reply: PeerReply): readonly unknown[] {
+  switch (reply.kind) {
+    case "committed":
+      return [reply.term, reply.index, reply.results.map(resultToArray)];
+    case "rejected":
+      // Older members read the list only where it is needed.
+      return [reply.reason, reply.leader, ...(reply.silent === undefined ? [] : [reply.silent])];
+    case "unknown":
+      return [];
+    case "done":
+      return [reply.index];
+    case "clusterStatus":
+      return [reply.members.map(viewFields)];
+    case "watches":
+      return [reply.reached];
+    case "clients":
+      return [reply.clients.map(clientFields)];
+    case "report":
+      return [reportFields(reply.report)];
+  }
+}
+
+export function readReply(fields: FieldReader): PeerReply {
+  const kind = fields.text() as PeerReply["kind"];
+  switch (kind) {
+    case "committed": {
+      const [term, index] = [fields.integer(0), fields.integer(0)];
+      return {
+        kind,
+        term,
+        index,
+        results: fields.list("results", (item) => item.nested("result", readResult)),
+      };
+    }
+    case "rejected":
+      return {
+        kind,
+        reason: fields.oneOf(rejectReasons),
+        leader: fields.textOrNull(),
+        ...(fields.hasMore() ? { silent: fields.list("silent members", (item) => item.text()) } : {}),
+      };
+    case "unknown":
+      return { kind };
+    case "done":
+      return { kind, index: fields.integer(0) };
+    case "clusterStatus":
+      return { kind, members: fields.list("members", (item) => item.nested("member", readView)) };
+    case "watches":
+      return { kind, reached: fields.boolean() };
+    case "clients":
+      return { kind, clients: fields.list("clients", (item) => item.nested("client", readClient)) };
+    case "report":
+      return { kind, report: fields.nested("report", readReport) };
+    default:
+      return fields.refuse(`a reply of kind ${JSON.stringify(kind)} is unknown here`);
+  }
+}
+
+type PeerRejectReason = (PeerReply & { kind: "rejected" })["reason"];
+
+/** Complete by type: a reason without a line here does not compile. */
+const rejectReasons = Object.keys({
+  notLeader: true,
+  termChanged: true,
+  transferring: true,
+  overloaded: true,
+  notReady: true,
+  changeInProgress: true,
+  notCaughtUp: true,
+  noQuorumAnswers: true,
+  invalidChange: true,
+  stopped: true,
+  expired: true,
+  malformed: true,
+} satisfies Record<PeerRejectReason, true>) as PeerRejectReason[];
+
+function clientFields(client: SeenClient): readonly unknown[] {
+  return [client.protocol, client.address, client.token, client.idleMs, client.isSubscribed, client.isByName];
+}
+
+function readClient(fields: FieldReader): SeenClient {
+  return {
+    protocol: fields.text(),
+    address: fields.text(),
+    token: fields.textOrNull(),
+    idleMs: fields.number(0),
+    isSubscribed: fields.boolean(),
+    isByName: fields.boolean(),
+  };
+}
+
+function viewFields(view: PeerView): readonly unknown[] {
+  return [
+    view.id,
+    view.reachable,
+    view.lastContactMs,
+    view.matchIndex,
+    view.appliedIndex,
+    view.recovering,
+    view.version,
+  ];
+}
+
+function readView(fields: FieldReader): PeerView {
+  return {
+    id: fields.text(),
+    reachable: fields.boolean(),
+    lastContactMs: fields.numberOrNull(0),
+    matchIndex: fields.integer(0),
+    appliedIndex: fields.integer(0),
+    recovering: fields.boolean(),
+    version: fields.textOrNull(),
+  };
+}
+
+function reportFields({
+  writeMs,
+  isSpaceShort,
+  lagMs,
+  checkpoints,
+  memory,
+}: MemberReport): readonly unknown[] {
+  const fields = [writeMs, isSpaceShort, lagMs, checkpoints.map(({ index, hash }) => [index, hash])];
+  if (memory === undefined) return fields;
+  return [...fields, [memory.kind, memory.usedBytes, memory.limitBytes, memory.stateBytes]];
+}
+
+function readReport(fields: FieldReader): MemberReport {
+  return {
+    writeMs: fields.numberOrNull(0),
+    isSpaceShort: fields.boolean(),
+    lagMs: fields.numberOrNull(0),
+    checkpoints: fields.list("checkpoints", (item) =>
+      item.nested("checkpoint", (checkpoint) => ({ index: checkpoint.integer(0), hash: checkpoint.text() })),
+    ),
+    ...(fields.hasMore() && {
+      memory: fields.nested("memory", (memory) => ({
+        kind: memory.oneOf(["heap", "container"]),
+        usedBytes: memory.integer(0),
+        limitBytes: memory.integer(1),
+        stateBytes: memory.integer(0),
+      })),
+    }),
+  };
+}

@@ -1,0 +1,77 @@
+/**
+ * The frames of a stream between members: a Raft message, a forwarded write or its reply, or a link heartbeat that
+ * keeps the stream alive and measures the round trip.
+ */
+
+import { decode, encode, type FieldReader } from "../../../base/lib/message-pack.ts";
+import type { Message } from "../../raft/messages.ts";
+import { messageToArray, readMessage } from "../../raft/wire.ts";
+import type { PeerReply, PeerRequest } from "../../replica/ports.ts";
+import { encodeFrame } from "./frames.ts";
+import { readReply, readRequest, replyToArray, requestToArray } from "./request-wire.ts";
+
+/**
+ * Times are milliseconds of the monotonic clock of the member that wrote them: they mean nothing to others.
+ */
+export interface LinkHeartbeat {
+  readonly sentAt: number;
+  /**
+   * The `sentAt` of the last link heartbeat that the sender has received, and how long ago it came; null
+   * before any.
+   */
+  readonly echo: { readonly sentAt: number; readonly heldMs: number } | null;
+}
+
+export type StreamFrame =
+  | { readonly kind: "message"; readonly message: Message }
+  | { readonly kind: "linkHeartbeat"; readonly heartbeat: LinkHeartbeat }
+  /** The reply has the number of the request. */
+  | { readonly kind: "request"; readonly number: number; readonly request: PeerRequest }
+  | { readonly kind: "reply"; readonly number: number; readonly reply: PeerReply };
+
+/** Members that speak only version 1 of the protocol do not know the last two. */
+const kinds = { linkHeartbeat: 0, message: 1, request: 2, reply: 3 } as const;
+
+export function messageFrame(message: Message): Buffer {
+  return encodeFrame(encode([kinds.message, messageToArray(message)]));
+}
+
+export function requestFrame(number: number, request: PeerRequest): Buffer {
+  return encodeFrame(encode([kinds.request, number, requestToArray(request)]));
+}
+
+export function replyFrame(number: number, reply: PeerReply): Buffer {
+  return encodeFrame(encode([kinds.reply, number, replyToArray(reply)]));
+}
+
+export function linkHeartbeatFrame({ sentAt, echo }: LinkHeartbeat): Buffer {
+  return encodeFrame(
+    encode([kinds.linkHeartbeat, sentAt, echo === null ? null : [echo.sentAt, echo.heldMs]]),
+  );
+}
+
+/** Throws a DecodeError. */
+export function readStreamFrame(body: Uint8Array): StreamFrame {
+  return decode(body, "frame", (fields) => {
+    const kind = fields.integer();
+    switch (kind) {
+      case kinds.message:
+        return { kind: "message", message: fields.nested("message", readMessage) };
+      case kinds.linkHeartbeat:
+        return { kind: "linkHeartbeat", heartbeat: readLinkHeartbeat(fields) };
+      case kinds.request:
+        return { kind: "request", number: fields.integer(0), request: fields.nested("request", readRequest) };
+      case kinds.reply:
+        return { kind: "reply", number: fields.integer(0), reply: fields.nested("reply", readReply) };
+      default:
+        return fields.refuse(`${kind} is not a frame type`);
+    }
+  });
+}
+
+function readLinkHeartbeat(fields: FieldReader): LinkHeartbeat {
+  return {
+    sentAt: fields.number(0),
+    echo: fields.nestedOrNull("echo", (echo) => ({ sentAt: echo.number(0), heldMs: echo.number(0) })),
+  };
+}

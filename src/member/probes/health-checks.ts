@@ -1,0 +1,36 @@
+/** Starts and stops everything in this folder, for one running member. */
+
+import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
+import { every, nodeClock } from "../../cluster/runtime/node-runtime.ts";
+import { CheckNetworks } from "../../base/net/check-networks.ts";
+import { Migration } from "../../serving/legacy/check-migration.ts";
+import { Prober } from "./probe.ts";
+import { CheckRunner, tickMs, type RunnerParts } from "./runner.ts";
+import { UntypedRunner } from "./untyped-runner.ts";
+
+export interface HealthCheckOptions extends Pick<RunnerParts, "openMax" | "onProbe"> {
+  /** `--check-networks`. */
+  readonly networks: readonly string[];
+}
+
+const untypedTickMs = 500;
+
+/** Returns how to stop. Open probes end by their timeouts. */
+export function runHealthChecks(
+  member: RegistryMember,
+  { networks, ...options }: HealthCheckOptions,
+): () => void {
+  const prober = new Prober(member.id, new CheckNetworks(networks));
+  const runner = new CheckRunner({ member, prober, clock: nodeClock, ...options });
+  const untyped = new UntypedRunner(member, prober, options.openMax);
+  const migration = new Migration(member);
+  const tickUntyped = (): void => {
+    if (migration.isDone) return;
+    untyped.tick(nodeClock.monotonicMs());
+    void migration.tick(nodeClock.monotonicMs());
+  };
+  const stops = [runner.stop, every(tickMs, () => runner.tick()), every(untypedTickMs, tickUntyped)];
+  return () => {
+    for (const stop of stops) stop();
+  };
+}

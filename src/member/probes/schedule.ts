@@ -1,0 +1,134 @@
+/** All probes of the cluster, by the time at which they are due. It follows the events of the registry. */
+
+import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
+import { isProbe, type Check, type ProbeCheck } from "../../state/registry/checks.ts";
+import type { Instance, InstanceKey } from "../../state/registry/model.ts";
+import { keyText } from "../../state/registry/data/registration.ts";
+import type { RegistryView } from "../../state/registry/view.ts";
+import { DueHeap } from "../../state/common/due-heap.ts";
+import { hashOf } from "./assignment.ts";
+import type { Streak } from "./streak.ts";
+
+/** One check of one registration. */
+export interface Planned {
+  readonly slot: number;
+  readonly hash: number;
+  instance: Instance;
+  check: Check & { readonly definition: ProbeCheck };
+  /** Null while this member does not probe it. */
+  streak: Streak | null;
+  /** Monotonic milliseconds. */
+  dueAtMs: number;
+  /** `taken`: it waits for its turn, or runs. `gone`: the check or its target has changed, so its result is void. */
+  state: "scheduled" | "taken" | "gone";
+}
+
+export class Schedule {
+  readonly #byInstance = new Map<string, readonly Planned[]>();
+  readonly #bySlot: (Planned | null)[] = [];
+  readonly #freeSlots: number[] = [];
+  readonly #due = new DueHeap(() => 0);
+  /** The last one that the schedule has seen. */
+  #revision = -1;
+
+  get isEmpty(): boolean {
+    return this.#byInstance.size === 0;
+  }
+
+  follow(events: readonly RegistryEvent[], nowMs: number): void {
+    for (const event of events) {
+      // After a gap, `catchUp` reads the whole registry.
+      if (event.revision !== this.#revision + 1) return;
+      this.#revision = event.revision;
+      if (!isOfService(event)) continue;
+      if (event.type === "put") this.#put(event.instance, nowMs, true);
+      else if (event.type === "delete") this.#keep(event, []);
+    }
+  }
+
+  /** Reads the registry if events are missing: at the start, and after a snapshot was installed. */
+  catchUp(registry: RegistryView, nowMs: number): void {
+    if (registry.revision === this.#revision) return;
+    this.#revision = registry.revision;
+    for (const [planned] of this.#byInstance.values()) this.#keep(planned!.instance, []);
+    for (const instance of registry.checkedInstances()) this.#put(instance, nowMs, false);
+  }
+
+  /** The caller gives it back with `plan`. */
+  takeDue(nowMs: number): Planned | null {
+    const planned = this.#bySlot[this.#due.first()] ?? null;
+    if (planned === null || planned.dueAtMs > nowMs) return null;
+    this.#due.delete(planned.slot);
+    planned.state = "taken";
+    return planned;
+  }
+
+  plan(planned: Planned, dueAtMs: number): void {
+    if (planned.state === "gone") return;
+    planned.state = "scheduled";
+    planned.dueAtMs = dueAtMs;
+    this.#due.set(planned.slot, dueAtMs);
+  }
+
+  /** Makes it due earlier, unless it is being probed. */
+  hurry(planned: Planned, dueAtMs: number): void {
+    if (planned.state === "scheduled" && dueAtMs < planned.dueAtMs) this.plan(planned, dueAtMs);
+  }
+
+  /** `isNew`: the instance has just changed, so that a new check of it is due at once. */
+  #put(instance: Instance, nowMs: number, isNew: boolean): void {
+    if (instance.checks.length === 0 && this.isEmpty) return;
+    const before = this.#byInstance.get(keyText(instance)) ?? [];
+    const probed = instance.checks.filter((check): check is Planned["check"] => isProbe(check.definition));
+    const kept = probed.map((check) => {
+      const known = before.find((planned) => isSameProbe(planned, instance, check));
+      if (known === undefined) return this.#add(instance, check, nowMs, isNew);
+      // Another member waits for a confirmation.
+      if (check.result.silentFor.length === 1 && known.check.result.silentFor.length === 0)
+        this.hurry(known, nowMs);
+      return Object.assign(known, { instance, check });
+    });
+    this.#keep(instance, kept);
+  }
+
+  #add(instance: Instance, check: Planned["check"], nowMs: number, isNew: boolean): Planned {
+    const slot = this.#freeSlots.pop() ?? this.#bySlot.length;
+    const hash = hashOf(instance, check.definition.id);
+    const planned: Planned = { slot, hash, instance, check, streak: null, dueAtMs: 0, state: "taken" };
+    this.#bySlot[slot] = planned;
+    const isUrgent = isNew || check.result.member === null;
+    this.plan(planned, isUrgent ? nowMs : nextTurnMs(hash, check.definition.intervalMs, nowMs));
+    return planned;
+  }
+
+  #keep(key: InstanceKey, kept: readonly Planned[]): void {
+    const name = keyText(key);
+    for (const planned of this.#byInstance.get(name) ?? []) {
+      if (kept.includes(planned)) continue;
+      planned.state = "gone";
+      this.#due.delete(planned.slot);
+      this.#bySlot[planned.slot] = null;
+      this.#freeSlots.push(planned.slot);
+    }
+    if (kept.length === 0) this.#byInstance.delete(name);
+    else this.#byInstance.set(name, kept);
+  }
+}
+
+/** Each check has a fixed place within its interval, so that checks that were registered together spread out. */
+export function nextTurnMs(hash: number, intervalMs: number, nowMs: number): number {
+  return nowMs + intervalMs - ((nowMs + hash) % intervalMs);
+}
+
+function isSameProbe(
+  { instance: before, check }: Planned,
+  instance: Instance,
+  { definition }: Check,
+): boolean {
+  return (
+    check.definition === definition &&
+    before.incarnation === instance.incarnation &&
+    before.declared.host === instance.declared.host &&
+    before.declared.port === instance.declared.port
+  );
+}

@@ -1,0 +1,196 @@
+/**
+ * The keys that consumers of frameworks see. Drained providers are not in lists. And consumers of some frameworks see
+ * all instances, however they were registered: see `consumers` in `frameworks.ts`. rpcx looks for keys such as
+ * `/rpcx_test/Arith/tcp@10.0.0.7:9999`. They are made from the instances for each read, and stored nowhere. Where a
+ * stored key has the same name, the stored key wins.
+ */
+
+import { compareText } from "../../../base/lib/names.ts";
+import type { ServiceEvent } from "../../../state/registry/commands.ts";
+import { isWithin } from "../../../state/keyspace/keys-before.ts";
+import type { Key, KeyRange } from "../../../state/keyspace/model.ts";
+import { declarationDefaults } from "../../../state/registry/declaration.ts";
+import { effective, type Instance, type InstanceKey } from "../../../state/registry/model.ts";
+import type { KeyQuery, KeysFound } from "../../../state/keyspace/view.ts";
+import type { MachineView } from "../../../state/machine/view.ts";
+import type { Consumed } from "../../../serving/clients.ts";
+import type { Caller } from "../../../serving/contract.ts";
+import { describedByKey } from "./described-instance.ts";
+import { isDrained, listChange, type ListChange } from "./drained-providers.ts";
+import { areApart, environmentIn, environmentName } from "./environments.ts";
+import { frameworks, type Consumers } from "./frameworks.ts";
+import { seesService } from "./visible-keys.ts";
+
+/** Keys have no namespaces, so consumers see only this one. */
+const namespace = "default";
+const listed = { statuses: ["up"] } as const;
+
+/** Where the consumers of one framework look for instances. */
+interface Listing {
+  /** The beginning of the keys up to the service, such as `etcd//rpcx_test/`. */
+  readonly base: string;
+  readonly environment: string;
+  /** The name of the service, or with `isPrefix` the beginning of several names. */
+  readonly service: string;
+  readonly isPrefix: boolean;
+  readonly consumers: Consumers;
+}
+
+/** Null if no consumers look for instances there. */
+function listingOf({ name }: KeyRange): Listing | null {
+  const root = name.slice(0, name.indexOf("/") + 1);
+  const path = name.slice(root.length);
+  for (const { name: framework, consumers } of frameworks) {
+    const begin = consumers?.base.exec(path)?.[0];
+    if (consumers === undefined || begin === undefined) continue;
+    const [service = "", rest] = path.slice(begin.length).split("/", 2);
+    const environment = environmentName(framework, begin.split("/"));
+    return { base: root + begin, environment, service, isPrefix: rest === undefined, consumers };
+  }
+  return null;
+}
+
+/** How the names of the services begin whose instances can be in the range; null for none. */
+export function shownService(range: KeyRange): string | null {
+  return listingOf(range)?.service ?? null;
+}
+
+/** Like `registry.keys`, as consumers see them. The keys that are made from instances have no old revisions. */
+export function readKeys(registry: MachineView, range: KeyRange, query: KeyQuery = {}): KeysFound | null {
+  const { limit = Infinity, at } = query;
+  const listing = listingOf(range);
+  const isList = range.end !== undefined;
+  const except = (key: Key): boolean => (isList && isDrained(registry, key)) || query.except?.(key) === true;
+  if (listing === null || (at !== undefined && at !== registry.revision))
+    return registry.keys(range, { limit, at, except });
+  const keys = new Map<string, Key>();
+  for (const service of servicesOf(registry, listing)) {
+    for (const instance of registry.instances(namespace, service, listed)) {
+      if (isElsewhere(registry, listing, instance) || isOmitted(listing, instance)) continue;
+      const key = keyOf(listing, instance);
+      if (isWithin(range, key.name) && !hasLostKey(instance, key) && query.except?.(key) !== true)
+        keys.set(key.name, key);
+    }
+  }
+  for (const key of registry.keys(range, { except })?.keys ?? []) keys.set(key.name, key);
+  const sorted = [...keys.values()].sort((left, right) => compareText(left.name, right.name));
+  return { keys: sorted.slice(0, limit), count: sorted.length };
+}
+
+/** Records a client that lists the keys of one service as its consumer. */
+export function recordConsumer(caller: Caller, range: KeyRange): void {
+  const consumed = consumedBy(caller, range);
+  if (consumed !== null) caller.core.clients.reads(caller, consumed);
+}
+
+/** The services that a client discovers when it lists this range; null for none. */
+export function consumedBy(caller: Caller, range: KeyRange): Consumed | null {
+  if (range.end === undefined) return null;
+  const { own } = caller.core;
+  const listing = listingOf(range);
+  const [first] = own.registry.keys(range, { limit: 1 })?.keys ?? [];
+  const instance = first === undefined ? null : own.registry.instanceOf(first);
+  const announced = instance !== null && seesService(caller.rights, instance.service) ? instance : null;
+  // A range that does not name the service is a dump, such as a backup.
+  if (announced !== null && Buffer.from(range.name, "latin1").includes(announced.service))
+    return { namespace: announced.namespace, service: announced.service };
+  if (listing === null) return null;
+  return listing.isPrefix ? { namespace, prefix: listing.service } : { namespace, service: listing.service };
+}
+
+/** Only those that the token covers. */
+function servicesOf(registry: MachineView, { service, isPrefix }: Listing): readonly string[] {
+  const page = { prefix: service, after: null, limit: isPrefix ? Number.MAX_SAFE_INTEGER : 1 };
+  const names = registry.services(namespace, page).map(({ name }) => name);
+  return isPrefix ? names : names.filter((name) => name === service);
+}
+
+/** Whether a key in another environment of the same framework has announced the instance. */
+function isElsewhere(registry: MachineView, { environment }: Listing, instance: Instance): boolean {
+  const own = environmentIn(instance.declared);
+  if (own !== undefined) return areApart(environment, own);
+  // Earlier releases did not write it into the metadata.
+  const name = registry.keyNameOf(instance);
+  const key = name === null ? null : registry.key(name);
+  const described = key === null ? undefined : describedByKey(key);
+  return described !== undefined && areApart(environment, environmentIn(described.declared));
+}
+
+function isOmitted({ consumers }: Listing, instance: Instance): boolean {
+  const declared = effective(instance);
+  return declared.status !== "up" || consumers.omits?.(declared) === true;
+}
+
+/**
+ * The changes of keys that watches of the range see when an instance changes.
+ *
+ * @param environmentOf For an instance that was removed, because the event does not tell.
+ */
+export function changesForConsumers(
+  registry: MachineView,
+  range: KeyRange,
+  event: ServiceEvent,
+  environmentOf: (removed: InstanceKey) => string | undefined = () => undefined,
+): readonly ListChange[] {
+  const { namespace: changedIn, service } = event.type === "put" ? event.instance : event;
+  if (event.type === "service" || changedIn !== namespace) return [];
+  const ofKey = event.type === "put" ? listChange(registry, range, event.instance) : null;
+  const listing = listingOf(range);
+  let made: ListChange | null = null;
+  if (listing !== null && event.type === "put") made = changeOfPut(registry, listing, event.instance);
+  // The event knows the id, and not the address. That is enough: rpcx and Kitex, whose keys end with the address,
+  // read the whole range again.
+  if (listing !== null && event.type === "delete" && !areApart(listing.environment, environmentOf(event)))
+    made = { before: removedKey(listing, event), after: null };
+  const name = (made?.after ?? made?.before)?.name;
+  const changes = ofKey === null ? [] : [ofKey];
+  if (made === null || name === undefined || !isWithin(range, name)) return changes;
+  // `keys` leaves out what a limited token does not cover, where `key` would throw.
+  return registry.keys({ name })?.count === 0 ? [...changes, { ...made, madeFor: service }] : changes;
+}
+
+function changeOfPut(registry: MachineView, listing: Listing, instance: Instance): ListChange | null {
+  if (!instance.service.startsWith(listing.service) || isElsewhere(registry, listing, instance)) return null;
+  const key = keyOf(listing, instance);
+  if (isOmitted(listing, instance)) return { before: key, after: null };
+  return hasLostKey(instance, key) ? null : { before: null, after: key };
+}
+
+/** go-micro reads the id in the value. */
+function removedKey({ base, consumers: { write } }: Listing, { service, id }: InstanceKey): Key {
+  const { value } = write({ ...declarationDefaults, host: "", port: 0 }, id, service);
+  return { ...unstored, name: `${base}${service}/${id}`, value: Buffer.from(value) };
+}
+
+/**
+ * Whether the instance was announced by this very key, which has gone with its lease. Mass-expiry protection keeps
+ * the instance for others. For go-micro and kratos, whose ids can be anything, it may have been another client.
+ */
+function hasLostKey({ suspect, id }: Instance, key: Key): boolean {
+  return suspect && describedByKey(key)?.id === id;
+}
+
+/** For keys that are stored nowhere. */
+export const unstored: Omit<Key, "name"> = {
+  createRevision: 0,
+  modRevision: 0,
+  version: 1,
+  lease: "",
+  createdAt: 0,
+  modifiedAt: 0,
+  value: new Uint8Array(),
+};
+
+function keyOf({ base, consumers: { write } }: Listing, instance: Instance): Key {
+  const written = write(effective(instance), instance.id, instance.service);
+  return {
+    name: `${base}${instance.service}/${written.id}`,
+    createRevision: instance.incarnation,
+    modRevision: instance.revision,
+    version: 1,
+    lease: "",
+    createdAt: instance.registeredAt,
+    modifiedAt: instance.registeredAt,
+    value: Buffer.from(written.value),
+  };
+}

@@ -1,0 +1,78 @@
+/**
+ * Recognises keys by which providers announce themselves. The member that takes the request does this, never the
+ * state machine: a key that cannot be parsed is an ordinary key.
+ */
+
+import { withWholeCharacters } from "../../../base/lib/characters.ts";
+import { isServiceName } from "../../../base/lib/names.ts";
+import { declarationFault } from "../../../state/registry/declaration.ts";
+import { keyRoots, type DescribedInstance, type Key } from "../../../state/keyspace/model.ts";
+import { registryLimits } from "../../../state/registry/limits.ts";
+import { givenMetadata } from "../given-metadata.ts";
+import { environmentName, withEnvironment } from "./environments.ts";
+import { frameworks, type KeyNames } from "./frameworks.ts";
+
+const patterns = frameworks.map((framework) => ({ parts: framework.key.split("/"), framework }));
+
+const decoder = new TextDecoder();
+
+/**
+ * `key`: without the root of the protocol. Pass the result on as `Put.instance`. A key without a lease registers no
+ * instance. But the framework's consumers call its address, so it needs the right for the service too.
+ */
+export function describedInstance(
+  key: string,
+  value: Uint8Array,
+  hasLease = true,
+): DescribedInstance | undefined {
+  const described = recognised(key.split("/"), decoder.decode(value), hasLease);
+  if (described === undefined) return undefined;
+  const { service, id, declared } = described;
+  // The registry would refuse an invalid one, and it can take several times as much in the log as the value.
+  const isValid = isServiceName(service) && isServiceName(id);
+  return isValid && declarationFault(declared, registryLimits) === null ? described : undefined;
+}
+
+/** The same for a key with its root. ZooKeeper's nodes have their depth after the root. */
+export function describedByKey({ name, value }: Pick<Key, "name" | "value">): DescribedInstance | undefined {
+  const start = name.indexOf("/", name.startsWith(keyRoots.zookeeper) ? keyRoots.zookeeper.length : 0);
+  return describedInstance(name.slice(start + 1), value);
+}
+
+function recognised(key: readonly string[], text: string, hasLease: boolean): DescribedInstance | undefined {
+  const value = text.startsWith("{") ? parsed(text) : text;
+  for (const { parts, framework } of patterns) {
+    const names = namesIn(key, parts);
+    if (names === null || (!hasLease && framework.isAmbiguous?.(names) === true)) continue;
+    const described = framework.read(names, value);
+    if (described === undefined) continue;
+    // A provider cannot set what gateways keep in the metadata.
+    const declared = { ...described.declared, metadata: givenMetadata(described.declared) };
+    if (framework.consumers === undefined) return { ...described, declared };
+    const environment = environmentName(framework.name, key.slice(0, -2));
+    return { ...described, declared: withEnvironment(declared, environment) };
+  }
+  return undefined;
+}
+
+/** Null if the end of the key does not have the pattern. */
+function namesIn(key: readonly string[], pattern: readonly string[]): KeyNames | null {
+  const start = key.length - pattern.length;
+  if (start < 0) return null;
+  let [service, id] = ["", ""];
+  for (const [i, part] of pattern.entries()) {
+    const given = key[start + i]!;
+    if (part === "{service}") service = given;
+    else if (part === "{id}") id = given;
+    else if (part !== given) return null;
+  }
+  return { service, id };
+}
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(withWholeCharacters(text));
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,34 @@
+/**
+ * Which keys a limited token sees: those that its grants cover, and those that announce an instance of a service that
+ * it may read. So a consumer discovers another team's service without any right on that team's keys.
+ */
+
+import type { Key } from "../../../state/keyspace/model.ts";
+import { keyResource } from "../../../serving/key-resources.ts";
+import { serviceResource, type Rights } from "../../../serving/rights.ts";
+import { describedByKey } from "./described-instance.ts";
+import type { ListChange } from "./drained-providers.ts";
+
+export function seesService(rights: Rights, service: string): boolean {
+  return rights.sees(serviceResource({ namespace: "default", service }));
+}
+
+/** It parses the key, because the instance may be gone by the time that a watch is told. */
+export function announcesVisibleService(rights: Rights, key: Key): boolean {
+  const described = key.lease === "" ? undefined : describedByKey(key);
+  return described !== undefined && seesService(rights, described.service);
+}
+
+/** A key that becomes visible counts as new, and one that becomes hidden as deleted. */
+export function visibleChanges(rights: Rights, changes: readonly ListChange[]): readonly ListChange[] {
+  const ifVisible = (key: Key | null): Key | null => {
+    if (key === null) return null;
+    const resource = keyResource(key.name);
+    return resource === null || rights.sees(resource) || announcesVisibleService(rights, key) ? key : null;
+  };
+  return changes.flatMap((change) => {
+    if (change.madeFor !== undefined) return seesService(rights, change.madeFor) ? [change] : [];
+    const [before, after] = [ifVisible(change.before), ifVisible(change.after)];
+    return before === null && after === null ? [] : [{ ...change, before, after }];
+  });
+}

@@ -1,0 +1,56 @@
+/** The services and instances of a namespace, as protocols without our queries ask for them. */
+
+import type { Instance } from "../../state/registry/model.ts";
+import type { InstanceFilter, RegistryView, ServiceSummary } from "../../state/registry/view.ts";
+
+/** Those that have instances. Other registries know no others. */
+export function servicesIn(registry: RegistryView, namespace: string): ServiceSummary[] {
+  return registry.services(namespace).filter(({ instances }) => instances.total > 0);
+}
+
+export interface ListedService {
+  readonly name: string;
+  readonly revision: number;
+  readonly instances: readonly Instance[];
+}
+
+/** The services with their instances as they are now, for a list that is built in turns. */
+export function listedServices(registry: RegistryView, namespace: string): ListedService[] {
+  return servicesIn(registry, namespace).map(({ name, revision }) => ({
+    name,
+    revision,
+    instances: registry.instances(namespace, name),
+  }));
+}
+
+/** As they are now, also if they are read later. */
+export function instancesIn(registry: RegistryView, namespace: string): Iterable<Instance> {
+  return listedServices(registry, namespace)
+    .values()
+    .flatMap(({ instances }) => instances);
+}
+
+/** The instances of a service, whatever the case of its name. */
+export function instancesNamed(
+  registry: RegistryView,
+  namespace: string,
+  service: string,
+  filter?: Partial<InstanceFilter>,
+): readonly Instance[] {
+  const lists = registry
+    .spellings(namespace, service)
+    .map((name) => registry.instances(namespace, name, filter));
+  return lists.length === 1 ? lists[0]! : lists.flat();
+}
+
+/** The services that `instancesNamed` takes its instances from. */
+export function servicesNamed(
+  registry: RegistryView,
+  namespace: string,
+  name: string,
+): Pick<Instance, "namespace" | "service">[] {
+  return registry
+    .spellings(namespace, name)
+    .filter((service) => registry.service(namespace, service).instances.total > 0)
+    .map((service) => ({ namespace, service }));
+}

@@ -1,0 +1,180 @@
+/** The writes of Consul's agent API: the services and checks of the caller's machine, and maintenance mode. */
+
+import { z } from "zod";
+import { checksOf, reportCheck } from "../../serving/legacy/any-version.ts";
+import { shorten } from "../../base/lib/characters.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { text, type Answer } from "../../serving/listeners/http/answer.ts";
+import { body } from "../../serving/listeners/http/body.ts";
+import { checkStatuses, isProbe, type CheckStatus } from "../../state/registry/checks.ts";
+import { registryLimits } from "../../state/registry/limits.ts";
+import { isNode, type Instance } from "../../state/registry/model.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { invalidArgument, preview } from "../../serving/input/invalid.ts";
+import { isInForce } from "../../state/common/versions.ts";
+import { overrideStatusOf } from "../common/call.ts";
+import { hasFlag, inNamespace, type ConsulCall } from "./call.ts";
+import { checkFields, checkOf, serviceChecks } from "./check-definitions.ts";
+import { anyNode } from "./directory.ts";
+import { fields, lenientBody, textField } from "./fields.ts";
+import { goFlag } from "./go-values.ts";
+import { findOn, mustFindAtAgent, nodeRecord } from "./lookup.ts";
+import { changeChecks, keyOf, putNode, putService, whileChanged } from "./registration.ts";
+import { describeService, hostOfNode, serviceFields, type Described } from "./service-definitions.ts";
+
+const serviceBody = body(
+  fields({
+    ...serviceFields,
+    Name: textField,
+    Check: checkFields.nullish(),
+    Checks: z.array(checkFields.nullable()).nullish(),
+  }),
+  lenientBody,
+);
+const checkBody = body(checkFields, lenientBody);
+const updateBody = body(
+  fields({
+    Status: z.enum(checkStatuses, { error: "must be passing, warning or critical" }),
+    Output: textField,
+  }),
+  lenientBody,
+);
+
+const done = text(200, "");
+
+export async function register(request: ConsulCall): Promise<Answer> {
+  const given = await serviceBody.read(request.exchange, request.arrival);
+  const { Name: name } = given;
+  if (name === "") throw new RollcallError("invalid_argument", "Missing service name");
+  const call = inNamespace(request, given.Namespace);
+  const { machine } = call;
+  const id = given.ID || name;
+  const described = describeService(given, { id, node: machine }, hostOfNode(machine));
+  const checks = serviceChecks([given.Check, ...(given.Checks ?? [])], { id, name }, machine);
+  const isReplacing = hasFlag(call, "replace-existing-checks");
+  await whileChanged(() => {
+    const present = findOn(call, "service", machine, id) ?? sameFromElsewhere(call, name, described);
+    return putService(call, name, described, present, { checks, isRemoved: () => isReplacing });
+  });
+  return done;
+}
+
+/** The same service at the same address, whose client has come through another load balancer before. */
+function sameFromElsewhere(call: ConsulCall, name: string, { declared, facts }: Described): Instance | null {
+  const found = findOn(call, "service", anyNode, facts.id);
+  const { host, port } = found?.declared ?? {};
+  return found?.service === name && host === declared.host && port === declared.port ? found : null;
+}
+
+export async function deregister(call: ConsulCall): Promise<Answer> {
+  await whileChanged(async () => {
+    const { instance } = await mustFindAtAgent(call, "service", call.names["id"] ?? "");
+    await call.caller.write({ kind: "deregister", ...keyOf(instance), incarnation: instance.incarnation });
+  });
+  return done;
+}
+
+/** Without a service, it is a check of the machine that registers it. */
+export async function registerCheck(request: ConsulCall): Promise<Answer> {
+  const given = await checkBody.read(request.exchange, request.arrival);
+  const { Name: name, ServiceID } = given;
+  if (name === "") throw new RollcallError("invalid_argument", "Missing check name");
+  const call = inNamespace(request, given.Namespace);
+  const names = { id: given.ID || given.CheckID || name, name };
+  // Consul never removes a node because of a check.
+  const meant = ServiceID === "" ? { ...given, DeregisterCriticalServiceAfter: "" } : given;
+  const changes = { checks: [checkOf(meant, names, call.machine)] };
+  await whileChanged(async () => {
+    if (ServiceID === "") return putNode(call, call.machine, changes);
+    return changeChecks(call, (await mustFindAtAgent(call, "service", ServiceID)).instance, changes);
+  });
+  return done;
+}
+
+/** The service of the check stays. */
+export async function deregisterCheck(call: ConsulCall): Promise<Answer> {
+  await whileChanged(async () => {
+    const { instance, id } = await mustFindAtAgent(call, "check", call.names["check"] ?? "");
+    await changeChecks(call, instance, { checks: [], isRemoved: (check) => check === id });
+  });
+  return done;
+}
+
+export function pass(call: ConsulCall): Promise<Answer> {
+  return report(call, "passing", call.query.get("note") ?? "");
+}
+
+export function warn(call: ConsulCall): Promise<Answer> {
+  return report(call, "warning", call.query.get("note") ?? "");
+}
+
+export function fail(call: ConsulCall): Promise<Answer> {
+  return report(call, "critical", call.query.get("note") ?? "");
+}
+
+export async function updateCheck(call: ConsulCall): Promise<Answer> {
+  const { Status, Output } = await updateBody.read(call.exchange, call.arrival);
+  return report(call, Status, Output);
+}
+
+async function report(call: ConsulCall, status: CheckStatus, output: string): Promise<Answer> {
+  await whileChanged(async () => {
+    const { instance, id } = await mustFindAtAgent(call, "check", call.names["check"] ?? "");
+    if (checksOf(instance).some(({ definition }) => definition.id === id && isProbe(definition)))
+      throw new RollcallError("unavailable", `CheckID ${preview(id)} does not have associated TTL`);
+    await reportCheck(call.caller, instance, id, status, output);
+  });
+  return done;
+}
+
+export async function setMaintenance(call: ConsulCall): Promise<Answer> {
+  const isEnabled = enableIn(call);
+  await whileChanged(async () => {
+    const { instance } = await mustFindAtAgent(call, "service", call.names["id"] ?? "");
+    await maintain(call.caller, instance, isEnabled, call.query.get("reason"));
+  });
+  return done;
+}
+
+/** The node is the caller's machine. The route needs the right to operate the cluster, which covers all nodes. */
+export async function setNodeMaintenance(request: ConsulCall): Promise<Answer> {
+  const isEnabled = enableIn(request);
+  const call = { ...request, caller: request.caller.unrestricted };
+  await call.caller.read({ consistency: "linearizable" });
+  await whileChanged(async () => {
+    const node =
+      nodeRecord(call, call.machine) ??
+      (isEnabled ? await putNode(call, call.machine, { checks: [] }) : null);
+    if (node !== null) await maintain(call.caller, node, isEnabled, call.query.get("reason"));
+  });
+  return done;
+}
+
+/**
+ * Maintenance mode is a drain: it outlasts heartbeats and registrations, and ends with a deregistration. Before the
+ * rule `lastingDrains` it is an operator's override.
+ */
+async function maintain(
+  caller: Caller,
+  instance: Instance,
+  isEnabled: boolean,
+  given: string | null,
+): Promise<void> {
+  const key = keyOf(instance);
+  const noReason = `Maintenance mode is enabled for this ${isNode(key) ? "node" : "service"}, but no reason was provided. This is a default message.`;
+  const reason = shorten(registryLimits.reasonChars, given || noReason);
+  const hasDrains = isInForce("lastingDrains", caller.registry);
+  if (hasDrains) {
+    const drain = { changes: { drained: isEnabled }, ...(isEnabled && { reason }) };
+    await caller.write({ kind: "patch", ...key, ...drain, incarnation: null, ifRevision: null });
+  }
+  const isOverridden = caller.registry.instance(key)?.override?.status === "draining";
+  if (!hasDrains || (isOverridden && !isEnabled))
+    await overrideStatusOf({ caller }, key, isEnabled ? "draining" : null, reason);
+}
+
+function enableIn({ query }: ConsulCall): boolean {
+  const isEnabled = goFlag(query.get("enable") ?? "");
+  if (isEnabled === null) throw invalidArgument([{ pointer: "enable", detail: "must be true or false" }]);
+  return isEnabled;
+}

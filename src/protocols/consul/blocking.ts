@@ -1,0 +1,184 @@
+/**
+ * Indexes and blocking queries: https://developer.hashicorp.com/consul/api-docs/features/blocking. A list is encoded
+ * once for each index.
+ */
+
+import { setTimeout } from "node:timers/promises";
+import { LRUCache } from "lru-cache";
+import { joinNames } from "../../base/lib/names.ts";
+import { json, type Answer, type AnswerHeaders } from "../../serving/listeners/http/answer.ts";
+import { encodedOnce, type Piece } from "../../serving/listeners/http/answer-cache.ts";
+import { nodesPlace } from "../../state/registry/model.ts";
+import type { Changing } from "../../serving/changes.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import { timeouts } from "../../serving/timeouts.ts";
+import { instancesNamed } from "../common/services.ts";
+import { silenceMsOf } from "../common/regions.ts";
+import { type LongText } from "../../base/lib/long-text.ts";
+import type { ConsulCall } from "./call.ts";
+import { factsOf } from "./facts.ts";
+import { durationMs } from "./go-values.ts";
+import { nodeRecord, withNodeSnapshot } from "./lookup.ts";
+
+const waitMsDefault = 300_000;
+
+/**
+ * An index above the present one comes from a member that is ahead of this one, or from the cluster that the client
+ * used before. This member has this long to catch up. Then the client gets the lower index, and starts over.
+ */
+const catchUpMs = 1_000;
+
+/** Changes of all services come often. A client that waits for any of them gets all changes within this time together. */
+const gatherMs = 250;
+
+/** The parameters that change what a list has. */
+const listParameters = ["passing", "tag", "node-meta", "filter", "peer", "near"];
+
+/** Reads the services in its first step. Through this call it finds the nodes as they were then. */
+export type MakeList = (call: ConsulCall, piece: Piece) => LongText;
+
+/** Responds with what `make` says about one service. Only a change of it, or of its nodes, ends a blocking query. */
+export async function answerForService(call: ConsulCall, service: string, make: MakeList): Promise<Answer> {
+  const { namespace, caller } = call;
+  const revision = (): number => serviceRevision(call, service);
+  if (seenRevision(call) !== null) {
+    const names = new Set([service, ...caller.registry.spellings(namespace, service)]);
+    const awaited = [...names].map((name) => ({ namespace, service: name }));
+    await waitForChange(call, [...awaited, nodesPlace], revision);
+  }
+  return encoded(call, revision, call.query.has("near") ? call.machine : "", make);
+}
+
+/** Responds with what `make` says about all services or nodes. Give `machine` if that differs between machines. */
+export async function answerForAll(call: ConsulCall, make: MakeList, machine = ""): Promise<Answer> {
+  const revision = (): number => call.directory.servicesRevision;
+  const awaited = [{ namespace: call.namespace, service: "" }, nodesPlace];
+  if (await waitForChange(call, awaited, revision)) await setTimeout(gatherMs);
+  return encoded(call, revision, machine, make);
+}
+
+/** For responses that are quick to make, or that change without a revision. */
+export function answerNow(call: ConsulCall, value: object): Answer {
+  return json(200, value, queryHeaders(call, call.caller.registry.revision));
+}
+
+async function encoded(
+  call: ConsulCall,
+  revision: () => number,
+  machine: string,
+  make: MakeList,
+): Promise<Answer> {
+  const { exchange, query, caller, namespace } = call;
+  const [path] = exchange.request.url?.split("?", 1) ?? [];
+  const parameters = listParameters.map((name) => query.getAll(name));
+  const key = JSON.stringify(["consul", path, call.datacenter, namespace, parameters, machine]);
+  const list = await encodedOnce(call, {
+    query: key,
+    revision,
+    encode: (piece) => make(withNodeSnapshot(call), piece),
+  });
+  const { body } = list;
+  if (["[]", "{}", "null", '{"consul":[]}'].includes(body as string)) caller.confirmAbsence();
+  const headers = { ...list.headers, ...queryHeaders(call, list.revision) };
+  return { kind: "whole", status: 200, headers, content: { mediaType: "application/json", body } };
+}
+
+/** The headers of a read. The client then waits for changes after this revision. */
+export function queryHeaders(
+  { caller: { member, core }, consistency, region }: ConsulCall,
+  revision: number,
+): AnswerHeaders {
+  const staleMs = (consistency === "stale" ? member.staleMs() : 0) + (region ? silenceMsOf(core, region) : 0);
+  return {
+    "X-Consul-Index": String(toIndex(revision)),
+    "X-Consul-KnownLeader": String(member.leader() !== null),
+    // Go's client reads it as a duration, which must not overflow.
+    "X-Consul-LastContact": String(Math.min(Math.round(staleMs), 86_400_000)),
+    "X-Consul-Effective-Consistency": consistency,
+  };
+}
+
+/** By service: the last change of its nodes, as of a revision of all nodes. Many clients may wait for one service. */
+class NodeRevisions extends LRUCache<string, { readonly asOf: number; readonly revision: number }> {
+  constructor() {
+    super({ max: 10_000 });
+  }
+}
+
+/** The last change of a service, whatever the case of its name, or of one of its nodes. */
+function serviceRevision(call: ConsulCall, service: string): number {
+  const { caller, namespace } = call;
+  const { registry } = caller;
+  const spellings = registry.spellings(namespace, service);
+  const names = spellings.length > 0 ? spellings : [service];
+  const own = Math.max(...names.map((name) => registry.service(namespace, name).revision));
+  const asOf = caller.core.own.registry.service(nodesPlace.namespace, nodesPlace.service).revision;
+  if (asOf <= own) return own;
+  const remembered = caller.core.shared(NodeRevisions);
+  const key = joinNames(namespace, ...names);
+  const known = remembered.get(key);
+  if (known?.asOf === asOf) return known.revision;
+  let revision = own;
+  for (const instance of instancesNamed(registry, namespace, service))
+    revision = Math.max(revision, nodeRecord(call, factsOf(instance).node)?.revision ?? 0);
+  remembered.set(key, { asOf, revision });
+  return revision;
+}
+
+/** Clients take the index 0 for an error, so an index is one more than the revision. */
+export function toIndex(revision: number): number {
+  return revision + 1;
+}
+
+/** The index 0 means no revision, and so does the revision 0. */
+export function fromIndex(index: number): number {
+  return Math.max(0, index - 1);
+}
+
+/** The revision that the client has seen; null if it does not want to wait. */
+export function seenRevision({ query }: Pick<ConsulCall, "query">): number | null {
+  const index = query.get("index") ?? "";
+  if (!/^\d{0,20}$/.test(index))
+    throw invalidArgument([{ pointer: "index", detail: "must be a whole number" }]);
+  return Number(index) === 0 ? null : fromIndex(Number(index));
+}
+
+/** Waits while `revision` is the one that the client has seen. Resolves with whether it had to wait. */
+async function waitForChange(
+  call: ConsulCall,
+  awaited: readonly Changing[],
+  revision: () => number,
+): Promise<boolean> {
+  const seen = seenRevision(call);
+  if (seen === null || !(await reaches(call, awaited, () => revision() >= seen))) return false;
+  if (revision() !== seen) return false;
+  await waitUntil(call, awaited, () => revision() !== seen);
+  return true;
+}
+
+/** Resolves with whether this member has reached the client's index, or does so shortly. */
+export async function reaches(
+  call: ConsulCall,
+  awaited: readonly Changing[],
+  isReached: () => boolean,
+): Promise<boolean> {
+  const waitMs = Math.min(waitMsOf(call), catchUpMs);
+  return (await call.caller.waitFor({ awaited, waitMs }, isReached)) === "met";
+}
+
+/** How long the client wants to wait, from the parameter `wait`. */
+export function waitMsOf({ query }: Pick<ConsulCall, "query">): number {
+  return Math.min(durationMs(query.get("wait") ?? "", "wait") || waitMsDefault, timeouts.waitMsMax);
+}
+
+/** Waits for up to the time in `wait`. `lookEveryMs`: for state that can change without an event. */
+export async function waitUntil(
+  call: ConsulCall,
+  awaited: readonly Changing[],
+  isMet: () => boolean,
+  lookEveryMs?: number,
+): Promise<void> {
+  const wait = { awaited, waitMs: waitMsOf(call), ...(lookEveryMs && { lookEveryMs }) };
+  // The next request then gets a new connection, which a load balancer gives to another member.
+  if ((await call.caller.waitFor(wait, isMet)) === "sentAway") call.exchange.response.shouldKeepAlive = false;
+}

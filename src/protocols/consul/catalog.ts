@@ -1,0 +1,304 @@
+/** The reads of Consul's catalog and health APIs: services, nodes and checks of the whole cluster. */
+
+import { compareText } from "../../base/lib/names.ts";
+import { json, type Answer } from "../../serving/listeners/http/answer.ts";
+import type { Piece } from "../../serving/listeners/http/answer-cache.ts";
+import { checkStatuses } from "../../state/registry/checks.ts";
+import { nodesPlace, type Instance } from "../../state/registry/model.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import { serviceResource } from "../../serving/rights.ts";
+import { regionsOf } from "../common/regions.ts";
+import {
+  instancesIn,
+  instancesNamed,
+  listedServices,
+  servicesNamed,
+  type ListedService,
+} from "../common/services.ts";
+import {
+  jsonItems,
+  JsonPairs,
+  jsonText,
+  withCommas,
+  within,
+  type LongText,
+} from "../../base/lib/long-text.ts";
+import {
+  filterInSteps,
+  forEachInSteps,
+  groupInSteps,
+  mapInSteps,
+  sortInSteps,
+  type Steps,
+} from "../../base/lib/steps.ts";
+import { answerForAll, answerForService, answerNow } from "./blocking.ts";
+import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
+import { factsOf } from "./facts.ts";
+import { shapes } from "./filter/selectors.ts";
+import { goFlag } from "./go-values.ts";
+import {
+  catalogJson,
+  checksJson,
+  nodeChecksJson,
+  nodeJson,
+  serviceJson,
+  tagsOf,
+  type CheckJson,
+} from "./instances.ts";
+import { nodeNamed, servicesOn } from "./lookup.ts";
+import { isSameName } from "./machine.ts";
+import { consulService } from "./members.ts";
+
+export async function healthService(call: ConsulCall): Promise<Answer> {
+  if (goFlag(call.query.get("passing") || "true") === null)
+    throw invalidArgument([{ pointer: "passing", detail: "must be true or false" }]);
+  const isKept = filterOf(call, shapes.health);
+  if (isOfServers(call)) return answerNow(call, (await consulService(call)).filter(isKept));
+  const isPassingOnly = hasFlag(call, "passing");
+  return answerForInstances(call, (now, instance) => {
+    const { node } = factsOf(instance);
+    const Checks = [...nodeChecksJson(now, node), ...checksJson(instance)];
+    if (isPassingOnly && Checks.some(({ Status }) => Status !== "passing")) return [];
+    return [{ Node: nodeJson(now, node), Service: serviceJson(instance), Checks }].filter(isKept);
+  });
+}
+
+/** Responds with the items that `describe` makes of each instance of the service in the path. */
+function answerForInstances(
+  call: ConsulCall,
+  describe: (now: ConsulCall, instance: Instance) => readonly object[],
+): Promise<Answer> {
+  return answerForService(call, serviceIn(call), function* (now) {
+    const instances = yield* instancesFor(now);
+    yield* jsonText(itemsOf(instances, (instance) => describe(now, instance)));
+  });
+}
+
+/** For `jsonText`. A source without items still counts towards the length of a step. */
+function* itemsOf<Source, Item>(
+  sources: Iterable<Source>,
+  describe: (source: Source) => readonly Item[],
+): Generator<Item | undefined> {
+  for (const source of sources) {
+    const items = describe(source);
+    if (items.length === 0) yield;
+    else yield* items;
+  }
+}
+
+export async function catalogService(call: ConsulCall): Promise<Answer> {
+  const isKept = filterOf(call, shapes.catalogService);
+  if (isOfServers(call)) {
+    const servers = (await consulService(call)).map(({ Node, Service }) => catalogJson(Node, Service));
+    return answerNow(call, servers.filter(isKept));
+  }
+  return answerForInstances(call, (now, instance) => [onNodeJson(now, instance)].filter(isKept));
+}
+
+/** Unless somebody has registered a service with this name. */
+function isOfServers(call: ConsulCall): boolean {
+  const { registry } = call.caller.core.own;
+  return (
+    call.region === undefined &&
+    isSameName(serviceIn(call), "consul") &&
+    instancesNamed(registry, call.namespace, "consul").length === 0
+  );
+}
+
+function onNodeJson(call: ConsulCall, instance: Instance) {
+  return catalogJson(nodeJson(call, factsOf(instance).node), serviceJson(instance));
+}
+
+export function healthChecks(call: ConsulCall): Promise<Answer> {
+  const isKept = filterOf(call, shapes.check);
+  return answerForInstances(call, (_, instance) => checksJson(instance).filter(isKept));
+}
+
+export function healthState(call: ConsulCall): Promise<Answer> {
+  const { state = "" } = call.names;
+  if (!["any", "unknown", ...checkStatuses].includes(state))
+    throw invalidArgument([{ pointer: "state", detail: "must be any, passing, warning or critical" }]);
+  const isKept = filterOf(call, shapes.check);
+  const { query, caller, namespace } = call;
+  function* list(now: ConsulCall, piece: Piece): LongText {
+    const services = listedServices(caller.registry, namespace);
+    const isMeant = isMeantNode(now);
+    const kept = (checks: readonly CheckJson[]): CheckJson[] =>
+      checks.filter(
+        (check) => (state === "any" || check.Status === state) && isMeant(check.Node) && isKept(check),
+      );
+    const ofNodes = itemsOf(yield* nodeNames(now, services), (node) => kept(nodeChecksJson(now, node)));
+    const checksIn = ({ instances }: ListedService) =>
+      itemsOf(instances, (instance) => kept(checksJson(instance)));
+    if (query.has("near") || query.has("node-meta")) {
+      const all = [ofNodes, ...services.map(checksIn)].values().flatMap((checks) => checks);
+      const checks = yield* mapInSteps(all, (check) => check);
+      return yield* jsonText((yield* nearFirst(now, checks, ({ Node }) => Node)).values());
+    }
+    const name = JSON.stringify(["consul checks", namespace, state, query.get("filter"), query.get("peer")]);
+    const texts = services.map((one) => piece(name + one.name, one.revision, () => jsonItems(checksIn(one))));
+    yield* within("[", withCommas([jsonItems(ofNodes), ...texts]), "]");
+  }
+  // Only the list of passing checks has the caller's machine.
+  return answerForAll(
+    call,
+    list,
+    ["any", "passing"].includes(state) || call.query.has("near") ? call.machine : "",
+  );
+}
+
+export function healthNode(call: ConsulCall): Promise<Answer> {
+  const isKept = filterOf(call, shapes.check);
+  return answerForNode(call, [], (now, node, services) => {
+    const checks = (instance: Instance | null): CheckJson[] =>
+      (instance === null ? nodeChecksJson(now, node) : checksJson(instance)).filter(isKept);
+    return itemsOf([null, ...services], checks);
+  });
+}
+
+/** The names of all services, with the tags that any of their instances has. */
+export function services(call: ConsulCall): Promise<Answer> {
+  const { query, caller, namespace } = call;
+  const passes = filterOf(call, shapes.catalogService);
+  // Most clients want all, and describing thousands of instances takes a while.
+  const hasFilter = query.has("filter") || query.has("peer");
+  const hasServers =
+    call.region === undefined &&
+    !query.has("node-meta") &&
+    passes({ ServiceID: "consul", ServiceName: "consul" });
+  return answerForAll(call, function* (now) {
+    const isMeant = isMeantNode(now);
+    const isKept = (instance: Instance): boolean =>
+      (!query.has("node-meta") || isMeant(factsOf(instance).node)) &&
+      (!hasFilter || passes(onNodeJson(now, instance)));
+    const tagsByService = new Map<string, Set<string>>(hasServers ? [["consul", new Set()]] : []);
+    yield* forEachInSteps(instancesIn(caller.registry, namespace), (instance) => {
+      if (!isKept(instance)) return;
+      const tags = tagsByService.get(instance.service) ?? new Set();
+      tagsByService.set(instance.service, tags);
+      for (const tag of tagsOf(instance)) tags.add(tag);
+    });
+    yield* jsonText(new JsonPairs(tagsByService.entries().map(([name, tags]) => [name, [...tags]] as const)));
+  });
+}
+
+export function nodes(call: ConsulCall): Promise<Answer> {
+  const isKept = filterOf(call, shapes.node);
+  function* list(now: ConsulCall): LongText {
+    const all = yield* nodeNames(now, listedServices(now.caller.registry, now.namespace));
+    const names = yield* nearFirst(now, yield* filterInSteps(all, isMeantNode(now)), (name) => name);
+    yield* jsonText(itemsOf(names, (name) => [nodeJson(now, name)].filter(isKept)));
+  }
+  return answerForAll(call, list, call.machine);
+}
+
+/** A node with its services by id. `null` if there is none. */
+export function catalogNode(call: ConsulCall): Promise<Answer> {
+  return withServices(
+    call,
+    (services) => new JsonPairs(services.map((one) => one && ([one.ID, one] as const))),
+  );
+}
+
+/** The same with a list. */
+export function nodeServices(call: ConsulCall): Promise<Answer> {
+  return withServices(call, (services) => services);
+}
+
+function withServices(
+  call: ConsulCall,
+  shape: (services: IteratorObject<ReturnType<typeof serviceJson> | undefined>) => object,
+): Promise<Answer> {
+  const isKept = filterOf(call, shapes.service);
+  return answerForNode(call, null, (now, node, services) => ({
+    Node: nodeJson(now, node),
+    Services: shape(itemsOf(services, (instance) => [serviceJson(instance)].filter(isKept))),
+  }));
+}
+
+function answerForNode(
+  call: ConsulCall,
+  unknown: object | null,
+  make: (now: ConsulCall, node: string, services: readonly Instance[]) => object,
+): Promise<Answer> {
+  const { node: given = "" } = call.names;
+  function* describe(now: ConsulCall): LongText {
+    const node = nodeNamed(now, given);
+    yield* jsonText(node === null ? unknown : make(now, node, yield* servicesOn(now, node)));
+  }
+  // A machine without services is a node only for its own clients.
+  return answerForAll(call, describe, isSameName(given, call.machine) ? call.machine : "");
+}
+
+/** The caller's machine, the nodes of the services that it may read, and the registered nodes if it may read those. */
+function* nodeNames(
+  { caller, machine, region, nodes = [] }: ConsulCall,
+  services: readonly ListedService[],
+): Steps<string[]> {
+  const names = new Set(region === undefined ? [machine] : []);
+  if (region === undefined && caller.rights.sees(serviceResource(nodesPlace)))
+    yield* forEachInSteps(nodes, ({ id }) => names.add(id));
+  yield* forEachInSteps(
+    services.values().flatMap(({ instances }) => instances),
+    (instance) => names.add(factsOf(instance).node),
+  );
+  return yield* sortInSteps([...names], compareText);
+}
+
+export function datacenters({ datacenter, namespace, caller }: ConsulCall): Answer {
+  return json(200, [...new Set([datacenter, ...regionsOf(caller.core, namespace).map(({ name }) => name)])]);
+}
+
+/** For lists that are empty in a cluster without a service mesh. */
+export function nothing(call: ConsulCall): Promise<Answer> {
+  return answerForAll(call, () => ["[]"]);
+}
+
+function serviceIn({ names }: ConsulCall): string {
+  const { service = "" } = names;
+  if (service === "") throw invalidArgument([{ pointer: "service", detail: "is missing from the path" }]);
+  return service;
+}
+
+/** The instances of the service that the path names, with all tags and the node metadata of the query. */
+function* instancesFor(call: ConsulCall): Steps<readonly Instance[]> {
+  const tags = call.query.getAll("tag").map((tag) => tag.toLowerCase());
+  const isMeant = isMeantNode(call);
+  const { caller, namespace } = call;
+  const named = instancesNamed(caller.registry, namespace, serviceIn(call));
+  const services = servicesNamed(caller.registry, namespace, serviceIn(call));
+  caller.core.clients.found(
+    caller,
+    services.length > 0 ? services : [{ namespace, service: serviceIn(call) }],
+  );
+  const instances = yield* filterInSteps(
+    named,
+    (instance) =>
+      tags.every((tag) => tagsOf(instance).some((own) => own.toLowerCase() === tag)) &&
+      isMeant(factsOf(instance).node),
+  );
+  return yield* nearFirst(call, instances, (instance) => factsOf(instance).node);
+}
+
+/** Nobody measures distances, so only the node that `near` names is nearer than the others. */
+function* nearFirst<Item>(
+  call: ConsulCall,
+  items: readonly Item[],
+  nodeOf: (item: Item) => string,
+): Steps<readonly Item[]> {
+  const given = call.query.get("near");
+  if (!given) return items;
+  const near = given === "_agent" || given === "_ip" ? call.machine : given;
+  const byDistance = yield* groupInSteps(items, (item) => (isSameName(nodeOf(item), near) ? "near" : "far"));
+  return (byDistance.get("near") ?? []).concat(byDistance.get("far") ?? []);
+}
+
+/** Whether a node has all pairs of `node-meta`, such as `rack:7`. */
+function isMeantNode(call: ConsulCall): (node: string) => boolean {
+  const pairs = call.query.getAll("node-meta").map((pair) => pair.split(/:(.*)/s));
+  if (pairs.length === 0) return () => true;
+  return (node) => {
+    const { Meta } = nodeJson(call, node);
+    return pairs.every(([key = "", value = ""]) => Meta[key] === value);
+  };
+}

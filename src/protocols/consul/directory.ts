@@ -1,0 +1,161 @@
+/**
+ * Finds services and checks by their node and id, because Consul's requests often name no service. It reads the
+ * registry's events when it is asked, so no request scans the registry, and nothing runs while entries are applied.
+ */
+
+import { checksOf } from "../../serving/legacy/any-version.ts";
+import { isCopy } from "../../base/lib/link-marks.ts";
+import { MultiMap } from "../../base/lib/multi-map.ts";
+import { joinNames } from "../../base/lib/names.ts";
+import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
+import type { MachineView } from "../../state/machine/view.ts";
+import { isLoopback } from "../../base/net/ip-address.ts";
+import { isNode, type Instance, type InstanceKey } from "../../state/registry/model.ts";
+import type { Core } from "../../serving/contract.ts";
+import { EventCursor } from "../common/instance-feed.ts";
+import { forEachInSteps, type Steps } from "../../base/lib/steps.ts";
+import { factsOf, isOfConsul } from "./facts.ts";
+
+export type Kind = "service" | "check";
+
+/** In place of a node, for the ids that any machine may use. */
+export const anyNode = "";
+
+/** It has what was registered through Consul's API, whatever a token may see. Get it with `core.shared`. */
+export class Directory {
+  readonly #cursor: EventCursor;
+  readonly #byKey = new Map<string, Instance>();
+  /** By the names from `namesOf`. Several services of one machine may use the same check id. */
+  readonly #byName = new MultiMap<Instance>();
+  /** The services and the node itself, by the name of the node in lower case. */
+  readonly #byNode = new Map<string, Set<Instance>>();
+  #servicesRevision = 0;
+  #failures = 0;
+
+  constructor(core: Core) {
+    this.#cursor = new EventCursor(core, {
+      rebuild: (registry) => this.#rebuild(registry),
+      take: (event) => this.#take(event),
+    });
+  }
+
+  /** A request waits for this first, so that the other methods are quick. */
+  catchUp(): Promise<void> {
+    return this.#cursor.catchUp();
+  }
+
+  /** The revision of the last change of any service. Changes of keys do not count. */
+  get servicesRevision(): number {
+    this.#cursor.catchUpNow();
+    return this.#servicesRevision;
+  }
+
+  /** Grows whenever a check may have become critical, or was removed. */
+  get failures(): number {
+    this.#cursor.catchUpNow();
+    return this.#failures;
+  }
+
+  /** The services that have this id, or the services and nodes that have a check with it. */
+  find(kind: Kind, namespace: string, node: string, id: string): readonly Instance[] {
+    this.#cursor.catchUpNow();
+    return this.#byName.get(joinNames(kind, namespace, node.toLowerCase(), id));
+  }
+
+  /** In all namespaces, with the node itself if it is registered. */
+  on(node: string): Iterable<Instance> {
+    this.#cursor.catchUpNow();
+    return this.#byNode.get(node.toLowerCase()) ?? [];
+  }
+
+  /** The name of a node as it was registered; null if nothing was registered there. */
+  spelling(node: string): string | null {
+    const [first] = this.on(node);
+    return first === undefined ? null : factsOf(first).node;
+  }
+
+  #take(event: RegistryEvent): void {
+    if (isOfService(event)) this.#servicesRevision = event.revision;
+    if (event.type === "put") this.#replace(event.instance, event.instance);
+    else if (event.type === "delete") this.#replace(event, null);
+  }
+
+  #rebuild(registry: MachineView): Steps<void> {
+    for (const map of [this.#byKey, this.#byName, this.#byNode]) map.clear();
+    this.#failures += 1;
+    // An unknown service has the revision of the last forgotten one.
+    this.#servicesRevision = registry.service("default", "").revision;
+    const lists: (readonly Instance[])[] = [];
+    for (const { name: namespace } of registry.namespaces())
+      for (const { name, revision } of registry.services(namespace)) {
+        this.#servicesRevision = Math.max(this.#servicesRevision, revision);
+        lists.push(registry.instances(namespace, name));
+      }
+    return forEachInSteps(
+      lists.values().flatMap((instances) => instances),
+      (instance) => this.#add(instance),
+    );
+  }
+
+  #replace(key: InstanceKey, instance: Instance | null): void {
+    const known = this.#byKey.get(keyText(key));
+    if (known !== undefined) {
+      this.#delete(known);
+      const stillGood = instance === null ? [] : goodChecks(instance);
+      if (goodChecks(known).some((id) => !stillGood.includes(id))) this.#failures += 1;
+    }
+    if (instance !== null) this.#add(instance);
+  }
+
+  #add(instance: Instance): void {
+    if (!isOfConsul(instance) || isCopy(instance.declared.metadata)) return;
+    this.#byKey.set(keyText(instance), instance);
+    for (const name of namesOf(instance)) this.#byName.add(name, instance);
+    const node = factsOf(instance).node.toLowerCase();
+    this.#byNode.set(node, (this.#byNode.get(node) ?? new Set()).add(instance));
+  }
+
+  #delete(known: Instance): void {
+    this.#byKey.delete(keyText(known));
+    for (const name of namesOf(known)) this.#byName.delete(name, known);
+    const node = factsOf(known).node.toLowerCase();
+    const neighbours = this.#byNode.get(node);
+    neighbours?.delete(known);
+    if (neighbours?.size === 0) this.#byNode.delete(node);
+  }
+}
+
+function goodChecks(instance: Instance): string[] {
+  return checksOf(instance).flatMap(({ definition, result }) =>
+    result.status === "critical" ? [] : definition.id,
+  );
+}
+
+function keyText({ namespace, service, id }: InstanceKey): string {
+  return joinNames(namespace, service, id);
+}
+
+function namesOf(instance: Instance): string[] {
+  const { id, node } = factsOf(instance);
+  const checks = checksOf(instance).map(({ definition }) => definition.id);
+  const on = (place: string, checkIds: readonly string[]): string[] => [
+    ...(isNode(instance) ? [] : [joinNames("service", instance.namespace, place, id)]),
+    ...checkIds.map((check) => joinNames("check", instance.namespace, place, check)),
+  ];
+  const own = on(node.toLowerCase(), checks);
+  if (!isFromElsewhere(instance)) return own;
+  const unique = checks.filter((check) => check.includes(id));
+  return [...own, ...on(anyNode, unique)];
+}
+
+/**
+ * Whether an agent's service was registered from another address than its own, under an id of its own. Its client may
+ * be behind a load balancer or NAT, so its next request may come from yet another address.
+ */
+function isFromElsewhere(instance: Instance): boolean {
+  const { id, node, isAtNode, isExternal } = factsOf(instance);
+  const { host } = instance.declared;
+  return (
+    instance.id === id && !isAtNode && !isExternal && !isNode(instance) && host !== node && !isLoopback(host)
+  );
+}

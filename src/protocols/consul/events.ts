@@ -1,0 +1,152 @@
+/**
+ * Events that programs send to each other, such as those of Spring Cloud Bus. The last ones are kept in one key, which
+ * no client of the key-value store sees: https://developer.hashicorp.com/consul/api-docs/event
+ */
+
+import { randomUUID } from "node:crypto";
+import { z } from "zod";
+import { keyRoots, type Key } from "../../state/keyspace/model.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { json, type Answer } from "../../serving/listeners/http/answer.ts";
+import { readBytes } from "../../serving/listeners/http/body.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import type { Resource } from "../../serving/rights.ts";
+import { finish } from "../../base/lib/steps.ts";
+import { queryHeaders, waitUntil } from "./blocking.ts";
+import { filterOf, type ConsulCall } from "./call.ts";
+import { factsOf, readJson } from "./facts.ts";
+import { shapes } from "./filter/selectors.ts";
+import { goPattern } from "./go-pattern.ts";
+import { tagsOf } from "./instances.ts";
+import { servicesOn } from "./lookup.ts";
+
+const storedEvents = z.array(
+  z.object({
+    ID: z.guid(),
+    Name: z.string(),
+    Payload: z.string().nullable(),
+    NodeFilter: z.string(),
+    ServiceFilter: z.string(),
+    TagFilter: z.string(),
+    Version: z.int(),
+    LTime: z.int(),
+  }),
+);
+type Event = z.output<typeof storedEvents>[number];
+
+const key = `${keyRoots.members}consul-events`;
+/** The number that an agent of Consul keeps. That many fit into `bytesMax` if they keep to Consul's 512 bytes. */
+const eventsMax = 256;
+const bytesMax = 256 * 1024;
+const payloadBytesMax = 8_192;
+const attemptsMax = 20;
+
+/** A token needs the right on the key with the name of the event. */
+function resourceOf(name: string): Resource {
+  return { kind: "keys", namespace: null, name };
+}
+
+export async function fireEvent(call: ConsulCall): Promise<Answer> {
+  const { exchange, query, names, arrival } = call;
+  const { event: name = "" } = names;
+  call.caller.must("write", resourceOf(name));
+  const payload = await readBytes(exchange, { bytesMax: payloadBytesMax, ...arrival });
+  const patternIn = (parameter: string): string => {
+    const pattern = query.get(parameter) ?? "";
+    goPattern(pattern, parameter);
+    return pattern;
+  };
+  const event = {
+    ID: randomUUID(),
+    Name: name,
+    Payload: payload.length === 0 ? null : payload.toString("base64"),
+    NodeFilter: patternIn("node"),
+    ServiceFilter: patternIn("service"),
+    TagFilter: patternIn("tag"),
+    Version: 1,
+  };
+  if (event.TagFilter !== "" && event.ServiceFilter === "")
+    throw invalidArgument([{ pointer: "tag", detail: "needs service" }]);
+  const caller = call.caller.unrestricted;
+  for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
+    const present = caller.registry.key(key);
+    const before = eventsIn(present);
+    const value = newest([...before, { ...event, LTime: (before.at(-1)?.LTime ?? 0) + 1 }]);
+    const compare = [
+      { name: key, target: "modRevision", is: "=", value: present?.modRevision ?? 0 },
+    ] as const;
+    const success = [{ kind: "put", name: key, value, lease: "" }] as const;
+    const { succeeded } = await caller.write({ kind: "transaction", compare, success, failure: [] });
+    if (succeeded) return json(200, { ...event, LTime: 0 });
+  }
+  throw new RollcallError("overloaded", "Too many events are fired at the same time. Try again.", {
+    retryAfterMs: 1_000,
+  });
+}
+
+/** As many of the last events as the limits allow, encoded. */
+function newest(events: readonly Event[]): Buffer {
+  const kept: string[] = [];
+  let bytes = 0;
+  for (const event of events.slice(-eventsMax).toReversed()) {
+    const encoded = JSON.stringify(event);
+    bytes += Buffer.byteLength(encoded);
+    if (bytes > bytesMax) break;
+    kept.push(encoded);
+  }
+  return Buffer.from(`[${kept.toReversed().join(",")}]`);
+}
+
+/** The index is that of the last event, made from its id. Spring uses it to skip the events that it has already seen. */
+export async function listEvents(call: ConsulCall): Promise<Answer> {
+  const { query, caller } = call;
+  const name = query.get("name") ?? "";
+  const isKept = filterOf(call, shapes.event);
+  const isMeant = (event: Event): boolean =>
+    (name === "" || event.Name === name) &&
+    caller.rights.may("read", resourceOf(event.Name)) &&
+    isKept(event) &&
+    isForMachine(call, event);
+  const all = (): readonly Event[] => eventsIn(caller.core.own.registry.key(key));
+  const index = (): string => indexOf(all().findLast(isMeant));
+  const seen = query.get("index") ?? "";
+  if (!["", "0"].includes(seen)) await waitUntil(call, ["others"], () => index() !== seen);
+  return json(200, all().filter(isMeant), { ...queryHeaders(call, 0), "X-Consul-Index": index() });
+}
+
+/** An agent takes an event only if the filters match its node and one of its services. */
+function isForMachine(call: ConsulCall, { NodeFilter, ServiceFilter, TagFilter }: Event): boolean {
+  if (NodeFilter !== "" && !matches(NodeFilter, call.machine)) return false;
+  if (ServiceFilter === "") return true;
+  return finish(servicesOn(call, call.machine)).some(
+    (service) =>
+      matches(ServiceFilter, factsOf(service).id) &&
+      (TagFilter === "" || tagsOf(service).some((tag) => matches(TagFilter, tag))),
+  );
+}
+
+/** Earlier releases stored filters without validating them. */
+function matches(pattern: string, text: string): boolean {
+  try {
+    return goPattern(pattern, "filter")(text);
+  } catch {
+    return false;
+  }
+}
+
+/** Each waiting client asks at each change of any key. */
+const decoded = new WeakMap<Key, readonly Event[]>();
+
+function eventsIn(stored: Key | null): readonly Event[] {
+  if (stored === null) return [];
+  const events = decoded.get(stored) ?? readJson(Buffer.from(stored.value).toString(), storedEvents) ?? [];
+  decoded.set(stored, events);
+  return events;
+}
+
+/** Consul's own formula. */
+function indexOf(event: Event | undefined): string {
+  if (event === undefined) return "1";
+  const digits = event.ID.replaceAll("-", "");
+  return String(BigInt(`0x${digits.slice(0, 16)}`) ^ BigInt(`0x${digits.slice(16)}`));
+}

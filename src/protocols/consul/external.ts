@@ -1,0 +1,225 @@
+/**
+ * Services and nodes that another program registers and watches, such as databases on other machines:
+ * https://developer.hashicorp.com/consul/api-docs/catalog. They stay until they are deregistered.
+ */
+
+import { isDeepStrictEqual } from "node:util";
+import { z } from "zod";
+import { shorten } from "../../base/lib/characters.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { json, type Answer } from "../../serving/listeners/http/answer.ts";
+import { body } from "../../serving/listeners/http/body.ts";
+import { registryLimits } from "../../state/registry/limits.ts";
+import { nodesPlace, type Instance } from "../../state/registry/model.ts";
+import { invalidArgument, preview } from "../../serving/input/invalid.ts";
+import { serviceResource } from "../../serving/rights.ts";
+import { givenMetadata } from "../common/given-metadata.ts";
+import { finish } from "../../base/lib/steps.ts";
+import { inTurns, restOfWriteInTurns } from "../../serving/long-work.ts";
+import { checkDatacenter, inNamespace, type ConsulCall } from "./call.ts";
+import { statusField } from "./check-definitions.ts";
+import { factsOf, nodeAddressesOf } from "./facts.ts";
+import {
+  fields,
+  lenientBody,
+  flagField,
+  isZero,
+  pairsField,
+  partitionField,
+  textField,
+  unsupported,
+} from "./fields.ts";
+import { allOn, findOn, nodeRecord } from "./lookup.ts";
+import { isSameName } from "./machine.ts";
+import {
+  changeChecks,
+  keyOf,
+  putNode,
+  putService,
+  removeAll,
+  whileChanged,
+  type CheckChanges,
+} from "./registration.ts";
+import {
+  describeNode,
+  describeService,
+  hostOfNode,
+  localityField,
+  serviceFields,
+  type Described,
+} from "./service-definitions.ts";
+
+const check = fields({
+  Node: textField,
+  CheckID: textField,
+  Name: textField,
+  Notes: textField,
+  Status: statusField,
+  ServiceID: textField,
+  Output: textField,
+  Type: textField,
+  Definition: z.record(z.string(), z.unknown()).nullish(),
+});
+type Check = z.output<typeof check>;
+
+const place = { Node: textField, Datacenter: textField, Namespace: textField, Partition: partitionField };
+
+const registrationBody = body(
+  fields({
+    ...place,
+    ID: textField,
+    Address: textField,
+    TaggedAddresses: pairsField,
+    NodeMeta: pairsField,
+    Locality: localityField,
+    SkipNodeUpdate: flagField,
+    PeerName: unsupported("there are no peers"),
+    Service: fields({ ...serviceFields, Service: textField }).nullish(),
+    Check: check.nullish(),
+    Checks: z.array(check).nullish(),
+  }),
+  lenientBody,
+);
+type Registration = Awaited<ReturnType<typeof registrationBody.read>>;
+
+export async function registerInCatalog(request: ConsulCall): Promise<Answer> {
+  const given = await registrationBody.read(request.exchange, request.arrival);
+  checkDatacenter(request.datacenter, given.Datacenter);
+  if (given.Node === "" || (given.Address === "" && !given.SkipNodeUpdate))
+    throw invalidArgument([{ pointer: "", detail: "must have Node and Address" }]);
+  if (given.Service?.Service === "")
+    throw invalidArgument([{ pointer: "/Service/Service", detail: "is missing" }]);
+  const checks = [...(given.Check ? [given.Check] : []), ...(given.Checks ?? [])];
+  if (checks.some(({ Node }) => Node !== "" && !isSameName(Node, given.Node)))
+    throw invalidArgument([{ pointer: "/Check/Node", detail: "does not match Node" }]);
+  const call = inNamespace(request, given.Service?.Namespace || given.Namespace);
+  const byService = Map.groupBy(checks, ({ ServiceID }) => ServiceID);
+  await whileChanged(() => registerAll(call, given, byService));
+  return json(200, true);
+}
+
+/** `checks`: by the id of their service, and those of the node under the empty id. */
+async function registerAll(
+  call: ConsulCall,
+  given: Registration,
+  checks: ReadonlyMap<string, readonly Check[]>,
+): Promise<void> {
+  const { Service } = given;
+  const id = Service ? Service.ID || Service.Service : "";
+  const otherIds = [...checks.keys()].filter((other) => other !== "" && other !== id);
+  // Without a service to write, nothing else would show that this member's state is old.
+  if (!Service || otherIds.length > 0) await call.caller.read({ consistency: "linearizable" });
+  const known = call.directory.spelling(given.Node);
+  const name = known ?? given.Node;
+  const others = otherIds.map((other) => findOn(call, "service", name, other) ?? missingService(other));
+
+  const isSkipped = given.SkipNodeUpdate && (known !== null || given.Address === "");
+  const node = isSkipped ? undefined : describeNode(name, { ...given, Meta: given.NodeMeta });
+  const before = nodeRecord(call, name);
+  const nodeHost = (node ?? before)?.declared.host ?? hostOfNode(name);
+  const service = Service && describeService(Service, { id, node: name, isExternal: true }, nodeHost);
+  const isNodeWritten = checks.has("") || (node !== undefined && !isSameNode(before, given, node));
+
+  if (isNodeWritten) call.caller.must("write", serviceResource(nodesPlace));
+  if (Service)
+    call.caller.must("write", serviceResource({ namespace: call.namespace, service: Service.Service }));
+  // Both go into one entry of the log.
+  await Promise.all([
+    isNodeWritten && putNode(call, name, changesOf(checks.get("")), node),
+    service &&
+      putService(
+        call,
+        Service.Service,
+        service,
+        findOn(call, "service", name, id),
+        changesOf(checks.get(id)),
+      ),
+  ]);
+  if (!isNodeWritten && node !== undefined && !isSameNode(nodeRecord(call, name), given, node))
+    await putNode(call, name, { checks: [] }, node);
+  for (const other of others) await changeChecks(call, other, changesOf(checks.get(factsOf(other).id)));
+  if (node !== undefined && before?.declared.host !== nodeHost && known !== null)
+    await moveServices(call, name, nodeHost);
+}
+
+function missingService(id: string): never {
+  throw new RollcallError(
+    "unavailable",
+    `Missing service registration: the node has no service ${preview(id)}`,
+  );
+}
+
+/** As in Consul, a registration that leaves its node as it is needs no right on nodes. */
+function isSameNode(present: Instance | null, given: Registration, { declared, facts }: Described): boolean {
+  if (present === null) return false;
+  const { definitions: _, ...stored } = factsOf(present);
+  const { host, zone } = present.declared;
+  return isDeepStrictEqual(
+    [stored, host, zone, Object.fromEntries(givenMetadata(present.declared)), nodeAddressesOf(present)],
+    [facts, declared.host, declared.zone, given.NodeMeta, given.TaggedAddresses],
+  );
+}
+
+/** The services without an address of their own follow their node, which the token was allowed to change. */
+async function moveServices(call: ConsulCall, node: string, host: string): Promise<void> {
+  const { unrestricted } = call.caller;
+  for (const service of await restOfWriteInTurns(allOn(call, node))) {
+    if (!factsOf(service).isAtNode || service.declared.host === host) continue;
+    const { incarnation } = service;
+    await unrestricted.attempt({
+      kind: "patch",
+      ...keyOf(service),
+      changes: { host },
+      incarnation,
+      ifRevision: null,
+    });
+  }
+}
+
+/** The program that runs these checks registers them again with each result. */
+function changesOf(given: readonly Check[] = []): CheckChanges {
+  const checks = given.map(({ CheckID, Name, Notes, Status, Output }) => ({
+    definition: {
+      kind: "external",
+      id: CheckID || Name,
+      name: Name,
+      notes: Notes,
+      deregisterAfterMs: null,
+    } as const,
+    initial: { status: Status || "critical", output: shorten(registryLimits.checkOutputChars, Output) },
+  }));
+  const definitions = given.flatMap(({ CheckID, Name, Type, Definition }) => {
+    const set = Object.entries(Definition ?? {}).filter(([, value]) => !isZero(value) && value !== "0s");
+    if (Type === "" && set.length === 0) return [];
+    return [{ check: CheckID || Name, type: Type, definition: Object.fromEntries(set) }];
+  });
+  return { checks, definitions };
+}
+
+const deregistrationBody = body(fields({ ...place, ServiceID: textField, CheckID: textField }), lenientBody);
+
+/** One service, one check, or the node with everything on it. What does not exist counts as deregistered. */
+export async function deregisterInCatalog(request: ConsulCall): Promise<Answer> {
+  const given = await deregistrationBody.read(request.exchange, request.arrival);
+  const { Node, ServiceID, CheckID } = given;
+  checkDatacenter(request.datacenter, given.Datacenter);
+  if (Node === "") throw invalidArgument([{ pointer: "/Node", detail: "is missing" }]);
+  const call = inNamespace(request, given.Namespace);
+  await call.caller.read({ consistency: "linearizable" });
+  await whileChanged(async () => {
+    if (ServiceID !== "") return removeAll(call, serviceOn(call, Node, ServiceID));
+    if (CheckID === "") return removeAll(call, (await inTurns(allOn(call, Node))).toReversed());
+    const owner = findOn(call, "check", Node, CheckID);
+    if (owner !== null) await changeChecks(call, owner, { checks: [], isRemoved: (id) => id === CheckID });
+  });
+  return json(200, true);
+}
+
+/** An instance from another protocol is listed with the id `SERVICE:ID`, and can be removed by that. */
+function serviceOn(call: ConsulCall, node: string, id: string): readonly Instance[] {
+  const own = call.directory.find("service", call.namespace, node, id);
+  if (own.length > 0 || !id.includes(":")) return own;
+  return finish(allOn(call, node)).filter(
+    (one) => one.namespace === call.namespace && factsOf(one).id === id,
+  );
+}

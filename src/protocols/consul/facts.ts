@@ -1,0 +1,96 @@
+/**
+ * The facts that Consul has about a service or a node, and that an instance has no field for. They are kept as JSON in
+ * the metadata of the instance. Any client of the HTTP API can write there too, so they are validated when read.
+ */
+
+import { z } from "zod";
+import { markOf, marks, readUntyped } from "../../serving/legacy/untyped-checks.ts";
+import { cachedPerInstance } from "../../base/lib/instance-cache.ts";
+import type { Instance } from "../../state/registry/model.ts";
+
+export const storedProxy = z.object({
+  DestinationServiceName: z.string(),
+  DestinationServiceID: z.string(),
+  LocalServiceAddress: z.string(),
+  LocalServicePort: z.int(),
+  LocalServiceSocketPath: z.string(),
+  Mode: z.string(),
+});
+
+const storedFacts = z.object({
+  /** As the client registered it. The id of the instance may also have the node. */
+  id: z.string(),
+  node: z.string(),
+  /** Registered in the catalog, and not at an agent. */
+  isExternal: z.boolean().optional(),
+  /** The service gave no address, so clients take that of the node. */
+  isAtNode: z.boolean().optional(),
+  /** The address as it was given, if it is not a plain host. */
+  address: z.string().optional(),
+  /** If tags were repeated or empty: for each its position among the tags of the instance, or -1. */
+  tagPositions: z.array(z.int()).optional(),
+  tagOverride: z.boolean().optional(),
+  warningWeight: z.number().optional(),
+  region: z.string().optional(),
+  socketPath: z.string().optional(),
+  /** These three describe a service of a mesh. They are only returned. */
+  kind: z.string().optional(),
+  proxy: storedProxy.optional(),
+  isConnectNative: z.boolean().optional(),
+  /** The `ID` of an external node. */
+  nodeId: z.string().optional(),
+  /** What the program that runs external checks has stored about them. */
+  definitions: z
+    .array(z.object({ check: z.string(), type: z.string(), definition: z.record(z.string(), z.unknown()) }))
+    .optional(),
+});
+
+export type Facts = Readonly<z.output<typeof storedFacts>>;
+
+const serviceAddresses = z.record(z.string(), z.object({ Address: z.string(), Port: z.int() }));
+const nodeAddresses = z.record(z.string(), z.string());
+
+/** Whether the instance was registered through Consul's API. */
+export function isOfConsul({ declared }: Instance): boolean {
+  return markOf(declared, marks.consul) !== undefined;
+}
+
+export const factsOf = cachedPerInstance(readFacts);
+
+function readFacts(instance: Instance): Facts {
+  const { id, service, declared } = instance;
+  // Its id may be that of an instance of another service.
+  if (!isOfConsul(instance)) return { id: `${service}:${id}`, node: instance.node ?? declared.host };
+  const stored = readMark(instance, marks.service, storedFacts);
+  if (stored !== undefined) return stored;
+  // The first release stored no facts, and wrote the machine behind ambiguous ids.
+  const plain = id.replace(/@[^@]+$/, "");
+  const node = instance.node ?? readUntyped(instance).node ?? declared.host;
+  return { id: isAmbiguous(plain, service, declared.port) ? plain : id, node };
+}
+
+/** An id made only of the name and the port, like Spring's, is the same on all machines. */
+export function isAmbiguous(id: string, name: string, port: number): boolean {
+  return [name, `${name}-${port}`, `${name}:${port}`].includes(id);
+}
+
+export function serviceAddressesOf(service: Instance): z.output<typeof serviceAddresses> {
+  return readMark(service, marks.consul, serviceAddresses) ?? {};
+}
+
+export function nodeAddressesOf(node: Instance): z.output<typeof nodeAddresses> {
+  return readMark(node, marks.consul, nodeAddresses) ?? {};
+}
+
+function readMark<Value>({ declared }: Instance, mark: string, schema: z.ZodType<Value>): Value | undefined {
+  return readJson(markOf(declared, mark) ?? "null", schema);
+}
+
+/** For stored texts: undefined unless the text is JSON of this schema. */
+export function readJson<Value>(text: string, schema: z.ZodType<Value>): Value | undefined {
+  try {
+    return schema.safeParse(JSON.parse(text)).data;
+  } catch {
+    return undefined;
+  }
+}

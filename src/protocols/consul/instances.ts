@@ -1,0 +1,206 @@
+/** Instances as Consul's clients see them: a service on a node, with checks. */
+
+import { createHash } from "node:crypto";
+import { isIP } from "node:net";
+import { checksOf } from "../../serving/legacy/any-version.ts";
+import { isCopy } from "../../base/lib/link-marks.ts";
+import { memoize } from "../../base/lib/memoize.ts";
+import { isProbe, serviceCheckId, type Check, type CheckStatus } from "../../state/registry/checks.ts";
+import { effective, isNode, statusOf, type Instance } from "../../state/registry/model.ts";
+import { statusCause } from "../../state/registry/status.ts";
+import { givenMetadata } from "../common/given-metadata.ts";
+import type { ConsulCall } from "./call.ts";
+import { factsOf, isOfConsul, nodeAddressesOf, serviceAddressesOf } from "./facts.ts";
+import { durationText } from "./go-values.ts";
+import { nodeRecord } from "./lookup.ts";
+import { version } from "./servers.ts";
+
+export function nodeJson(call: ConsulCall, name: string) {
+  const own = nodeRecord(call, name);
+  const { isExternal = false, address = own?.declared.host ?? name, nodeId = "" } = own ? factsOf(own) : {};
+  return {
+    ID: isExternal ? nodeId : machineId(name),
+    Node: name,
+    Address: address,
+    Datacenter: call.datacenter,
+    TaggedAddresses: {
+      ...(!isExternal && { lan: address, wan: address, ...byFamily(address, address) }),
+      ...(own !== null && nodeAddressesOf(own)),
+    },
+    Meta: {
+      ...(!isExternal && { "consul-network-segment": "", "consul-version": version }),
+      ...(own !== null && metaOf(own)),
+    } as Readonly<Record<string, string>>,
+    ...(own === null ? {} : localityOf(own)),
+    CreateIndex: own?.incarnation ?? 1,
+    ModifyIndex: own?.revision ?? 1,
+  };
+}
+
+/** A UUID for each machine. Traefik tells instances apart by the ids of their node and their service. */
+export const machineId = memoize((name) =>
+  createHash("sha256")
+    .update(name)
+    .digest("hex")
+    .replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, "$1-$2-$3-$4-$5"),
+);
+
+/** The tagged addresses that an agent adds for an IP address. */
+function byFamily<Value>(address: string, value: Value): Readonly<Record<string, Value>> {
+  const family = isIP(address);
+  return family === 0 ? {} : { [`lan_ipv${family}`]: value, [`wan_ipv${family}`]: value };
+}
+
+function metaOf(instance: Instance): Readonly<Record<string, string>> {
+  return Object.fromEntries(givenMetadata(instance.declared));
+}
+
+function localityOf(instance: Instance): { readonly Locality?: { Region: string; Zone: string } } {
+  const [Region, Zone] = [factsOf(instance).region ?? "", instance.declared.zone ?? ""];
+  return Region === "" && Zone === "" ? {} : { Locality: { Region, Zone } };
+}
+
+/** With the repeated and the empty ones, unless the tags were changed through another protocol. */
+export function tagsOf(instance: Instance): readonly string[] {
+  const { tags } = effective(instance);
+  const { tagPositions } = factsOf(instance);
+  const isCurrent =
+    tags === instance.declared.tags && Math.max(-1, ...(tagPositions ?? [])) === tags.length - 1;
+  return tagPositions !== undefined && isCurrent
+    ? tagPositions.map((position) => tags[position] ?? "")
+    : tags;
+}
+
+export function serviceJson(instance: Instance) {
+  const { host, port, weight } = effective(instance);
+  const facts = factsOf(instance);
+  const Address = facts.isAtNode ? "" : (facts.address ?? host);
+  const isOfAgent = isOfConsul(instance) && !facts.isExternal;
+  // The region of a copy is its data center.
+  const namespace = isCopy(instance.declared.metadata)
+    ? instance.namespace.replace(/@[^@]*$/, "")
+    : instance.namespace;
+  return {
+    ID: facts.id,
+    Service: instance.service,
+    Tags: tagsOf(instance),
+    Address,
+    TaggedAddresses: {
+      ...(isOfAgent && byFamily(Address, { Address, Port: port })),
+      ...serviceAddressesOf(instance),
+    },
+    Meta: metaOf(instance),
+    Port: port,
+    Weights: { Passing: weight, Warning: facts.warningWeight ?? 1 },
+    EnableTagOverride: facts.tagOverride ?? false,
+    ...localityOf(instance),
+    ...(facts.socketPath !== undefined && { SocketPath: facts.socketPath }),
+    ...(facts.kind !== undefined && { Kind: facts.kind }),
+    ...(facts.proxy !== undefined && { Proxy: facts.proxy }),
+    ...(facts.isConnectNative && { Connect: { Native: true } }),
+    ...(namespace !== "default" && { Namespace: namespace }),
+    CreateIndex: instance.incarnation,
+    ModifyIndex: instance.revision,
+  };
+}
+
+/** A service and its node as the catalog lists them: in one object. */
+export function catalogJson(
+  { Meta, Locality: _, ...node }: ReturnType<typeof nodeJson>,
+  { Service, CreateIndex, ModifyIndex, Namespace, ...service }: Partial<ReturnType<typeof serviceJson>>,
+) {
+  const named = Object.entries(service).map(([name, value]) => [`Service${name}`, value]);
+  return {
+    ...node,
+    NodeMeta: Meta,
+    ServiceName: Service,
+    ...Object.fromEntries(named),
+    Namespace,
+    CreateIndex,
+    ModifyIndex,
+  };
+}
+
+export interface CheckJson {
+  readonly Node: string;
+  readonly CheckID: string;
+  readonly Status: CheckStatus;
+  readonly Type: string;
+  readonly [field: string]: unknown;
+}
+
+const ofNoService = { ServiceID: "", ServiceName: "", ServiceTags: [] };
+const blank = { Notes: "", Output: "", Type: "", Interval: "", Timeout: "", Definition: {} };
+
+export const aliveCheckId = "serfHealth";
+
+/** Every machine that asks or registers counts as an agent that is alive. */
+export function nodeChecksJson(call: Pick<ConsulCall, "caller" | "nodes">, node: string): CheckJson[] {
+  const own = nodeRecord(call, node);
+  const checks = own === null ? [] : checksJson(own);
+  if (own !== null && factsOf(own).isExternal === true) return checks;
+  const alive = {
+    Node: node,
+    CheckID: aliveCheckId,
+    Name: "Serf Health Status",
+    Status: "passing" as const,
+    ...blank,
+    Output: "Agent alive and reachable",
+    ...ofNoService,
+    CreateIndex: 1,
+    ModifyIndex: 1,
+  };
+  return [alive, ...checks];
+}
+
+/** The checks of a service or a node. Whatever else keeps it from being up is shown as one more check. */
+export function checksJson(instance: Instance): CheckJson[] {
+  const { id, node } = factsOf(instance);
+  const common = {
+    Node: node,
+    ...blank,
+    ...(isNode(instance)
+      ? ofNoService
+      : { ServiceID: id, ServiceName: instance.service, ServiceTags: tagsOf(instance) }),
+    CreateIndex: instance.incarnation,
+    ModifyIndex: instance.revision,
+  };
+  const shown = checksOf(instance).map((check) => ({ ...common, ...checkJson(instance, check) }));
+  // The checks of the node are listed beside these.
+  const alone = instance.inherited === null ? instance : { ...instance, inherited: null };
+  const status = statusOf(alone);
+  if (status === "draining") {
+    const names = isNode(instance)
+      ? { CheckID: "_node_maintenance", Name: "Node Maintenance Mode" }
+      : { CheckID: `_service_maintenance:${id}`, Name: "Service Maintenance Mode" };
+    const Notes = (instance.drain ?? instance.override)?.reason ?? "";
+    return [...shown, { ...common, ...names, Status: "critical", Notes, Type: "maintenance" }];
+  }
+  if (status === "up" || shown.some(({ Status }) => Status === "critical")) return shown;
+  const CheckID = shown.length === 0 ? `service:${id}` : `_status:${id}`;
+  const why = { Notes: `It is ${status}.`, Output: statusCause(alone) ?? "" };
+  const Name = `Service '${instance.service}' check`;
+  return [...shown, { ...common, CheckID, Name, Status: "critical", ...why, Type: "ttl" }];
+}
+
+function checkJson(instance: Instance, { definition, result }: Check) {
+  const { id, definitions } = factsOf(instance);
+  const external = definitions?.find(({ check }) => check === definition.id);
+  // The checks of other protocols have ids that are unique only within their instance.
+  const isOwn = isOfConsul(instance) && definition.id !== serviceCheckId;
+  const overridden = instance.override?.status ?? "draining";
+  const forced = overridden === "up" ? "passing" : "critical";
+  return {
+    CheckID: isOwn ? definition.id : `service:${id}:${definition.id}`,
+    Name: isOwn ? definition.name : definition.name || definition.id,
+    Status: overridden === "draining" ? result.status : forced,
+    Notes: definition.notes,
+    Output: overridden === "draining" ? result.output : "set by an operator",
+    Type: definition.kind === "external" ? (external?.type ?? "") : definition.kind,
+    ...(external !== undefined && { Definition: external.definition }),
+    ...(isProbe(definition) && {
+      Interval: durationText(definition.intervalMs),
+      Timeout: durationText(definition.timeoutMs),
+    }),
+  };
+}

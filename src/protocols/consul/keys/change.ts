@@ -1,0 +1,295 @@
+/** Changes of keys. Each verb decides by the present key, as Consul does. */
+
+import type { Caller } from "../../../serving/contract.ts";
+import { keyResource } from "../../../serving/key-resources.ts";
+import { timeouts } from "../../../serving/timeouts.ts";
+import { RollcallError } from "../../../base/lib/errors.ts";
+import { keyRoots, type Comparison, type Key, type Operation } from "../../../state/keyspace/model.ts";
+import { describedInstance } from "../../common/keys/described-instance.ts";
+import { stillDrained } from "../../common/keys/drained-providers.ts";
+import { compareText } from "../../../base/lib/names.ts";
+import { fromIndex } from "../blocking.ts";
+import { entriesOf, entryOf, keysIn, nameText, packContent, type Content, type Entry } from "./entry.ts";
+import { isDelayed } from "./lock-delay.ts";
+import { sessionDataOf } from "./session-data.ts";
+
+/** The names are those of https://developer.hashicorp.com/consul/api-docs/txn#kv-operations */
+export const verbs = [
+  "set",
+  "cas",
+  "lock",
+  "unlock",
+  "delete",
+  "delete-cas",
+  "delete-tree",
+  "get",
+  "get-or-empty",
+  "get-tree",
+  "check-index",
+  "check-session",
+  "check-not-exists",
+] as const;
+
+export interface Change {
+  readonly verb: (typeof verbs)[number];
+  /** The bytes of the key, without the root. */
+  readonly name: string;
+  readonly value: Uint8Array;
+  readonly flags: bigint;
+  /** From `revisionOf`. For the verbs that compare it. */
+  readonly revision: number;
+  /** For `lock`, `unlock` and `check-session`. */
+  readonly session: string;
+}
+
+/** An error says why the present key does not allow the change. `after`: the key then, null if it is gone. */
+type Decision = { readonly operations: readonly Operation[]; readonly after: Entry | null } | RollcallError;
+
+export interface ChangeResult {
+  /** The changes that their keys do not allow. If there is one, nothing is changed. */
+  readonly refused: readonly { readonly position: number; readonly why: RollcallError }[];
+  /** For each change what the answer has of it: the keys that were read, and those that were written. */
+  readonly shown: readonly IteratorObject<Entry>[];
+  readonly hasWritten: boolean;
+}
+
+/** Stands for the revision of this transaction, until that is known. */
+const pending = -1;
+
+/** Decides on the present state, and writes only if no key that mattered has changed meanwhile. */
+export async function changeKeys(caller: Caller, changes: readonly Change[]): Promise<ChangeResult> {
+  const endsAtMs = performance.now() + timeouts.writeMsDefault;
+  for (const change of changes) checkRight(caller, change);
+  // The comparisons of a write show whether this member's state was current. Any other outcome must ask the leader.
+  let isCurrent = !changes.every(({ verb }) => ["set", "cas", "delete", "delete-cas"].includes(verb));
+  if (isCurrent) await caller.read({ consistency: "linearizable" });
+  while (performance.now() < endsAtMs) {
+    const draft = new Draft(caller);
+    const shown: IteratorObject<Entry>[] = [];
+    const success: Operation[] = [];
+    const refused: { position: number; why: RollcallError }[] = [];
+    for (const [position, change] of changes.entries()) {
+      const decision = decide(caller, change, change.verb.endsWith("-tree") ? null : draft.key(change.name));
+      if (decision instanceof RollcallError) {
+        refused.push({ position, why: decision });
+        continue;
+      }
+      draft.note(change, decision.after);
+      success.push(...decision.operations);
+      shown.push(Iterator.from(draft.shown(change)));
+    }
+    if (refused.length > 0 || success.length === 0) {
+      if (isCurrent) return { refused, shown, hasWritten: false };
+      await caller.read({ consistency: "linearizable" });
+      isCurrent = true;
+      continue;
+    }
+    const single = changes.filter(({ verb }) => !verb.endsWith("-tree"));
+    const compare = [...new Set(single.map(({ name }) => name))].map((name): Comparison => ({
+      name: keyRoots.consul + name,
+      target: "modRevision",
+      is: "=",
+      value: find(caller, name)?.modRevision ?? 0,
+    }));
+    // This member has applied the transaction, so the next attempt sees the new state.
+    const { succeeded, revision } = await caller.write({
+      kind: "transaction",
+      compare,
+      success,
+      failure: [],
+    });
+    if (succeeded)
+      return { refused, shown: shown.map((entries) => entries.map(at(revision))), hasWritten: true };
+    isCurrent = true;
+  }
+  throw new RollcallError("overloaded", "The key was modified concurrently. Try again.", {
+    retryAfterMs: 1_000,
+  });
+}
+
+/** Also for changes that turn out to write nothing. `get-tree` leaves out the keys that the token does not cover. */
+function checkRight(caller: Caller, { verb, name }: Change): void {
+  const resource = keyResource(keyRoots.consul + name)!;
+  if (!/^(?:get|check)/.test(verb)) return caller.must("write", resource);
+  if (verb === "get-tree" && (caller.rights.has("read", "keys") || caller.rights.has("write", "keys")))
+    return;
+  if (!caller.rights.may("write", resource)) caller.must("read", resource);
+}
+
+function at(revision: number): (entry: Entry) => Entry {
+  const known = (given: number): number => (given === pending ? revision : given);
+  return (entry) => ({
+    ...entry,
+    createRevision: known(entry.createRevision),
+    modRevision: known(entry.modRevision),
+  });
+}
+
+/** Once the `get-tree` operations of a transaction have read this much, a further one is refused. */
+const treeBytesMax = 32 * 1024 * 1024;
+/** Added for each key, so that many small keys use up the budget too. */
+const bytesPerKey = 256;
+
+/** The keys as the changes before have left them, which are not written yet. */
+class Draft {
+  readonly #caller: Caller;
+  readonly #changed = new Map<string, Entry | null>();
+  readonly #removedTrees: string[] = [];
+  #treeBytes = 0;
+
+  constructor(caller: Caller) {
+    this.#caller = caller;
+  }
+
+  key(name: string): Entry | null {
+    const changed = this.#changed.get(name);
+    if (changed !== undefined) return changed;
+    return this.#removedTrees.some((prefix) => name.startsWith(prefix)) ? null : find(this.#caller, name);
+  }
+
+  note({ verb, name }: Change, after: Entry | null): void {
+    if (verb === "get-tree") return;
+    if (verb !== "delete-tree") return void this.#changed.set(name, after);
+    this.#removedTrees.push(name);
+    for (const changed of this.#changed.keys())
+      if (changed.startsWith(name)) this.#changed.set(changed, null);
+  }
+
+  /** Written keys are returned without their values. */
+  shown({ verb, name }: Change): Iterable<Entry> {
+    if (verb === "get-tree") {
+      const stored = entriesOf(this.#readTree(name));
+      if (this.#changed.size === 0 && this.#removedTrees.length === 0) return stored;
+      const names = stored.map((entry) => entry.name);
+      const added = [...this.#changed.keys()].filter((changed) => changed.startsWith(name));
+      const all = [...new Set([...names, ...added])].toSorted(compareText);
+      return all.map((one) => this.key(one)).filter((entry) => entry !== null);
+    }
+    if (verb.startsWith("delete")) return [];
+    const entry = this.key(name);
+    if (verb === "get-or-empty") return [entry ?? { ...nothing, name }];
+    if (entry === null) return [];
+    return [verb === "get" ? entry : { ...entry, value: Buffer.alloc(0) }];
+  }
+
+  /** Throws `too_large` if the trees before this one have used up the transaction's budget. */
+  #readTree(prefix: string): readonly Key[] {
+    if (this.#treeBytes > treeBytesMax)
+      throw new RollcallError(
+        "too_large",
+        `The trees of this transaction take more than ${treeBytesMax} bytes. Read them in several requests.`,
+      );
+    const keys = keysIn(this.#caller.registry, treeOf(prefix));
+    for (const { name, value } of keys) this.#treeBytes += bytesPerKey + name.length + value.length;
+    return keys;
+  }
+}
+
+const nothing: Omit<Entry, "name"> = {
+  createRevision: -1,
+  modRevision: -1,
+  session: "",
+  flags: 0n,
+  lockIndex: 0,
+  lockDelayMs: 0,
+  value: Buffer.alloc(0),
+};
+
+/** The revision to compare with for this index. 0: the key must not exist. The index 1 belongs to no key. */
+export function revisionOf(index: number): number {
+  return index === 1 ? -2 : fromIndex(index);
+}
+
+function find({ registry }: Caller, name: string): Entry | null {
+  const key = registry.key(keyRoots.consul + name);
+  return key === null ? null : entryOf(key);
+}
+
+function decide(caller: Caller, change: Change, present: Entry | null): Decision {
+  const { verb, revision, session } = change;
+  const unchanged = { operations: [], after: present };
+  switch (verb) {
+    case "set":
+      return write(caller, change, present);
+    case "cas":
+      return revision === (present?.modRevision ?? 0)
+        ? write(caller, change, present)
+        : refusal(change, "has changed");
+    case "lock": {
+      if (session === "") return new RollcallError("unavailable", "missing session");
+      const lease = caller.registry.lease(keyRoots.consul + session);
+      if (lease === null) return new RollcallError("unavailable", `invalid session "${session}"`);
+      const { lockDelayMs } = sessionDataOf(lease);
+      if (present?.session === session) return write(caller, change, present, { lockDelayMs });
+      if (present !== null && (present.session !== "" || isDelayed(present)))
+        return refusal(change, "is locked already");
+      return write(caller, change, present, {
+        session,
+        lockDelayMs,
+        lockIndex: (present?.lockIndex ?? 0) + 1,
+      });
+    }
+    case "unlock":
+      return session !== "" && present?.session === session
+        ? write(caller, change, present, { session: "", lockDelayMs: 0 })
+        : refusal(change, "is not locked by this session");
+    case "delete-cas":
+      if (present !== null && present.modRevision !== revision) return refusal(change, "has changed");
+      return remove(change.name, present);
+    case "delete":
+      return remove(change.name, present);
+    case "delete-tree":
+      return { operations: [{ kind: "delete", ...treeOf(change.name) }], after: null };
+    case "get-tree":
+    case "get-or-empty":
+      return unchanged;
+    case "get":
+      return present === null ? refusal(change, "doesn't exist") : unchanged;
+    case "check-index":
+      return present?.modRevision === revision ? unchanged : refusal(change, "has changed");
+    case "check-session":
+      return present?.session === session ? unchanged : refusal(change, "is not locked by this session");
+    case "check-not-exists":
+      return present === null ? unchanged : refusal(change, "exists");
+  }
+}
+
+function refusal({ name }: Change, why: string): RollcallError {
+  return new RollcallError("precondition_failed", `key "${nameText(name)}" ${why}`);
+}
+
+function write(
+  { registry }: Caller,
+  { name, value, flags }: Change,
+  present: Entry | null,
+  changes: Partial<Content & Pick<Entry, "session">> = {},
+): Decision {
+  const { session = present?.session ?? "", ...content } = changes;
+  const { lockIndex = 0, lockDelayMs = 0 } = present ?? {};
+  const after = { lockIndex, lockDelayMs, ...content, flags, value, name, session };
+  const packed = packContent(after);
+  if (present !== null && present.session === session && packContent(present).equals(packed))
+    return { operations: [], after: present };
+  const lease = session === "" ? "" : keyRoots.consul + session;
+  const key = keyRoots.consul + name;
+  const instance = stillDrained(registry, key, describedInstance(name, value, session !== ""));
+  return {
+    operations: [{ kind: "put", name: key, value: packed, lease, instance }],
+    after: { ...after, createRevision: present?.createRevision ?? pending, modRevision: pending },
+  };
+}
+
+function remove(name: string, present: Entry | null): Decision {
+  const operations = present === null ? [] : [{ kind: "delete", name: keyRoots.consul + name } as const];
+  return { operations, after: null };
+}
+
+/** All keys that begin with the prefix. */
+export function treeOf(prefix: string): { readonly name: string; readonly end: string } {
+  const name = keyRoots.consul + prefix;
+  const bytes = Buffer.from(name, "latin1");
+  // The root has no byte 0xff, so there always is a next prefix.
+  const last = bytes.findLastIndex((byte) => byte < 0xff);
+  bytes[last]! += 1;
+  return { name, end: bytes.toString("latin1", 0, last + 1) };
+}

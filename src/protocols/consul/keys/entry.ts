@@ -1,0 +1,101 @@
+/**
+ * A key as Consul's clients know it. Fields that only Consul has (flags, the number of locks) are kept in front of
+ * the value.
+ */
+
+import { RollcallError } from "../../../base/lib/errors.ts";
+import { keyRoots, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
+import type { MachineView } from "../../../state/machine/view.ts";
+import { readKeys, shownService } from "../../common/keys/consumer-keys.ts";
+import { toIndex } from "../blocking.ts";
+
+export interface Entry {
+  readonly name: string;
+  readonly createRevision: number;
+  readonly modRevision: number;
+  /** The id of the session that has locked it; "" for none. */
+  readonly session: string;
+  /** 64 bits, of any meaning. */
+  readonly flags: bigint;
+  /** How often it was locked. */
+  readonly lockIndex: number;
+  /**
+   * For how long nobody may lock it after the session that holds it has ended, milliseconds. 0 after a release.
+   */
+  readonly lockDelayMs: number;
+  readonly value: Uint8Array;
+}
+
+export type Content = Pick<Entry, "flags" | "lockIndex" | "lockDelayMs" | "value">;
+
+const headBytes = 16;
+
+export function packContent({ flags, lockIndex, lockDelayMs, value }: Content): Buffer {
+  const bytes = Buffer.alloc(headBytes + value.length);
+  bytes.writeBigUInt64BE(flags);
+  bytes.writeUInt32BE(lockIndex, 8);
+  bytes.writeUInt32BE(lockDelayMs, 12);
+  bytes.set(value, headBytes);
+  return bytes;
+}
+
+export function entryOf({ name, createRevision, modRevision, lease, value }: Key): Entry {
+  const stored = Buffer.from(value.buffer, value.byteOffset, value.length);
+  // Too short for a head, so it was not written by this gateway.
+  const bytes = stored.length < headBytes ? Buffer.concat([Buffer.alloc(headBytes), stored]) : stored;
+  return {
+    name: name.slice(keyRoots.consul.length),
+    createRevision,
+    modRevision,
+    session: lease.slice(keyRoots.consul.length),
+    flags: bytes.readBigUInt64BE(),
+    lockIndex: bytes.readUInt32BE(8),
+    lockDelayMs: bytes.readUInt32BE(12),
+    value: bytes.subarray(headBytes),
+  };
+}
+
+/** The flags of keys with a lock, in all of HashiCorp's and libkv's clients. They touch no other keys. */
+const lockFlags = 3304740253564472344n;
+
+/** The keys in a range, and those that instances have for consumers of rpcx. */
+export function keysIn(registry: MachineView, range: KeyRange): readonly Key[] {
+  const keys = readKeys(registry, range)?.keys ?? [];
+  if (shownService(range) === null) return keys;
+  return keys.map((key) => {
+    // Not `key`, which would refuse a token that may read only the service.
+    if (registry.keys({ name: key.name })?.count !== 0) return key;
+    const { value } = key;
+    return { ...key, value: packContent({ flags: lockFlags, lockIndex: 0, lockDelayMs: 0, value }) };
+  });
+}
+
+/** The most bytes of values in one answer. More would keep the member from its other work for too long. */
+const answerBytesMax = 32 * 1024 * 1024;
+
+/** Decodes keys for an answer, as they are read. Throws `too_large`. */
+export function entriesOf(keys: readonly Key[]): IteratorObject<Entry> {
+  const bytes = keys.reduce((sum, { value }) => sum + value.length, 0);
+  if (bytes <= answerBytesMax) return keys.values().map(entryOf);
+  throw new RollcallError("too_large", `These keys take ${bytes} bytes. Ask for a longer prefix.`);
+}
+
+export function nameText(name: string): string {
+  return Buffer.from(name, "latin1").toString();
+}
+
+/** TypeScript does not know it yet. */
+const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };
+
+/** As JSON. The flags have more digits than a number can hold. */
+export function entryJson(entry: Entry) {
+  return {
+    LockIndex: entry.lockIndex,
+    Key: nameText(entry.name),
+    Flags: rawJSON(String(entry.flags)),
+    Value: entry.value.length === 0 ? null : Buffer.from(entry.value).toString("base64"),
+    ...(entry.session !== "" && { Session: entry.session }),
+    CreateIndex: toIndex(entry.createRevision),
+    ModifyIndex: toIndex(entry.modRevision),
+  };
+}

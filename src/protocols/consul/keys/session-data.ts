@@ -1,0 +1,70 @@
+/** What a session stores in its lease, and the job that ends a session when one of its checks fails. */
+
+import { z } from "zod";
+import { checksOf } from "../../../serving/legacy/any-version.ts";
+import { keyRoots, type Lease } from "../../../state/keyspace/model.ts";
+import { nodesPlace } from "../../../state/registry/model.ts";
+import type { Caller, Core } from "../../../serving/contract.ts";
+import { serviceResource } from "../../../serving/rights.ts";
+import { Directory } from "../directory.ts";
+import { readJson } from "../facts.ts";
+import { aliveCheckId } from "../instances.ts";
+
+const storedData = z.object({
+  name: z.string().default(""),
+  ttl: z.string().default(""),
+  lockDelayMs: z.number().min(0).default(0),
+  /** Earlier releases kept none. */
+  node: z.string().default("rollcall"),
+  nodeChecks: z.array(z.string()).optional(),
+  serviceChecks: z.array(z.string()).optional(),
+  /** Where the services of its checks are. Absent unless it has a check that can fail. */
+  namespace: z.string().optional(),
+});
+export type SessionData = z.output<typeof storedData>;
+
+const decoded = new WeakMap<Uint8Array, SessionData>();
+
+export function sessionDataOf({ data }: Lease): SessionData {
+  const found =
+    decoded.get(data) ?? readJson(Buffer.from(data).toString(), storedData) ?? storedData.parse({});
+  decoded.set(data, found);
+  return found;
+}
+
+/** Consul's words for the first check of the session that is missing or critical; null if there is none. */
+export function failingCheck(caller: Caller, session: SessionData): string | null {
+  const { node, namespace, nodeChecks = [], serviceChecks = [] } = session;
+  if (namespace === undefined) return null;
+  const directory = caller.core.shared(Directory);
+  for (const id of [...nodeChecks, ...serviceChecks]) {
+    if (id === aliveCheckId) continue;
+    const results = [
+      ...directory.find("check", nodesPlace.namespace, node, id),
+      ...directory
+        .find("check", namespace, node, id)
+        .filter((one) => caller.rights.sees(serviceResource(one))),
+    ].flatMap((owner) => checksOf(owner).filter(({ definition }) => definition.id === id));
+    if (results.length === 0) return `Missing check '${id}' registration`;
+    if (results.some(({ result }) => result.status === "critical"))
+      return `Check '${id}' is in critical state`;
+  }
+  return null;
+}
+
+const lookEveryMs = 500;
+
+/** The leader looks at the sessions only after a check has failed. */
+export function endFailedSessions(core: Core): void {
+  let seenFailures = -1;
+  core.whileLeader("end Consul sessions whose checks fail", lookEveryMs, async (own) => {
+    await core.shared(Directory).catchUp();
+    const { failures } = core.shared(Directory);
+    if (failures === seenFailures) return;
+    const failed = own.registry
+      .leases(keyRoots.consul)
+      .filter((lease) => failingCheck(own, sessionDataOf(lease)) !== null);
+    await Promise.all(failed.map(({ id }) => own.attempt({ kind: "revokeLease", id })));
+    seenFailures = failures;
+  });
+}

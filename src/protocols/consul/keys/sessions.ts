@@ -1,0 +1,169 @@
+/** Consul's sessions: leases that hold locks on keys. */
+
+import { randomUUID } from "node:crypto";
+import { crc32 } from "node:zlib";
+import { z } from "zod";
+import { keyRoots, type Lease } from "../../../state/keyspace/model.ts";
+import type { LeaseState } from "../../../state/keyspace/view.ts";
+import { compareText } from "../../../base/lib/names.ts";
+import { RollcallError } from "../../../base/lib/errors.ts";
+import { sortInSteps } from "../../../base/lib/steps.ts";
+import { json, type Answer } from "../../../serving/listeners/http/answer.ts";
+import { optionalBody } from "../../../serving/listeners/http/body.ts";
+import { registryLimits } from "../../../state/registry/limits.ts";
+import { preview } from "../../../serving/input/invalid.ts";
+import { inTurns } from "../../../serving/long-work.ts";
+import { queryHeaders, waitUntil } from "../blocking.ts";
+import type { ConsulCall } from "../call.ts";
+import { durationField, fields, lenientBody, textField } from "../fields.ts";
+import { durationMs } from "../go-values.ts";
+import { aliveCheckId } from "../instances.ts";
+import { nodeNamed } from "../lookup.ts";
+import { isSameName } from "../machine.ts";
+import { longJson } from "../../../serving/listeners/http/long-answer.ts";
+import { failingCheck, sessionDataOf, type SessionData } from "./session-data.ts";
+
+const lockDelayMsDefault = 15_000;
+const lockDelayMsMax = 60_000;
+
+const ids = z.array(z.string()).nullish();
+const sessionBody = optionalBody(
+  fields({
+    Name: textField,
+    Node: textField,
+    TTL: durationField,
+    LockDelay: durationField,
+    Behavior: z.enum(["", "release", "delete"]).nullish(),
+    Checks: ids,
+    NodeChecks: ids,
+    ServiceChecks: z.array(fields({ ID: z.string() })).nullish(),
+  }),
+  lenientBody,
+);
+
+export async function createSession(call: ConsulCall): Promise<Answer> {
+  const given = await sessionBody.read(call.exchange, call.arrival);
+  const { LockDelay: delay, Checks, NodeChecks, ServiceChecks } = given;
+  const nodeChecks = Checks || NodeChecks ? [...(NodeChecks ?? []), ...(Checks ?? [])] : undefined;
+  const serviceChecks = ServiceChecks?.map(({ ID }) => ID);
+  const hasChecks = [...(nodeChecks ?? []), ...(serviceChecks ?? [])].some((id) => id !== aliveCheckId);
+  // The node or the checks may have been registered at another member a moment ago.
+  if (hasChecks || given.Node !== "") await call.caller.read({ consistency: "linearizable" });
+  const node = nodeNamed(call, given.Node || call.machine);
+  if (node === null)
+    throw new RollcallError(
+      "unavailable",
+      `Missing node registration: there is no node ${preview(given.Node)}`,
+    );
+  // As in Consul, a small number means seconds, and a large one nanoseconds.
+  const isSeconds = typeof delay === "number" && delay < 1_000;
+  const lockDelayMs = isSeconds ? Math.round(delay * 1_000) : durationMs(delay, "/LockDelay");
+  const data: SessionData = {
+    name: given.Name,
+    ttl: String(given.TTL),
+    lockDelayMs: Math.min(Math.max(lockDelayMs ?? lockDelayMsDefault, 0), lockDelayMsMax),
+    node,
+    nodeChecks,
+    serviceChecks,
+    ...(hasChecks && { namespace: call.namespace }),
+  };
+  const failing = failingCheck(call.caller, data);
+  if (failing !== null) throw new RollcallError("unavailable", failing);
+  const id = randomUUID();
+  await call.caller.write({
+    kind: "grantLease",
+    id: keyRoots.consul + id,
+    ttlMs: leaseMs(data.ttl),
+    atEnd: given.Behavior === "delete" ? "delete" : "release",
+    data: Buffer.from(JSON.stringify(data)),
+  });
+  // A check may have failed meanwhile, before the leader's job could know the session.
+  if (failingCheck(call.caller, data) !== null)
+    await call.caller.attempt({ kind: "revokeLease", id: keyRoots.consul + id });
+  return json(200, { ID: id });
+}
+
+/** Consul ends a session after twice its TTL, and clients rely on it: some renew it only once in a TTL. */
+function leaseMs(ttl: string): number {
+  const { ttlMsMin, ttlMsMax } = registryLimits;
+  return Math.min(Math.max(2 * (durationMs(ttl, "/TTL") || ttlMsMax), ttlMsMin), ttlMsMax);
+}
+
+export async function renewSession(call: ConsulCall): Promise<Answer> {
+  const { caller, names } = call;
+  const renewed = await caller.renewLease(leaseIdIn(call));
+  if (!renewed.ok && renewed.code !== "not_found")
+    throw new RollcallError(renewed.code, renewed.detail, { outcome: renewed.outcome });
+  const lease = caller.registry.lease(leaseIdIn(call));
+  if (!renewed.ok || lease === null)
+    throw new RollcallError("not_found", `Session id '${names["id"]}' not found`);
+  return json(200, [sessionJson(lease)]);
+}
+
+export async function destroySession(call: ConsulCall): Promise<Answer> {
+  await call.caller.write({ kind: "revokeLease", id: leaseIdIn(call) }).catch((error: unknown) => {
+    if (!(error instanceof RollcallError && error.code === "not_found")) throw error;
+  });
+  return json(200, true);
+}
+
+export function sessionInfo(call: ConsulCall): Promise<Answer> {
+  return answerSessions(call, () => [call.caller.registry.lease(leaseIdIn(call)) ?? []].flat());
+}
+
+export function listSessions(call: ConsulCall): Promise<Answer> {
+  return answerSessions(call, () => sessionsFor(call));
+}
+
+export function sessionsOnNode(call: ConsulCall): Promise<Answer> {
+  const { node = "" } = call.names;
+  return answerSessions(call, () =>
+    sessionsFor(call).filter((lease) => isSameName(sessionJson(lease).Node, node)),
+  );
+}
+
+/** A token that may not read all keys sees only its own sessions. */
+function sessionsFor({ caller }: ConsulCall): readonly LeaseState[] {
+  const all = caller.registry.leases(keyRoots.consul);
+  const seesAll = caller.rights.sees({ kind: "keys", namespace: null, name: "" });
+  return seesAll ? all : all.filter(({ owner }) => owner === caller.name);
+}
+
+/** Sessions come and go without a revision. */
+const lookEveryMs = 500;
+
+/** Stands for the ids in the list, in any order. So it changes with each session that comes or goes. */
+function indexOf(sessions: readonly Lease[]): string {
+  return String(sessions.reduce((sum, { id }) => sum + crc32(id), 1));
+}
+
+async function answerSessions(call: ConsulCall, listed: () => readonly Lease[]): Promise<Answer> {
+  const seen = call.query.get("index") ?? "";
+  if (!["", "0"].includes(seen)) await waitUntil(call, [], () => indexOf(listed()) !== seen, lookEveryMs);
+  const sessions = listed();
+  if (sessions.length === 0) call.caller.confirmAbsence();
+  const headers = { ...queryHeaders(call, 0), "X-Consul-Index": indexOf(sessions) };
+  const sorting = sortInSteps(sessions, (left, right) => compareText(left.id, right.id));
+  const sorted = await inTurns(sorting, call.caller.arrival.output);
+  return longJson(call, 200, sorted.values().map(sessionJson), headers);
+}
+
+function leaseIdIn({ names }: ConsulCall): string {
+  return keyRoots.consul + Buffer.from(names["id"] ?? "").toString("latin1");
+}
+
+function sessionJson(lease: Lease) {
+  const { name, ttl, lockDelayMs, node, nodeChecks = [aliveCheckId], serviceChecks } = sessionDataOf(lease);
+  return {
+    ID: lease.id.slice(keyRoots.consul.length),
+    Name: name,
+    Node: node,
+    LockDelay: lockDelayMs * 1e6,
+    Behavior: lease.atEnd,
+    TTL: ttl,
+    NodeChecks: nodeChecks,
+    ServiceChecks: serviceChecks?.map((ID) => ({ ID, Namespace: "" })) ?? null,
+    CreateIndex: 1,
+    ModifyIndex: 1,
+  };
+}

@@ -1,0 +1,144 @@
+/** Consul's key-value store: https://developer.hashicorp.com/consul/api-docs/kv */
+
+import { json, type Answer } from "../../../serving/listeners/http/answer.ts";
+import { readBytes } from "../../../serving/listeners/http/body.ts";
+import { invalidArgument } from "../../../serving/input/invalid.ts";
+import type { RegistryEvent } from "../../../state/machine/commands.ts";
+import { isWithin } from "../../../state/keyspace/keys-before.ts";
+import { keyRoots, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
+import type { MachineView } from "../../../state/machine/view.ts";
+import { changesForConsumers, recordConsumer } from "../../common/keys/consumer-keys.ts";
+import { holdForKeys } from "../../common/keys/hold-for-keys.ts";
+import { queryHeaders, reaches, seenRevision, waitMsOf } from "../blocking.ts";
+import { hasFlag, type ConsulCall } from "../call.ts";
+import { longJson } from "../../../serving/listeners/http/long-answer.ts";
+import { changeKeys, revisionOf, treeOf, type Change } from "./change.ts";
+import { entriesOf, entryJson, entryOf, keysIn, nameText } from "./entry.ts";
+
+/** As in Consul. */
+const valueBytesMax = 512 * 1024;
+
+export async function readKeys(call: ConsulCall): Promise<Answer> {
+  const isList = hasFlag(call, "keys");
+  const name = nameIn(call);
+  if (name === "" && !isList && !hasFlag(call, "recurse")) throw wrong("key", "is missing from the path");
+  const range: KeyRange =
+    isList || hasFlag(call, "recurse") ? treeOf(name) : { name: keyRoots.consul + name };
+  const headers = queryHeaders(call, await revisionAfter(call, range));
+  const keys = keysIn(call.caller.registry, range);
+  recordConsumer(call.caller, range);
+  if (keys.length === 0) call.caller.confirmAbsence();
+  if (keys.length === 0 && isList && name === "") return json(200, [], headers);
+  if (keys.length === 0) return { kind: "whole", status: 404, headers, content: null };
+  // Consul accepts the misspelling too.
+  const separator = call.query.get("separator") ?? call.query.get("seperator") ?? "";
+  if (isList) return longJson(call, 200, folders(keys, range.name, separator), headers);
+  const entries = entriesOf(keys);
+  if (!hasFlag(call, "raw") || range.end !== undefined)
+    return longJson(call, 200, entries.map(entryJson), headers);
+  const content = { mediaType: "application/octet-stream", body: entryOf(keys[0]!).value };
+  return { kind: "whole", status: 200, headers, content };
+}
+
+/**
+ * Waits for a change if the client wants it, and gives the revision of the answer. For one key it is that of the
+ * key, because libkv sends it back in `cas`. Otherwise the answer has all changes up to the revision, which stays
+ * the same after a wait in vain.
+ */
+async function revisionAfter(call: ConsulCall, range: KeyRange): Promise<number> {
+  const { caller } = call;
+  const keyRevision = (): number | null =>
+    range.end === undefined ? (caller.registry.key(range.name)?.modRevision ?? null) : null;
+  const seen = seenRevision(call);
+  const isWaiting =
+    seen !== null && (await reaches(call, ["others"], () => caller.registry.revision >= seen));
+  const revision = keyRevision();
+  if (!isWaiting) return revision ?? caller.registry.revision;
+  const after = Math.max(seen, caller.registry.revision);
+  const hasChanged =
+    (revision === null ? hasChangedSince(caller.registry, range, seen) : revision > seen) ||
+    (await holdForKeys(call, [range], { after, waitMs: waitMsOf(call) })) === "met";
+  return keyRevision() ?? (hasChanged ? caller.registry.revision : seen);
+}
+
+/** Without the events, the client may have missed a deletion. */
+function hasChangedSince(registry: MachineView, range: KeyRange, seen: number): boolean {
+  return registry.eventsSince(seen)?.some((event) => isAbout(registry, range, event)) ?? true;
+}
+
+function isAbout(registry: MachineView, range: KeyRange, event: RegistryEvent): boolean {
+  if (event.type !== "keys") return changesForConsumers(registry, range, event).length > 0;
+  return event.changes.some(({ before, after }) => isWithin(range, (after ?? before)!.name));
+}
+
+/** The names up to the next separator after the prefix, each once. */
+function folders(keys: readonly Key[], prefix: string, separator: string): Iterable<string | undefined> {
+  const separatorBytes = Buffer.from(separator).toString("latin1");
+  const seen = new Set<string>();
+  return keys.values().map(({ name }) => {
+    const end = separator === "" ? -1 : name.indexOf(separatorBytes, prefix.length);
+    const whole = end < 0 ? name : name.slice(0, end + separatorBytes.length);
+    const text = nameText(whole.slice(keyRoots.consul.length));
+    if (seen.has(text)) return undefined;
+    seen.add(text);
+    return text;
+  });
+}
+
+export async function putKey(call: ConsulCall): Promise<Answer> {
+  const { exchange, query, arrival } = call;
+  const value = await readBytes(exchange, { bytesMax: valueBytesMax, ...arrival });
+  refuseTogether(call, ["cas", "acquire", "release"]);
+  const session = query.get("acquire") ?? query.get("release") ?? "";
+  const verb = query.has("acquire")
+    ? "lock"
+    : query.has("release")
+      ? "unlock"
+      : query.has("cas")
+        ? "cas"
+        : "set";
+  return change(call, { verb, value, session });
+}
+
+export function deleteKey(call: ConsulCall): Promise<Answer> {
+  refuseTogether(call, ["recurse", "cas"]);
+  const isTree = hasFlag(call, "recurse");
+  return change(call, { verb: isTree ? "delete-tree" : call.query.has("cas") ? "delete-cas" : "delete" });
+}
+
+function refuseTogether({ query }: ConsulCall, parameters: readonly string[]): void {
+  const [first, second] = parameters.filter((name) => query.has(name));
+  if (second !== undefined) throw wrong(second, `cannot be used with ${first}: Conflicting flags`);
+}
+
+async function change(call: ConsulCall, given: Pick<Change, "verb"> & Partial<Change>): Promise<Answer> {
+  const { query } = call;
+  const name = nameIn(call);
+  if (name === "" && given.verb !== "delete-tree") throw wrong("key", "is missing from the path");
+  const flags = query.get("flags") ?? "0";
+  const index = Number(query.get("cas") ?? 0);
+  if (!isFlags(flags)) throw wrong("flags", "must be a whole number of 64 bits");
+  if (!Number.isSafeInteger(index) || index < 0) throw wrong("cas", "must be a whole number");
+  const defaults = {
+    name,
+    value: Buffer.alloc(0),
+    flags: BigInt(flags),
+    revision: revisionOf(index),
+    session: "",
+  };
+  const [refusal] = (await changeKeys(call.caller, [{ ...defaults, ...given }])).refused;
+  if (refusal?.why.code === "unavailable") throw refusal.why;
+  return json(200, refusal === undefined);
+}
+
+export function isFlags(text: string): boolean {
+  return /^\d{1,20}$/.test(text) && BigInt(text) < 2n ** 64n;
+}
+
+function nameIn({ names }: ConsulCall): string {
+  return Buffer.from(names["key"] ?? "").toString("latin1");
+}
+
+function wrong(pointer: string, detail: string): Error {
+  return invalidArgument([{ pointer, detail }]);
+}

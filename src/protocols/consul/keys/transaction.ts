@@ -1,0 +1,60 @@
+/** Consul's transactions of keys: https://developer.hashicorp.com/consul/api-docs/txn */
+
+import { z } from "zod";
+import { json, type Answer } from "../../../serving/listeners/http/answer.ts";
+import { bodyLimits, readBytes } from "../../../serving/listeners/http/body.ts";
+import { parseForeignJson, parseWith } from "../../../serving/input/json.ts";
+import type { ConsulCall } from "../call.ts";
+import { fields, textField } from "../fields.ts";
+import { longJson, longJsonAfterWrite } from "../../../serving/listeners/http/long-answer.ts";
+import { changeKeys, revisionOf, verbs, type Change } from "./change.ts";
+import { entryJson } from "./entry.ts";
+import { isFlags } from "./store.ts";
+
+/** As in Consul. */
+const operationsMax = 128;
+
+const operations = z
+  .array(
+    fields({
+      KV: fields(
+        {
+          Verb: z.enum(verbs),
+          Key: z.string(),
+          Value: textField,
+          Flags: z.string().refine(isFlags, "must be a whole number of 64 bits").nullish(),
+          Index: z.int().min(0).nullish(),
+          Session: textField,
+        },
+        "must be there, because transactions here change only keys",
+      ),
+    }),
+  )
+  .max(operationsMax);
+
+export async function transact(call: ConsulCall): Promise<Answer> {
+  const limits = { bytesMax: bodyLimits.bulkBytesMax, ...call.arrival };
+  const body = parseForeignJson((await readBytes(call.exchange, limits)).toString(), keepFlags);
+  const changes = parseWith(operations, body).map(({ KV }): Change => ({
+    verb: KV.Verb,
+    name: Buffer.from(KV.Key).toString("latin1"),
+    value: Buffer.from(KV.Value, "base64"),
+    flags: BigInt(KV.Flags ?? 0),
+    revision: revisionOf(KV.Index ?? 0),
+    session: KV.Session,
+  }));
+  const { refused, shown, hasWritten } = await changeKeys(call.caller, changes);
+  if (refused.length > 0) {
+    const Errors = refused.map(({ position, why }) => ({ OpIndex: position, What: why.message }));
+    return json(409, { Results: null, Errors });
+  }
+  const Results = shown.values().flatMap((entries) => entries.map((entry) => ({ KV: entryJson(entry) })));
+  const result = { Results, Errors: null };
+  return hasWritten ? longJsonAfterWrite(call, result) : longJson(call, 200, result);
+}
+
+/** A number in JavaScript has only 53 bits. `source` is the text of the value. */
+function keepFlags(key: string, value: unknown, ...context: readonly unknown[]): unknown {
+  const [{ source } = {}] = context as readonly { readonly source?: string }[];
+  return key.toLowerCase() === "flags" ? (source ?? value) : value;
+}

@@ -1,0 +1,115 @@
+/** The services, checks and nodes that a request means. In Consul an id is unique only on its node. */
+
+import { RollcallError } from "../../base/lib/errors.ts";
+import { isNode, nodesPlace, type Instance } from "../../state/registry/model.ts";
+import { preview } from "../../serving/input/invalid.ts";
+import { serviceResource } from "../../serving/rights.ts";
+import { filterInSteps, forEachInSteps, sortInSteps, type Steps } from "../../base/lib/steps.ts";
+import { positionOf } from "../../base/lib/sorted-by-name.ts";
+import type { ConsulCall } from "./call.ts";
+import { anyNode, type Kind } from "./directory.ts";
+import { factsOf, isOfConsul } from "./facts.ts";
+
+/** The service with this id on this node, or the service or node that has a check with it. */
+export function findOn(call: ConsulCall, kind: Kind, node: string, id: string): Instance | null {
+  const { directory, namespace } = call;
+  const ofNode = kind === "check" ? directory.find(kind, nodesPlace.namespace, node, id) : [];
+  return bestOf(call, id, [...directory.find(kind, namespace, node, id), ...ofNode]);
+}
+
+/** The one that a client means, of several that have this id on one node. */
+export function bestOf({ caller }: ConsulCall, id: string, found: readonly Instance[]): Instance | null {
+  // Clients choose the ids of checks, so one may be `service:ID` of another service.
+  const rank = (instance: Instance): number =>
+    2 * Number(caller.rights.may("write", serviceResource(instance))) +
+    Number(id.startsWith(`service:${factsOf(instance).id}`));
+  const [best = null] = found.toSorted((a, b) => rank(b) - rank(a) || b.incarnation - a.incarnation);
+  return best;
+}
+
+export interface Found {
+  readonly instance: Instance;
+  /** Of the service or the check, without a node behind it. */
+  readonly id: string;
+}
+
+/** What the agent of the caller's machine knows by this id. `ID@NODE` means the id on another node. */
+function atAgent(call: ConsulCall, kind: Kind, given: string): Found | null {
+  const [, plain, node] = /^(.+)@([^@]+)$/s.exec(given) ?? [];
+  const places: (readonly [string, string])[] = [
+    [call.machine, given],
+    [anyNode, given],
+  ];
+  if (plain !== undefined && node !== undefined) places.push([node, plain]);
+  for (const [place, id] of places) {
+    const instance = findOn(call, kind, place, id);
+    if (instance !== null) return { instance, id };
+  }
+  return null;
+}
+
+/** Throws `forbidden` if the token does not cover what was found. */
+export async function findAtAgent(call: ConsulCall, kind: Kind, id: string): Promise<Found | null> {
+  let found = atAgent(call, kind, id);
+  if (found === null) {
+    // Another member may have registered it a moment ago.
+    await call.caller.read({ consistency: "linearizable" });
+    found = atAgent(call, kind, id);
+  }
+  if (found !== null) call.caller.must("see", serviceResource(found.instance));
+  return found;
+}
+
+/** Like `findAtAgent`, but throws `not_found` with Consul's words, after which clients register again. */
+export async function mustFindAtAgent(call: ConsulCall, kind: Kind, id: string): Promise<Found> {
+  const found = await findAtAgent(call, kind, id);
+  if (found !== null) return found;
+  const consuls = `Unknown ${kind} ID ${preview(id)}. Ensure that the ${kind} ID is passed, not the ${kind} name.`;
+  throw new RollcallError("not_found", `${consuls} Use ID@NODE for a node other than ${call.machine}.`);
+}
+
+/** The services on a node, in the namespace of the request, that the token may read. */
+export function* servicesOn(call: ConsulCall, node: string): Steps<Instance[]> {
+  return yield* filterInSteps(
+    yield* allOn(call, node),
+    (instance) =>
+      instance.namespace === call.namespace &&
+      !isNode(instance) &&
+      call.caller.rights.sees(serviceResource(instance)),
+  );
+}
+
+/** Every instance on a node, whatever the token: of all namespaces, and the node itself. Oldest first. */
+export function* allOn({ directory, caller }: ConsulCall, node: string): Steps<Instance[]> {
+  const [ofDirectory, ofRegistry] = [[...directory.on(node)], caller.core.own.registry.instancesOn(node)];
+  const registered = new Set<Instance>();
+  yield* forEachInSteps(ofDirectory, (instance) => registered.add(instance));
+  yield* forEachInSteps(ofRegistry, (instance) => {
+    if (!isOfConsul(instance) || factsOf(instance).node === node) registered.add(instance);
+  });
+  return yield* sortInSteps([...registered], (left, right) => left.incarnation - right.incarnation);
+}
+
+/** The node that a client means, in its registered spelling; null if there is none. */
+export function nodeNamed({ directory, machine, caller }: ConsulCall, given: string): string | null {
+  if (given.toLowerCase() === machine) return machine;
+  return directory.spelling(given) ?? (caller.core.own.registry.instancesOn(given).length > 0 ? given : null);
+}
+
+/** The registration of the node itself. Most machines have none. All tokens may read the nodes of their services. */
+export function nodeRecord(
+  { caller, nodes }: Pick<ConsulCall, "caller" | "nodes">,
+  name: string,
+): Instance | null {
+  if (nodes === undefined) return caller.core.own.registry.instance({ ...nodesPlace, id: name });
+  const found = nodes[positionOf(nodes, name, ({ id }) => id)];
+  return found?.id === name ? found : null;
+}
+
+/** The call for a list that is built in turns. */
+export function withNodeSnapshot(call: ConsulCall): ConsulCall {
+  return {
+    ...call,
+    nodes: call.caller.core.own.registry.instances(nodesPlace.namespace, nodesPlace.service),
+  };
+}

@@ -1,0 +1,197 @@
+/** Writes services and nodes with their checks, for the agent's API and for the catalog's. */
+
+import { checksOf, inVersionInForce } from "../../serving/legacy/any-version.ts";
+import { marks } from "../../serving/legacy/untyped-checks.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { isCopy } from "../../base/lib/link-marks.ts";
+import { permanentMark } from "../../base/lib/permanent.ts";
+import { isProbe, serviceCheckId, type DeclaredCheck } from "../../state/registry/checks.ts";
+import { isNode, nodesPlace, type Instance, type InstanceKey } from "../../state/registry/model.ts";
+import { serviceResource } from "../../serving/rights.ts";
+import { isInForce } from "../../state/common/versions.ts";
+import type { ConsulCall } from "./call.ts";
+import { factsOf, isAmbiguous, type Facts } from "./facts.ts";
+import { nodeRecord } from "./lookup.ts";
+import { describeMachine, type Described } from "./service-definitions.ts";
+
+/** Checks to add or replace. Those that are there already stay, except the ones that `isRemoved` names. */
+export interface CheckChanges {
+  readonly checks: readonly DeclaredCheck[];
+  readonly definitions?: Facts["definitions"];
+  readonly isRemoved?: (id: string) => boolean;
+}
+
+const attemptsMax = 10;
+
+/**
+ * Runs an attempt that decides by this member's state, and writes only if that state still holds. After a refused write
+ * the member has caught up, so the next attempt sees the new state.
+ */
+export async function whileChanged(attempt: () => Promise<unknown>): Promise<void> {
+  for (let left = attemptsMax; left > 0; left -= 1) {
+    try {
+      return void (await attempt());
+    } catch (error) {
+      const code = error instanceof RollcallError ? error.code : null;
+      if (code !== "precondition_failed" && code !== "not_registered" && code !== "superseded") throw error;
+    }
+  }
+  throw new RollcallError("unavailable", "The service was modified concurrently. Try again.");
+}
+
+/** Registers a service in place of `present`, which has the same node and id, and may have another name. */
+export async function putService(
+  call: ConsulCall,
+  name: string,
+  described: Described,
+  present: Instance | null,
+  changes: CheckChanges,
+): Promise<void> {
+  const { caller, directory, namespace } = call;
+  if (present !== null) caller.must("write", serviceResource(present));
+  const key = present?.service === name ? keyOf(present) : freeKey(call, name, described);
+  const written = await put(call, key, described, present, changes);
+  if (present?.drain && written.drain === null) {
+    const drain = { changes: { drained: true }, reason: present.drain.reason };
+    await caller.write({ kind: "patch", ...key, ...drain, incarnation: null, ifRevision: null });
+  }
+  // This member has caught up by now, so it also knows what another member has just registered under this id.
+  const older = directory
+    .find("service", namespace, described.facts.node, described.facts.id)
+    .filter(({ incarnation }) => incarnation < written.incarnation);
+  await removeAll(call, older);
+}
+
+/** The instance gets the plain id if no other machine is likely to use it, and none does. Otherwise `ID@NODE`. */
+function freeKey({ caller, namespace }: ConsulCall, service: string, described: Described): InstanceKey {
+  const { id, node, isExternal } = described.facts;
+  const isPlain = !isExternal && !isAmbiguous(id, service, described.declared.port);
+  for (let turn = isPlain ? 0 : 1; ; turn += 1) {
+    const key = { namespace, service, id: [id, `${id}@${node}`][turn] ?? `${id}@${node}#${turn}` };
+    const taken = caller.registry.instance(key);
+    if (taken === null || isCopy(taken.declared.metadata)) return key;
+  }
+}
+
+/** Without `described`, a node that is not registered yet is a machine. */
+export function putNode(
+  call: ConsulCall,
+  name: string,
+  changes: CheckChanges,
+  described?: Described,
+): Promise<Instance> {
+  const present = nodeRecord(call, name);
+  const node = described ?? (present === null ? describeMachine(name) : describedOf(present));
+  return put(call, { ...nodesPlace, id: name }, node, present, changes);
+}
+
+/** Registers a service or a node again with other checks. */
+export function changeChecks(call: ConsulCall, present: Instance, changes: CheckChanges): Promise<Instance> {
+  return put(call, keyOf(present), describedOf(present), present, changes);
+}
+
+function describedOf(instance: Instance): Described {
+  return { declared: instance.declared, facts: factsOf(instance) };
+}
+
+async function put(
+  call: ConsulCall,
+  key: InstanceKey,
+  { declared, facts }: Described,
+  present: Instance | null,
+  changes: CheckChanges,
+): Promise<Instance> {
+  const { caller } = call;
+  caller.must("write", serviceResource(key));
+  const given = new Map(changes.checks.map((check) => [check.definition.id, check]));
+  const stays = (id: string): boolean => id !== serviceCheckId && !given.has(id) && !changes.isRemoved?.(id);
+  const last = new Map(
+    (present === null ? [] : checksOf(present)).map((check) => [check.definition.id, check]),
+  );
+  // The registry keeps results by itself, but not for a service that gets another name.
+  const withResult = ({ definition, initial }: DeclaredCheck): DeclaredCheck => {
+    const before = last.get(definition.id);
+    const isMoved = present?.service !== key.service && before?.definition.kind === definition.kind;
+    const { status, output } = (isMoved && definition.kind !== "external" ? before.result : initial) ?? {};
+    return { definition, ...(status !== undefined && { initial: { status, output: output ?? "" } }) };
+  };
+  const staying = [...last.values()]
+    .filter(({ definition }) => stays(definition.id))
+    .map(({ definition, result }) => ({ definition, initial: result }));
+  const checks = permitted(call, key, [...staying, ...given.values()].map(withResult), given);
+  const definitions = [
+    ...((present && factsOf(present).definitions) ?? []).filter(({ check }) => stays(check)),
+    ...(changes.definitions ?? []),
+  ];
+
+  const metadata = new Map(declared.metadata);
+  for (const mark of [permanentMark[0], marks.check, marks.results]) metadata.delete(mark);
+  const stored = { ...facts, definitions: definitions.length > 0 ? definitions : undefined };
+  metadata.set(marks.service, JSON.stringify(stored satisfies Facts));
+  if (!isInForce("consulCheckList", caller.registry) && checks[0] !== undefined)
+    metadata.set(marks.check, `${checks[0].definition.id}@${facts.node}`);
+  // Before the rule `lastingDrains`, a drain is the declared status.
+  const status = present?.declared.status === "draining" ? "draining" : "up";
+  const replaced = present?.service === key.service ? present : copyAt(call, key);
+  const command = inVersionInForce(caller.registry, {
+    kind: "register",
+    ...key,
+    declared: { ...declared, metadata: [...metadata], status },
+    monitoring: { checks, hasLease: false, node: isNode(key) ? null : facts.node },
+    session: null,
+    ifAbsent: replaced === null,
+    ifRevision: replaced?.revision ?? null,
+  });
+  // The probes that stay need no right, as long as they reach the same address. `permitted` has checked the new ones.
+  const { host, port } = present?.declared ?? {};
+  const writer = host === declared.host && port === declared.port ? caller.unrestricted : caller;
+  return (await writer.write(command)).instance;
+}
+
+function copyAt({ caller }: ConsulCall, key: InstanceKey): Instance | null {
+  const taken = caller.registry.instance(key);
+  return taken !== null && isCopy(taken.declared.metadata) ? taken : null;
+}
+
+/**
+ * Probes send requests from the network of the members, so new ones need the right `check`. Some frameworks always add
+ * a probe to their TTL check. Without that right such a service lives by its heartbeats, and the probe says so.
+ */
+function permitted(
+  { caller }: ConsulCall,
+  key: InstanceKey,
+  checks: readonly DeclaredCheck[],
+  given: ReadonlyMap<string, DeclaredCheck>,
+): readonly DeclaredCheck[] {
+  const isNewProbe = ({ definition }: DeclaredCheck): boolean =>
+    isProbe(definition) && given.has(definition.id);
+  const resource = serviceResource(key);
+  if (!checks.some(isNewProbe) || caller.rights.may("check", resource)) return checks;
+  if (!checks.some(({ definition }) => definition.kind === "ttl")) caller.must("check", resource);
+  const initial = {
+    status: "passing",
+    output: 'Not run: the token does not have the right "check"',
+  } as const;
+  return checks.map((check) => {
+    const { id, name, notes } = check.definition;
+    const idle = { kind: "external", id, name, notes, deregisterAfterMs: null } as const;
+    return isNewProbe(check) ? { definition: idle, initial } : check;
+  });
+}
+
+/** Removes nothing unless the token may remove all. Instances that are gone or replaced meanwhile do not count. */
+export async function removeAll({ caller }: ConsulCall, instances: readonly Instance[]): Promise<void> {
+  for (const instance of instances) caller.must("write", serviceResource(instance));
+  for (let start = 0; start < instances.length; start += removalsAtOnce) {
+    const removals = instances
+      .slice(start, start + removalsAtOnce)
+      .map((one) => caller.attempt({ kind: "deregister", ...keyOf(one), incarnation: one.incarnation }));
+    await Promise.all(removals);
+  }
+}
+
+const removalsAtOnce = 100;
+
+export function keyOf({ namespace, service, id }: InstanceKey): InstanceKey {
+  return { namespace, service, id };
+}

@@ -1,0 +1,134 @@
+/**
+ * The parts of Consul's HTTP API that are about services, nodes, keys and events. It has a port of its own, because
+ * Consul's paths begin with /v1 too.
+ */
+
+import { text } from "../../serving/listeners/http/answer.ts";
+import type { Method, Route } from "../../serving/listeners/http/endpoint.ts";
+import { policies, type Policy } from "../../serving/policy.ts";
+import { rollcall } from "../../base/lib/own-command.ts";
+import { gatewayRoute } from "../common/call.ts";
+import { answerCall, type Handler } from "./call.ts";
+import * as agent from "./agent.ts";
+import * as agentReads from "./agent-reads.ts";
+import * as catalog from "./catalog.ts";
+import * as members from "./members.ts";
+import * as ownProcess from "./process.ts";
+import * as external from "./external.ts";
+import * as events from "./events.ts";
+import * as keys from "./keys/store.ts";
+import * as sessions from "./keys/sessions.ts";
+import { transact } from "./keys/transaction.ts";
+
+type Entry = readonly [method: Method, path: string, policy: Policy, handle: Handler];
+
+const {
+  keepInstance,
+  writeInstance,
+  inspectMember,
+  listServices,
+  readService,
+  operateService,
+  readKeys,
+  writeKeys,
+  keepKeys,
+} = policies;
+/** Each operation of a transaction needs its own right. */
+const transactKeys = { ...writeKeys, right: "any" } as const;
+
+const entries: readonly Entry[] = [
+  ["PUT", "agent/service/register", writeInstance, agent.register],
+  ["PUT", "agent/service/deregister/{id*}", keepInstance, agent.deregister],
+  ["PUT", "agent/service/maintenance/{id*}", operateService, agent.setMaintenance],
+  ["PUT", "agent/maintenance", policies.operateCluster, agent.setNodeMaintenance],
+  ["PUT", "agent/check/register", writeInstance, agent.registerCheck],
+  ["PUT", "agent/check/deregister/{check*}", keepInstance, agent.deregisterCheck],
+  ["PUT", "agent/check/pass/{check*}", keepInstance, agent.pass],
+  ["PUT", "agent/check/warn/{check*}", keepInstance, agent.warn],
+  ["PUT", "agent/check/fail/{check*}", keepInstance, agent.fail],
+  ["PUT", "agent/check/update/{check*}", keepInstance, agent.updateCheck],
+
+  ["GET", "agent/self", inspectMember, members.self],
+  ["GET", "agent/members", inspectMember, members.members],
+  ["GET", "agent/version", inspectMember, ownProcess.agentVersion],
+  ["GET", "agent/host", inspectMember, ownProcess.agentHost],
+  ["GET", "agent/metrics", inspectMember, ownProcess.agentMetrics],
+  ["GET", "agent/service/{id*}", readService, agentReads.agentService],
+  ["GET", "agent/services", listServices, agentReads.agentServices],
+  ["GET", "agent/checks", listServices, agentReads.agentChecks],
+  ["GET", "agent/health/service/id/{id*}", readService, agentReads.agentHealthById],
+  ["GET", "agent/health/service/name/{service*}", readService, agentReads.agentHealthByName],
+
+  ["PUT", "catalog/register", writeInstance, external.registerInCatalog],
+  ["PUT", "catalog/deregister", keepInstance, external.deregisterInCatalog],
+  ["GET", "catalog/datacenters", inspectMember, catalog.datacenters],
+  ["GET", "catalog/nodes", listServices, catalog.nodes],
+  ["GET", "catalog/node/{node*}", listServices, catalog.catalogNode],
+  ["GET", "catalog/node-services/{node*}", listServices, catalog.nodeServices],
+  ["GET", "catalog/services", listServices, catalog.services],
+  ["GET", "catalog/service/{service*}", readService, catalog.catalogService],
+  ["GET", "catalog/connect/{service*}", readService, catalog.nothing],
+  ["GET", "catalog/gateway-services/{service*}", readService, catalog.nothing],
+  ["GET", "health/service/{service*}", readService, catalog.healthService],
+  ["GET", "health/connect/{service*}", readService, catalog.nothing],
+  ["GET", "health/ingress/{service*}", readService, catalog.nothing],
+  ["GET", "health/checks/{service*}", readService, catalog.healthChecks],
+  ["GET", "health/node/{node*}", listServices, catalog.healthNode],
+  ["GET", "health/state/{state}", listServices, catalog.healthState],
+  ["GET", "coordinate/nodes", inspectMember, catalog.nothing],
+  ["GET", "query", inspectMember, catalog.nothing],
+  ["GET", "status/leader", inspectMember, members.leader],
+  ["GET", "status/peers", inspectMember, members.peers],
+  ["GET", "operator/raft/configuration", inspectMember, members.raftConfiguration],
+  ["GET", "operator/autopilot/health", inspectMember, members.autopilotHealth],
+
+  ["PUT", "event/fire/{event}", writeKeys, events.fireEvent],
+  ["GET", "event/list", readKeys, events.listEvents],
+
+  ["GET", "kv/{key*}", readKeys, keys.readKeys],
+  ["PUT", "kv/{key*}", writeKeys, keys.putKey],
+  ["DELETE", "kv/{key*}", keepKeys, keys.deleteKey],
+  ["PUT", "txn", transactKeys, transact],
+  ["PUT", "session/create", writeKeys, sessions.createSession],
+  ["PUT", "session/renew/{id}", keepKeys, sessions.renewSession],
+  ["PUT", "session/destroy/{id}", keepKeys, sessions.destroySession],
+  ["GET", "session/info/{id}", readKeys, sessions.sessionInfo],
+  ["GET", "session/list", readKeys, sessions.listSessions],
+  ["GET", "session/node/{node}", readKeys, sessions.sessionsOnNode],
+];
+
+const noAcls = [401, "ACL support disabled"] as const;
+const noMesh = [500, "Connect must be enabled in order to use this endpoint"] as const;
+const noAgent = [404, `The members are one cluster, without agents. See ${rollcall} member`] as const;
+/**
+ * Parts of Consul that are missing here, and what clients are told. For ACLs and the mesh it is the error of a
+ * Consul that is set up without them, which clients know.
+ */
+const missing = {
+  "acl/{rest*}": noAcls,
+  "agent/token/{rest*}": noAcls,
+  "connect/{rest*}": noMesh,
+  "agent/connect/{rest*}": noMesh,
+  "agent/join/{rest*}": noAgent,
+  "agent/force-leave/{rest*}": noAgent,
+  "agent/leave": noAgent,
+  "agent/reload": noAgent,
+  snapshot: [404, `Save a backup with ${rollcall} backup`],
+} as const;
+const refusals = Object.entries(missing).flatMap(([path, [status, why]]) =>
+  (["GET", "PUT", "POST", "DELETE"] as const).map((method): Entry => [
+    method,
+    path,
+    inspectMember,
+    () => text(status, why),
+  ]),
+);
+
+/** `datacenter`: the name that clients know the cluster by. */
+export function consulRoutes(datacenter: string): readonly Route[] {
+  return [...entries, ...refusals].map(([method, path, policy, handle]) =>
+    gatewayRoute(method, `/v1/${path}`, policy, (server, exchange, names) =>
+      answerCall(server, exchange, { names, policy, datacenter, handle }),
+    ),
+  );
+}

@@ -1,0 +1,166 @@
+/** Translates Consul's definitions of services and nodes to declarations, and to the facts that only Consul has. */
+
+import { z } from "zod";
+import { marks } from "../../serving/legacy/untyped-checks.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { parseHostAndPort } from "../../base/lib/host-and-port.ts";
+import { registryLimits } from "../../state/registry/limits.ts";
+import type { Declaration } from "../../state/registry/model.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import { parseWith } from "../../serving/input/json.ts";
+import { declaration, registration, toDeclaration } from "../../serving/input/registration.ts";
+import { storedProxy, type Facts } from "./facts.ts";
+import {
+  fields,
+  flagField,
+  isZero,
+  numberField,
+  pairsField,
+  partitionField,
+  textField,
+  textsField,
+  unsupported,
+} from "./fields.ts";
+
+const noMesh = "there is no service mesh";
+
+export const localityField = fields({ Region: textField, Zone: textField }).nullish();
+
+const taggedAddress = z.union([
+  z.string().transform((Address) => ({ Address, Port: 0 })),
+  fields({ Address: textField, Port: numberField }),
+]);
+
+/** The fields of a service that agents and the catalog accept. */
+export const serviceFields = {
+  ID: textField,
+  Tags: textsField,
+  Address: textField,
+  Port: numberField,
+  Meta: pairsField,
+  TaggedAddresses: z.record(z.string(), taggedAddress).nullish(),
+  Weights: fields({ Passing: numberField, Warning: numberField }).nullish(),
+  EnableTagOverride: flagField,
+  Locality: localityField,
+  SocketPath: textField,
+  Namespace: textField,
+  Partition: partitionField,
+  Kind: textField,
+  Proxy: fields({
+    DestinationServiceName: textField,
+    DestinationServiceID: textField,
+    LocalServiceAddress: textField,
+    LocalServicePort: numberField,
+    LocalServiceSocketPath: textField,
+    Mode: textField,
+    Config: unsupported(noMesh),
+    Upstreams: unsupported(noMesh),
+    Expose: unsupported(noMesh),
+    MeshGateway: unsupported(noMesh),
+    TransparentProxy: unsupported(noMesh),
+    AccessLogs: unsupported(noMesh),
+    EnvoyExtensions: unsupported(noMesh),
+  }).nullish(),
+  Connect: fields({
+    Native: flagField,
+    SidecarService: z.null({ error: `is not supported: ${noMesh}` }).optional(),
+  }).nullish(),
+  Ports: unsupported("a service has one port"),
+  PeerName: unsupported("there are no peers"),
+};
+export type ServiceFields = z.output<z.ZodObject<typeof serviceFields>>;
+
+export interface Described {
+  readonly declared: Declaration;
+  readonly facts: Facts;
+}
+
+/** `nodeHost` is where a service without an address is reached. Throws `invalid_argument`. */
+export function describeService(
+  given: ServiceFields,
+  identity: Pick<Facts, "id" | "node" | "isExternal">,
+  nodeHost: string,
+): Described {
+  const { Address, Tags, Weights, Locality, SocketPath: socketPath } = given;
+  if (["0.0.0.0", "::", "[::]"].includes(Address))
+    throw new RollcallError("invalid_argument", `Invalid service address: no client can reach ${Address}`);
+  const host = hostIn(Address) ?? nodeHost;
+  const tags = [...new Set(Tags)].filter((tag) => tag !== "");
+  const { Passing: weight, Warning: warningWeight } =
+    Weights && Weights.Passing + Weights.Warning > 0 ? Weights : { Passing: 1, Warning: 1 };
+  return {
+    declared: declare({ ...given, host, port: given.Port, tags, weight }),
+    facts: {
+      ...identity,
+      ...(Address === "" ? { isAtNode: true } : Address !== host && { address: Address }),
+      ...(tags.length < Tags.length && { tagPositions: positionsOf(Tags, tags) }),
+      ...(given.EnableTagOverride && { tagOverride: true }),
+      ...(warningWeight !== 1 && { warningWeight }),
+      ...(Locality?.Region && { region: Locality.Region }),
+      ...(socketPath !== "" && { socketPath }),
+      ...(!["", "typical"].includes(given.Kind) && { kind: given.Kind }),
+      ...(!isZero(given.Proxy) && { proxy: storedProxy.parse(given.Proxy) }),
+      ...(given.Connect?.Native && { isConnectNative: true }),
+    },
+  };
+}
+
+function positionsOf(given: readonly string[], tags: readonly string[]): number[] {
+  const positions = new Map(tags.map((tag, i) => [tag, i]));
+  return given.map((tag) => positions.get(tag) ?? -1);
+}
+
+/** What a service and a node both have. */
+interface Labels {
+  readonly Meta: Readonly<Record<string, string>>;
+  readonly TaggedAddresses?: object | null | undefined;
+  readonly Locality?: z.output<typeof localityField>;
+}
+
+/** A node as the catalog registers it. */
+export function describeNode(name: string, given: Labels & { ID: string; Address: string }): Described {
+  const { ID, Address, Locality } = given;
+  const host = hostIn(Address) ?? hostOfNode(name);
+  return {
+    declared: declare({ ...given, host, port: 0, tags: [], weight: 1 }),
+    facts: {
+      id: name,
+      node: name,
+      isExternal: true,
+      ...(Address !== host && { address: Address }),
+      ...(ID !== "" && { nodeId: ID }),
+      ...(Locality?.Region && { region: Locality.Region }),
+    },
+  };
+}
+
+/** The node of a machine, which is registered once it has checks or is in maintenance. */
+export function describeMachine(name: string): Described {
+  const declared = declare({ Meta: {}, host: hostOfNode(name), port: 0, tags: [], weight: 1 });
+  return { declared, facts: { id: name, node: name } };
+}
+
+/** For a node without a usable address. No resolver knows the name `invalid` (RFC 2606). */
+export function hostOfNode(name: string): string {
+  return hostIn(name) ?? "invalid";
+}
+
+/** Consul takes any text as an address. Other protocols get the host in it, such as that of a URL. */
+function hostIn(address: string): string | null {
+  if (address === "") return null;
+  const hostOf = (text: string | undefined): string | undefined => declaration.host.safeParse(text).data;
+  return (
+    hostOf(address) ?? hostOf(parseHostAndPort(address)?.host) ?? hostOf(URL.parse(address)?.hostname) ?? null
+  );
+}
+
+function declare(given: Labels & Pick<Declaration, "host" | "port" | "tags" | "weight">): Declaration {
+  const { host, port, tags, weight, Meta, TaggedAddresses, Locality } = given;
+  const reserved = Object.keys(Meta).find((key) => key.startsWith("rollcall."));
+  if (reserved !== undefined)
+    throw invalidArgument([{ pointer: `/Meta/${reserved}`, detail: "has the reserved prefix rollcall." }]);
+  const metadata = { ...Meta, [marks.consul]: JSON.stringify(TaggedAddresses ?? {}) };
+  const zone = Locality?.Zone || undefined;
+  const { ttlMsMax: ttlMs } = registryLimits;
+  return toDeclaration(parseWith(registration, { host, port, tags, weight, zone, metadata, ttlMs }));
+}

@@ -1,0 +1,212 @@
+/** Turns the bytes of a query into those of its response: refuses invalid queries, and truncates long answers. */
+
+import {
+  AUTHORITATIVE_ANSWER,
+  decode,
+  encode,
+  RECURSION_DESIRED,
+  TRUNCATED_RESPONSE,
+  type Answer,
+  type DecodedPacket,
+  type Packet,
+  type Question,
+} from "dns-packet";
+import { RollcallError } from "../../base/lib/errors.ts";
+import type { Core } from "../../serving/contract.ts";
+import { domainOf } from "./names.ts";
+import { recordsFor, startOfAuthority, type Records } from "./records.ts";
+
+export interface DnsOptions {
+  readonly core: Core;
+  /** Names outside of these are refused. In lower case. */
+  readonly domains: readonly string[];
+  /** May stand before the domain: `web.service.dc1.consul`. */
+  readonly datacenter: string;
+}
+
+export interface Origin {
+  readonly transport: "udp" | "tcp";
+  readonly address: string;
+}
+
+/** RFC 1035, 4.1.1. */
+const codes = { done: 0, malformed: 1, failed: 2, unknownName: 3, notImplemented: 4, refused: 5 } as const;
+
+/** For the metrics. Other codes count as 400. */
+const httpStatuses: Readonly<Record<number, number>> = {
+  [codes.done]: 200,
+  [codes.failed]: 503,
+  [codes.unknownName]: 404,
+};
+
+const codeBits = 0x000f;
+const headerBytes = 12;
+/** The bits of the operation in the flags of the header. */
+const operationBits = 0x7800;
+/** The size that every client accepts over UDP (RFC 1035, 4.2.1), and the largest payload of a datagram. */
+const udpBytes = { min: 512, max: 65_507 } as const;
+const tcpBytesMax = 65_535;
+/** The most instances in one response. */
+const instancesMax = 1_000;
+/** An A record with a compressed name. No record is shorter. */
+const recordBytesMin = 16;
+/** A compressed name that stands for the name in the question (RFC 1035, 4.1.4). */
+const questionPointer = Buffer.from([0xc0, headerBytes]);
+
+/** Tells clients how much may be sent to this server over UDP (RFC 6891). */
+const ownEdns: Answer = {
+  type: "OPT",
+  name: ".",
+  udpPayloadSize: 1_232,
+  extendedRcode: 0,
+  ednsVersion: 0,
+  flags: 0,
+  flag_do: false,
+  options: [],
+};
+
+/**
+ * Without a leader, answers come from this member's own state, but not forever: DNS cannot tell their age.
+ * Milliseconds.
+ */
+const staleMsMax = 3_600_000;
+/** A member that has just started catches up first. Clients ask another server after a few seconds. */
+const waitMs = 2_000;
+
+/** Null: no response, because the message is not a query. */
+export async function respond(message: Buffer, from: Origin, options: DnsOptions): Promise<Buffer | null> {
+  // A response to a response could go back and forth forever.
+  if (message.length < headerBytes || message.readUInt16BE(2) >= 0x8000) return null;
+  const { overload, metrics } = options.core;
+  const startedAtMs = performance.now();
+  const leave = overload.admission.enter("read");
+  let status = 500;
+  try {
+    const response = await responseFor(message, from, options, leave !== null);
+    status = httpStatuses[response.readUInt16BE(2) & codeBits] ?? 400;
+    return response;
+  } finally {
+    leave?.();
+    metrics.httpRequest({
+      protocol: "dns",
+      route: from.transport,
+      method: "QUERY",
+      status,
+      ms: performance.now() - startedAtMs,
+    });
+  }
+}
+
+async function responseFor(
+  message: Buffer,
+  from: Origin,
+  { core, domains, datacenter }: DnsOptions,
+  isAdmitted: boolean,
+): Promise<Buffer> {
+  const query = decoded(message);
+  const [question, ...others] = query?.questions ?? [];
+  if (query === null || question === undefined || others.length > 0 || !isPlain(question.name))
+    return encode(responseTo(message, codes.malformed));
+  const refuse = (code: number): Buffer => encode(responseTo(message, code, question));
+
+  if (operationOf(message) !== 0) return refuse(codes.notImplemented);
+  const domain = domainOf(question.name, domains);
+  if (domain === null || question.class !== "IN") return refuse(codes.refused);
+  if (!isAdmitted || !(await mayRead(core))) return refuse(codes.failed);
+
+  const edns = query.additionals?.find((record) => record.type === "OPT");
+  // HAProxy never retries over TCP, and removes every server that a response lacks. So the whole offered size is used.
+  const offered = Math.min(Math.max(edns?.udpPayloadSize ?? 0, udpBytes.min), udpBytes.max);
+  const bytesMax = from.transport === "udp" ? offered : tcpBytesMax;
+  const records = await recordsFor({
+    question,
+    domain,
+    datacenter,
+    // DNS has no tokens.
+    caller: core.own,
+    address: from.address,
+    instancesMax: Math.min(instancesMax, Math.ceil(bytesMax / recordBytesMin)),
+  }).catch((error: unknown) => {
+    if (error instanceof RollcallError) return null;
+    throw error;
+  });
+  if (records === null) return refuse(codes.failed);
+  const head = encode({
+    ...responseTo(message, records.isKnown ? codes.done : codes.unknownName, question),
+    authorities: records.answers.length === 0 ? [startOfAuthority(domain)] : [],
+  });
+  return withRecords(head, records, edns === undefined ? [] : [encodeRecord(ownEdns)], bytesMax);
+}
+
+async function mayRead(core: Core): Promise<boolean> {
+  try {
+    await core.own.read({ waitMs, maxStaleMs: staleMsMax });
+    return true;
+  } catch (error) {
+    if (error instanceof RollcallError) return false;
+    throw error;
+  }
+}
+
+function decoded(message: Buffer): DecodedPacket | null {
+  try {
+    return decode(message);
+  } catch {
+    return null;
+  }
+}
+
+/** Others could not be encoded as they came. No name of ours has any. */
+function isPlain(name: string): boolean {
+  return /^[\x21-\x7e]+$/.test(name);
+}
+
+/** 0 for a query. */
+function operationOf(message: Buffer): number {
+  return (message.readUInt16BE(2) & operationBits) >> 11;
+}
+
+function responseTo(message: Buffer, code: number, question?: Question): Packet {
+  const kept = message.readUInt16BE(2) & (operationBits | RECURSION_DESIRED);
+  return {
+    type: "response",
+    id: message.readUInt16BE(0),
+    flags: kept | AUTHORITATIVE_ANSWER | code,
+    questions: question === undefined ? [] : [question],
+  };
+}
+
+/**
+ * Appends as many records as fit, and then `last`. If an answer does not fit, the response is marked as truncated.
+ * Additional records may always be left out (RFC 2181, 9).
+ */
+function withRecords(head: Buffer, records: Records, last: readonly Buffer[], bytesMax: number): Buffer {
+  let left = last.reduce((bytes, { length }) => bytes - length, bytesMax - head.length);
+  const take = (all: readonly Answer[], encoded: (record: Answer) => Buffer): Buffer[] => {
+    const taken = [];
+    for (const record of all) {
+      const bytes = encoded(record);
+      left -= bytes.length;
+      if (left < 0) break;
+      taken.push(bytes);
+    }
+    return taken;
+  };
+  const answers = take(records.answers, encodeAnswer);
+  const additionals = [...take(records.additionals, encodeRecord), ...last];
+  const response = Buffer.concat([head, ...answers, ...additionals]);
+  if (answers.length < records.answers.length)
+    response.writeUInt16BE(head.readUInt16BE(2) | TRUNCATED_RESPONSE, 2);
+  response.writeUInt16BE(answers.length, 6);
+  response.writeUInt16BE(additionals.length, 10);
+  return response;
+}
+
+function encodeRecord(record: Answer): Buffer {
+  return encode({ answers: [record] }).subarray(headerBytes);
+}
+
+/** Every answer has the name of the question. dns-packet cannot compress names, and writes the root as one byte. */
+function encodeAnswer(record: Answer): Buffer {
+  return Buffer.concat([questionPointer, encodeRecord({ ...record, name: "." }).subarray(1)]);
+}

@@ -1,0 +1,216 @@
+/** The records that answer a question about a service, an address or the domain. */
+
+import type { Answer, Question, SoaAnswer } from "dns-packet";
+import { isIP, isIPv4 } from "node:net";
+import type { Caller } from "../../serving/contract.ts";
+import type { MemberFacts } from "../../serving/member.ts";
+import { ordered } from "../../serving/ordering.ts";
+import { canonicalIp } from "../../base/net/ip-address.ts";
+import { effective, statusOf, type Declaration, type Instance } from "../../state/registry/model.ts";
+import type { RegistryView } from "../../state/registry/view.ts";
+import { isNodeUp } from "../consul/health.ts";
+import { portOf, serversOf } from "../consul/servers.ts";
+import { regionsOf } from "../common/regions.ts";
+import { instancesNamed } from "../common/services.ts";
+import { filterInSteps, finish, type Steps } from "../../base/lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
+import { labelOfIp, meaningOf, type Meaning } from "./names.ts";
+import { hostOfRegisteredNode } from "./nodes.ts";
+
+/**
+ * How long resolvers may keep an answer, seconds, even a negative one. Short, because nothing tells them that an
+ * instance is gone.
+ */
+const ttl = 1;
+
+export interface Records {
+  /** Whether there is such a name. It may have no records of the type that was asked for. */
+  readonly isKnown: boolean;
+  readonly answers: readonly Answer[];
+  /** The addresses of the targets in `answers`. */
+  readonly additionals: readonly Answer[];
+}
+
+interface RecordQuery {
+  readonly question: Question;
+  readonly domain: string;
+  readonly datacenter: string;
+  readonly caller: Caller;
+  /** Of the client. */
+  readonly address: string;
+  /** In one answer. A larger service has others in each, so that every question costs the same. */
+  readonly instancesMax: number;
+}
+
+export async function recordsFor(query: RecordQuery): Promise<Records> {
+  const { question, domain, datacenter, caller, instancesMax } = query;
+  const {
+    registry,
+    member,
+    core: { random },
+  } = caller;
+  const { name, type } = question;
+  const local = meaningOf(name, domain, datacenter);
+  const meaning = local.kind === "unknown" ? inOtherRegion(query) : local;
+  switch (meaning.kind) {
+    case "unknown":
+      return unknownName;
+    case "stem":
+      return known([]);
+    case "domain":
+      if (type === "NS") return nameServers(domain, await consulServers(member));
+      return known(type === "SOA" ? [startOfAuthority(domain)] : []);
+    case "address":
+      return known(addressRecords(name, meaning.ip).filter((record) => record.type === type));
+    case "node": {
+      const host = await hostOfNode(caller, meaning.name);
+      if (host === null) return unknownName;
+      const isAddress = type === "A" || type === "AAAA";
+      return known(isAddress ? hostRecords(name, type, [{ host, port: 0, weight: 1 }]) : []);
+    }
+    case "service": {
+      const found = await inTurns(findInstances(registry, meaning));
+      if (found.length === 0 && !isOfServers(meaning)) return unknownName;
+      const arrival = { protocol: "dns", address: query.address };
+      caller.core.clients.found({ arrival, name: null, rights: caller.rights }, found);
+      const some = part(found, instancesMax, random);
+      const order = { order: "weighted", random, nearZone: "", turn: () => 0 } as const;
+      const declared =
+        found.length === 0 ? await consulServers(member) : finish(ordered(some, order)).map(effective);
+      if (type === "A" || type === "AAAA") return known(hostRecords(name, type, declared));
+      // One type is enough for ANY (RFC 8482, 4.1).
+      return ["SRV", "ANY"].includes(type) ? serviceRecords(name, domain, declared) : known([]);
+    }
+  }
+}
+
+/** Another region is another data center: `web.service.west.consul`. Only its services are known here. */
+function inOtherRegion({ question: { name }, domain, caller }: RecordQuery): Meaning {
+  const labels = name
+    .slice(0, -domain.length - 1)
+    .toLowerCase()
+    .split(".");
+  const region = labels.at(labels.at(-1) === "dc" ? -2 : -1) ?? "";
+  const meaning = meaningOf(name, domain, region);
+  const namespace = meaning.kind === "service" ? meaning.namespace.toLowerCase() : "default";
+  const found = regionsOf(caller.core, namespace).find((one) => one.name === region);
+  if (found === undefined || meaning.kind === "node") return { kind: "unknown" };
+  return meaning.kind === "service" ? { ...meaning, namespace: found.namespace } : meaning;
+}
+
+/** For answers without records: how long resolvers may remember that (RFC 2308). */
+export function startOfAuthority(domain: string): SoaAnswer {
+  const data = {
+    mname: `ns.${domain}`,
+    rname: `postmaster.${domain}`,
+    serial: 1,
+    refresh: 3_600,
+    retry: 600,
+    expire: 86_400,
+    minimum: ttl,
+  };
+  return { type: "SOA", name: domain, ttl, data };
+}
+
+const unknownName: Records = { isKnown: false, answers: [], additionals: [] };
+
+function known(answers: readonly Answer[]): Records {
+  return { isKnown: true, answers, additionals: [] };
+}
+
+/** What records tell of an instance. */
+type Target = Pick<Declaration, "host" | "port" | "weight">;
+
+/** Consul lists its servers as a service. Here these are the members. */
+async function consulServers(member: MemberFacts): Promise<readonly Target[]> {
+  return (await serversOf(member)).map((server) => ({ host: server.node, port: portOf(server), weight: 1 }));
+}
+
+function isOfServers({ namespace, candidates }: Extract<Meaning, { kind: "service" }>): boolean {
+  const isMeant = candidates.some(({ service, tag }) => service.toLowerCase() === "consul" && tag === null);
+  return namespace === "default" && isMeant;
+}
+
+/** Machines are named after their address, except for those that somebody else has registered. */
+async function hostOfNode({ core }: Caller, name: string): Promise<string | null> {
+  const host = (await hostOfRegisteredNode(core, name)) ?? canonicalIp(name);
+  return host !== null && fitsInDns(host) ? host : null;
+}
+
+/** DNS does not distinguish cases, and resolvers may change them at random. */
+function* findInstances(
+  registry: RegistryView,
+  meaning: Extract<Meaning, { kind: "service" }>,
+): Steps<readonly Instance[]> {
+  const { namespace: written, candidates } = meaning;
+  const namespace = registry.serviceCount(written) > 0 ? written : written.toLowerCase();
+  for (const { service, tag } of candidates) {
+    const wanted = tag?.toLowerCase();
+    const hasTag = (instance: Instance): boolean =>
+      effective(instance).tags.some((one) => one.toLowerCase() === wanted);
+    const instances = yield* filterInSteps(
+      instancesNamed(registry, namespace, service),
+      (instance) =>
+        statusOf(instance) === "up" &&
+        (wanted === undefined || hasTag(instance)) &&
+        fitsInDns(instance.declared.host) &&
+        isNodeUp(registry, instance),
+    );
+    if (instances.length > 0) return instances;
+  }
+  return [];
+}
+
+/** One name that is too long would make the whole response unreadable (RFC 1035, 2.3.4). */
+function fitsInDns(host: string): boolean {
+  return host.length <= 63 || (host.length <= 253 && !/[^.]{64}/.test(host));
+}
+
+/** `max` of them, from a random place on. */
+function part(instances: readonly Instance[], max: number, random: () => number): readonly Instance[] {
+  if (instances.length <= max) return instances;
+  const start = Math.floor(random() * instances.length);
+  return [...instances.slice(start), ...instances.slice(0, start)].slice(0, max);
+}
+
+/** Addresses. If all instances have names instead, one of these, which the resolver then looks up. */
+function hostRecords(name: string, type: "A" | "AAAA", declared: readonly Target[]): readonly Answer[] {
+  const hosts = [...new Set(declared.map(({ host }) => host))];
+  const records = hosts
+    .flatMap((host) => addressRecords(name, host))
+    .filter((record) => record.type === type);
+  const [alias] = hosts;
+  if (records.length > 0 || alias === undefined || hosts.some((host) => isIP(host) !== 0)) return records;
+  return [{ type: "CNAME", name, ttl, data: alias }];
+}
+
+function serviceRecords(name: string, domain: string, declared: readonly Target[]): Records {
+  const answers = declared.map(({ host, port, weight }): Answer => {
+    const target = targetOf(host, domain);
+    return { type: "SRV", name, ttl, data: { priority: 1, weight, port, target } };
+  });
+  return { isKnown: true, answers, additionals: addressesOf(declared, domain) };
+}
+
+function nameServers(domain: string, servers: readonly Target[]): Records {
+  const targets = [...new Set(servers.map(({ host }) => targetOf(host, domain)))];
+  const answers = targets.map((data): Answer => ({ type: "NS", name: domain, ttl, data }));
+  return { isKnown: true, answers, additionals: addressesOf(servers, domain) };
+}
+
+function addressesOf(targets: readonly Target[], domain: string): readonly Answer[] {
+  const hosts = [...new Set(targets.map(({ host }) => host))];
+  return hosts.flatMap((host) => addressRecords(targetOf(host, domain), host));
+}
+
+/** The target of a SRV or NS record must be a name, so an address gets one. */
+function targetOf(host: string, domain: string): string {
+  const label = labelOfIp(host);
+  return label === null ? host : `${label}.addr.${domain}`;
+}
+
+/** One record, or none if the host is a name. */
+function addressRecords(name: string, host: string): readonly Answer[] {
+  const ip = canonicalIp(host);
+  return ip === null ? [] : [{ type: isIPv4(ip) ? "A" : "AAAA", name, ttl, data: ip }];
+}

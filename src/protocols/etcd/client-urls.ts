@@ -1,0 +1,52 @@
+/**
+ * The addresses of all members for clients of etcd, which then use these instead of the configured ones. Each member
+ * writes its own into the keyspace, where clients do not see it.
+ */
+
+import type { AddressInfo, Server, Socket } from "node:net";
+import { Server as TlsServer, TLSSocket } from "node:tls";
+import { keyRoots } from "../../state/keyspace/model.ts";
+import type { Caller } from "../../serving/contract.ts";
+import type { ClusterPicture } from "../../serving/member.ts";
+
+/**
+ * By member id. Without those that take no clients of etcd, or have just started. `socket`: of a client of this one.
+ */
+export function clientUrls(
+  { registry }: Caller,
+  { members, member: own }: ClusterPicture,
+  socket: Socket,
+): ReadonlyMap<string, string> {
+  const urls = new Map<string, string>();
+  for (const { id, clientUrl } of members) {
+    const key = registry.key(nameOf(id));
+    if (id === own) urls.set(id, urlOf(clientUrl, socket.localPort, socket instanceof TLSSocket));
+    else if (key !== null) urls.set(id, Buffer.from(key.value).toString());
+  }
+  return urls;
+}
+
+/** Announces the address of this member to the cluster if it has changed. */
+export async function announceClientUrl(caller: Caller, listener: Server): Promise<void> {
+  const { member } = caller;
+  if (!listener.listening || member.leader() === null) return;
+  // Before the wait, because the listener may close meanwhile.
+  const { port } = listener.address() as AddressInfo;
+  const { members } = await member.cluster();
+  const own = members.find(({ id }) => id === member.id);
+  if (own === undefined) return;
+  const name = nameOf(member.id);
+  const value = Buffer.from(urlOf(own.clientUrl, port, listener instanceof TlsServer));
+  if (value.equals(caller.registry.key(name)?.value ?? Buffer.alloc(0))) return;
+  const put = { kind: "put", name, value } as const;
+  await caller.write({ kind: "transaction", compare: [], success: [put], failure: [] });
+}
+
+function nameOf(memberId: string): string {
+  return `${keyRoots.members}etcd/${memberId}`;
+}
+
+/** The host is the same as for clients of the HTTP API. */
+function urlOf(clientUrl: string, port: number | undefined, hasTls: boolean): string {
+  return `${hasTls ? "https" : "http"}://${new URL(clientUrl).hostname}:${port}`;
+}

@@ -1,0 +1,132 @@
+/** Leases: keys with a lease are deleted when it ends. TTLs are in seconds. */
+
+import { randomInt } from "node:crypto";
+import { keyspaceLimits } from "../../state/keyspace/limits.ts";
+import { keyRoots } from "../../state/keyspace/model.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { allKeysResource } from "../../serving/key-resources.ts";
+import { mayUseLease } from "../../serving/lease-owners.ts";
+import { renewalError } from "../../serving/member.ts";
+import {
+  drained,
+  isBlocked,
+  LongResponse,
+  type GrpcCall,
+  type Stream,
+} from "../../serving/listeners/grpc/method.ts";
+import { etcdError, toEtcdError } from "./errors.ts";
+import { headerOf } from "./header.ts";
+import type {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  LeaseLeasesResponse,
+  LeaseRevokeRequest,
+  HeaderOnly,
+  LeaseTimeToLiveRequest,
+  LeaseTimeToLiveResponse,
+} from "./messages.ts";
+import { bytesOf, leaseIdOf, leaseNameOf } from "./names.ts";
+import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
+import { compareText } from "../../base/lib/names.ts";
+import { filterInSteps, sortInSteps } from "../../base/lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
+
+/** Shorter leases become this long. As in etcd. */
+const ttlMin = 2;
+
+export async function grant(
+  call: GrpcCall,
+  request: LeaseGrantRequest,
+): Promise<Sendable<LeaseGrantResponse>> {
+  const ttl = Math.max(request.ttl, ttlMin);
+  if (ttl * 1_000 > keyspaceLimits.leaseTtlMsMax) throw etcdError("ttlTooLarge");
+  const id = request.id === 0n ? randomId() : request.id;
+  const { revision } = await call.caller.write({
+    kind: "grantLease",
+    id: nameOf(id),
+    ttlMs: ttl * 1_000,
+    atEnd: "delete",
+    data: new Uint8Array(),
+  });
+  return { header: headerOf(call.caller, revision), id, ttl };
+}
+
+/** Positive, because some clients take a negative one for an error. */
+function randomId(): bigint {
+  return (BigInt(randomInt(2 ** 31)) << 32n) | BigInt(randomInt(1, 2 ** 32));
+}
+
+function nameOf(id: bigint): string {
+  const name = leaseNameOf(id);
+  if (name === "") throw etcdError("leaseNotFound");
+  return name;
+}
+
+export async function revoke(call: GrpcCall, { id }: LeaseRevokeRequest): Promise<Sendable<HeaderOnly>> {
+  const { revision } = await call.caller.write({ kind: "revokeLease", id: nameOf(id) });
+  return { header: headerOf(call.caller, revision) };
+}
+
+export async function timeToLive(
+  call: GrpcCall,
+  { id, keys }: LeaseTimeToLiveRequest,
+): Promise<Sendable<LeaseTimeToLiveResponse>> {
+  await call.caller.read({ consistency: "linearizable" });
+  const { caller } = call;
+  const lease = caller.registry.lease(nameOf(id));
+  const answer = { header: headerOf(caller), id };
+  if (lease === null) return { ...answer, ttl: -1 };
+  return {
+    ...answer,
+    ttl: Math.max(0, Math.floor((lease.dueAt - caller.member.clusterNow()) / 1_000)),
+    grantedTtl: lease.ttlMs / 1_000,
+    keys: keys ? lease.keys().map(bytesOf) : [],
+  };
+}
+
+export async function leases(call: GrpcCall): Promise<LongResponse<LeaseLeasesResponse>> {
+  await call.caller.read({ consistency: "linearizable" });
+  const { caller } = call;
+  const [header, all] = [headerOf(caller), caller.registry.leases(keyRoots.etcd)];
+  const known = await inTurns(filterInSteps(all, ({ owner }) => isListedFor(caller, owner)));
+  const sorted = await inTurns(sortInSteps(known, (left, right) => compareText(left.id, right.id)));
+  const listed = sorted.values().map(({ id }) => ({ id: leaseIdOf(id) }));
+  return new LongResponse<LeaseLeasesResponse>({ header, ...(known.length > 0 && { leases: listed }) });
+}
+
+function isListedFor(caller: Caller, owner: string | null): boolean {
+  return caller.rights.sees(allKeysResource) || (owner !== null && mayUseLease(caller, owner));
+}
+
+type KeepAlives = Stream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
+
+/** Does not wait for one renewal before the next, so that many of them are committed together. */
+export async function keepAlive(call: GrpcCall, stream: KeepAlives): Promise<void> {
+  let answered: Promise<unknown> = Promise.resolve();
+  const answer = async (id: bigint, before: Promise<unknown>): Promise<void> => {
+    try {
+      stream.send(await renew(call, id));
+    } catch (error) {
+      stream.end(toEtcdError(error, call.headers));
+    }
+    await before;
+  };
+  for await (const { id } of stream.requests) {
+    answered = answer(id, answered);
+    if (isBlocked(stream)) await drained(stream);
+  }
+  await answered;
+}
+
+async function renew({ caller }: GrpcCall, id: bigint): Promise<Sendable<LeaseKeepAliveResponse>> {
+  // A client may conclude that the lease was there at this revision, so it must not be a later one.
+  const header = headerOf(caller);
+  if (id === 0n) return { header, id, ttl: 0 };
+  const renewed = await caller.renewLease(nameOf(id));
+  if (!renewed.ok && renewed.code !== "not_found") throw renewalError(renewed);
+  // A TTL of 0 means that the lease has ended.
+  const ttl = renewed.ok ? Math.ceil(renewed.ttlMs / 1_000) : 0;
+  return { header, id, ttl };
+}

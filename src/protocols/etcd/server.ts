@@ -1,0 +1,29 @@
+/** The port for clients of etcd. */
+
+import type { IncomingHttpHeaders } from "node:http";
+import type { Route } from "../../serving/listeners/http/endpoint.ts";
+import type { ProtocolServer, SharedServer } from "../../serving/listeners/http/http-server.ts";
+import { grpcServer } from "../../serving/listeners/grpc/server.ts";
+import { announceClientUrl } from "./client-urls.ts";
+import { toEtcdError } from "./errors.ts";
+import { methods } from "./methods.ts";
+import { jsonPaths, pages } from "./pages.ts";
+
+/** How often the member looks whether its address has changed, milliseconds. */
+const announceEveryMs = 1_000;
+
+/** `monitoring`: `/metrics`, `/livez` and `/readyz`, which etcd has too. */
+export function etcdServer(shared: SharedServer, monitoring: readonly Route[]): ProtocolServer {
+  const protocol = { methods, jsonPaths, pages: [...pages, ...monitoring], errorOf: toEtcdError, tokenOf };
+  const server = grpcServer(shared, protocol);
+  shared.core.every("announce the address for etcd clients", announceEveryMs, (own) =>
+    announceClientUrl(own, server.listener),
+  );
+  return server;
+}
+
+/** From `Authenticate`. In JSON's requests it is all that `authorization` says. */
+function tokenOf({ token, authorization }: IncomingHttpHeaders): string | undefined {
+  if (typeof token === "string") return token;
+  return authorization?.includes(" ") === true ? undefined : authorization;
+}

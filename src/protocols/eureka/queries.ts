@@ -1,0 +1,173 @@
+/** Answers the reads of Eureka's clients: all applications, recent changes, one application, or one instance. */
+
+import { preferred } from "../../serving/listeners/http/accept.ts";
+import { encodedOnce, type Piece } from "../../serving/listeners/http/answer-cache.ts";
+import { text, type Answer } from "../../serving/listeners/http/answer.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { joinNames } from "../../base/lib/names.ts";
+import type { Instance } from "../../state/registry/model.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
+import { serviceResource } from "../../serving/rights.ts";
+import type { GatewayCall } from "../common/call.ts";
+import { InstanceFeed } from "../common/instance-feed.ts";
+import {
+  instancesIn,
+  instancesNamed,
+  listedServices,
+  servicesNamed,
+  type ListedService,
+} from "../common/services.ts";
+import { type LongText } from "../../base/lib/long-text.ts";
+import { filterInSteps, groupInSteps, type Steps } from "../../base/lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
+import { longText } from "../../serving/listeners/http/long-answer.ts";
+import { Applications, hashcodeOf, type Lookup } from "./applications.ts";
+import { serviceOf } from "./call.ts";
+import { jsonFormat, xmlFormat, type Format } from "./formats.ts";
+import { instanceJson } from "./instances.ts";
+import { ChangeWindow, recentChanges } from "./recent-changes.ts";
+
+class ApplicationsFeed extends InstanceFeed<Applications> {
+  constructor(core: Core) {
+    super(core, () => new Applications());
+  }
+}
+
+export function allApplications(call: GatewayCall): Promise<Answer> {
+  const { caller } = call;
+  const { registry, namespace } = caller;
+  return answerEncodedOnce(call, "all", function* (format, piece) {
+    const { revision } = registry;
+    const services = listedServices(registry, namespace);
+    if (services.length === 0) caller.confirmAbsence();
+    const hashcode = yield* hashcodeOf(services.values().flatMap(({ instances }) => instances));
+    const textOf = (service: ListedService): LongText =>
+      piece(joinNames("eureka", format.mediaType, namespace, service.name), service.revision, () =>
+        instancesText(format, service.instances),
+      );
+    const byName = yield* groupInSteps(services, ({ name }) => name.toUpperCase());
+    const applications = byName.entries().map(([name, all]) => format.application(name, all.map(textOf)));
+    yield* format.applications(revision, hashcode, applications);
+  });
+}
+
+/** Only what has changed, but the hash code of everything. */
+export async function changedApplications(call: GatewayCall): Promise<Answer> {
+  const { core, registry, namespace, rights } = call.caller;
+  const feed = rights.sees(serviceResource({ namespace, service: "" }))
+    ? core.shared(ApplicationsFeed)
+    : null;
+  await feed?.catchUp(namespace);
+  const isMissingSome = core.shared(ChangeWindow).isIncomplete(registry);
+  return answerEncodedOnce(call, `changes ${isMissingSome}`, function* (format) {
+    const { revision } = registry;
+    // No client has this hash code, so all of them fetch everything.
+    const known = isMissingSome ? "MISSING_1_" : feed?.indexOf(namespace).hashcode;
+    const counted = known === undefined ? instancesIn(registry, namespace) : [];
+    const changes = yield* recentChanges(registry, namespace);
+    const byName = yield* groupInSteps(changes, ([{ service }]) => service.toUpperCase());
+    const applications = byName
+      .entries()
+      .map(([name, changed]) =>
+        format.application(name, [
+          format.instances(changed.values().map((change) => instanceJson(...change))),
+        ]),
+      );
+    yield* format.applications(revision, known ?? (yield* hashcodeOf(counted)), applications);
+  });
+}
+
+/** Every client asks every 30 s, so a response is encoded once for each revision. */
+async function answerEncodedOnce(
+  call: GatewayCall,
+  what: string,
+  list: (format: Format, piece: Piece) => LongText,
+): Promise<Answer> {
+  const { core, namespace, registry } = call.caller;
+  core.clients.reads(call.caller, { namespace, prefix: "" });
+  const format = formatFor(call);
+  const { mediaType } = format;
+  const { body, headers } = await encodedOnce(call, {
+    query: `eureka ${namespace} ${what} ${mediaType}`,
+    revision: () => registry.revision,
+    encode: (piece) => format.document("applications", list(format, piece)),
+  });
+  return { kind: "whole", status: 200, headers, content: { mediaType, body } };
+}
+
+export function oneApplication(call: GatewayCall): Promise<Answer> {
+  const { registry, namespace } = call.caller;
+  const instances = instancesNamed(registry, namespace, serviceOf(call.names));
+  call.caller.core.clients.found(call.caller, servicesNamed(registry, namespace, serviceOf(call.names)));
+  const { service } = instances[0] ?? notFound(call);
+  const format = formatFor(call);
+  const application = format.application(service.toUpperCase(), [instancesText(format, instances)]);
+  return longText(call, format.document("application", application), format.mediaType);
+}
+
+export function oneInstance(call: GatewayCall): Answer {
+  const { registry, namespace } = call.caller;
+  const { id = "" } = call.names;
+  const [instance] = registry
+    .spellings(namespace, serviceOf(call.names))
+    .flatMap((service) => registry.instance({ namespace, service, id }) ?? []);
+  return answerInstance(call, instance);
+}
+
+export async function instanceById(call: GatewayCall): Promise<Answer> {
+  await call.caller.core.shared(ApplicationsFeed).catchUp(call.caller.namespace);
+  const [instance] = await inTurns(find(call.caller, "id", call.names["id"]));
+  return answerInstance(call, instance);
+}
+
+export function byVip(call: GatewayCall): Promise<Answer> {
+  return withAddress(call, "vipAddress");
+}
+
+export function bySecureVip(call: GatewayCall): Promise<Answer> {
+  return withAddress(call, "secureVipAddress");
+}
+
+/** An address without instances has an empty list. After a 404, Java's client would keep its old list. */
+async function withAddress(call: GatewayCall, lookup: Lookup): Promise<Answer> {
+  const { caller, names } = call;
+  const format = formatFor(call);
+  await caller.core.shared(ApplicationsFeed).catchUp(caller.namespace);
+  function* list(): LongText {
+    const { revision } = caller.registry;
+    const instances = yield* find(caller, lookup, names["vip"]);
+    caller.core.clients.found(caller, instances);
+    if (instances.length === 0) caller.confirmAbsence();
+    const byName = yield* groupInSteps(instances, ({ service }) => service.toUpperCase());
+    const applications = byName
+      .entries()
+      .map(([name, all]) => format.application(name, [instancesText(format, all)]));
+    yield* format.applications(revision, yield* hashcodeOf(instances), applications);
+  }
+  return longText(call, format.document("applications", list()), format.mediaType);
+}
+
+function find({ core, namespace, rights }: Caller, lookup: Lookup, value = ""): Steps<Instance[]> {
+  const found = core.shared(ApplicationsFeed).indexOf(namespace).find(lookup, value);
+  return filterInSteps(found, (instance) => rights.sees(serviceResource(instance)));
+}
+
+function instancesText(format: Format, instances: readonly Instance[]): LongText {
+  return format.instances(instances.values().map((instance) => instanceJson(instance)));
+}
+
+function notFound({ caller }: GatewayCall): never {
+  caller.confirmAbsence();
+  throw new RollcallError("not_registered", "There is no such application or instance.");
+}
+
+function answerInstance(call: GatewayCall, instance: Instance | undefined): Answer {
+  const format = formatFor(call);
+  return text(200, format.instance(instanceJson(instance ?? notFound(call))), format.mediaType);
+}
+
+/** Eureka's server writes XML unless it is told otherwise. */
+function formatFor({ exchange }: GatewayCall): Format {
+  const wanted = preferred(exchange.request.headers.accept, [xmlFormat.mediaType, jsonFormat.mediaType]);
+  return wanted === jsonFormat.mediaType ? jsonFormat : xmlFormat;
+}

@@ -1,0 +1,128 @@
+/** Handles the writes of Eureka's clients: registrations, heartbeats, metadata, and status overrides. */
+
+import { RollcallError } from "../../base/lib/errors.ts";
+import { isCopy } from "../../base/lib/link-marks.ts";
+import type { Answer } from "../../serving/listeners/http/answer.ts";
+import { bodyLimits, readText } from "../../serving/listeners/http/body.ts";
+import type { Instance, InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
+import { overrideStatusOf, type GatewayCall } from "../common/call.ts";
+import { serviceOf } from "./call.ts";
+import { fieldsOf, prefixes } from "./fields.ts";
+import { readInstance, splitMetadata } from "./registration-body.ts";
+import { statusFrom, statusNames } from "./statuses.ts";
+
+/** Tells the overrides that follow Eureka's rules from those of an operator. */
+const overrideReason = "status set through Eureka's API";
+
+const done = { kind: "whole", status: 200, headers: {}, content: null } as const satisfies Answer;
+
+/** Clients take no other status for a success. */
+const registered: Answer = { ...done, status: 204 };
+
+export async function register(call: GatewayCall): Promise<Answer> {
+  const content = await readText(call.exchange, { bytesMax: bodyLimits.bytesMax, ...call.arrival });
+  const service = serviceOf(call.names);
+  const { id, declared, overriddenStatus, lastDirtyTimestamp } = readInstance(content, service);
+  const key = { namespace: call.caller.namespace, service, id };
+  const present = call.caller.registry.instance(key);
+  // A delayed registration must not undo a newer one.
+  const isOutdated = present !== null && dirtyMsAfter(present, lastDirtyTimestamp) < 0;
+  const latest = isOutdated ? present.declared : declared;
+  const { instance, created } = await call.caller.register({ ...key, declared: latest });
+  const overridden = instance.override?.status ?? null;
+  // In Eureka an override ends with its instance, and never keeps an instance up that says it is not.
+  const isOver =
+    overridden !== null &&
+    instance.override?.reason === overrideReason &&
+    (created || (overridden === "up" && latest.status !== "up"));
+  if (isOver || (overridden === null && overriddenStatus !== null))
+    await overrideStatusOf(call, key, isOver && !created ? null : overriddenStatus, overrideReason);
+  return registered;
+}
+
+/** A heartbeat never changes the status. After a 404, the client registers again. */
+export async function beat(call: GatewayCall): Promise<Answer> {
+  const key = keyOf(call);
+  const present = call.caller.registry.instance(key);
+  if (present !== null && isCopy(present.declared.metadata)) throw mustRegister("only a link's copy");
+  await call.caller.renew({ key, incarnation: null, status: null });
+  if (present !== null && dirtyMsAfter(present, call.query.get("lastDirtyTimestamp")) > 0)
+    throw mustRegister("an older registration");
+  return done;
+}
+
+function mustRegister(what: string): RollcallError {
+  return new RollcallError("not_registered", `The registry has ${what} of this instance. Register again.`);
+}
+
+/**
+ * How much later the client changed its instance than it last registered it, by the client's own clock. NaN if either
+ * time is unknown.
+ */
+function dirtyMsAfter(instance: Instance, lastDirtyTimestamp: string | null | undefined): number {
+  const isOwn = !isCopy(instance.declared.metadata);
+  // Go's clients send 0 for a time that they do not keep.
+  const [given, stored] = [lastDirtyTimestamp, isOwn && fieldsOf(instance).lastDirtyTimestamp].map(
+    (time) => Number(time) || Number.NaN,
+  );
+  return given! - stored!;
+}
+
+export async function deregister(call: GatewayCall): Promise<Answer> {
+  await call.caller.write({ kind: "deregister", ...keyOf(call), incarnation: null });
+  return done;
+}
+
+/** Each query parameter is one pair. Of a repeated one, the first value counts. */
+export async function setMetadata(call: GatewayCall): Promise<Answer> {
+  const given = [...new Map([...call.query].toReversed())];
+  const { metadata, ...lifted } = splitMetadata(given);
+  // `zone` and `version` are either fields or metadata. The new value removes the old one from the other place.
+  const names = (["zone", "version"] as const).filter((name) => call.query.has(name));
+  const changes = {
+    ...Object.fromEntries(names.map((name) => [name, lifted[name] ?? null])),
+    metadata: [...metadata, ...names.filter((name) => name in lifted).map((name) => [name, null] as const)],
+  };
+  await call.caller.write({ kind: "patch", ...keyOf(call), changes, incarnation: null, ifRevision: null });
+  return done;
+}
+
+export async function overrideStatus(call: GatewayCall): Promise<Answer> {
+  await overrideStatusOf(call, keyOf(call), statusIn(call) ?? "down", overrideReason);
+  return done;
+}
+
+/** `value` is the status from now on. Without it, the instance has the status that it registered. */
+export async function removeStatusOverride(call: GatewayCall): Promise<Answer> {
+  const key = keyOf(call);
+  const status = call.query.has("value") ? statusIn(call) : null;
+  const present = call.caller.registry.instance(key);
+  if (
+    status !== null &&
+    typeof present?.override?.status === "string" &&
+    status !== present.declared.status
+  ) {
+    const changes = { status, metadata: [[`${prefixes.field}isStatusUnknown`, null] as const] };
+    await call.caller.write({ kind: "patch", ...key, changes, incarnation: null, ifRevision: null });
+  }
+  await overrideStatusOf(call, key, null, overrideReason);
+  return done;
+}
+
+/** Null for `UNKNOWN`. */
+function statusIn({ query }: GatewayCall): InstanceStatus | null {
+  const value = query.get("value") ?? "";
+  const status = statusFrom(value);
+  if (status !== null || value.toUpperCase() === "UNKNOWN") return status;
+  const detail = `must be one of ${Object.values(statusNames).join(", ")}, UNKNOWN`;
+  throw invalidArgument([{ pointer: "value", detail }]);
+}
+
+/** The instance in the path. If it registered through another protocol, its service may have capital letters. */
+function keyOf({ names, caller: { registry, namespace } }: GatewayCall): InstanceKey {
+  const usual = { namespace, service: serviceOf(names), id: names["id"] ?? "" };
+  const keys = registry.spellings(namespace, usual.service).map((service) => ({ ...usual, service }));
+  const found = keys.filter((key) => registry.instance(key) !== null);
+  return found.find(({ service }) => service === usual.service) ?? found[0] ?? usual;
+}

@@ -1,0 +1,33 @@
+/**
+ * Addresses as GeeRPC writes them, `tcp@10.0.0.7:9999`: the scheme of an instance, its host and its port.
+ * They come back exactly as they were sent, because nothing else is accepted.
+ */
+
+import { invalidArgument, preview } from "../../serving/input/invalid.ts";
+import { hostAndPort, withoutBrackets } from "../../base/lib/host-and-port.ts";
+import { statusOf, type Declaration } from "../../state/registry/model.ts";
+import type { RegistryView } from "../../state/registry/view.ts";
+import { mapInSteps } from "../../base/lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
+
+type Address = Pick<Declaration, "scheme" | "host" | "port">;
+
+export function addressesOf(registry: RegistryView, namespace: string, service: string): Promise<string[]> {
+  const instances = registry.instances(namespace, service);
+  return inTurns(
+    mapInSteps(instances, (one) => (statusOf(one) === "up" ? writeAddress(one.declared) : undefined)),
+  );
+}
+
+function writeAddress({ scheme, host, port }: Address): string {
+  return `${scheme === null ? "" : `${scheme}@`}${hostAndPort({ host, port })}`;
+}
+
+/** Throws `invalid_argument`, which names the header. The host and the scheme still have to be checked. */
+export function readAddress(address: string, header: string): Address {
+  const [, scheme = null, host = "", port] = /^(?:([^@]+)@)?(.+):(\d{1,5})$/.exec(address) ?? [];
+  const read = { scheme, host: withoutBrackets(host), port: Number(port) };
+  if (writeAddress(read) === address) return read;
+  const detail = `must be an address such as tcp@10.0.0.7:9999 or 10.0.0.7:9999; got ${preview(address)}`;
+  throw invalidArgument([{ pointer: header, detail }]);
+}

@@ -1,0 +1,47 @@
+/** A heartbeat renews the lease of an instance, and registers it when there is none. */
+
+import type { Caller, WriteLimits } from "../../serving/contract.ts";
+import { parseWith } from "../../serving/input/json.ts";
+import { registration, toDeclaration } from "../../serving/input/registration.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { permanentMark } from "../../base/lib/permanent.ts";
+import { registryLimits } from "../../state/registry/limits.ts";
+import type { InstanceKey } from "../../state/registry/model.ts";
+import { readAddress } from "./addresses.ts";
+
+interface Heartbeat {
+  /** The header that has the address, for errors. */
+  readonly header: string;
+  readonly address: string;
+  /** 0 means forever. */
+  readonly ttlMs: number;
+}
+
+export async function keepRegistered(
+  { caller, options }: { readonly caller: Caller; readonly options: WriteLimits },
+  service: Omit<InstanceKey, "id">,
+  { header, address, ttlMs }: Heartbeat,
+): Promise<void> {
+  const { scheme, ...place } = readAddress(address, header);
+  const lease =
+    ttlMs > 0 ? { ttlMs } : { ttlMs: registryLimits.ttlMsMax, metadata: Object.fromEntries([permanentMark]) };
+  const declared = toDeclaration(
+    parseWith(registration, { ...place, ...lease, ...(scheme !== null && { scheme }) }),
+  );
+  const key = { ...service, id: idOf(address) };
+  try {
+    // A renewal keeps what operators have changed, such as the status `draining`.
+    await caller.renew({ key, incarnation: null, status: null }, options.timeoutMs);
+  } catch (error) {
+    if (!(error instanceof RollcallError && error.code === "not_registered")) throw error;
+    await caller.write(
+      { kind: "register", ...key, declared, session: null, ifAbsent: false, ifRevision: null },
+      options,
+    );
+  }
+}
+
+/** The address, with `[::1]:80` written as `0::1:80`. Stored instances have such ids, so the form must stay. */
+function idOf(address: string): string {
+  return address.replaceAll(/[[\]]/g, "").replace(/^:/, "0:");
+}

@@ -1,0 +1,186 @@
+/**
+ * Imports and exports configurations in Nacos' ZIP format: a file `GROUP/DATA_ID` for each, and their other fields in
+ * `.metadata.yml`. Nacos' older format has only application names, in `.meta.yml`.
+ */
+
+import { parse, stringify } from "yaml";
+import { z } from "zod";
+import type { ConfigurationName } from "../../state/keyspace/configuration-keys.ts";
+import { keyspaceLimits } from "../../state/keyspace/limits.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import type { Steps } from "../../base/lib/steps.ts";
+import type { Answer } from "../../serving/listeners/http/answer.ts";
+import { readName, readPublication } from "./configuration-fields.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { inTurns } from "../../serving/long-work.ts";
+import { configurationResource, type Listed, type Publication } from "./configurations.ts";
+import { decodeConfiguration } from "./stored-configuration.ts";
+import { unzipTexts, zippedFilesMax, zipTexts } from "./zip.ts";
+
+const metadataFile = ".metadata.yml";
+const oldMetadataFile = ".meta.yml";
+
+/** The limit of an upload, as in Nacos. */
+export const archiveBytesMax = 10 * 1024 * 1024;
+
+/** Enough for 10,000 configurations with long descriptions. */
+const metadataBytesMax = 16 * 1024 * 1024;
+
+type FileName = Pick<ConfigurationName, "group" | "dataId">;
+
+/** Nacos' own names never have these characters. Escaping them keeps every file inside the folder of its group. */
+function pathOf({ group, dataId }: FileName): string {
+  return [group, dataId].map((name) => name.replaceAll(/[%/\\]/g, encodeURIComponent)).join("/");
+}
+
+function nameAt(path: string): FileName | null {
+  const [group, dataId, ...more] = path
+    .split("/")
+    .map((name) => name.replaceAll(/%(25|2F|5C)/g, decodeURIComponent));
+  return group && dataId && more.length === 0 ? { group, dataId } : null;
+}
+
+/** Throws `too_large` for more configurations than a ZIP can hold. */
+export async function exportArchive(
+  caller: Caller,
+  listed: readonly Listed[],
+  format: "current" | "old",
+): Promise<Answer> {
+  // One file is for the metadata.
+  if (listed.length >= zippedFilesMax)
+    throw new RollcallError(
+      "too_large",
+      `One export can have ${zippedFilesMax - 1} configurations, and ${listed.length} match. Export them in parts.`,
+    );
+  const body = await inTurns(zipTexts(filesOf(listed, format)), caller.arrival.output);
+  const time = new Date().toISOString().replaceAll(/\D/g, "").slice(0, 14);
+  const headers = { "Content-Disposition": `attachment;filename=nacos_config_export_${time}.zip` };
+  return { kind: "whole", status: 200, headers, content: { mediaType: "application/zip", body } };
+}
+
+function* filesOf(listed: readonly Listed[], format: "current" | "old"): Iterable<readonly [string, string]> {
+  const items: string[] = [];
+  for (const { group, dataId, key } of listed) {
+    const found = decodeConfiguration(key);
+    if (found === null) continue;
+    yield [pathOf({ group, dataId }), found.content];
+    const { type, appName, description: desc, tags: configTags, encryptedDataKey } = found;
+    const fields = Object.entries({ appName, configTags, dataId, desc, encryptedDataKey, group, type });
+    // Nacos reads YAML 1.1, in which a bare `no` is a boolean.
+    const item = [Object.fromEntries(fields.filter(([, value]) => value !== ""))];
+    if (format === "current") items.push(stringify(item, { version: "1.1", lineWidth: 0 }));
+    else if (appName !== "") items.push(`${oldMetadataKey({ group, dataId })}=${appName}\r\n`);
+  }
+  if (items.length === 0) return;
+  yield format === "current"
+    ? [metadataFile, `metadata:\n${items.join("")}`]
+    : [oldMetadataFile, items.join("")];
+}
+
+function oldMetadataKey({ group, dataId }: FileName): string {
+  return `${group}.${dataId.replace(/\.(?=[^.]*$)/, "~")}.app`;
+}
+
+interface Archive {
+  readonly configurations: readonly { readonly name: ConfigurationName; readonly publication: Publication }[];
+  /** Files that are not configurations, and configurations that only the metadata names. */
+  readonly unrecognized: readonly string[];
+}
+
+/** Validates everything before anything is imported. Throws `invalid_argument`, `too_large` or `forbidden`. */
+export function readArchive(caller: Caller, zip: Uint8Array, namespace: string): Promise<Archive> {
+  return inTurns(archiveIn(caller, zip, namespace), caller.arrival.output);
+}
+
+function* archiveIn(caller: Caller, zip: Uint8Array, namespace: string): Steps<Archive> {
+  const files = yield* unzipTexts(zip, (path) =>
+    path === metadataFile ? metadataBytesMax : keyspaceLimits.keyValueBytes,
+  );
+  const items = yield* readMetadata(files.get(metadataFile));
+  const appNames = readOldMetadata(files.get(oldMetadataFile) ?? "");
+  const configurations = [];
+  const unrecognized = [...(items?.keys() ?? [])].filter((path) => !files.has(path));
+  for (const [path, content] of files) {
+    yield;
+    if (path === metadataFile || path === oldMetadataFile) continue;
+    const name = nameAt(path);
+    const item = items?.get(path);
+    if (name === null || (items !== null && item === undefined)) {
+      unrecognized.push(path);
+      continue;
+    }
+    const fields = item ?? {
+      type: typeByExtension(name.dataId),
+      appName: appNames.get(oldMetadataKey(name)),
+    };
+    try {
+      const publication = readPublication({ ...fields, config_tags: item?.configTags, content });
+      configurations.push({ name: readName({ namespace }, name), publication });
+    } catch (error) {
+      if (!(error instanceof RollcallError)) throw error;
+      throw new RollcallError(error.code, `${path} cannot be imported: ${error.message}`);
+    }
+  }
+  if (configurations.length === 0)
+    throw new RollcallError(
+      "invalid_argument",
+      "The ZIP has no configurations. Each is a file GROUP/DATA_ID.",
+    );
+  for (const { name } of configurations) caller.must("write", configurationResource(name));
+  return { configurations, unrecognized };
+}
+
+const optional = z.string().optional();
+const described = z.object({
+  group: z.string(),
+  dataId: z.string(),
+  type: optional,
+  desc: optional,
+  appName: optional,
+  configTags: optional,
+  encryptedDataKey: optional,
+});
+
+/** YAML is slow to parse, so the list is parsed item by item, with other work in between. */
+const itemCharsMax = 16_384;
+
+/** By path. Null if the archive has no such file. */
+function* readMetadata(text: string | undefined): Steps<Map<string, z.output<typeof described>> | null> {
+  if (text === undefined) return null;
+  const list = /^metadata:\s*?\n( *)-[^]*/m.exec(text);
+  if (list === null) throw invalidMetadata();
+  const items = new Map<string, z.output<typeof described>>();
+  for (const part of list[0].split(`\n${list[1]}-`).slice(1)) {
+    const item = part.length > itemCharsMax ? undefined : parseItem(`${list[1]}-${part}\n`);
+    if (item === undefined) throw invalidMetadata();
+    items.set(pathOf(item), item);
+    yield;
+  }
+  return items;
+}
+
+function parseItem(text: string): z.output<typeof described> | undefined {
+  try {
+    // With the failsafe schema every value is a string, so the data id 1.10 stays as it is.
+    return z.tuple([described]).parse(parse(text, { schema: "failsafe", logLevel: "error" }))[0];
+  } catch {
+    return undefined;
+  }
+}
+
+function invalidMetadata(): RollcallError {
+  return new RollcallError(
+    "invalid_argument",
+    `${metadataFile} must be as Nacos writes it: the line "metadata:", and a list of items that have a group and a dataId.`,
+  );
+}
+
+function readOldMetadata(text: string): ReadonlyMap<string, string | undefined> {
+  const pairs = text.split(/[\r\n]+/).map((line) => line.split("=", 2));
+  return new Map(pairs.map(([key = "", value]) => [key, value]));
+}
+
+function typeByExtension(dataId: string): string {
+  const extension = /\.(json|xml|yaml|yml|html|properties|toml)$/.exec(dataId)?.[1] ?? "text";
+  return extension === "yml" ? "yaml" : extension;
+}

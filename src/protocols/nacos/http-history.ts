@@ -1,0 +1,66 @@
+/**
+ * The history of a configuration in Nacos' form: one row for each insertion, update and deletion. The row of an update
+ * or a deletion has the content from before it, so publishing that content undoes it.
+ */
+
+import type { Answer } from "../../serving/listeners/http/answer.ts";
+import { findConfiguration, findDeleted } from "./configurations.ts";
+import { absent, success, type HttpCall } from "./http-call.ts";
+import { pageIn } from "./http-configuration-search.ts";
+import { nameIn } from "./http-configurations.ts";
+import { tenantOf } from "./names.ts";
+import { md5Of, type Version } from "./stored-configuration.ts";
+
+/** The newest first. */
+function rowsOf(call: HttpCall) {
+  const { registry } = call.caller;
+  const name = nameIn(call);
+  const last = findConfiguration(registry, name) ?? findDeleted(registry, name);
+  const versions: readonly Version[] = last === null ? [] : [last, ...last.earlier];
+  const row = (version: Version, opType: "I" | "U" | "D", srcUser: string | null, at: number) => ({
+    // A version has up to two rows.
+    id: String(2 * (version.revision ?? version.modifiedAt) + (opType === "I" ? 0 : 1)),
+    lastId: -1,
+    dataId: name.dataId,
+    group: name.group,
+    tenant: tenantOf(call.caller, name.namespace),
+    appName: version.appName,
+    md5: md5Of(version.content),
+    content: version.content,
+    srcIp: null,
+    srcUser,
+    opType,
+    publishType: "formal",
+    createdTime: new Date(at).toISOString(),
+    lastModifiedTime: new Date(at).toISOString(),
+    encryptedDataKey: version.encryptedDataKey,
+  });
+  return versions.flatMap((version, i) => {
+    const next = versions[i - 1];
+    const rows = [];
+    if (version.deleted !== undefined) rows.push(row(version, "D", version.deleted.by, version.deleted.at));
+    else if (next !== undefined) rows.push(row(version, "U", next.by, next.modifiedAt));
+    if (version.isFirst) rows.push(row(version, "I", version.by, version.modifiedAt));
+    return rows;
+  });
+}
+
+export function list(call: HttpCall): Answer {
+  const rows = rowsOf(call).map((row) => ({ ...row, content: null, md5: null }));
+  return success(call, pageIn(call, rows));
+}
+
+export function read(call: HttpCall): Answer {
+  const id = call.parameters.required("nid");
+  const row = rowsOf(call).find((one) => one.id === id);
+  return row === undefined
+    ? absent(call, "notFound", "The history has no row with this nid.")
+    : success(call, row);
+}
+
+export function readNewest(call: HttpCall): Answer {
+  const [row] = rowsOf(call);
+  return row === undefined
+    ? absent(call, "notFound", "The configuration has no history.")
+    : success(call, row);
+}

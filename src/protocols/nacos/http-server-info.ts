@@ -1,0 +1,61 @@
+/** What clients ask before anything else, and what load balancers probe: the login and the health paths. */
+
+import { json, text, type Answer } from "../../serving/listeners/http/answer.ts";
+import type { Route } from "../../serving/listeners/http/endpoint.ts";
+import { arrivalOf, type Exchange } from "../../serving/listeners/http/exchange.ts";
+import type { ServerState } from "../../serving/listeners/http/server-state.ts";
+import { policies } from "../../serving/policy.ts";
+import { answerOr, gatewayRoute } from "../common/call.ts";
+import { readForm, refusal, success } from "./http-call.ts";
+import { Parameters } from "./parameters.ts";
+
+/** Seconds until a client logs in again, as in Nacos. */
+const tokenTtl = 18_000;
+
+/** The password is one of our tokens, and the client gets it back as its access token. The user name is ignored. */
+async function logIn(server: ServerState, exchange: Exchange): Promise<Answer> {
+  const parameters = new Parameters(exchange.request.url ?? "");
+  await readForm(server, exchange, parameters, { policy: policies.logIn, isAdmitted: false });
+  const accessToken = parameters.text("password");
+  server.core.identify(arrivalOf(exchange, accessToken), policies.logIn);
+  return json(200, { accessToken, tokenTtl, globalAdmin: false, username: parameters.text("username") });
+}
+
+const alive = { v1: text(200, "OK"), v2: success({ api: 2 }, "ok") };
+const up = json(200, { status: "UP" });
+
+function probe(path: string, answer: (server: ServerState) => Answer): Route {
+  return gatewayRoute("GET", `/nacos/${path}`, policies.probe, async (server) => answer(server));
+}
+
+/** Ready means the same as at `/readyz`. */
+function readiness(path: string, ready: Answer, notReady: (reason: string) => Answer): Route {
+  return probe(path, (server) => {
+    const failed = server.core.readiness().find(({ ok }) => !ok);
+    return failed === undefined ? ready : notReady(`${failed.name}: ${failed.detail}`);
+  });
+}
+
+const down = (message: string): Answer => json(503, { status: "DOWN", message });
+const wrappedDown = (message: string): Answer => json(503, { code: 30_000, message, data: null });
+
+export const serverInfoRoutes: readonly Route[] = [
+  ...["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"].map((path) =>
+    gatewayRoute("POST", `/nacos/${path}`, policies.probe, (server, exchange) =>
+      answerOr(
+        (error) => refusal(1, error),
+        () => logIn(server, exchange),
+      ),
+    ),
+  ),
+  probe("v1/console/health/liveness", () => alive.v1),
+  readiness("v1/console/health/readiness", alive.v1, (reason) => text(500, reason)),
+  ...["v2/console/health", "v3/console/health", "v3/admin/core/state"].flatMap((path) => [
+    probe(`${path}/liveness`, () => alive.v2),
+    readiness(`${path}/readiness`, alive.v2, wrappedDown),
+  ]),
+  readiness("actuator/health", up, down),
+  readiness("v1/ns/operator/metrics", up, down),
+  readiness("v2/ns/operator/metrics", success({ api: 2 }, { status: "UP" }), wrappedDown),
+  readiness("v1/cs/health", text(200, "UP"), (reason) => text(503, `DOWN:${reason}`)),
+];

@@ -1,0 +1,232 @@
+/** Services over HTTP: their records, lists of them, and the catalog that Nacos' console and exporters read. */
+
+import { z } from "zod";
+import type { MachineView } from "../../state/machine/view.ts";
+import type { Answer } from "../../serving/listeners/http/answer.ts";
+import { groupInSteps, type Steps } from "../../base/lib/steps.ts";
+import { inTurns } from "../../serving/long-work.ts";
+import { changeKeys, type Decision } from "./change-keys.ts";
+import { absent, failure, longSuccess, placeIn, success, type HttpCall } from "./http-call.ts";
+import { metadataIn } from "./http-instances.ts";
+import { isPersistent, type Host } from "./instances.ts";
+import {
+  checkPlace,
+  defaultGroup,
+  groupedName,
+  namespaceOf,
+  serviceOf,
+  tenantOf,
+  type Place,
+} from "./names.ts";
+import { invalidParameter, pageOf, type Parameters } from "./parameters.ts";
+import { parseRecord, putRecord } from "./records.ts";
+import { allHosts } from "./service-info.ts";
+import {
+  findServiceRecord,
+  hasInstances,
+  serviceExists,
+  serviceKeyName,
+  servicesOf,
+  type ServiceRecord,
+} from "./services.ts";
+
+const noSelector = { type: "none", contextType: "NONE" };
+
+/** Nacos allows 1,024. Every query of the service reads its record. */
+const metadataCharsMax = 16_384;
+
+function recordFrom({ parameters, api }: HttpCall): ServiceRecord {
+  const selector = parameters.text("selector");
+  if (selector !== "" && parseRecord(z.object({ type: z.literal("none") }), selector) === null)
+    throw invalidParameter("selector", 'must have the type "none": label selectors are not supported');
+  const protectThreshold = parameters.number("protectThreshold") ?? 0;
+  if (protectThreshold < 0 || protectThreshold > 1)
+    throw invalidParameter("protectThreshold", "must be from 0 to 1");
+  if (parameters.text("metadata").length > metadataCharsMax)
+    throw invalidParameter("metadata", `must have at most ${metadataCharsMax} characters`);
+  const ephemeral = api > 1 && parameters.flag("ephemeral") === true;
+  return { protectThreshold, metadata: metadataIn(parameters) ?? {}, ephemeral };
+}
+
+function notFound(call: HttpCall, { service }: Place, status?: number): Answer {
+  return absent(call, "noService", `service not found: ${groupedName(service)}`, status);
+}
+
+/** Whether a service has instances is not in its key, so this member must be up to date first. */
+async function change(
+  call: HttpCall,
+  decide: (place: Place, keyName: string) => Decision<Answer>,
+): Promise<Answer> {
+  const place = placeIn(call);
+  checkPlace(place);
+  await call.caller.read({ consistency: "linearizable" });
+  const keyName = serviceKeyName(place);
+  return changeKeys(call, [keyName], () => decide(place, keyName));
+}
+
+export function create(call: HttpCall): Promise<Answer> {
+  const record = recordFrom(call);
+  return change(call, (place, keyName) => {
+    if (!serviceExists(call.caller.registry, place))
+      return { operations: [putRecord(keyName, record)], result: success(call, "ok") };
+    const detail = `specified service ${groupedName(place.service)} already exists!`;
+    return { operations: [], result: failure(call, "serviceExists", detail) };
+  });
+}
+
+export function update(call: HttpCall): Promise<Answer> {
+  const { registry } = call.caller;
+  const record = recordFrom(call);
+  return change(call, (place, keyName) => {
+    if (!serviceExists(registry, place)) return { operations: [], result: notFound(call, place) };
+    const ephemeral = isEphemeral(findServiceRecord(registry, place), registry, place);
+    return { operations: [putRecord(keyName, { ...record, ephemeral })], result: success(call, "ok") };
+  });
+}
+
+export function remove(call: HttpCall): Promise<Answer> {
+  const { registry } = call.caller;
+  return change(call, (place, name) => {
+    if (!serviceExists(registry, place)) return { operations: [], result: notFound(call, place) };
+    if (!hasInstances(registry, place))
+      return { operations: [{ kind: "delete", name }], result: success(call, "ok") };
+    const detail = `The service ${groupedName(place.service)} has instances. Deregister them first.`;
+    return { operations: [], result: failure(call, "serviceNotEmpty", detail) };
+  });
+}
+
+function isEphemeral(record: ServiceRecord | null, registry: MachineView, place: Place): boolean {
+  const [first] = registry.instances(place.namespace, serviceOf(place.service));
+  return first === undefined ? (record?.ephemeral ?? true) : !isPersistent(first);
+}
+
+function* describe({ caller: { registry } }: HttpCall, place: Place) {
+  const record = findServiceRecord(registry, place);
+  const ephemeral = isEphemeral(record, registry, place);
+  const hosts = yield* allHosts(registry, place);
+  const { name, group: groupName } = place.service;
+  const { protectThreshold = 0, metadata = {} } = record ?? {};
+  return {
+    name,
+    groupName,
+    hosts,
+    clusters: [...(yield* groupInSteps(hosts, ({ clusterName }) => clusterName))],
+    ephemeral,
+    settings: { protectThreshold, metadata, selector: noSelector },
+  };
+}
+
+const clusterSettings = { healthChecker: { type: "TCP" }, metadata: {} };
+
+export async function read(call: HttpCall): Promise<Answer> {
+  const place = placeIn(call);
+  if (!serviceExists(call.caller.registry, place)) return notFound(call, place);
+  const { name, groupName, clusters, ephemeral, settings } = await inTurns(describe(call, place));
+  const namespace = tenantOf(call.caller, place.namespace) || "public";
+  if (call.api === 1) {
+    const listed = clusters.map(([cluster]) => ({ name: cluster, ...clusterSettings }));
+    return success(call, { namespaceId: namespace, groupName, name, ...settings, clusters: listed });
+  }
+  const clusterMap = Object.fromEntries(
+    clusters.map(([clusterName]) => [clusterName, { clusterName, ...clusterSettings, hosts: null }]),
+  );
+  return success(call, { namespace, serviceName: name, groupName, clusterMap, ...settings, ephemeral });
+}
+
+/** The services that the token may read. */
+function placesIn({ parameters, caller }: HttpCall, group: string | null): readonly Place[] {
+  const namespace = namespaceOf(caller, parameters.text("namespaceId"));
+  const services = servicesOf(caller.registry, namespace, group);
+  if (services.length === 0) caller.confirmAbsence();
+  return services.map((service) => ({ namespace, service }));
+}
+
+function pageIn<Item>(parameters: Parameters, items: readonly Item[]): readonly Item[] {
+  return pageOf(items, parameters.number("pageNo") ?? 1, parameters.number("pageSize") ?? 20);
+}
+
+/** Nacos 2 ignores the parameter `selector` too. */
+export function list(call: HttpCall): Answer {
+  const places = placesIn(call, call.parameters.text("groupName") || defaultGroup);
+  const names = pageIn(call.parameters, places).map(({ service }) => service.name);
+  return success(call, { count: places.length, [call.api === 1 ? "doms" : "services"]: names });
+}
+
+export async function catalogServices(call: HttpCall): Promise<Answer> {
+  const { parameters, caller } = call;
+  const [name, group] = [parameters.text("serviceNameParam"), parameters.text("groupNameParam")];
+  const needsInstances = parameters.flag("hasIpCount") === true;
+  const places = placesIn(call, null)
+    .filter(({ service }) => service.name.includes(name) && service.group.includes(group))
+    .filter((place) => !needsInstances || hasInstances(caller.registry, place));
+  // The catalog reports no revision, so each service may be of another moment.
+  const page = await inTurns(describeAll(call, pageIn(parameters, places)));
+  if (parameters.flag("withInstances") === true) return longSuccess(call, page.map(serviceWithInstances));
+  return longSuccess(call, { count: places.length, serviceList: page.values().map(serviceSummary) });
+}
+
+type Described = ReturnType<typeof describe> extends Steps<infer Result> ? Result : never;
+
+function* describeAll(call: HttpCall, places: readonly Place[]): Steps<Described[]> {
+  const all = [];
+  for (const place of places) {
+    all.push(yield* describe(call, place));
+    yield;
+  }
+  return all;
+}
+
+function serviceSummary({ name, groupName, hosts, clusters, settings }: Described): object {
+  const healthyInstanceCount = hosts.filter(({ healthy }) => healthy).length;
+  const triggerFlag = String(healthyInstanceCount / hosts.length <= settings.protectThreshold);
+  return {
+    name,
+    groupName,
+    clusterCount: clusters.length,
+    ipCount: hosts.length,
+    healthyInstanceCount,
+    triggerFlag,
+  };
+}
+
+function serviceWithInstances({ name: serviceName, groupName, clusters, settings }: Described): object {
+  const address = ({ ip, port, healthy, weight, enabled, metadata }: Host) => ({
+    ip,
+    port,
+    valid: healthy,
+    weight,
+    enabled,
+    metadata,
+  });
+  const clusterMap = Object.fromEntries(
+    clusters.map(([name, hosts]) => [name, { hosts: hosts.values().map(address) }]),
+  );
+  return { serviceName, groupName, clusterMap, metadata: settings.metadata };
+}
+
+export async function catalogService(call: HttpCall): Promise<Answer> {
+  const place = placeIn(call);
+  if (!serviceExists(call.caller.registry, place)) return notFound(call, place, 404);
+  const { name, groupName, clusters, settings } = await inTurns(describe(call, place));
+  const common = {
+    serviceName: groupedName(place.service),
+    ...clusterSettings,
+    defaultPort: 80,
+    defaultCheckPort: 80,
+    useIPPort4Check: true,
+  };
+  const listed = clusters.map(([cluster]) => ({ name: cluster, ...common }));
+  return success(call, { service: { name, groupName, ...settings }, clusters: listed });
+}
+
+/** Includes disabled instances. */
+export async function catalogInstances(call: HttpCall): Promise<Answer> {
+  const { parameters, caller } = call;
+  const place = placeIn(call);
+  if (!serviceExists(caller.registry, place)) return notFound(call, place, 404);
+  const cluster = parameters.text("clusterName");
+  const hosts = (await inTurns(allHosts(caller.registry, place))).filter(({ clusterName }) =>
+    ["", clusterName].includes(cluster),
+  );
+  return longSuccess(call, { list: pageIn(parameters, hosts).values(), count: hosts.length });
+}

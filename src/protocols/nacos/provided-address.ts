@@ -1,0 +1,172 @@
+/**
+ * An address that one gRPC connection provides in a service.
+ *
+ * Several connections may provide the same address, at different members: each worker of a pre-forking server
+ * registers it. The address is listed while any of them is open. The last one to register owns the instance, and marks
+ * it as shared. Before the owner removes a shared instance, it announces that, and another connection takes over.
+ */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { isCopy } from "../../base/lib/link-marks.ts";
+import { joinNames } from "../../base/lib/names.ts";
+import type { RegistryEvent } from "../../state/machine/commands.ts";
+import type { Declaration, Instance, InstanceKey } from "../../state/registry/model.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
+import type { PresentInstance } from "../../serving/presence.ts";
+import { factOf, facts } from "./instances.ts";
+import { deregister, isOfConnection, register } from "./registrations.ts";
+
+/** How long the owner of a shared instance waits for another connection to take over. */
+const handOverMs = 1_000;
+
+/** The values of the fact `shared`. */
+const [shared, leaving] = ["true", "leaving"];
+
+/** The addresses of all connections at one member, so that a change of an instance finds its providers. */
+export class ProvidedAddresses {
+  readonly own: Caller;
+  readonly #byKey = new Map<string, readonly ProvidedAddress[]>();
+
+  constructor(core: Core) {
+    this.own = core.own;
+    core.onEvents((events) => {
+      if (this.#byKey.size > 0) for (const event of events) this.#tell(event);
+    });
+  }
+
+  add(address: ProvidedAddress): void {
+    const key = keyText(address.key);
+    this.#byKey.set(key, [...(this.#byKey.get(key) ?? []), address]);
+  }
+
+  delete(address: ProvidedAddress): void {
+    const key = keyText(address.key);
+    const others = this.#byKey.get(key)?.filter((one) => one !== address) ?? [];
+    if (others.length > 0) this.#byKey.set(key, others);
+    else this.#byKey.delete(key);
+  }
+
+  #tell(event: RegistryEvent): void {
+    if (event.type !== "put" && event.type !== "delete") return;
+    for (const address of this.#byKey.get(keyText(event.type === "put" ? event.instance : event)) ?? [])
+      address.restore();
+  }
+}
+
+function keyText({ namespace, service, id }: InstanceKey): string {
+  return joinNames(namespace, service, id);
+}
+
+export class ProvidedAddress {
+  readonly key: InstanceKey;
+  readonly #all: ProvidedAddresses;
+  /** Of the connection. */
+  readonly #session: string;
+  /** Null unless the connection provides the address. */
+  #declared: Declaration | null = null;
+  /** The registration that `restore` has under way. It never rejects. */
+  #restoring: Promise<unknown> | null = null;
+
+  constructor(all: ProvidedAddresses, key: InstanceKey, session: string) {
+    this.#all = all;
+    this.key = key;
+    this.#session = session;
+  }
+
+  /** The registration to renew: that of whichever connection owns the instance. Null if the address was withdrawn. */
+  get renewed(): PresentInstance | null {
+    if (this.#declared === null) return null;
+    const present = this.#present;
+    // No registration has the incarnation 0, so its renewal reports the loss.
+    return present !== null && isOfConnection(present) ? present : { ...this.key, incarnation: 0 };
+  }
+
+  get #present(): Instance | null {
+    return this.#all.own.registry.instance(this.key);
+  }
+
+  /** Calls of `provide` and `withdraw` must not overlap. */
+  async provide(caller: Caller, declared: Declaration): Promise<void> {
+    const before = this.#declared;
+    await this.#pause();
+    try {
+      await this.#register(caller, declared, () => true);
+      this.#resume(declared);
+    } catch (error) {
+      if (before !== null) this.#resume(before);
+      throw error;
+    }
+  }
+
+  /** If this fails, the instance is no longer renewed, and expires. */
+  async withdraw(caller: Caller, isDisconnect: boolean): Promise<void> {
+    await this.#pause();
+    const present = this.#present;
+    if (present?.session !== this.#session) return;
+    const { incarnation } = present;
+    if (factOf(present.declared, facts.shared) !== undefined) {
+      const changes = { metadata: [[facts.shared, leaving]] } as const;
+      const notice = { kind: "patch", ...this.key, changes, incarnation, ifRevision: null } as const;
+      if ((await caller.attempt(notice)).ok) await sleep(handOverMs);
+    }
+    await deregister(caller, this.key, { incarnation, ...(isDisconnect && { isDisconnect }) });
+  }
+
+  /** Leaves the instance to its lease, for a client that moves to another member. */
+  abandon(): void {
+    this.#declared = null;
+    this.#all.delete(this);
+  }
+
+  /** Registers again if the address is missing or about to leave. After a failure, the next renewal calls it again. */
+  restore(): void {
+    const declared = this.#declared;
+    const isNeeded = (present: Instance | null): boolean => this.#needsRegistration(present);
+    if (declared === null || this.#restoring !== null || !isNeeded(this.#present)) return;
+    // The member may still be applying entries.
+    this.#restoring = Promise.resolve()
+      .then(() => this.#register(this.#all.own, declared, isNeeded))
+      .finally(() => (this.#restoring = null))
+      // It may have changed again meanwhile.
+      .then(
+        () => this.restore(),
+        () => {},
+      );
+  }
+
+  #needsRegistration(present: Instance | null): boolean {
+    if (this.#declared === null) return false;
+    if (present === null || isCopy(present.declared.metadata)) return true;
+    if (present.session === this.#session) return false;
+    // Another protocol keeps the instance for as long as it renews it.
+    return isOfConnection(present) ? factOf(present.declared, facts.shared) !== shared : present.suspect;
+  }
+
+  async #register(
+    caller: Caller,
+    declared: Declaration,
+    isNeeded: (present: Instance | null) => boolean,
+  ): Promise<void> {
+    const session = this.#session;
+    await register(caller, this.key, (present, updated) => {
+      if (!isNeeded(present)) return null;
+      const isShared =
+        present !== null &&
+        isOfConnection(present) &&
+        (present.session !== session || factOf(present.declared, facts.shared) !== undefined);
+      const metadata = isShared ? [...declared.metadata, [facts.shared, shared] as const] : declared.metadata;
+      return { declared: updated({ ...declared, metadata }), session };
+    });
+  }
+
+  async #pause(): Promise<void> {
+    this.abandon();
+    await this.#restoring;
+  }
+
+  #resume(declared: Declaration): void {
+    this.#declared = declared;
+    this.#all.add(this);
+    this.restore();
+  }
+}

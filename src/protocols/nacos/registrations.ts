@@ -1,0 +1,202 @@
+/** Registers, updates and removes instances, for gRPC and HTTP alike. An update outlives the registration under it. */
+
+import { randomUUID } from "node:crypto";
+import { nacosKeyName } from "../../state/keyspace/configuration-keys.ts";
+import { keyRoots } from "../../state/keyspace/model.ts";
+import { RollcallError, type ErrorCode } from "../../base/lib/errors.ts";
+import { isCopy } from "../../base/lib/link-marks.ts";
+import type { Deregister, Register } from "../../state/registry/commands.ts";
+import { registryLimits } from "../../state/registry/limits.ts";
+import {
+  connectionSession,
+  type Declaration,
+  type Instance,
+  type InstanceKey,
+} from "../../state/registry/model.ts";
+import { isInForce } from "../../state/common/versions.ts";
+import { hostAndPort } from "../../base/lib/host-and-port.ts";
+import type { RegistryView } from "../../state/registry/view.ts";
+import { inVersionInForce } from "../../serving/legacy/any-version.ts";
+import { probeDefaults } from "../../state/registry/checks.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { serviceResource } from "../../serving/rights.ts";
+import { timeouts } from "../../serving/timeouts.ts";
+import { instanceUpdate, noUpdate, updateOf, withUpdate, type Update } from "./instance-update.ts";
+import { declarationOf, heartbeatTimes, isPersistent, metadataOf, type GivenInstance } from "./instances.ts";
+import { putRecord, recordIn } from "./records.ts";
+
+/** How long an update waits for an instance that has left, as in Nacos. */
+const parkedMs = 60_000;
+
+/** Whether a gRPC connection provides the instance. */
+export function isOfConnection({ session }: Instance): boolean {
+  return session?.startsWith(connectionSession) === true;
+}
+
+type Registration = Pick<Register, "declared" | "session" | "health" | "monitoring">;
+
+/**
+ * `make` gets the instance that the registration replaces, and a function that lays its update over a declaration. If
+ * it returns null, nothing is registered.
+ */
+export function register(
+  caller: Caller,
+  key: InstanceKey,
+  make: (present: Instance | null, updated: (declared: Declaration) => Declaration) => Registration | null,
+): Promise<void> {
+  const { registry } = caller;
+  return untilUncontested(async () => {
+    const found = registry.instance(key);
+    // Nothing is taken over from the copy that a link keeps.
+    const present = found === null || isCopy(found.declared.metadata) ? null : found;
+    const update =
+      present === null
+        ? recordIn(instanceUpdate, registry.key(parkedKeyName(key)))
+        : updateOf(present.declared);
+    const registration = make(present, (declared) =>
+      update === null ? declared : withUpdate(declared, update),
+    );
+    if (registration === null) return;
+    const condition = { ifAbsent: found === null, ifRevision: found?.revision ?? null };
+    const command = inVersionInForce(registry, { kind: "register", ...key, ...registration, ...condition });
+    await caller.write(command);
+  });
+}
+
+/** Without heartbeats, the instance becomes unhealthy first, and is removed later. */
+export async function registerWithHeartbeats(
+  caller: Caller,
+  key: InstanceKey,
+  given: GivenInstance,
+): Promise<void> {
+  await register(caller, key, (_, updated) => {
+    const declared = updated(declarationOf(given, registryLimits.ttlMsDefault));
+    const { ttlMs, keepDownMs } = heartbeatLease(declared);
+    return { declared: { ...declared, ttlMs }, session: null, health: { keepDownMs, checks: "" } };
+  });
+}
+
+function heartbeatLease(declared: Declaration): { readonly ttlMs: number; readonly keepDownMs: number } {
+  const { ttlMsMin, ttlMsMax } = registryLimits;
+  const { instanceHeartBeatTimeOut, ipDeleteTimeout } = heartbeatTimes(metadataOf(declared));
+  const ttlMs = Math.min(Math.max(instanceHeartBeatTimeOut, ttlMsMin), ttlMsMax);
+  return { ttlMs, keepDownMs: Math.min(Math.max(ipDeleteTimeout - ttlMs, 0), ttlMsMax) };
+}
+
+/** As in Nacos, a refused connection counts at once. */
+const portCheck = { kind: "tcp", ...probeDefaults, id: "tcp", intervalMs: 2_000, timeoutMs: 1_000 } as const;
+
+/** A persistent instance stays until it is deregistered, and is healthy while its port accepts connections. */
+export async function registerPersistent(
+  caller: Caller,
+  key: InstanceKey,
+  given: GivenInstance,
+): Promise<void> {
+  caller.must("check", serviceResource(key));
+  const declared = declarationOf({ ...given, healthy: true }, registryLimits.ttlMsDefault);
+  // `healthy` is only the result until the first probe.
+  const initial = { status: given.healthy === false ? "critical" : "passing", output: "" } as const;
+  const monitoring = { checks: [{ definition: portCheck, initial }], hasLease: false, node: null };
+  await register(caller, key, (_, updated) => ({ declared: updated(declared), session: null, monitoring }));
+}
+
+/** Also finds an instance of another protocol, which has another id than its address. */
+export function instanceAt(registry: RegistryView, key: InstanceKey): Instance | null {
+  const isThere = ({ declared }: Instance): boolean => hostAndPort(declared) === key.id;
+  return registry.instance(key) ?? registry.instances(key.namespace, key.service).find(isThere) ?? null;
+}
+
+/** Keeps the owner, the lease and the rest of the registration. Resolves with false if there is no such instance. */
+export function update(
+  caller: Caller,
+  key: InstanceKey,
+  change: (earlier: Update) => Update,
+  { endsDrain = false } = {},
+): Promise<boolean> {
+  return untilUncontested(async () => {
+    if (caller.registry.instance(key) === null) await caller.read({ consistency: "linearizable" });
+    const instance = instanceAt(caller.registry, key);
+    if (instance === null) return false;
+    const before = instance.declared;
+    const after = withUpdate(before, change(updateOf(before) ?? noUpdate));
+    const { version, weight, status } = after;
+    // In a patch, the last value of a key counts.
+    const metadata = [...before.metadata.map(([name]) => [name, null] as const), ...after.metadata];
+    const { ttlMs } = heartbeatLease(after);
+    const hasNewTimeout =
+      !isOfConnection(instance) && !isPersistent(instance) && ttlMs !== heartbeatLease(before).ttlMs;
+    const changes = {
+      version,
+      weight,
+      status,
+      metadata,
+      ...(hasNewTimeout && { ttlMs }),
+      ...(endsDrain && instance.drain !== null && { drained: false }),
+    };
+    const condition = { incarnation: null, ifRevision: instance.revision };
+    await caller.write({
+      kind: "patch",
+      ...key,
+      id: instance.id,
+      changes,
+      ...condition,
+      reason: "Nacos update",
+    });
+    return true;
+  });
+}
+
+/** Succeeds too if the instance is gone, or has another incarnation. */
+export async function deregister(
+  caller: Caller,
+  key: InstanceKey,
+  which: Pick<Deregister, "incarnation" | "isDisconnect">,
+): Promise<void> {
+  const { incarnation } = which;
+  const instance = caller.registry.instance(key);
+  const isMeant = instance !== null && (incarnation === null || incarnation === instance.incarnation);
+  const kept = isMeant ? updateOf(instance.declared) : null;
+  // A full keyspace must not keep a dead instance listed.
+  if (kept !== null) await parkUpdate(caller, key, kept).catch(() => {});
+  const condition = isInForce("lastingDrains", caller.registry) ? which : { incarnation };
+  const result = await caller.attempt({ kind: "deregister", ...key, ...condition });
+  if (!result.ok && result.code !== "not_registered" && result.code !== "superseded")
+    throw new RollcallError(result.code, result.detail);
+}
+
+/** As in Nacos, only its own connection can remove an instance that a gRPC connection provides. */
+export async function deregisterUnlessConnected(caller: Caller, key: InstanceKey): Promise<void> {
+  const isConnected = (): boolean => {
+    const instance = caller.registry.instance(key);
+    return instance !== null && isOfConnection(instance);
+  };
+  if (isConnected()) await caller.read({ consistency: "linearizable" });
+  if (!isConnected()) await deregister(caller, key, { incarnation: null });
+}
+
+/** Applies to the instance if it registers within a minute. */
+export async function parkUpdate(caller: Caller, key: InstanceKey, parked: Update): Promise<void> {
+  const id = `${keyRoots.nacos}update/${randomUUID()}`;
+  await caller.write({ kind: "grantLease", id, ttlMs: parkedMs, atEnd: "delete", data: new Uint8Array() });
+  const success = [putRecord(parkedKeyName(key), parked, id)];
+  await caller.write({ kind: "transaction", compare: [], success, failure: [] });
+}
+
+function parkedKeyName({ namespace, service, id }: InstanceKey): string {
+  return nacosKeyName(".updates", namespace, service, id);
+}
+
+const contested: readonly ErrorCode[] = ["precondition_failed", "not_registered"];
+
+/** Repeats a conditional write that has met another change. This member has applied that change by then. */
+async function untilUncontested<Result>(write: () => Promise<Result>): Promise<Result> {
+  const endsAtMs = performance.now() + timeouts.writeMsDefault;
+  for (;;) {
+    try {
+      return await write();
+    } catch (error) {
+      const isContested = error instanceof RollcallError && contested.includes(error.code);
+      if (!isContested || performance.now() > endsAtMs) throw error;
+    }
+  }
+}

@@ -1,0 +1,81 @@
+/** The paths of the HTTP port, below `/nacos/`. Versions 1, 2 and 3 of Nacos' Open API share their handlers. */
+
+import type { Route } from "../../serving/listeners/http/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
+import { nacosRoute as route, type Handler } from "./http-call.ts";
+import * as search from "./http-configuration-search.ts";
+import * as configurations from "./http-configurations.ts";
+import * as history from "./http-history.ts";
+import * as instances from "./http-instances.ts";
+import * as namespaces from "./http-namespaces.ts";
+import { serverInfoRoutes } from "./http-server-info.ts";
+import * as services from "./http-services.ts";
+
+const { readService: read, listServices: list, writeInstance: write, keepInstance: keep } = policies;
+const { readConfigurations: readConfiguration, writeConfigurations: writeConfiguration } = policies;
+/** A namespace is listed for a token that may read some of its services or configurations. */
+const readNamespaces = { ...list, scope: "nothing" } as const;
+
+/** Version 1 tells the operations at one path apart by their parameters. */
+const readVersion1: Handler = (call) => {
+  const { parameters } = call;
+  if (parameters.flag("export") === true || parameters.flag("exportV2") === true)
+    return search.exportZip(call);
+  if (parameters.text("search") !== "") return search.search(call);
+  return parameters.text("show") === "all" ? search.details(call) : configurations.read(call);
+};
+const writeVersion1: Handler = (call) =>
+  call.parameters.flag("import") === true ? search.importZip(call) : configurations.write(call);
+const readHistory: Handler = (call) =>
+  call.parameters.text("search") === "" ? history.read(call) : history.list(call);
+
+export const nacosRoutes: readonly Route[] = [
+  ...serverInfoRoutes,
+
+  ...["v1/ns/instance", "v2/ns/instance", "v3/client/ns/instance"].flatMap((path) => [
+    // In version 3 this is also the heartbeat.
+    route("POST", path, path.startsWith("v3") ? keep : write, instances.register),
+    route("DELETE", path, keep, instances.deregister),
+    route("GET", `${path}/list`, read, instances.list),
+  ]),
+  ...["v1", "v2"].flatMap((version) => [
+    route("GET", `${version}/ns/instance`, read, instances.read),
+    route("PUT", `${version}/ns/instance`, write, instances.replaceUpdate),
+    route("PATCH", `${version}/ns/instance`, write, instances.patchUpdate),
+    route("PUT", `${version}/ns/instance/beat`, keep, instances.beat),
+    route("PUT", `${version}/ns/instance/metadata/batch`, write, instances.addMetadata),
+    route("DELETE", `${version}/ns/instance/metadata/batch`, write, instances.removeMetadata),
+    route("GET", `${version}/ns/service`, read, services.read),
+    route("POST", `${version}/ns/service`, write, services.create),
+    route("PUT", `${version}/ns/service`, write, services.update),
+    route("DELETE", `${version}/ns/service`, write, services.remove),
+    route("GET", `${version}/ns/service/list`, list, services.list),
+    route("GET", `${version}/cs/history/previous`, readConfiguration, history.readNewest),
+    route("GET", `${version}/cs/history/configs`, readConfiguration, search.names),
+  ]),
+  route("GET", "v1/ns/catalog/services", list, services.catalogServices),
+  route("GET", "v1/ns/catalog/service", read, services.catalogService),
+  route("GET", "v1/ns/catalog/instances", read, services.catalogInstances),
+
+  route("GET", "v1/cs/configs", readConfiguration, readVersion1),
+  route("POST", "v1/cs/configs", writeConfiguration, writeVersion1),
+  route("DELETE", "v1/cs/configs", writeConfiguration, configurations.erase),
+  route("POST", "v1/cs/configs/listener", readConfiguration, configurations.waitForChange),
+  route("GET", "v1/cs/history", readConfiguration, readHistory),
+  route("GET", "v2/cs/config", readConfiguration, configurations.read),
+  route("POST", "v2/cs/config", writeConfiguration, configurations.write),
+  route("DELETE", "v2/cs/config", writeConfiguration, configurations.erase),
+  route("GET", "v2/cs/config/searchDetail", readConfiguration, search.search),
+  route("GET", "v2/cs/history", readConfiguration, history.read),
+  route("GET", "v2/cs/history/list", readConfiguration, history.list),
+  route("GET", "v3/client/cs/config", readConfiguration, configurations.read),
+
+  route("GET", "v1/console/namespaces", readNamespaces, namespaces.readAny),
+  route("GET", "v2/console/namespace", readNamespaces, namespaces.read),
+  route("GET", "v2/console/namespace/list", readNamespaces, namespaces.list),
+  ...["v1/console/namespaces", "v2/console/namespace"].flatMap((path) => [
+    route("POST", path, writeConfiguration, namespaces.create),
+    route("PUT", path, writeConfiguration, namespaces.update),
+    route("DELETE", path, writeConfiguration, namespaces.remove),
+  ]),
+];

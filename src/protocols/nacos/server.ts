@@ -1,0 +1,80 @@
+/** The gRPC port, for Nacos 2 and 3 clients. */
+
+import { RollcallError } from "../../base/lib/errors.ts";
+import type { ProtocolServer, SharedServer } from "../../serving/listeners/http/http-server.ts";
+import { problemKinds } from "../../serving/listeners/http/problem.ts";
+import { preview } from "../../serving/input/invalid.ts";
+import { policies } from "../../serving/policy.ts";
+import { streaming, unary, type GrpcCall } from "../../serving/listeners/grpc/method.ts";
+import { grpcServer } from "../../serving/listeners/grpc/server.ts";
+import { Clients } from "./clients.ts";
+import { configurationRequests } from "./configuration-requests.ts";
+import { namingRequests } from "./naming-requests.ts";
+import {
+  answerOf,
+  errorOf,
+  fieldsOf,
+  payload,
+  tokenOf,
+  typeOf,
+  type Payload,
+  type Reply,
+} from "./payload.ts";
+
+/** Clients add it to the port that they know. */
+export const grpcPortOffset = 1_000;
+
+/** Nacos' codes for what is wrong with a request. */
+const codes = { noSetup: 301, unknownType: 302, forbidden: 403 } as const;
+
+const requestTypes = new Map([...namingRequests, ...configurationRequests]);
+
+/** Every idle client asks for it every 5 s. */
+const healthy = answerOf("HealthCheckResponse");
+
+export function nacosServer(shared: SharedServer): ProtocolServer {
+  const clients = new Clients();
+  // The type of a request and its token are in the message, so its priority and its rights are checked later.
+  const { probe } = policies;
+  const request = unary(probe, payload, payload, async (call, message) => {
+    const type = typeOf(message);
+    const { status, message: reply } = await answer(clients, call, message);
+    const isKnown = requestTypes.has(type) || type === "HealthCheckRequest" || type === "ServerCheckRequest";
+    call.measureAs(isKnown ? type : "other", status);
+    return reply;
+  });
+  const stream = streaming(probe, payload, payload, (call, messages) => clients.serve(call, messages));
+  const methods = new Map([
+    ["/Request/request", request],
+    ["/BiRequestStream/requestBiStream", stream],
+  ]);
+  return grpcServer(shared, { methods });
+}
+
+async function answer(clients: Clients, call: GrpcCall, request: Payload): Promise<Reply> {
+  const { socket } = call;
+  const name = typeOf(request);
+  // The client only looks for a server.
+  if (name === "ServerCheckRequest") {
+    const connectionId = `${call.caller.member.id}_${socket.remoteAddress}_${socket.remotePort}`;
+    return answerOf("ServerCheckResponse", { connectionId });
+  }
+  const client = await clients.of(socket);
+  if (client === null) return errorOf(409, codes.noSetup, "Connection is unregistered.");
+  client.presence.heard();
+  if (name === "HealthCheckRequest") return healthy;
+  const type = requestTypes.get(name);
+  if (type === undefined)
+    return errorOf(404, codes.unknownType, `Rollcall does not support ${preview(name)}.`);
+  try {
+    return await client.requests.record(async () => {
+      const caller = await call.admit(type.policy, tokenOf(request));
+      return type.answer({ client, caller }, fieldsOf(request));
+    });
+  } catch (error) {
+    if (!(error instanceof RollcallError) || error.code === "internal") throw error;
+    const { status } = problemKinds[error.code];
+    // After this code clients log in again.
+    return errorOf(status, status === 401 ? codes.forbidden : status, error.message);
+  }
+}

@@ -1,0 +1,290 @@
+/**
+ * The OpenAPI 3.1 document. It is made from the endpoints and schemas that serve and check requests, so it
+ * cannot differ from them.
+ */
+
+import { z } from "zod";
+import type { ErrorCode } from "../../../base/lib/errors.ts";
+import type { Steps } from "../../../base/lib/steps.ts";
+import { problem } from "../schema/answer-schemas.ts";
+import { noBody, type BodyRule } from "../../../serving/listeners/http/body.ts";
+import { isRepeatable, metaParameter } from "../../../serving/listeners/http/parameters.ts";
+import type { RequestHeader } from "../../../serving/listeners/http/preconditions.ts";
+import { asksToWait, statusOf } from "../../../serving/listeners/http/problem.ts";
+import { name } from "../../../serving/input/schema-parts.ts";
+import type { Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { endpoints, pathsOf } from "../endpoints.ts";
+import { answerHeaders, guide } from "./guide.ts";
+import { allExamples } from "./store-examples.ts";
+
+type Json = Record<string, unknown>;
+
+const json = "application/json";
+
+const readErrors: readonly ErrorCode[] = [
+  "invalid_argument",
+  "no_leader",
+  "unavailable",
+  "too_stale",
+  "overloaded",
+  "revision_not_reached",
+];
+
+/** The errors of every endpoint of a kind. An endpoint lists only those beyond them. */
+const errorsOf: Readonly<Record<Endpoint["kind"], readonly ErrorCode[]>> = {
+  read: readErrors,
+  diagnostic: readErrors,
+  watch: ["invalid_argument", "unavailable", "overloaded", "revision_not_reached"],
+  write: ["invalid_argument", "no_leader", "unavailable", "overloaded", "commit_timeout"],
+  server: ["invalid_argument", "overloaded"],
+};
+
+/** Only where tokens are configured. */
+const accessErrors: readonly ErrorCode[] = ["unauthenticated", "forbidden", "rate_limited"];
+const bodyErrors: readonly ErrorCode[] = ["unsupported_media_type", "too_large"];
+
+/** `more`: endpoints of our API that are written outside of `http/`. */
+export function* openApiDocument(more: readonly Endpoint[] = []): Steps<Json> {
+  const components = new Components();
+  const paths: Record<string, Json> = {};
+  for (const endpoint of [...endpoints, ...more]) {
+    for (const [i, path] of pathsOf(endpoint).entries()) {
+      const id = i === 0 ? endpoint.id : `${endpoint.id}InNamespace`;
+      paths[path] = {
+        ...paths[path],
+        [endpoint.method.toLowerCase()]: operation(endpoint, { id, path, components }),
+      };
+      yield;
+    }
+  }
+  return {
+    openapi: "3.1.0",
+    info: {
+      title: "Rollcall",
+      version: "1",
+      description: [
+        "A service registry that runs as a cluster.",
+        ...guide.map(
+          ({ title, points }) => `## ${title}\n\n${points.map((point) => `- ${point}`).join("\n")}`,
+        ),
+      ].join("\n\n"),
+    },
+    paths,
+    components: {
+      schemas: components.schemas,
+      headers: {
+        ...Object.fromEntries(
+          Object.entries(answerHeaders).map(([name, { type, description }]) => [
+            name,
+            header(type, description),
+          ]),
+        ),
+        ...otherHeaders,
+      },
+      securitySchemes: {
+        bearer: { type: "http", scheme: "bearer", description: "Only if the cluster has tokens configured." },
+      },
+    },
+  };
+}
+
+function operation(
+  endpoint: Endpoint,
+  { id, path, components }: { readonly id: string; readonly path: string; readonly components: Components },
+): Json {
+  return {
+    operationId: id,
+    tags: [tagOf(endpoint)],
+    summary: endpoint.summary,
+    "x-rollcall-policy": endpoint.policy,
+    ...(endpoint.policy.right === "open" ? {} : { security: [{ bearer: [] }] }),
+    parameters: [
+      ...pathParameters(endpoint, path, components),
+      ...queryParameters(endpoint, components),
+      ...headers(endpoint),
+    ],
+    ...(endpoint.body === null || endpoint.body === noBody
+      ? {}
+      : { requestBody: requestBody(endpoint, endpoint.body, components) }),
+    responses: withHeaders(path, together(answersOf(endpoint, components), problemsOf(endpoint, components))),
+  };
+}
+
+/** The headers of some answers. */
+const otherHeaders: Readonly<Record<string, Json>> = {
+  ETag: header(
+    "string",
+    "For a list, what to send as `If-None-Match` next time. For an instance, its revision, to send as `If-Match`.",
+  ),
+  "Retry-After": header("integer", "Wait this many seconds before you send the request again."),
+  "RateLimit-Policy": header(
+    "string",
+    "The rate limit, if there is one: `q` requests in `w` seconds, for each token and each address.",
+  ),
+  RateLimit: header("string", "`r` requests are left for the next `t` seconds."),
+};
+
+function header(type: "string" | "integer", description: string): Json {
+  return { description, schema: { type } };
+}
+
+function referencesTo(names: readonly string[]): Json {
+  return Object.fromEntries(names.map((name) => [name, { $ref: `#/components/headers/${name}` }]));
+}
+
+interface Response {
+  readonly description: string;
+  readonly headers?: Json;
+  readonly content?: Json;
+}
+
+/**
+ * One status may be both an answer and an error: /readyz says 503 if the member is not ready, and every
+ * endpoint if it is overloaded.
+ */
+function together(
+  answers: Readonly<Record<string, Response>>,
+  problems: Readonly<Record<string, Response>>,
+): Json {
+  const both = Object.keys(problems).map((status) => {
+    const [answer, problem] = [answers[status], problems[status]];
+    if (answer === undefined || problem === undefined) return [status, problem];
+    const description = `${answer.description} Or: ${problem.description}`;
+    return [
+      status,
+      { ...answer, ...problem, description, content: { ...answer.content, ...problem.content } },
+    ];
+  });
+  return { ...answers, ...(Object.fromEntries(both) as Json) };
+}
+
+function withHeaders(path: string, responses: Json): Json {
+  const common = path.startsWith("/v1/") ? referencesTo(Object.keys(answerHeaders)) : {};
+  const entries = Object.entries(responses as Readonly<Record<string, Response>>);
+  return Object.fromEntries(
+    entries.map(([status, response]) => [
+      status,
+      { ...response, headers: { ...common, ...response.headers } },
+    ]),
+  );
+}
+
+function tagOf({ path }: Endpoint): string {
+  const [, first = "", second = ""] = path.split("/");
+  return first === "v1" ? second : "process";
+}
+
+function pathParameters({ params }: Endpoint, path: string, components: Components): Json[] {
+  return [...path.matchAll(/\{(\w+)\}/g)].map(([, parameter = ""]) => ({
+    name: parameter,
+    in: "path",
+    required: true,
+    schema: components.schemaOf(params?.[parameter] ?? name, "output"),
+  }));
+}
+
+function queryParameters({ query }: Endpoint, components: Components): Json[] {
+  return Object.entries(query).map(([parameter, schema]) => ({
+    name: parameter === metaParameter ? `${metaParameter}.KEY` : parameter,
+    in: "query",
+    required: !schema.safeParse(undefined).success,
+    ...(schema.description === undefined ? {} : { description: schema.description }),
+    ...(isRepeatable(schema) ? { explode: true } : {}),
+    // In a URL everything is text. The schema shows what the text means.
+    schema: parameter === metaParameter ? { type: "string" } : components.schemaOf(schema, "output"),
+  }));
+}
+
+const idempotencyKey: RequestHeader = {
+  name: "Idempotency-Key",
+  description:
+    "1-64 characters of your choice. A repeated request with the same key gets the first result again, for 10 minutes.",
+};
+
+function headers({ keepsResult, headers: own = [] }: Endpoint): Json[] {
+  return [...(keepsResult ? [idempotencyKey] : []), ...own].map(({ name, description }) => ({
+    name,
+    in: "header",
+    required: false,
+    description,
+    schema: { type: "string" },
+  }));
+}
+
+function requestBody(
+  { id }: Endpoint,
+  { schema, mediaTypes, isRequired }: BodyRule<unknown>,
+  components: Components,
+): Json {
+  const content = { schema: components.schemaOf(schema, "input"), ...exampleOf(allExamples[id]?.body) };
+  return {
+    required: isRequired,
+    content: Object.fromEntries(mediaTypes.map((type) => [type, content])),
+  };
+}
+
+function exampleOf(value: unknown): Json {
+  return value === undefined ? {} : { example: value };
+}
+
+function answersOf({ id, answers }: Endpoint, components: Components): Readonly<Record<string, Response>> {
+  const responses = answers.map(({ status, description, schema, isTagged, mediaTypes = [json] }, i) => {
+    const about = { description, ...(isTagged === true ? { headers: referencesTo(["ETag"]) } : {}) };
+    if (schema === null && mediaTypes.includes(json) && status === 304) return [String(status), about];
+    const example = exampleOf([allExamples[id]?.answer, allExamples[id]?.otherAnswer][i]);
+    const content = schema === null ? {} : { schema: components.schemaOf(schema, "output"), ...example };
+    return [
+      String(status),
+      { ...about, content: Object.fromEntries(mediaTypes.map((type) => [type, content])) },
+    ];
+  });
+  return Object.fromEntries(responses) as Record<string, Response>;
+}
+
+/** OpenAPI has one response for each status, so codes with the same status share one. */
+function problemsOf(endpoint: Endpoint, components: Components): Readonly<Record<string, Response>> {
+  const codes = [
+    ...(endpoint.policy.right === "open" ? [] : accessErrors),
+    ...errorsOf[endpoint.kind],
+    // The Idempotency-Key was used for another request.
+    ...(endpoint.keepsResult ? (["conflict"] as const) : []),
+    ...(endpoint.errors ?? []),
+    ...(endpoint.body === null ? [] : bodyErrors),
+    "internal" as const,
+  ];
+  const content = { "application/problem+json": { schema: components.schemaOf(problem, "output") } };
+  const byStatus = new Map<number, Set<ErrorCode>>();
+  for (const code of codes) {
+    const status = statusOf(code, endpoint.kind === "watch");
+    byStatus.set(status, (byStatus.get(status) ?? new Set()).add(code));
+  }
+  return Object.fromEntries(
+    [...byStatus].map(([status, of]) => {
+      const headers = asksToWait(status) ? { headers: referencesTo(waitHeaders(status)) } : {};
+      return [String(status), { description: [...of].join(", "), ...headers, content }];
+    }),
+  );
+}
+
+/** The schemas that have an id. Each is in the document once, and other places refer to it. */
+class Components {
+  readonly schemas: Record<string, unknown> = {};
+
+  schemaOf(schema: z.ZodType, io: "input" | "output"): Json {
+    const { $schema: _, $defs = {}, ...converted } = this.#convert(schema, io);
+    for (const [id, definition] of Object.entries($defs as Json)) this.schemas[id] = definition;
+    return converted;
+  }
+
+  /**
+   * zod puts the definitions beside each schema. Here references lead to the document's components instead.
+   */
+  #convert(schema: z.ZodType, io: "input" | "output"): Json {
+    const converted = z.toJSONSchema(schema, { io, unrepresentable: "any" });
+    return JSON.parse(JSON.stringify(converted).replaceAll('"#/$defs/', '"#/components/schemas/')) as Json;
+  }
+}
+
+function waitHeaders(status: number): string[] {
+  return status === 429 ? ["Retry-After", "RateLimit-Policy", "RateLimit"] : ["Retry-After"];
+}

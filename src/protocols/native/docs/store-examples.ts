@@ -1,0 +1,52 @@
+/** Examples of the endpoints for keys and configurations, which `protocols/native/own-endpoints.ts` lists. */
+
+import { examples, type Example } from "./examples.ts";
+
+const ofKey = { names: { store: "consul" }, query: "key=shop/limit" };
+const key = {
+  key: "shop/limit",
+  bytes: 2,
+  revision: 43,
+  modifiedAt: "2026-03-01T12:00:00.000Z",
+  hasLease: false,
+};
+const name = { group: "DEFAULT_GROUP", dataId: "shop.yaml" };
+const published = { type: "yaml", by: null, modifiedAt: 1_772_366_400_000 };
+const written = { revision: 43 };
+
+export const allExamples: Readonly<Record<string, Example>> = {
+  ...examples,
+  putKey: { ...ofKey, body: { value: "20" }, answer: written },
+  getKey: { ...ofKey, answer: { ...key, value: "20" } },
+  deleteKey: { ...ofKey, answer: written },
+  listKeys: { ...ofKey, query: "prefix=shop/", answer: { keys: [key] } },
+  listConfigurations: { query: "search=shop", answer: { configurations: [{ ...name, ...published }] } },
+  exportConfigurations: { saveAs: "configurations.zip", answer: "" },
+  importConfigurations: {
+    query: "ifPresent=skip",
+    headers: { "Content-Type": "application/zip" },
+    upload: "configurations.zip",
+    answer: { imported: [], skipped: [name], unrecognized: [] },
+  },
+  getConfiguration: {
+    names: name,
+    answer: {
+      content: "limit: 20",
+      md5: "6b2896af585623b1723e1bab2c8d9f34",
+      ...published,
+      revision: 43,
+      isFirst: true,
+      encryptedDataKey: "",
+      description: "",
+      appName: "",
+      tags: "",
+      use: "",
+      effect: "",
+      schema: "",
+      earlier: [],
+    },
+  },
+  putConfiguration: { names: name, body: { content: "limit: 20", type: "yaml" }, answer: written },
+  deleteConfiguration: { names: name, answer: written },
+  restoreConfiguration: { names: name, answer: written },
+};

@@ -1,0 +1,106 @@
+/** The list of all endpoints, in the order of /openapi.json. An endpoint exists by being in it. */
+
+import type { Endpoint, Route } from "../../serving/listeners/http/endpoint.ts";
+import { getActivity, whoAmI } from "./routes/activity.ts";
+import { applyBatch } from "./routes/batch.ts";
+import { listClients, listConsumers } from "./routes/clients.ts";
+import {
+  addMember,
+  backup,
+  compact,
+  getCluster,
+  getHash,
+  promoteMember,
+  removeMember,
+  transferLeadership,
+} from "./routes/cluster.ts";
+import { consoleFile, consolePage } from "./routes/console.ts";
+import { discover, explain } from "./routes/discovery.ts";
+import { documentation, documentationStyle, errorPage, openapi } from "./routes/documentation.ts";
+import { live, ready, readyAtRoot } from "./routes/health.ts";
+import { metrics } from "./routes/metrics.ts";
+import { listHistory, listRecentEvents } from "./routes/history.ts";
+import { deregister, drain, get, patch, register } from "./routes/instances.ts";
+import { attachPresence } from "./routes/presence.ts";
+import { getLeases } from "./routes/leases.ts";
+import { renewMany, renewOne } from "./routes/renewals.ts";
+import { listNamespaces, listServices, removeService } from "./routes/services.ts";
+import { deleteOverride, getSettings, putOverride, putSettings } from "./routes/settings.ts";
+import { listAudit } from "./routes/audit.ts";
+import { deleteQuota, listQuotas, putQuota } from "./routes/quotas.ts";
+import { addToken, changeToken, listTokens, removeToken, rotateToken } from "./routes/tokens.ts";
+import { getUsage } from "./routes/usage.ts";
+import { watchServices } from "./routes/watch.ts";
+
+export const endpoints: readonly Endpoint[] = [
+  register,
+  renewOne,
+  patch,
+  deregister,
+  get,
+  drain,
+  renewMany,
+  applyBatch,
+  attachPresence,
+  putOverride,
+  deleteOverride,
+  discover,
+  explain,
+  listConsumers,
+  getLeases,
+  listHistory,
+  listRecentEvents,
+  getSettings,
+  putSettings,
+  listServices,
+  removeService,
+  listNamespaces,
+  watchServices,
+  getCluster,
+  getHash,
+  getActivity,
+  getUsage,
+  listClients,
+  whoAmI,
+  addToken,
+  listTokens,
+  changeToken,
+  rotateToken,
+  removeToken,
+  putQuota,
+  listQuotas,
+  deleteQuota,
+  listAudit,
+  addMember,
+  promoteMember,
+  removeMember,
+  transferLeadership,
+  compact,
+  backup,
+  live,
+  ready,
+  readyAtRoot,
+  metrics,
+  consolePage,
+  consoleFile,
+  openapi,
+  documentation,
+  documentationStyle,
+  errorPage,
+];
+
+const defaultTree = "/v1/services";
+
+/** The paths of an endpoint. Everything under /v1/services also exists under each namespace. */
+export function pathsOf({ path }: Pick<Route, "path">): string[] {
+  if (!path.startsWith(defaultTree)) return [path];
+  return [path, path.replace(defaultTree, "/v1/namespaces/{namespace}/services")];
+}
+
+/** The endpoints at all their paths. */
+export const nativeRoutes: readonly Route[] = endpoints.flatMap((endpoint) =>
+  pathsOf(endpoint).map((path) => ({ ...endpoint, path })),
+);
+
+/** What probes and Prometheus ask, for the ports of gateways whose real servers have these paths too. */
+export const monitoringRoutes: readonly Route[] = [metrics, live, ready];

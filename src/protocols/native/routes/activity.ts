@@ -1,0 +1,34 @@
+/** For people who look at this member: who they are to it, and what it did lately. */
+
+import { accessRights, grantsJson } from "../../../base/lib/access-token.ts";
+import { json } from "../../../serving/listeners/http/answer.ts";
+import { read, server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { policies } from "../../../serving/policy.ts";
+import * as answers from "../schema/answer-schemas.ts";
+
+export const whoAmI: Endpoint = read({
+  id: "whoAmI",
+  kind: "diagnostic",
+  policy: policies.logIn,
+  path: "/v1/whoami",
+  summary: "What the token of this request may do. Without tokens, every client has full access.",
+  answers: [{ status: 200, description: "The rights.", schema: answers.caller }],
+  handle: ({ caller: { name, identity, rights } }) =>
+    json(200, {
+      name,
+      rights: accessRights.filter((right) => rights.has(right, null)),
+      namespace: rights.onlyNamespace,
+      servicePrefix: identity.token?.servicePrefix ?? null,
+      grants: grantsJson(rights.grants),
+    }),
+});
+
+export const getActivity: Endpoint = server({
+  id: "getActivity",
+  policy: policies.inspectMember,
+  path: "/v1/activity",
+  summary:
+    "What this member did in the last 15 minutes, in steps of 5 s. Registrations and expiries count the whole cluster. All other figures count this member.",
+  answers: [{ status: 200, description: "The steps, the oldest first.", schema: answers.activity }],
+  handle: ({ core }) => json(200, core.metrics.activity.recent()),
+});

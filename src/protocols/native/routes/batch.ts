@@ -1,0 +1,71 @@
+/** Several writes in one request: applied in order, with nothing between them. */
+
+import type { Batch } from "../../../state/machine/commands.ts";
+import { json } from "../../../serving/listeners/http/answer.ts";
+import { write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { policies } from "../../../serving/policy.ts";
+import * as answers from "../schema/answer-schemas.ts";
+import { body, bodyLimits } from "../../../serving/listeners/http/body.ts";
+import { failureJson, successJson } from "../schema/render.ts";
+import { batch, inNamespace, toChanges, type BatchOperation } from "../schema/request-schemas.ts";
+import { toDeclaration } from "../../../serving/input/registration.ts";
+import type { Caller } from "../../../serving/contract.ts";
+import { toMonitoring } from "../schema/checks.ts";
+import { completePatch } from "./patches.ts";
+
+export const applyBatch: Endpoint = write({
+  id: "applyBatch",
+  policy: policies.writeInstance,
+  method: "POST",
+  path: "/v1/batch",
+  summary:
+    "Register, patch, deregister and renew many instances. An operation that fails does not stop the others.",
+  body: body(batch, { bytesMax: bodyLimits.bulkBytesMax }),
+  answers: [
+    { status: 200, description: "The result of each operation, in order.", schema: answers.batchResults },
+  ],
+  errors: ["storage_full"],
+  handle: async (call) => {
+    const operations = call.body.operations.map((one) => toCommand(call.caller, inNamespace(call, one)));
+    const { results, revision } = await call.write({ kind: "batch", operations });
+    const rendered = results.map((result) => (result.ok ? successJson(result, call) : failureJson(result)));
+    return json(200, { results: rendered.map(({ status, body }) => ({ status, ...body })), revision });
+  },
+});
+
+function toCommand(
+  caller: Caller,
+  operation: BatchOperation & { readonly namespace: string },
+): Batch["operations"][number] {
+  const { namespace, service, id } = operation;
+  const key = { namespace, service, id };
+  switch (operation.op) {
+    case "register":
+      return {
+        kind: "register",
+        ...key,
+        declared: toDeclaration(operation),
+        session: operation.session ?? null,
+        ifAbsent: operation.ifAbsent,
+        ifRevision: operation.ifRevision ?? null,
+        ...toMonitoring(operation),
+      };
+    case "patch":
+      return completePatch(caller, {
+        kind: "patch",
+        ...key,
+        changes: toChanges(operation),
+        incarnation: operation.incarnation ?? null,
+        ifRevision: operation.ifRevision ?? null,
+      });
+    case "deregister":
+      return { kind: "deregister", ...key, incarnation: operation.incarnation ?? null };
+    case "renew":
+      return {
+        kind: "renewOne",
+        ...key,
+        incarnation: operation.incarnation ?? null,
+        status: operation.status ?? null,
+      };
+  }
+}

@@ -1,0 +1,107 @@
+/** Who uses the cluster, and who consumes a service, through any protocol and any member. */
+
+import { z } from "zod";
+import type { ClientList, ClusterClient } from "../../../api/diagnosis/clients.ts";
+import { json } from "../../../serving/listeners/http/answer.ts";
+import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { integerParameter } from "../../../serving/listeners/http/parameters.ts";
+import { serviceName } from "../../../serving/input/schema-parts.ts";
+import type { ClientsByMember, SeenClient } from "../../../serving/member.ts";
+import { policies } from "../../../serving/policy.ts";
+
+export const clientList = z
+  .strictObject({
+    clients: z.array(
+      z.strictObject({
+        protocol: z.string().describe("`native`, or the name of a gateway."),
+        address: z
+          .string()
+          .describe(
+            "The IP address that the members see. Programs that share it and a token are one client.",
+          ),
+        token: z.string().nullable().describe("The name of its token."),
+        members: z.array(z.string()).describe("The members that it has used."),
+        lastSeenAt: z.iso
+          .datetime()
+          .describe("Its last request; for a consumer, its last read of the service."),
+        subscribed: z
+          .boolean()
+          .describe(
+            "Whether it has a watch or a long poll open on a service; for a consumer, on this service.",
+          ),
+        reads: z
+          .enum(["service", "list"])
+          .optional()
+          .describe(
+            "For a consumer. `list`: it has only fetched many services at once, so it may not call this one.",
+          ),
+      }),
+    ),
+    total: z.int().describe("How many there are without the limit."),
+    silentMembers: z
+      .array(z.string())
+      .describe("The members that did not respond. Their clients are missing."),
+  })
+  .meta({ id: "ClientList" });
+
+const query = {
+  limit: integerParameter(1, 100_000).default(1_000).describe("The most clients in the response."),
+};
+const answers = [
+  { status: 200, description: "Subscribers first, then the most recent.", schema: clientList },
+];
+
+export const listClients: Endpoint = read({
+  id: "listClients",
+  policy: policies.readCluster,
+  path: "/v1/clients",
+  summary: "The clients of all members and protocols. A member forgets its clients when it restarts.",
+  query,
+  answers,
+  handle: async ({ caller, query: { limit } }) => json(200, listOf(await caller.clients(null), limit, false)),
+});
+
+export const listConsumers: Endpoint = read({
+  id: "listConsumers",
+  policy: policies.listServices,
+  path: "/v1/services/{service}/consumers",
+  summary: "The clients that discover a service, through any member and protocol.",
+  params: { service: serviceName },
+  query,
+  answers,
+  handle: async ({ caller, namespace, params: { service }, query: { limit } }) =>
+    json(200, listOf(await caller.clients({ namespace, service }), limit, true)),
+});
+
+function listOf(byMember: ClientsByMember, limit: number, areConsumers: boolean): ClientList {
+  const members = [...byMember.keys()].sort();
+  const seen = members.flatMap(
+    (member) => byMember.get(member)?.map((client) => ({ ...client, member })) ?? [],
+  );
+  const groups = Map.groupBy(seen, ({ protocol, address, token }) => `${protocol} ${address} ${token ?? ""}`);
+  const idleMsOf = (same: readonly SeenClient[]): number => Math.min(...same.map(({ idleMs }) => idleMs));
+  const rankOf = (same: readonly SeenClient[]): number =>
+    same.some(({ isSubscribed }) => isSubscribed) ? -1 : idleMsOf(same);
+  const nowMs = Date.now();
+  const clients = [...groups.values()]
+    .map((same) => ({ same, rank: rankOf(same) }))
+    .sort((left, right) => left.rank - right.rank)
+    .slice(0, limit)
+    .map(({ same, rank }): ClusterClient => {
+      const { protocol, address, token } = same[0]!;
+      return {
+        protocol,
+        address,
+        token,
+        members: same.map(({ member }) => member),
+        lastSeenAt: new Date(nowMs - idleMsOf(same)).toISOString(),
+        subscribed: rank === -1,
+        ...(areConsumers && { reads: same.some(({ isByName }) => isByName) ? "service" : "list" }),
+      };
+    });
+  return {
+    clients,
+    total: groups.size,
+    silentMembers: members.filter((member) => byMember.get(member) === null),
+  };
+}

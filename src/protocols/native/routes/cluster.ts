@@ -1,0 +1,265 @@
+/** The cluster itself: its members, its leader, and what operators do with them. */
+
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { constants, createGzip } from "node:zlib";
+import type { Cluster, ClusterMember } from "../../../api/diagnosis/cluster.ts";
+import { RollcallError } from "../../../base/lib/errors.ts";
+import type { Caller } from "../../../serving/contract.ts";
+import type { ClusterPicture, MemberFacts } from "../../../serving/member.ts";
+import { takesGzip } from "../../../serving/listeners/http/accept.ts";
+import { json, type Answer } from "../../../serving/listeners/http/answer.ts";
+import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { policies } from "../../../serving/policy.ts";
+import * as answers from "../schema/answer-schemas.ts";
+import { body, noBody, optionalBody } from "../../../serving/listeners/http/body.ts";
+import { name } from "../../../serving/input/schema-parts.ts";
+import { leadership, newMember } from "../schema/request-schemas.ts";
+
+export const getCluster: Endpoint = read({
+  id: "getCluster",
+  policy: policies.inspectMember,
+  kind: "diagnostic",
+  path: "/v1/cluster",
+  summary: "The cluster as this member sees it. What it says about the other members comes from the leader.",
+  answers: [{ status: 200, description: "The cluster.", schema: answers.cluster }],
+  handle: clusterAnswer,
+});
+
+export const getHash: Endpoint = read({
+  id: "getStateHash",
+  policy: policies.inspectMember,
+  kind: "diagnostic",
+  path: "/v1/cluster/hash",
+  summary: "A hash of the replicated state. Members with the same `appliedIndex` have the same hash.",
+  answers: [{ status: 200, description: "The hash.", schema: answers.stateHash }],
+  handle: async ({ caller }) => {
+    const { member } = caller;
+    const { raft } = await member.cluster();
+    // Nothing is applied between these lines, so the hash belongs to the index.
+    const { registry } = caller;
+    return json(200, {
+      member: member.id,
+      appliedIndex: raft.appliedIndex,
+      revision: registry.revision,
+      hash: registry.stateHash(),
+    });
+  },
+});
+
+export const addMember: Endpoint = write({
+  id: "addMember",
+  policy: policies.operateCluster,
+  method: "POST",
+  path: "/v1/cluster/members",
+  summary: "Add a running member, as a learner. It receives the log, but does not vote until it is promoted.",
+  keepsResult: false,
+  body: body(newMember),
+  answers: [{ status: 200, description: "The cluster with the new member.", schema: answers.cluster }],
+  errors: ["conflict"],
+  handle: async ({ caller, body: { id, peerUrl, clientUrl }, options }) => {
+    await caller
+      .operateCluster()
+      .changeMembership({ kind: "addLearner", id, peerUrl, clientUrl }, options.timeoutMs)
+      .catch((error: unknown) => explainRefusal(error, caller.member, id, `${id} is a member already`));
+    return clusterAnswer({ caller });
+  },
+});
+
+export const promoteMember: Endpoint = write({
+  id: "promoteMember",
+  policy: policies.operateCluster,
+  method: "POST",
+  path: "/v1/cluster/members/{id}/promote",
+  summary: "Promote a learner that has caught up to a voter.",
+  params: { id: name },
+  keepsResult: false,
+  body: noBody,
+  answers: [{ status: 200, description: "The cluster with the new voter.", schema: answers.cluster }],
+  errors: ["conflict", "not_found"],
+  handle: async ({ caller, params: { id }, options }) => {
+    await mustBeMember(caller.member, id);
+    await caller
+      .operateCluster()
+      .changeMembership({ kind: "promote", id }, options.timeoutMs)
+      .catch((error: unknown) =>
+        explainRefusal(error, caller.member, id, `${id} is a voter already`, isVoter),
+      );
+    return clusterAnswer({ caller });
+  },
+});
+
+export const removeMember: Endpoint = write({
+  id: "removeMember",
+  policy: policies.operateCluster,
+  method: "DELETE",
+  path: "/v1/cluster/members/{id}",
+  summary: "Remove a member from the cluster.",
+  params: { id: name },
+  keepsResult: false,
+  body: noBody,
+  answers: [{ status: 200, description: "The cluster without the member.", schema: answers.cluster }],
+  errors: ["conflict", "not_found"],
+  handle: async ({ caller, params: { id }, options }) => {
+    await mustBeMember(caller.member, id);
+    await caller.operateCluster().changeMembership({ kind: "remove", id }, options.timeoutMs);
+    return clusterAnswer({ caller });
+  },
+});
+
+export const transferLeadership: Endpoint = write({
+  id: "transferLeadership",
+  policy: policies.operateCluster,
+  method: "POST",
+  path: "/v1/cluster/leader",
+  summary:
+    "Transfer leadership to the member `to`, or to the voter with the most complete log. Responds once that member leads.",
+  keepsResult: false,
+  body: optionalBody(leadership),
+  answers: [{ status: 200, description: "The new leader.", schema: answers.leader }],
+  errors: ["conflict", "not_found"],
+  handle: async ({ caller, body: { to }, options }) => {
+    if (to !== undefined) await mustBeMember(caller.member, to);
+    await caller.operateCluster().transferLeadership(to ?? null, options.timeoutMs);
+    return json(200, { leader: caller.member.leader(), term: caller.member.term() });
+  },
+});
+
+export const compact: Endpoint = write({
+  id: "compactLog",
+  policy: policies.operateCluster,
+  method: "POST",
+  path: "/v1/cluster/compact",
+  summary: "Write a snapshot on this member, and remove the log entries that it covers.",
+  keepsResult: false,
+  body: noBody,
+  answers: [
+    { status: 200, description: "The last index that the snapshot covers.", schema: answers.compacted },
+  ],
+  handle: async ({ caller }) => json(200, { index: await caller.operateCluster().compact() }),
+});
+
+export const backup: Endpoint = read({
+  id: "backup",
+  kind: "diagnostic",
+  policy: policies.operateCluster,
+  path: "/v1/cluster/backup",
+  summary: "A consistent backup of everything that this member has applied, for `rollcall restore`.",
+  answers: [
+    { status: 200, description: "The backup.", schema: null, mediaTypes: ["application/octet-stream"] },
+  ],
+  handle: async ({ caller, exchange }) => {
+    const bytes = await caller.operateCluster().backup();
+    exchange.park();
+    const isCompressed = takesGzip(exchange.request);
+    return {
+      kind: "stream",
+      mediaType: "application/octet-stream",
+      headers: {
+        "Content-Disposition": 'attachment; filename="rollcall.backup"',
+        ...(isCompressed ? { "Content-Encoding": "gzip" } : {}),
+      },
+      open: (response) => {
+        const packing = isCompressed ? [createGzip({ level: constants.Z_BEST_SPEED })] : [];
+        // `pipeline` adds seven listeners to those of every request, and Node would warn of a leak.
+        response.setMaxListeners(20);
+        // A backup ends with a checksum, so a client notices when a part is missing.
+        void pipeline([Readable.from(bytes), ...packing, response]).catch(() => response.destroy());
+      },
+    };
+  },
+});
+
+/**
+ * Gives a refused change a plainer reason, if the cluster shows one. Asked only after the refusal: what this
+ * member knows may be older than what the leader knows, and must not prevent a change that is possible.
+ */
+async function explainRefusal(
+  error: unknown,
+  member: MemberFacts,
+  id: string,
+  reason: string,
+  holds: (picture: ClusterPicture, id: string) => boolean = () => true,
+): Promise<never> {
+  const isRefusal =
+    error instanceof RollcallError && (error.code === "conflict" || error.code === "unavailable");
+  if (!isRefusal || error.outcome !== "not_applied") throw error;
+  const picture = await member.cluster();
+  if (!picture.members.some((one) => one.id === id) || !holds(picture, id)) throw error;
+  throw new RollcallError("conflict", `${reason}. GET /v1/cluster shows every member.`, { cause: error });
+}
+
+async function mustBeMember(member: MemberFacts, id: string): Promise<void> {
+  const { members } = await member.cluster();
+  if (members.some((one) => one.id === id)) return;
+  const known = members.map((one) => one.id).join(", ");
+  throw new RollcallError("not_found", `"${id}" is not a member of this cluster. Its members are ${known}.`);
+}
+
+async function clusterAnswer({ caller }: { readonly caller: Caller }): Promise<Answer> {
+  return json(200, await clusterFacts(caller));
+}
+
+/** The cluster as this member sees it. What it says about the other members comes from the leader. */
+export async function clusterFacts({ member, core }: Caller): Promise<Cluster> {
+  const picture = await member.cluster();
+  const { raft } = picture;
+  return {
+    clusterId: picture.clusterId,
+    member: picture.member,
+    leader: raft.leader,
+    term: raft.term,
+    commitIndex: raft.commitIndex,
+    appliedIndex: raft.appliedIndex,
+    revision: picture.revision,
+    quorum: picture.quorum,
+    failuresTolerated: picture.failuresTolerated,
+    members: picture.members.map(({ id, clientUrl, peerUrl }) => ({
+      id,
+      role: roleOf(picture, id),
+      voter: isVoter(picture, id),
+      clientUrl,
+      peerUrl,
+      ...(id === picture.member ? ownRow(picture, member.version) : rowOf(picture, id)),
+      diskWriteMs: picture.health.get(id)?.writeMs ?? null,
+      eventLoopLagMs: picture.health.get(id)?.lagMs ?? null,
+    })),
+    checks: core.checks(),
+  };
+}
+
+function isVoter({ raft }: ClusterPicture, id: string): boolean {
+  return raft.membership.voters.includes(id) || raft.membership.outgoing.includes(id);
+}
+
+function roleOf(picture: ClusterPicture, id: string): string {
+  const { raft, peers } = picture;
+  const isRecovering =
+    id === picture.member ? raft.recovering : peers.find((peer) => peer.id === id)?.recovering === true;
+  if (isRecovering) return "recovering";
+  if (id === raft.leader) return "leader";
+  return isVoter(picture, id) ? "follower" : "learner";
+}
+
+type Progress = Pick<
+  ClusterMember,
+  "reachable" | "lastContactMs" | "matchIndex" | "appliedIndex" | "version"
+>;
+
+/** A member knows this about itself, even without a leader. */
+function ownRow({ raft }: ClusterPicture, version: string): Progress {
+  const { durableIndex, appliedIndex } = raft;
+  return { reachable: true, lastContactMs: 0, matchIndex: durableIndex, appliedIndex, version };
+}
+
+/** Null where the leader could not be asked, or does not know. */
+function rowOf({ peers }: ClusterPicture, id: string): Progress {
+  const peer = peers.find((row) => row.id === id);
+  if (peer === undefined)
+    return { reachable: false, lastContactMs: null, matchIndex: null, appliedIndex: null, version: null };
+  const { reachable, lastContactMs, matchIndex, appliedIndex, version } = peer;
+  // A new leader knows the progress of a member only after its first answer.
+  if (lastContactMs === null)
+    return { reachable, lastContactMs, matchIndex: null, appliedIndex: null, version };
+  return { reachable, lastContactMs, matchIndex, appliedIndex, version };
+}

@@ -1,0 +1,16 @@
+/** Answers with a list that is encoded once for each revision. */
+
+import type { Answer } from "../../../serving/listeners/http/answer.ts";
+import { encodedOnce, type List } from "../../../serving/listeners/http/answer-cache.ts";
+import type { EndpointCall } from "../../../serving/listeners/http/endpoint.ts";
+import { clientHas } from "../../../serving/listeners/http/preconditions.ts";
+
+/** Answers with 304 if the client has the list. */
+export async function answerEncoded(call: EndpointCall, list: List): Promise<Answer> {
+  const { request } = call.exchange;
+  const { body, etag, headers } = await encodedOnce(call, list);
+  // Clients and caches may keep it, but must ask each time whether it has changed.
+  const all = { ...headers, ETag: etag, "Cache-Control": "no-cache" };
+  if (clientHas(request, etag)) return { kind: "whole", status: 304, headers: all, content: null };
+  return { kind: "whole", status: 200, headers: all, content: { mediaType: "application/json", body } };
+}

@@ -1,0 +1,136 @@
+/** What happened to the instances of a service, or of a whole namespace. */
+
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { serviceNameChars } from "../../../base/lib/names.ts";
+import { registryLimits } from "../../../state/registry/limits.ts";
+import { historyTypes, type HistoryEvent, type RegistryView } from "../../../state/registry/view.ts";
+import { json } from "../../../serving/listeners/http/answer.ts";
+import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { policies } from "../../../serving/policy.ts";
+import * as answers from "../schema/answer-schemas.ts";
+import {
+  badCursor,
+  integerParameter,
+  namespaceParameter,
+  pageParameters,
+  repeatable,
+} from "../../../serving/listeners/http/parameters.ts";
+import { historyJson } from "../schema/render.ts";
+import { oneOf, serviceName, text } from "../../../serving/input/schema-parts.ts";
+
+const typeParameter = repeatable(oneOf(historyTypes), historyTypes.length)
+  .optional()
+  .describe("Only events of this type.");
+
+export const listHistory: Endpoint = read({
+  id: "listHistory",
+  policy: policies.readService,
+  path: "/v1/services/{service}/history",
+  summary: "Which instances came, changed and left: when, why, and on whose request. Newest first.",
+  params: { service: serviceName },
+  query: {
+    id: serviceName.optional().describe("Only events of this instance."),
+    type: typeParameter,
+    limit: integerParameter(1, registryLimits.historyPerService)
+      .default(50)
+      .describe("The maximum number of events."),
+    cursor: pageParameters.cursor,
+  },
+  answers: [{ status: 200, description: "One page, newest first.", schema: answers.history }],
+  handle: ({ caller, namespace, params, query }) => {
+    const { id = null, type: types = historyTypes, limit, cursor } = query;
+    // One more than asked for tells whether there is a next page.
+    const events = caller.registry.history(namespace, params.service, {
+      id,
+      types,
+      beforeRevision: revisionIn(cursor),
+      limit: limit + 1,
+    });
+    const page = events.slice(0, limit);
+    return json(200, { events: page.map(historyJson), ...nextAfter(page.at(-1), events.length > limit) });
+  },
+});
+
+function nextAfter(last: HistoryEvent | undefined, hasMore: boolean): { readonly next?: string } {
+  return hasMore && last !== undefined ? { next: String(last.revision) } : {};
+}
+
+/** A cursor is the revision of the last event in the previous page. */
+function revisionIn(cursor: string | undefined): number | null {
+  if (cursor === undefined) return null;
+  const revision = /^\d{1,16}$/.test(cursor) ? Number(cursor) : Number.NaN;
+  if (!Number.isSafeInteger(revision)) throw badCursor(cursor);
+  return revision;
+}
+
+export const listRecentEvents: Endpoint = read({
+  id: "listRecentEvents",
+  policy: policies.listServices,
+  path: "/v1/history",
+  summary: "The newest events of all services in a namespace, such as the instances that expired last.",
+  query: {
+    namespace: namespaceParameter,
+    prefix: text(serviceNameChars, 0).default("").describe("Only services with this prefix."),
+    type: typeParameter,
+    limit: integerParameter(1, registryLimits.historyPerService)
+      .default(50)
+      .describe("The maximum number of events."),
+    cursor: pageParameters.cursor,
+  },
+  answers: [{ status: 200, description: "One page, newest first.", schema: answers.recentEvents }],
+  handle: async ({ caller, query }) => {
+    const { registry } = caller;
+    const { namespace = caller.namespace, prefix, type: types = historyTypes, limit, cursor } = query;
+    // Events that come during the reading are left out: the services that have been read would lack theirs.
+    const beforeRevision = revisionIn(cursor) ?? registry.revision + 1;
+    const events = await recentEvents(registry, {
+      namespace,
+      prefix,
+      types,
+      beforeRevision,
+      limit: limit + 1,
+    });
+    const page = events.slice(0, limit);
+    return json(200, {
+      events: page.map(({ service, event }) => ({ service, ...historyJson(event) })),
+      ...nextAfter(page.at(-1)?.event, events.length > limit),
+    });
+  },
+});
+
+interface ServiceEvent {
+  readonly service: string;
+  readonly event: HistoryEvent;
+}
+
+/** How many services are read in one turn of the event loop: about a millisecond of work. */
+const servicesPerTurn = 50;
+
+async function recentEvents(
+  registry: RegistryView,
+  query: {
+    readonly namespace: string;
+    readonly prefix: string;
+    readonly types: readonly HistoryEvent["type"][];
+    readonly beforeRevision: number;
+    readonly limit: number;
+  },
+): Promise<readonly ServiceEvent[]> {
+  const { namespace, prefix, types, beforeRevision, limit } = query;
+  const services = registry.services(namespace, { prefix, after: null, limit: Number.POSITIVE_INFINITY });
+  const lastChangedFirst = services.toSorted((left, right) => right.revision - left.revision);
+  let newest: readonly ServiceEvent[] = [];
+  for (const [index, { name, revision }] of lastChangedFirst.entries()) {
+    // The services that follow have changed even earlier.
+    if (newest.length === limit && revision < (newest.at(-1)?.event.revision ?? 0)) break;
+    if (index > 0 && index % servicesPerTurn === 0) await nextTurn();
+    const own = registry
+      .history(namespace, name, { id: null, types, beforeRevision, limit })
+      .map((event) => ({ service: name, event }));
+    if (own.length === 0) continue;
+    newest = [...newest, ...own]
+      .toSorted((left, right) => right.event.revision - left.event.revision)
+      .slice(0, limit);
+  }
+  return newest;
+}

@@ -1,0 +1,166 @@
+/** One instance: register, read, change, drain, deregister. */
+
+import { RollcallError } from "../../../base/lib/errors.ts";
+import { json } from "../../../serving/listeners/http/answer.ts";
+import { keyOf, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { policies } from "../../../serving/policy.ts";
+import * as answers from "../schema/answer-schemas.ts";
+import { body, noBody, optionalBody } from "../../../serving/listeners/http/body.ts";
+import { integerParameter } from "../../../serving/listeners/http/parameters.ts";
+import {
+  ifAbsentHeader,
+  ifMatchHeader,
+  preconditions,
+  revisionTag,
+} from "../../../serving/listeners/http/preconditions.ts";
+import { singleInstanceJson } from "../schema/render.ts";
+import { serviceName } from "../../../serving/input/schema-parts.ts";
+import { drainRequest, instancePatch, instanceRegistration, toChanges } from "../schema/request-schemas.ts";
+import { toDeclaration } from "../../../serving/input/registration.ts";
+import { toMonitoring } from "../schema/checks.ts";
+import { completePatch, drainPatch } from "./patches.ts";
+import { answerWith } from "./write-result.ts";
+
+const path = "/v1/services/{service}/instances/{id}";
+const params = { service: serviceName, id: serviceName };
+const incarnation = integerParameter(0, Number.MAX_SAFE_INTEGER)
+  .optional()
+  .describe("Refuse with `superseded` if a newer registration holds the id.");
+
+export const register: Endpoint = write({
+  id: "registerInstance",
+  policy: policies.writeInstance,
+  method: "PUT",
+  path,
+  summary:
+    "Register or replace an instance. The same body from the same `session` only renews the lease, and `changed` is false.",
+  params,
+  headers: [ifMatchHeader, ifAbsentHeader],
+  body: body(instanceRegistration),
+  answers: [
+    { status: 201, description: "The instance is new.", schema: answers.registered, isTagged: true },
+    {
+      status: 200,
+      description: "The instance existed. `changed` says whether anything is different now.",
+      schema: answers.registered,
+      isTagged: true,
+    },
+  ],
+  errors: ["precondition_failed", "conflict", "storage_full"],
+  handle: async (call) => {
+    const registered = await call.write({
+      kind: "register",
+      ...keyOf(call),
+      declared: toDeclaration(call.body),
+      session: call.body.session ?? null,
+      ...preconditions(call.exchange.request),
+      ...toMonitoring(call.body),
+    });
+    return answerWith(call, registered);
+  },
+});
+
+export const patch: Endpoint = write({
+  id: "patchInstance",
+  policy: policies.writeInstance,
+  method: "PATCH",
+  path,
+  summary: "Change some fields of an instance (JSON merge patch, RFC 7396). `null` restores the default.",
+  params,
+  query: { incarnation },
+  headers: [ifMatchHeader],
+  body: body(instancePatch, { mediaTypes: ["application/merge-patch+json", "application/json"] }),
+  answers: [
+    {
+      status: 200,
+      description: "The instance after the change.",
+      schema: answers.changedInstance,
+      isTagged: true,
+    },
+  ],
+  errors: ["not_registered", "superseded", "precondition_failed", "storage_full"],
+  handle: async (call) => {
+    const { ifRevision } = preconditions(call.exchange.request, { takesIfNoneMatch: false });
+    const patched = await call.write(
+      completePatch(call.caller, {
+        kind: "patch",
+        ...keyOf(call),
+        changes: toChanges(call.body),
+        incarnation: call.query.incarnation ?? null,
+        ifRevision,
+      }),
+    );
+    return answerWith(call, patched);
+  },
+});
+
+export const deregister: Endpoint = write({
+  id: "deregisterInstance",
+  policy: policies.keepInstance,
+  method: "DELETE",
+  path,
+  summary: "Deregister an instance.",
+  params,
+  query: { incarnation },
+  body: noBody,
+  answers: [{ status: 200, description: "The instance is gone.", schema: answers.deregistered }],
+  errors: ["not_registered", "superseded"],
+  handle: async (call) => {
+    const { incarnation = null } = call.query;
+    return answerWith(call, await call.write({ kind: "deregister", ...keyOf(call), incarnation }));
+  },
+});
+
+export const get: Endpoint = read({
+  id: "getInstance",
+  policy: policies.readService,
+  path,
+  summary: "One instance, with the time that is left of its lease.",
+  params,
+  answers: [{ status: 200, description: "The instance.", schema: answers.singleInstance, isTagged: true }],
+  errors: ["not_registered"],
+  handle: (call) => {
+    const key = keyOf(call);
+    const instance = call.caller.registry.instance(key);
+    if (instance === null) call.caller.confirmAbsence();
+    if (instance === null)
+      throw new RollcallError(
+        "not_registered",
+        `No instance "${key.id}" of service "${key.service}" is registered in namespace "${key.namespace}".`,
+      );
+    const { revision } = instance;
+    const body = { instance: singleInstanceJson(call.caller, instance), revision };
+    return json(200, body, { ETag: revisionTag(revision) });
+  },
+});
+
+export const drain: Endpoint = write({
+  id: "drainInstance",
+  policy: policies.writeInstance,
+  method: "POST",
+  path: `${path}/drain`,
+  summary:
+    "Set the status to `draining`, and wait until every open watch on every member has been sent the change. Without `incarnation` the drain outlasts reconnects and repeated registrations: it ends when a patch sets another status, when the instance deregisters, or when another `session` registers the id.",
+  params,
+  query: { incarnation },
+  body: optionalBody(drainRequest),
+  answers: [
+    { status: 200, description: "Whether all watches have been sent the change.", schema: answers.drained },
+  ],
+  errors: ["not_registered", "superseded", "storage_full"],
+  handle: async (call) => {
+    const { reason, waitMs } = call.body;
+    const { revision } = await call.write(
+      drainPatch(call.caller, {
+        kind: "patch",
+        ...keyOf(call),
+        incarnation: call.query.incarnation ?? null,
+        ifRevision: null,
+        ...(reason === undefined ? {} : { reason }),
+      }),
+    );
+    const waitingFor = await call.caller.awaitSubscribers(revision, waitMs);
+    if (waitingFor.length === 0) return json(200, { revision, propagated: true });
+    return json(200, { revision, propagated: false, waitingFor });
+  },
+});

@@ -1,0 +1,93 @@
+/** Limits on what a namespace or a token may store. */
+
+import { z } from "zod";
+import { compareText } from "../../../base/lib/names.ts";
+import { json } from "../../../serving/listeners/http/answer.ts";
+import { body, noBody } from "../../../serving/listeners/http/body.ts";
+import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { counter, name, oneOf, strict } from "../../../serving/input/schema-parts.ts";
+import { policies } from "../../../serving/policy.ts";
+import { scopes } from "../../../state/common/usage.ts";
+
+const quotaLimits = strict({
+  instances: counter.nullable().optional().describe("The most instances. Null or absent: no limit."),
+  bytes: counter
+    .nullable()
+    .optional()
+    .describe("The most bytes of instances, keys and configurations together."),
+})
+  .refine(({ instances = null, bytes = null }) => instances !== null || bytes !== null, {
+    error: "must have instances or bytes. DELETE removes a quota",
+  })
+  .meta({ id: "QuotaLimits" });
+
+export const quota = z
+  .strictObject({
+    scope: z.enum(scopes),
+    name: z.string(),
+    instances: z.int().nullable(),
+    bytes: z.int().nullable(),
+    used: z.strictObject({ instances: z.int(), bytes: z.int() }),
+  })
+  .meta({ id: "Quota" });
+
+const path = "/v1/quotas/{scope}/{name}";
+const params = { scope: oneOf(scopes), name };
+
+export const listQuotas: Endpoint = read({
+  id: "listQuotas",
+  policy: policies.listQuotas,
+  path: "/v1/quotas",
+  summary:
+    "The quotas, with what is used of them. A token without a right on the cluster gets its own, and those of the namespaces in which it may write.",
+  answers: [{ status: 200, description: "The quotas.", schema: z.strictObject({ quotas: z.array(quota) }) }],
+  handle: ({ caller: { registry } }) =>
+    json(200, {
+      quotas: registry
+        .quotas()
+        .toSorted(
+          (left, right) => compareText(left.scope, right.scope) || compareText(left.name, right.name),
+        ),
+    }),
+});
+
+export const putQuota: Endpoint = write({
+  id: "putQuota",
+  policy: policies.operateCluster,
+  method: "PUT",
+  path,
+  summary: "Set the quota of a namespace or a token. What is stored already stays, even above the quota.",
+  params,
+  body: body(quotaLimits),
+  answers: [{ status: 200, description: "The quota.", schema: quota }],
+  errors: ["storage_full"],
+  handle: async (call) => {
+    const { instances = null, bytes = null } = call.body;
+    const set = { ...call.params, instances, bytes };
+    await call.write({ kind: "setQuota", ...set });
+    const used = call.caller.registry.usage.of(set.scope, set.name);
+    return json(200, { ...set, used: { instances: used.instances, bytes: used.bytes } });
+  },
+});
+
+export const deleteQuota: Endpoint = write({
+  id: "deleteQuota",
+  policy: policies.operateCluster,
+  method: "DELETE",
+  path,
+  summary: "Remove a quota.",
+  params,
+  body: noBody,
+  answers: [
+    {
+      status: 200,
+      description: "The quota is removed.",
+      schema: z.strictObject({ scope: z.enum(scopes), name: z.string() }),
+    },
+  ],
+  errors: ["not_found"],
+  handle: async (call) => {
+    await call.write({ kind: "setQuota", ...call.params, instances: null, bytes: null });
+    return json(200, call.params);
+  },
+});

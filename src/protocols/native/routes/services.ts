@@ -1,0 +1,100 @@
+/** Lists of services and namespaces, in pages; and the removal of a service. */
+
+import { configurationCounts } from "../../../state/keyspace/configuration-keys.ts";
+import { compareText, isServiceName, serviceNameChars } from "../../../base/lib/names.ts";
+import { json } from "../../../serving/listeners/http/answer.ts";
+import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { policies } from "../../../serving/policy.ts";
+import * as answers from "../schema/answer-schemas.ts";
+import { noBody } from "../../../serving/listeners/http/body.ts";
+import { badCursor, pageParameters } from "../../../serving/listeners/http/parameters.ts";
+import { serviceJson } from "../schema/render.ts";
+import { serviceName, text } from "../../../serving/input/schema-parts.ts";
+import { ifChangedHeader } from "../../../serving/listeners/http/preconditions.ts";
+import { answerWith } from "./write-result.ts";
+import { answerEncoded } from "./encoded-list.ts";
+
+export const listServices: Endpoint = read({
+  id: "listServices",
+  policy: policies.listServices,
+  path: "/v1/services",
+  summary: "The services of a namespace, sorted by name. Services that became empty lately are included.",
+  query: {
+    prefix: text(serviceNameChars, 0).default("").describe("Only services with this prefix."),
+    ...pageParameters,
+  },
+  headers: [ifChangedHeader],
+  answers: [
+    { status: 200, description: "One page.", schema: answers.services, isTagged: true },
+    {
+      status: 304,
+      description: "The client has this page already: `If-None-Match` names it.",
+      schema: null,
+      isTagged: true,
+    },
+  ],
+  handle: (call) => {
+    const { prefix, limit, cursor } = call.query;
+    const { registry } = call.caller;
+    const after = nameIn(cursor);
+    // Forgetting a service is no change that watches tell, so it has no revision.
+    const count = registry.serviceCount(call.namespace);
+    return answerEncoded(call, {
+      query: JSON.stringify(["services", call.namespace, prefix, limit, after, count]),
+      revision: () => registry.revision,
+      encode: () => {
+        // One more than asked for tells whether there is a next page.
+        const rows = registry.services(call.namespace, { prefix, after, limit: limit + 1 }).map(serviceJson);
+        return [JSON.stringify({ revision: registry.revision, ...pageOf("services", rows, limit) })];
+      },
+    });
+  },
+});
+
+export const removeService: Endpoint = write({
+  id: "removeService",
+  policy: policies.operateService,
+  method: "DELETE",
+  path: "/v1/services/{service}",
+  summary: "Forget a service that has no instances, with its settings and its history.",
+  params: { service: serviceName },
+  body: noBody,
+  answers: [{ status: 200, description: "The service is forgotten.", schema: answers.deregistered }],
+  errors: ["not_found", "conflict"],
+  handle: async (call) => {
+    const { namespace, params } = call;
+    return answerWith(call, await call.write({ kind: "removeService", namespace, service: params.service }));
+  },
+});
+
+export const listNamespaces: Endpoint = read({
+  id: "listNamespaces",
+  policy: policies.listServices,
+  path: "/v1/namespaces",
+  summary: "The namespaces that have services or configurations, sorted by name.",
+  query: pageParameters,
+  answers: [{ status: 200, description: "One page.", schema: answers.namespaces }],
+  handle: ({ caller, query: { limit, cursor } }) => {
+    const after = nameIn(cursor);
+    const withServices = caller.registry.namespaces();
+    const others = new Set(configurationCounts(caller.unrestricted.registry, caller.registry).keys());
+    for (const { name } of withServices) others.delete(name);
+    const rows = [...withServices, ...[...others].map((name) => ({ name, services: 0, instances: 0 }))]
+      .filter(({ name }) => after === null || name > after)
+      .sort((left, right) => compareText(left.name, right.name));
+    return json(200, pageOf("namespaces", rows, limit));
+  },
+});
+
+/** A cursor is the last name of the previous page. */
+function nameIn(cursor: string | undefined): string | null {
+  if (cursor === undefined) return null;
+  if (!isServiceName(cursor)) throw badCursor(cursor);
+  return cursor;
+}
+
+function pageOf(field: string, rows: readonly { readonly name: string }[], limit: number): object {
+  const page = rows.slice(0, limit);
+  const last = page.at(-1);
+  return { [field]: page, ...(rows.length > limit && last !== undefined && { next: last.name }) };
+}

@@ -1,0 +1,91 @@
+/** What operators set: mass-expiry protection and the traffic split of a service, and overrides of an instance. */
+
+import { json } from "../../../serving/listeners/http/answer.ts";
+import { keyOf, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { policies } from "../../../serving/policy.ts";
+import * as answers from "../schema/answer-schemas.ts";
+import { body, noBody } from "../../../serving/listeners/http/body.ts";
+import { settingsJson } from "../schema/render.ts";
+import { serviceName } from "../../../serving/input/schema-parts.ts";
+import { override, settingsChange, toSettings } from "../schema/request-schemas.ts";
+import { answerWith } from "./write-result.ts";
+
+const settingsPath = "/v1/services/{service}/settings";
+const overridePath = "/v1/services/{service}/instances/{id}/override";
+
+export const getSettings: Endpoint = read({
+  id: "getSettings",
+  policy: policies.readService,
+  path: settingsPath,
+  summary: "The settings of a service.",
+  params: { service: serviceName },
+  answers: [{ status: 200, description: "All settings.", schema: answers.serviceSettings }],
+  handle: ({ caller: { registry }, namespace, params }) =>
+    json(200, {
+      settings: settingsJson(registry.settings(namespace, params.service)),
+      revision: registry.revision,
+    }),
+});
+
+export const putSettings: Endpoint = write({
+  id: "putSettings",
+  policy: policies.operateService,
+  method: "PUT",
+  path: settingsPath,
+  summary: "Change settings of a service. Settings that the body does not name stay as they are.",
+  params: { service: serviceName },
+  body: body(settingsChange),
+  answers: [{ status: 200, description: "All settings, after the change.", schema: answers.serviceSettings }],
+  errors: ["storage_full"],
+  handle: async (call) => {
+    const { namespace, params, body } = call;
+    const command = { namespace, service: params.service, changes: toSettings(body) };
+    return answerWith(call, await call.write({ kind: "setSettings", ...command }));
+  },
+});
+
+export const putOverride: Endpoint = write({
+  id: "putOverride",
+  policy: policies.operateService,
+  method: "PUT",
+  path: overridePath,
+  summary:
+    "Override the weight, tags or status that the client declares. The override stays when the client registers again.",
+  params: { service: serviceName, id: serviceName },
+  body: body(override),
+  answers: [
+    {
+      status: 200,
+      description: "The instance with the override.",
+      schema: answers.changedInstance,
+      isTagged: true,
+    },
+  ],
+  errors: ["not_registered", "storage_full"],
+  handle: async (call) => {
+    const { weight = null, tags = null, status = null, reason, endsInMs = null } = call.body;
+    const override = { weight, tags, status, reason, endsInMs };
+    return answerWith(call, await call.write({ kind: "setOverride", ...keyOf(call), override }));
+  },
+});
+
+export const deleteOverride: Endpoint = write({
+  id: "deleteOverride",
+  policy: policies.operateService,
+  method: "DELETE",
+  path: overridePath,
+  summary: "Remove the override of an instance.",
+  params: { service: serviceName, id: serviceName },
+  body: noBody,
+  answers: [
+    {
+      status: 200,
+      description: "The instance as the client declares it.",
+      schema: answers.changedInstance,
+      isTagged: true,
+    },
+  ],
+  errors: ["not_registered"],
+  handle: async (call) =>
+    answerWith(call, await call.write({ kind: "setOverride", ...keyOf(call), override: null })),
+});

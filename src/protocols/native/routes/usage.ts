@@ -1,0 +1,103 @@
+/** Who stores how much: the largest namespaces, tokens, services and prefixes of keys. */
+
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { z } from "zod";
+import type { LargestUsers } from "../../../api/diagnosis/usage.ts";
+import { isUserKey, shownKey } from "../../../state/keyspace/user-keys.ts";
+import { compareText } from "../../../base/lib/names.ts";
+import type { MachineView } from "../../../state/machine/view.ts";
+import { json } from "../../../serving/listeners/http/answer.ts";
+import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { policies } from "../../../serving/policy.ts";
+
+const listedMax = 10;
+
+/** There may be a million keys, so other work gets its turn after so many. */
+const itemsPerTurn = 2_000;
+
+const bytes = z.int().min(0).describe("The approximate memory that it takes.");
+const instances = z.int().min(0);
+const account = z.strictObject({ name: z.string(), instances, bytes });
+
+export const usage = z
+  .strictObject({
+    instanceBytes: bytes,
+    keyBytes: bytes,
+    historyBytes: bytes.describe("The approximate memory that the histories of all services take."),
+    namespaces: z.array(account).describe("With their instances and configurations."),
+    tokens: z.array(account).describe("With the instances, keys and configurations that they have stored."),
+    services: z.array(z.strictObject({ namespace: z.string(), name: z.string(), instances, bytes })),
+    keys: z.array(
+      z.strictObject({
+        store: z.string().describe("`etcd`, `consul`, `zookeeper` or `nacos`."),
+        prefix: z.string().describe("The first part of their paths; empty for keys without a slash."),
+        keys: z.int(),
+        bytes,
+      }),
+    ),
+  })
+  .meta({ id: "Usage" });
+
+export const getUsage: Endpoint = read({
+  id: "getUsage",
+  policy: policies.readCluster,
+  path: "/v1/usage",
+  summary: `Storage use: the ${listedMax} largest namespaces, tokens, services and prefixes of keys.`,
+  answers: [{ status: 200, description: "Each list has the largest first.", schema: usage }],
+  handle: async ({ caller: { registry } }) =>
+    json(200, {
+      instanceBytes: registry.usage.instanceBytes,
+      keyBytes: registry.keyBytes,
+      historyBytes: registry.usage.historyBytes,
+      namespaces: await largest(registry.usage.accounts("namespace")),
+      tokens: await largest(registry.usage.accounts("token")),
+      services: await largest(registry.serviceSizes()),
+      keys: await largest(await keyPrefixes(registry)),
+    } satisfies LargestUsers),
+});
+
+interface Sized {
+  readonly bytes: number;
+  readonly namespace?: string;
+  readonly name?: string;
+  readonly store?: string;
+  readonly prefix?: string;
+}
+
+/** Equal sizes are in order of name, because members hold their items in different orders. */
+function bySize(left: Sized, right: Sized): number {
+  return (
+    right.bytes - left.bytes ||
+    compareText(left.namespace ?? left.store ?? "", right.namespace ?? right.store ?? "") ||
+    compareText(left.name ?? left.prefix ?? "", right.name ?? right.prefix ?? "")
+  );
+}
+
+export async function largest<Item extends Sized>(items: Iterable<Item>): Promise<readonly Item[]> {
+  let found: Item[] = [];
+  let seen = 0;
+  for (const item of items) {
+    const last = found[listedMax - 1];
+    if (item.bytes > 0 && (last === undefined || bySize(item, last) < 0))
+      found = [...found, { ...item }].sort(bySize).slice(0, listedMax);
+    seen += 1;
+    if (seen % itemsPerTurn === 0) await nextTurn();
+  }
+  return found;
+}
+
+async function keyPrefixes(registry: MachineView): Promise<Iterable<LargestUsers["keys"][number]>> {
+  const groups = new Map<string, { store: string; prefix: string; keys: number; bytes: number }>();
+  for (const page of registry.keySizes(itemsPerTurn)) {
+    for (const key of page.filter(({ name }) => isUserKey(name))) {
+      const { store, path } = shownKey(key.name);
+      const prefix = path.slice(0, path.indexOf("/", 1) + 1).slice(0, 256);
+      const group = groups.get(`${store} ${prefix}`) ?? { store, prefix, keys: 0, bytes: 0 };
+      groups.set(`${store} ${prefix}`, group);
+      group.keys += 1;
+      group.bytes += key.bytes;
+    }
+    await nextTurn();
+  }
+  return groups.values();
+}

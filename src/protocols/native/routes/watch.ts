@@ -1,0 +1,101 @@
+/** Opens a stream of changes. What is sent on it, and when, is decided in `watch/`. */
+
+import { serviceNameChars } from "../../../base/lib/names.ts";
+import { preferred } from "../../../serving/listeners/http/accept.ts";
+import { watch, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import type { Exchange } from "../../../serving/listeners/http/exchange.ts";
+import { policies } from "../../../serving/policy.ts";
+import * as answers from "../schema/answer-schemas.ts";
+import { invalidArgument, preview } from "../../../serving/input/invalid.ts";
+import {
+  namespaceParameter,
+  repeatable,
+  revisionCursor,
+  revisionIn,
+} from "../../../serving/listeners/http/parameters.ts";
+import { serviceName, text } from "../../../serving/input/schema-parts.ts";
+import { coveredBy } from "../watch/filter.ts";
+import { WatchHub } from "../watch/hub.ts";
+import { mediaTypes, type WatchFormat } from "../watch/frames.ts";
+import { WatchedNames } from "../../../serving/watched-names.ts";
+
+/** How many services and prefixes one watch may name. */
+const namesMax = 1_000;
+
+export const watchServices: Endpoint = watch({
+  id: "watchServices",
+  policy: policies.listServices,
+  path: "/v1/watch",
+  summary:
+    "A stream of changes. It begins with a snapshot, unless it resumes after a revision; then there is one event for each change. " +
+    "Server-sent events, or NDJSON with `Accept: application/x-ndjson`.",
+  query: {
+    service: repeatable(serviceName, namesMax).optional().describe("Watch this service."),
+    prefix: repeatable(text(serviceNameChars), namesMax)
+      .optional()
+      .describe("Watch all services with this prefix. Without `service` and `prefix`: the whole namespace."),
+    namespace: namespaceParameter,
+    afterRevision: revisionCursor
+      .optional()
+      .describe(
+        "Resume after this revision, written `42` or `CLUSTER:42`. A revision of another cluster gets a snapshot. Takes precedence over `Last-Event-ID`.",
+      ),
+  },
+  headers: [{ name: "Last-Event-ID", description: "The revision to resume after." }],
+  answers: [
+    {
+      status: 200,
+      description: "A stream that stays open.",
+      schema: answers.watchEvent,
+      mediaTypes: Object.values(mediaTypes),
+    },
+  ],
+  errors: ["revision_not_reached", "overloaded"],
+  handle: async ({ caller, exchange, query }) => {
+    const { core, member } = caller;
+    const format = formatFor(exchange);
+    const cursor = query.afterRevision ?? lastEventId(exchange.request.headers["last-event-id"]);
+    const afterRevision = revisionIn(member.clusterId, cursor);
+    const { namespace = caller.namespace, service: services = [], prefix: prefixes = [] } = query;
+    const filter = coveredBy(caller, { namespace, services, prefixes });
+    // Each `sync` event tells the client how old its data is.
+    const subscription = caller.subscribe({ staysWithoutLeader: true });
+    const [watched, names] = [core.shared(WatchedNames), [...filter.services, ...filter.prefixes]];
+    watched.mustTake(names);
+    subscription.onEnd(() => watched.giveBack(names));
+    const followed = [
+      ...filter.services.map((service) => ({ namespace, service })),
+      ...(filter.services.length + filter.prefixes.length === 0 ? [""] : filter.prefixes).map((prefix) => ({
+        namespace,
+        prefix,
+      })),
+    ];
+    for (const one of followed) subscription.onEnd(core.clients.subscribes(caller, one));
+    // The client may come from a member that was further ahead. It must not get anything older than it has.
+    await caller.read({ minRevision: afterRevision, waitMs: core.limits.watch.behindWaitMs });
+    return {
+      kind: "stream",
+      mediaType: mediaTypes[format],
+      // Proxies must neither compress nor buffer events.
+      headers: { "Cache-Control": "no-cache, no-transform", "X-Accel-Buffering": "no" },
+      open: (response) => core.shared(WatchHub).open(subscription, response, filter, format, afterRevision),
+    };
+  },
+});
+
+/**
+ * A client that accepts neither format gets server-sent events, which is more useful than a refusal (RFC
+ * 9110, 12.5.1).
+ */
+function formatFor({ request }: Exchange): WatchFormat {
+  const accepted = preferred(request.headers.accept, [mediaTypes.sse, mediaTypes.ndjson]);
+  return accepted === mediaTypes.ndjson ? "ndjson" : "sse";
+}
+
+function lastEventId(header: string | string[] | undefined): string | undefined {
+  if (header === undefined || header === "") return undefined;
+  const parsed = revisionCursor.safeParse(header);
+  if (parsed.success) return parsed.data;
+  const rule = parsed.error.issues[0]?.message ?? "must be a revision";
+  throw invalidArgument([{ pointer: "Last-Event-ID", detail: `${rule}; got ${preview(header)}` }]);
+}

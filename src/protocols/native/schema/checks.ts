@@ -1,0 +1,234 @@
+/** Health checks in requests and responses. Our API probes only the instance's own host, and follows no redirects. */
+
+import { z } from "zod";
+import { hostAndPort } from "../../../base/lib/host-and-port.ts";
+import {
+  checkStatuses,
+  isProbe,
+  probeDefaults,
+  probeKinds,
+  serviceCheckId,
+  type Check,
+  type ProbeCheck,
+} from "../../../state/registry/checks.ts";
+import type { Register } from "../../../state/registry/commands.ts";
+import { registryLimits } from "../../../state/registry/limits.ts";
+import type { Declaration } from "../../../state/registry/model.ts";
+import { integer, listOf, oneOf, pairs, pattern, strict, text } from "../../../serving/input/schema-parts.ts";
+
+const flag = z.boolean({ error: "must be true or false" });
+const threshold = integer(1, registryLimits.checkThresholdMax);
+const pathChars = 4_096;
+
+const probeFields = {
+  kind: oneOf(probeKinds).describe(
+    "`http` passes with 2xx and warns with 429. `grpc` uses the standard health service.",
+  ),
+  port: integer(1, 65_535).optional().describe("Default: the port of the instance."),
+  path: pattern(/^\/[!-~]*$/, "must begin with a slash, and be percent-encoded")
+    .max(pathChars, { error: `must have at most ${pathChars} characters` })
+    .optional()
+    .describe("For `http`, with the query. Default: `/`."),
+  headers: pairs(text(registryLimits.metadataValueChars, 0))
+    .optional()
+    .describe("For `http`. They are never shown."),
+  grpcService: text(pathChars).optional().describe("For `grpc`. Default: the server as a whole."),
+  tls: flag.default(false),
+  serverName: text(registryLimits.hostChars)
+    .optional()
+    .describe("With `tls`. Default: the host of the instance."),
+  skipVerify: flag.optional().describe("With `tls`: accept any certificate."),
+  intervalMs: integer(
+    registryLimits.checkIntervalMsMin,
+    registryLimits.checkIntervalMsMax,
+    "milliseconds",
+  ).default(probeDefaults.intervalMs),
+  timeoutMs: integer(1, registryLimits.checkTimeoutMsMax, "milliseconds").default(probeDefaults.timeoutMs),
+  successesBeforePassing: threshold.default(1),
+  failuresBeforeWarning: threshold.optional().describe("Default: `failuresBeforeCritical`."),
+  failuresBeforeCritical: threshold.default(1),
+  deregisterAfterMs: integer(1_000, registryLimits.checkTimeMsMax, "milliseconds")
+    .optional()
+    .describe("The instance is removed when the check has been critical for so long. Default: never."),
+};
+type GivenProbe = z.output<z.ZodObject<typeof probeFields>>;
+
+/** A field that has no effect is a mistake of the client. */
+function refuseIdleFields(given: GivenProbe, context: z.RefinementCtx): void {
+  const conditions = [
+    ["path", given.kind === "http", "kind is http"],
+    ["headers", given.kind === "http", "kind is http"],
+    ["grpcService", given.kind === "grpc", "kind is grpc"],
+    ["serverName", given.tls, "tls is true"],
+    ["skipVerify", given.tls, "tls is true"],
+  ] as const;
+  for (const [field, holds, condition] of conditions) {
+    if (given[field] !== undefined && !holds)
+      context.addIssue({ code: "custom", path: [field], message: `may be given only if ${condition}` });
+  }
+}
+
+export const serviceCheck = strict(probeFields).superRefine(refuseIdleFields).meta({ id: "ServiceCheck" });
+
+const instanceCheck = strict({
+  id: text(registryLimits.checkIdChars)
+    .optional()
+    .describe("Default: the kind, and a number from the second one on."),
+  ...probeFields,
+})
+  .superRefine(refuseIdleFields)
+  .meta({ id: "Check" });
+
+/** The fields of a registration. */
+export const monitoring = {
+  checks: listOf(instanceCheck, 0, registryLimits.checksPerInstance)
+    .optional()
+    .describe(
+      "Health checks that the members run. The instance is `up` only while none is critical. Needs the right `check`.",
+    ),
+  heartbeats: flag
+    .optional()
+    .describe(
+      "`false`: the instance has no lease, and stays until it is deregistered, or removed by a check.",
+    ),
+};
+
+export function toMonitoring({
+  checks = [],
+  heartbeats = true,
+}: z.output<z.ZodObject<typeof monitoring>>): Pick<Register, "monitoring"> {
+  if (checks.length === 0 && heartbeats) return {};
+  const declared = checks.map((given, position) => {
+    const number = checks.slice(0, position + 1).filter(({ kind }) => kind === given.kind).length;
+    return {
+      definition: toProbe(given, given.id ?? (number === 1 ? given.kind : `${given.kind}-${number}`)),
+    };
+  });
+  return { monitoring: { checks: declared, hasLease: heartbeats, node: null } };
+}
+
+export function toProbe(given: GivenProbe, id = serviceCheckId): ProbeCheck {
+  const { kind, intervalMs, timeoutMs, successesBeforePassing, failuresBeforeCritical } = given;
+  const probe = {
+    ...probeDefaults,
+    id,
+    port: given.port ?? null,
+    tls: given.tls ? { verify: given.skipVerify !== true, serverName: given.serverName ?? null } : null,
+    intervalMs,
+    timeoutMs,
+    successesBeforePassing,
+    failuresBeforeWarning: given.failuresBeforeWarning ?? failuresBeforeCritical,
+    failuresBeforeCritical,
+    deregisterAfterMs: given.deregisterAfterMs ?? null,
+  };
+  if (kind === "tcp") return { kind, ...probe };
+  if (kind === "grpc") return { kind, ...probe, service: given.grpcService ?? "" };
+  const headers = Object.entries(given.headers ?? {});
+  return {
+    kind,
+    ...probe,
+    path: given.path ?? "/",
+    method: "GET",
+    headers,
+    body: "",
+    followsRedirects: false,
+  };
+}
+
+// ------------------------------------------------------------------ responses
+
+export const checkState = z
+  .strictObject({
+    id: z.string().describe(`\`${serviceCheckId}\` for the check that the settings of the service give it.`),
+    name: z.string().optional(),
+    kind: z.enum([...probeKinds, "ttl", "external"]),
+    target: z.string().optional().describe("What the members connect to, without the query."),
+    intervalMs: z.int().optional(),
+    ttlMs: z.int().optional(),
+    status: z.enum(checkStatuses),
+    output: z.string().describe("The reason for the status."),
+    since: z.iso.datetime().describe("When the check got this status."),
+    member: z.string().optional().describe("The member that saw the result. Absent until the first result."),
+    silentFor: z.array(z.string()).optional().describe("Members whose probes get no response."),
+    held: z
+      .literal(true)
+      .optional()
+      .describe("The check is silent, and mass-expiry protection keeps it from failing."),
+  })
+  .meta({ id: "CheckState" });
+
+export function checkJson({ definition, result }: Check, declared: Declaration): z.output<typeof checkState> {
+  const { id, name, kind } = definition;
+  const { status, output, sinceAt, member, silentFor, isHeld } = result;
+  return {
+    id,
+    ...(name !== "" && { name }),
+    kind,
+    ...(isProbe(definition) && { target: targetOf(definition, declared), intervalMs: definition.intervalMs }),
+    ...(definition.kind === "ttl" && { ttlMs: definition.ttlMs }),
+    status,
+    output,
+    since: new Date(sinceAt).toISOString(),
+    ...(member !== null && { member }),
+    ...(silentFor.length > 0 && { silentFor: [...silentFor] }),
+    ...(isHeld && { held: true }),
+  };
+}
+
+const tlsSchemes = { http: "https", tcp: "tls", grpc: "grpcs" } as const;
+
+function targetOf(probe: ProbeCheck, { host, port }: Declaration): string {
+  const scheme = probe.tls === null ? probe.kind : tlsSchemes[probe.kind];
+  const origin = `${scheme}://${hostAndPort({ host: probe.host ?? host, port: probe.port ?? port })}`;
+  if (probe.kind === "http") return origin + withoutQuery(probe.path);
+  return probe.kind === "grpc" && probe.service !== "" ? `${origin}/${probe.service}` : origin;
+}
+
+/** A query may have a secret, as headers may. */
+function withoutQuery(path: string): string {
+  return path.split("?", 1)[0]!;
+}
+
+export const shownServiceCheck = z
+  .strictObject({
+    kind: z.enum(probeKinds),
+    port: z.int().optional(),
+    path: z.string().optional().describe("Without the query."),
+    headerNames: z.array(z.string()).optional(),
+    grpcService: z.string().optional(),
+    tls: z.boolean(),
+    serverName: z.string().optional(),
+    skipVerify: z.boolean().optional(),
+    intervalMs: z.int(),
+    timeoutMs: z.int(),
+    successesBeforePassing: z.int(),
+    failuresBeforeWarning: z.int(),
+    failuresBeforeCritical: z.int(),
+    deregisterAfterMs: z.int().optional(),
+  })
+  .meta({ id: "ShownServiceCheck" });
+
+export function serviceCheckJson(probe: ProbeCheck): z.output<typeof shownServiceCheck> {
+  const { kind, port, tls, intervalMs, timeoutMs, deregisterAfterMs } = probe;
+  const { successesBeforePassing, failuresBeforeWarning, failuresBeforeCritical } = probe;
+  return {
+    kind,
+    ...(port !== null && { port }),
+    ...(probe.kind === "http" && {
+      path: withoutQuery(probe.path),
+      headerNames: probe.headers.map(([name]) => name),
+    }),
+    ...(probe.kind === "grpc" && probe.service !== "" && { grpcService: probe.service }),
+    tls: tls !== null,
+    ...(tls !== null && {
+      skipVerify: !tls.verify,
+      ...(tls.serverName !== null && { serverName: tls.serverName }),
+    }),
+    intervalMs,
+    timeoutMs,
+    successesBeforePassing,
+    failuresBeforeWarning,
+    failuresBeforeCritical,
+    ...(deregisterAfterMs !== null && { deregisterAfterMs }),
+  };
+}

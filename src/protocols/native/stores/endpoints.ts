@@ -1,0 +1,185 @@
+/** The keys of etcd, ZooKeeper and Consul clients in our own API. They work without the ports of those protocols. */
+
+import { isUtf8 } from "node:buffer";
+import { z } from "zod";
+import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
+import type { Key } from "../../../state/keyspace/model.ts";
+import { keyStoreNames, type KeyStoreName, type ListedKey } from "../../../base/lib/key-stores.ts";
+import { json } from "../../../serving/listeners/http/answer.ts";
+import { body, noBody } from "../../../serving/listeners/http/body.ts";
+import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { integerParameter, pageParameters } from "../../../serving/listeners/http/parameters.ts";
+import { integer, oneOf, strict, text } from "../../../serving/input/schema-parts.ts";
+import { policies } from "../../../serving/policy.ts";
+import { consulStore, etcdStore } from "./flat-stores.ts";
+import { keyAsText, keyFromText } from "./key-text.ts";
+import { changeKey, listKeys, noSuchKey, type Store } from "./store.ts";
+import { zookeeperStore } from "./zookeeper-store.ts";
+
+const stores: Readonly<Record<KeyStoreName, Store>> = {
+  etcd: etcdStore,
+  zookeeper: zookeeperStore,
+  consul: consulStore,
+};
+
+/** As much as fits into a URL. */
+const keyChars = 16_384;
+
+const path = "/v1/keys/{store}/value";
+const params = { store: oneOf(keyStoreNames) };
+const key = text(keyChars).describe("The key, or the path of a ZooKeeper node. `\\xNN` stands for a byte.");
+const ifRevision = "Only if this is the `revision` of the key.";
+
+const listed = z.strictObject({
+  key: z.string(),
+  bytes: z.int().describe("The size of the value."),
+  revision: z.int().describe("The revision of the key's last change."),
+  modifiedAt: z.iso.datetime(),
+  hasLease: z.boolean().describe("Whether a lease or a session holds the key."),
+});
+const written = {
+  status: 200,
+  description: "The change is committed.",
+  schema: z.strictObject({ revision: z.int() }).meta({ id: "KeyChanged" }),
+};
+
+function listedKey(store: Store, stored: Key): ListedKey {
+  return {
+    key: keyAsText(store.keyOf(stored.name)),
+    bytes: store.valueOf(stored).length,
+    revision: stored.modRevision,
+    modifiedAt: new Date(stored.modifiedAt).toISOString(),
+    hasLease: stored.lease !== "",
+  };
+}
+
+export const keyEndpoints: readonly Endpoint[] = [
+  write({
+    id: "putKey",
+    policy: policies.writeKeys,
+    method: "PUT",
+    path,
+    summary:
+      "Create or change a key. `store` is `etcd`, `zookeeper` or `consul`. An existing key keeps its lease, flags and ACL. The parent of a ZooKeeper node must exist.",
+    params,
+    query: { key },
+    keepsResult: false,
+    body: body(
+      strict({
+        value: text(keyspaceLimits.keyValueBytes, 0).optional().describe("The value, stored as UTF-8."),
+        valueBase64: z
+          .base64({ error: "must be Base64" })
+          .optional()
+          .describe("Instead of `value`, for any bytes."),
+        ifRevision: integer(0, Number.MAX_SAFE_INTEGER)
+          .optional()
+          .describe(`${ifRevision} With 0, only if the key does not exist.`),
+      })
+        .refine(({ value, valueBase64 }) => (value === undefined) !== (valueBase64 === undefined), {
+          error: "must have either value or valueBase64",
+        })
+        .meta({ id: "KeyValue" }),
+      // Escapes make a value longer in JSON.
+      { bytesMax: 4 * 1024 * 1024 },
+    ),
+    answers: [written],
+    errors: ["precondition_failed", "conflict", "storage_full"],
+    handle: async ({ caller, params, query, body: { value, valueBase64 = "", ifRevision }, options }) => {
+      const [store, key] = [stores[params.store], keyFromText(query.key)];
+      const bytes = value === undefined ? Buffer.from(valueBase64, "base64") : Buffer.from(value);
+      const limits = { name: store.nameOf(key), ifRevision, timeoutMs: options.timeoutMs };
+      return json(200, {
+        revision: await changeKey(caller, limits, (present) => store.put(caller, key, bytes, present)),
+      });
+    },
+  }),
+  read({
+    id: "getKey",
+    policy: policies.readKeys,
+    path,
+    summary: "One key with its value. A value that is not UTF-8 comes as `valueBase64`.",
+    params,
+    query: { key },
+    answers: [
+      {
+        status: 200,
+        description: "The key.",
+        schema: listed
+          .extend({ value: z.string().optional(), valueBase64: z.string().optional() })
+          .meta({ id: "Key" }),
+      },
+    ],
+    errors: ["not_found"],
+    handle: ({ caller, params, query }) => {
+      const [store, key] = [stores[params.store], keyFromText(query.key)];
+      const stored = caller.registry.key(store.nameOf(key));
+      if (stored === null) {
+        caller.confirmAbsence();
+        throw noSuchKey(key);
+      }
+      store.mustBeReadable?.(caller, key);
+      const bytes = Buffer.from(store.valueOf(stored));
+      const value = isUtf8(bytes) ? { value: bytes.toString() } : { valueBase64: bytes.toString("base64") };
+      return json(200, { ...listedKey(store, stored), ...value });
+    },
+  }),
+  write({
+    id: "deleteKey",
+    policy: policies.writeKeys,
+    method: "DELETE",
+    path,
+    summary: "Delete a key. A ZooKeeper node must have no children.",
+    params,
+    query: { key, ifRevision: integerParameter(1, Number.MAX_SAFE_INTEGER).optional().describe(ifRevision) },
+    keepsResult: false,
+    body: noBody,
+    answers: [written],
+    errors: ["not_found", "precondition_failed", "conflict"],
+    handle: async ({ caller, params, query, options: { timeoutMs } }) => {
+      const [store, key] = [stores[params.store], keyFromText(query.key)];
+      const limits = { name: store.nameOf(key), ifRevision: query.ifRevision, timeoutMs };
+      const revision = await changeKey(caller, limits, (present) => {
+        if (present === null) throw noSuchKey(key);
+        return store.remove(caller, key);
+      });
+      return json(200, { revision });
+    },
+  }),
+  read({
+    id: "listKeys",
+    policy: { ...policies.readKeys, priority: "list" },
+    path: "/v1/keys/{store}",
+    summary:
+      "The keys that begin with a prefix, without their values. They are sorted by name, and ZooKeeper's nodes by depth first.",
+    params,
+    query: {
+      prefix: text(keyChars, 0).default("").describe("Only keys with this prefix."),
+      limit: pageParameters.limit,
+      cursor: text(keyChars).optional().describe("The `next` of the previous page."),
+    },
+    answers: [
+      {
+        status: 200,
+        description: "One page.",
+        schema: z.strictObject({ keys: z.array(listed), next: z.string().optional() }).meta({ id: "Keys" }),
+      },
+    ],
+    handle: ({ caller, params, query: { prefix, limit, cursor } }) => {
+      const store = stores[params.store];
+      const after = cursor === undefined ? null : keyFromText(cursor);
+      // One more than asked for tells whether there is a next page.
+      const found = listKeys(caller, store, { prefix: keyFromText(prefix), after, limit: limit + 1 });
+      if (found.length === 0) caller.confirmAbsence();
+      const page = firstThatFit(found.slice(0, limit)).map((stored) => listedKey(store, stored));
+      return json(200, { keys: page, ...(found.length > page.length && { next: page.at(-1)?.key }) });
+    },
+  }),
+];
+
+/** A name can have a megabyte. */
+const pageNameBytes = 4 * 1024 * 1024;
+
+function firstThatFit(keys: readonly Key[]): readonly Key[] {
+  let bytes = 0;
+  return keys.filter(({ name }) => (bytes += name.length) <= pageNameBytes);
+}

@@ -1,0 +1,115 @@
+/** One protocol's keys as names and values. A `key` is bytes as that protocol's clients know it; a `name` is stored. */
+
+import type { Comparison, Key, KeyRange, Operation } from "../../../state/keyspace/model.ts";
+import { RollcallError } from "../../../base/lib/errors.ts";
+import type { Caller } from "../../../serving/contract.ts";
+import { keyAsText } from "./key-text.ts";
+
+export interface Store {
+  /** Throws `invalid_argument` for a key that the protocol cannot have. */
+  nameOf(key: string): string;
+  keyOf(name: string): string;
+  valueOf(stored: Key): Uint8Array;
+  /** The stored keys that begin with the prefix, as ranges in the order of a list. `after`: from this key on. */
+  ranges(caller: Caller, prefix: string, after: string | null): Iterable<KeyRange>;
+  /** For a protocol with permissions of its own, beside those of the token. */
+  isListed?(caller: Caller, key: string): boolean;
+  mustBeReadable?(caller: Caller, key: string): void;
+  /** These decide on the present state, and throw a RollcallError if it does not allow the change. */
+  put(caller: Caller, key: string, value: Uint8Array, present: Key | null): Change;
+  remove(caller: Caller, key: string): Change;
+}
+
+export interface Change {
+  /** What the decision relied on, besides the key itself. */
+  readonly compare?: readonly Comparison[];
+  readonly operations: readonly Operation[];
+  /** If the change includes records of the gateway that the token does not cover. */
+  readonly by?: Caller;
+}
+
+/** All names that begin with this one. It has a root, so it has a byte below 0xff. */
+export function prefixRange(name: string): Required<KeyRange> & { readonly end: string } {
+  let last = name.length - 1;
+  while (name[last] === "\xff") last -= 1;
+  return { name, end: name.slice(0, last) + String.fromCharCode(name.charCodeAt(last) + 1) };
+}
+
+/** The part of a range that follows a name. */
+export function rangeAfter(range: KeyRange, name: string): KeyRange {
+  return name < range.name ? range : { ...range, name: `${name}\0` };
+}
+
+/** The first `limit` keys that the caller may list. */
+export function listKeys(
+  caller: Caller,
+  store: Store,
+  {
+    prefix,
+    after,
+    limit,
+  }: { readonly prefix: string; readonly after: string | null; readonly limit: number },
+): readonly Key[] {
+  const found: Key[] = [];
+  for (const whole of store.ranges(caller, prefix, after)) {
+    for (let range = whole; found.length < limit;) {
+      const page = caller.registry.keys(range, { limit })?.keys ?? [];
+      found.push(...page.filter(({ name }) => store.isListed?.(caller, store.keyOf(name)) ?? true));
+      if (page.length < limit) break;
+      range = rangeAfter(whole, page.at(-1)!.name);
+    }
+    if (found.length >= limit) break;
+  }
+  return found.slice(0, limit);
+}
+
+export function noSuchKey(key: string): RollcallError {
+  return new RollcallError("not_found", `There is no key ${keyAsText(key)}.`);
+}
+
+/** Further attempts are needed only while others write the same key. */
+const attemptsMax = 10;
+
+/**
+ * Decides on the newest state, and writes only if that has not changed meanwhile. `ifRevision`: that of the key's last
+ * change, or 0 if it must not exist. Resolves with the revision of the write.
+ */
+export async function changeKey(
+  caller: Caller,
+  {
+    name,
+    ifRevision,
+    timeoutMs,
+  }: { readonly name: string; readonly ifRevision: number | undefined; readonly timeoutMs: number },
+  decide: (present: Key | null) => Change,
+): Promise<number> {
+  await caller.read({ consistency: "linearizable", waitMs: timeoutMs });
+  for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
+    const present = caller.registry.key(name);
+    const currentRevision = present?.modRevision ?? 0;
+    if (ifRevision !== undefined && ifRevision !== currentRevision) {
+      const why =
+        ifRevision === 0
+          ? "exists already"
+          : present === null
+            ? "was deleted meanwhile"
+            : "was modified meanwhile";
+      throw new RollcallError("precondition_failed", `The key ${why}.`, { currentRevision });
+    }
+    const { compare = [], operations, by = caller } = decide(present);
+    const { succeeded, revision } = await by.write(
+      {
+        kind: "transaction",
+        compare: [{ name, target: "modRevision", is: "=", value: currentRevision }, ...compare],
+        success: operations,
+        failure: [],
+      },
+      { timeoutMs },
+    );
+    if (succeeded) return revision;
+  }
+  throw new RollcallError(
+    "conflict",
+    "The key was modified concurrently, and nothing was changed. Try again.",
+  );
+}

@@ -1,0 +1,115 @@
+/** ZooKeeper's nodes, with the rules of its tree and its ACLs. A list has the shallower nodes first. */
+
+import { keyRoots, type KeyRange } from "../../../state/keyspace/model.ts";
+import { RollcallError } from "../../../base/lib/errors.ts";
+import type { Caller } from "../../../serving/contract.ts";
+import { allKeysResource, keyResource } from "../../../serving/key-resources.ts";
+import { serviceResource } from "../../../serving/rights.ts";
+import { describedInstance } from "../../common/keys/described-instance.ts";
+import { hasPermission, permissions, tokenIdentity } from "../../zookeeper/access-lists.ts";
+import { ZooKeeperError } from "../../zookeeper/errors.ts";
+import { checkPath, childrenOf, createdName, nodeName, parentOf, removalOf } from "../../zookeeper/tree.ts";
+import { putKeepingLease } from "./flat-stores.ts";
+import { keyAsText } from "./key-text.ts";
+import { prefixRange, rangeAfter, type Change, type Store } from "./store.ts";
+
+const root = keyRoots.zookeeper;
+
+const pathOf = (key: string): string => Buffer.from(key, "latin1").toString();
+const depthOf = (key: string): number => key.split("/").length - 1;
+
+export const zookeeperStore: Store = {
+  nameOf: (key) => {
+    const path = pathOf(key);
+    if (isPath(path)) return nodeName(path);
+    throw new RollcallError(
+      "invalid_argument",
+      `${keyAsText(key)} is not the path of a ZooKeeper node, such as /app/config.`,
+    );
+  },
+  keyOf: (name) => name.slice(name.indexOf("/", root.length)),
+  valueOf: ({ value }) => value,
+  ranges,
+  isListed: (caller, key) => isPermitted(caller, parentOf(pathOf(key)), "read"),
+  mustBeReadable: (caller, key) => mustBePermitted(caller, pathOf(key), "read"),
+  put: (caller, key, value, present) => {
+    if (present === null) return creation(caller, pathOf(key), value);
+    mustBePermitted(caller, pathOf(key), "write");
+    return {
+      operations: [putKeepingLease(caller, { name: present.name, key: key.slice(1), value }, present)],
+    };
+  },
+  remove: (caller, key) => {
+    const path = pathOf(key);
+    mustBePermitted(caller, parentOf(path), "delete");
+    if (hasKeys(caller, childrenOf(path)))
+      throw new RollcallError("conflict", `The node ${path} has children. Delete them first.`);
+    return {
+      compare: [{ ...childrenOf(path), target: "version", is: "=", value: 0 }],
+      operations: removalOf(path),
+    };
+  },
+};
+
+/** Nodes are stored by depth. Every node has a parent, so the first depth without a node is the end. */
+function* ranges(caller: Caller, given: string, after: string | null): Generator<KeyRange> {
+  const prefix = given.startsWith("/") ? given : `/${given}`;
+  for (let depth = Math.max(depthOf(prefix), depthOf(after ?? "")); ; depth += 1) {
+    const range = prefixRange(`${root}${depth}${prefix}`);
+    if (!hasKeys(caller, range)) return;
+    yield after !== null && depth === depthOf(after) ? rangeAfter(range, `${root}${depth}${after}`) : range;
+  }
+}
+
+function hasKeys(caller: Caller, range: KeyRange): boolean {
+  return (caller.unrestricted.registry.keys(range, { limit: 0 })?.count ?? 0) > 0;
+}
+
+function creation(caller: Caller, path: string, value: Uint8Array): Change {
+  const name = nodeName(path);
+  caller.must("write", keyResource(name)!);
+  const announced = describedInstance(path.slice(1), value, false);
+  if (announced !== undefined) caller.must("write", serviceResource(announced));
+  const parentPath = parentOf(path);
+  const parent = caller.unrestricted.registry.key(nodeName(parentPath));
+  if (parent === null && parentPath !== "/")
+    throw new RollcallError("conflict", `The node ${parentPath} does not exist. Create it first.`);
+  if (parent?.lease)
+    throw new RollcallError("conflict", `The node ${parentPath} is ephemeral, so it cannot have children.`);
+  mustBePermitted(caller, parentPath, "create");
+  return {
+    compare: [
+      { name: nodeName(parentPath), target: "createRevision", is: "=", value: parent?.createRevision ?? 0 },
+    ],
+    operations: [
+      { kind: "put", name, value, lease: "" },
+      { kind: "put", name: createdName(parentPath), value: new Uint8Array() },
+    ],
+    // The parent counts its children.
+    by: caller.unrestricted,
+  };
+}
+
+/** The caller has the identities of its token and its address. Without tokens, everyone is an operator. */
+function isPermitted(caller: Caller, path: string, wanted: keyof typeof permissions): boolean {
+  const all = [{ scheme: "ip", id: caller.arrival.address }, tokenIdentity(caller.name ?? "")];
+  const identities = { all, creator: [], isSuper: caller.rights.may("operate", allKeysResource) };
+  return hasPermission(caller.unrestricted.registry, path, permissions[wanted], identities);
+}
+
+function mustBePermitted(caller: Caller, path: string, wanted: keyof typeof permissions): void {
+  if (isPermitted(caller, path, wanted)) return;
+  throw new RollcallError(
+    "forbidden",
+    `The ZooKeeper ACL of ${path} does not give this token the permission ${wanted}. A token that may operate all keys passes every ACL.`,
+  );
+}
+
+function isPath(path: string): boolean {
+  try {
+    return checkPath(path) !== "/" && !/[\p{Cc}\ufffd]/u.test(path);
+  } catch (error) {
+    if (error instanceof ZooKeeperError) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,80 @@
+/** Which services a watch is about. */
+
+import { compareText } from "../../../base/lib/names.ts";
+import type { ServiceEvent } from "../../../state/registry/commands.ts";
+import type { RegistryView } from "../../../state/registry/view.ts";
+import type { Caller } from "../../../serving/contract.ts";
+import { serviceResource, type Resource } from "../../../serving/rights.ts";
+
+/** The services named, and those with one of the prefixes. Without any: the whole namespace. */
+export interface WatchFilter {
+  readonly namespace: string;
+  readonly services: readonly string[];
+  readonly prefixes: readonly string[];
+}
+
+/**
+ * The part of the filter that the token covers. Throws `forbidden` for a named service that it does not cover, and if
+ * nothing is left.
+ */
+export function coveredBy(caller: Caller, filter: WatchFilter): WatchFilter {
+  const { namespace, services } = filter;
+  const resource = (service: string): Resource => serviceResource({ namespace, service });
+  if (caller.rights.sees(resource(""))) return filter;
+  for (const service of services) caller.must("see", resource(service));
+  const asked = filter.prefixes.length === 0 && services.length === 0 ? [""] : filter.prefixes;
+  const prefixes = asked.flatMap((prefix) => caller.rights.prefixesWithin(resource(prefix)));
+  if (services.length === 0 && prefixes.length === 0) caller.must("see", resource(asked[0]!));
+  return { namespace, services, prefixes };
+}
+
+/** The same text for every way to write the same filter. */
+export function watchFilterKey({ namespace, services, prefixes }: WatchFilter): string {
+  return JSON.stringify([namespace, sortedSet(services), sortedSet(prefixes)]);
+}
+
+function sortedSet(names: readonly string[]): string[] {
+  return [...new Set(names)].sort(compareText);
+}
+
+/** Whether the filter can match services that do not exist yet. */
+export function isOpenEnded(filter: WatchFilter): boolean {
+  return filter.prefixes.length > 0 || filter.services.length === 0;
+}
+
+export function serviceOf(event: ServiceEvent): { readonly namespace: string; readonly service: string } {
+  return event.type === "put" ? event.instance : event;
+}
+
+export function matches(filter: WatchFilter, event: ServiceEvent): boolean {
+  const { namespace, service } = serviceOf(event);
+  if (namespace !== filter.namespace) return false;
+  if (filter.services.length === 0 && filter.prefixes.length === 0) return true;
+  return filter.services.includes(service) || filter.prefixes.some((prefix) => service.startsWith(prefix));
+}
+
+/** How many services are read from the registry at once. */
+const pageSize = 1_000;
+
+/**
+ * The services in a snapshot, sorted: all that are named, even if they do not exist, and the others that
+ * match and are not empty.
+ */
+export function servicesIn(registry: RegistryView, filter: WatchFilter): string[] {
+  const names = new Set(filter.services);
+  const prefixes = filter.prefixes.length > 0 ? filter.prefixes : isOpenEnded(filter) ? [""] : [];
+  for (const prefix of prefixes)
+    for (const name of listed(registry, filter.namespace, prefix)) names.add(name);
+  return [...names].sort(compareText);
+}
+
+function* listed(registry: RegistryView, namespace: string, prefix: string): Generator<string> {
+  let after: string | null = null;
+  for (;;) {
+    const page = registry.services(namespace, { prefix, after, limit: pageSize });
+    for (const { name, instances } of page) if (instances.total > 0) yield name;
+    const last = page.at(-1);
+    if (last === undefined || page.length < pageSize) return;
+    after = last.name;
+  }
+}

@@ -1,0 +1,34 @@
+/** Responses as they go over the connection. Streams that need the same response share it, so it is encoded once. */
+
+import type { Core } from "../../serving/contract.ts";
+import { frameOf, type Frame } from "../../serving/listeners/grpc/framing.ts";
+import { discoveryResponse } from "./messages.ts";
+import { typeUrls, type ResourceType } from "./resources.ts";
+
+export interface Answer {
+  /** The client acknowledges the response with it. */
+  readonly nonce: string;
+  readonly frame: Frame;
+}
+
+export class Answers {
+  readonly #core: Core;
+  #count = 0;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** The version of a response. All members count revisions alike. */
+  get version(): string {
+    const { member, registry } = this.#core.own;
+    return `${member.clusterId}:${registry.revision}`;
+  }
+
+  encode(type: ResourceType, resources: readonly Uint8Array[]): Answer {
+    this.#count += 1;
+    const nonce = String(this.#count);
+    const response = { versionInfo: this.version, resources, typeUrl: typeUrls[type], nonce };
+    return { nonce, frame: frameOf(discoveryResponse.encode(response)) };
+  }
+}

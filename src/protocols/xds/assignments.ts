@@ -1,0 +1,213 @@
+/** The endpoints of the services that clients subscribe to. A response is encoded once for all clients in a zone. */
+
+import { isIP } from "node:net";
+import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
+import type { MachineView } from "../../state/machine/view.ts";
+import type { Instance } from "../../state/registry/model.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
+import { Feeds, type Feed, type FeedSubscriber, type Topic } from "../../serving/feeds.ts";
+import { finish, type Steps } from "../../base/lib/steps.ts";
+import { ownWorkInTurns } from "../../serving/long-work.ts";
+import { Answers, type Answer } from "./answers.ts";
+import { endpointsOf } from "./endpoints.ts";
+import { firstLookupMs, HostNames } from "./host-names.ts";
+import { any, clusterLoadAssignment, packed, type LocalityLbEndpoints } from "./messages.ts";
+import type { Wanted } from "./names.ts";
+import { OtherRegions, type FarInstance } from "./other-regions.ts";
+import { typeUrls } from "./resources.ts";
+
+/** What all assignments of a member share. */
+interface Shared {
+  readonly core: Core;
+  readonly answers: Answers;
+  readonly lookups: HostNames;
+}
+
+export class Assignments {
+  readonly #shared: Shared;
+  readonly #feeds: Feeds<Assignment>;
+
+  constructor(core: Core) {
+    this.#shared = { core, answers: core.shared(Answers), lookups: new HostNames() };
+    this.#feeds = new Feeds(core);
+  }
+
+  /** Throws `forbidden` unless the token covers the service. */
+  subscribe(
+    caller: Caller,
+    name: string,
+    wanted: Wanted,
+    subscriber: FeedSubscriber<Assignment>,
+  ): Feed<Assignment> {
+    const topic = new AssignmentTopic(this.#shared, name, wanted, () => feed.refresh());
+    const feed = this.#feeds.subscribe(caller, topic, subscriber);
+    return feed;
+  }
+}
+
+/** Reads the instances for one name, and watches the addresses of their host names. */
+class AssignmentTopic implements Topic<Assignment> {
+  readonly namespace: string;
+  readonly service: string;
+  readonly variant: string;
+  readonly gatherMs = 50;
+  readonly #shared: Shared;
+  readonly #filter: Wanted["filter"];
+  readonly #refresh: () => void;
+  readonly #otherRegions: OtherRegions;
+  #hostNames: ReadonlySet<string> = new Set();
+  /** Since when responses wait for lookups. Null if they do not. */
+  #heldSinceMs: number | null = null;
+
+  constructor(shared: Shared, name: string, { namespace, service, filter }: Wanted, refresh: () => void) {
+    this.namespace = namespace;
+    this.service = service;
+    this.variant = name;
+    this.#shared = shared;
+    this.#filter = filter;
+    this.#refresh = refresh;
+    this.#otherRegions = new OtherRegions(shared.core, { namespace, service, filter }, refresh);
+  }
+
+  read(registry: MachineView): Assignment {
+    const { namespace, service } = this;
+    const instances = registry.instances(namespace, service, this.#filter);
+    // A client that asks for one version gets only that version.
+    const split = this.#filter.version === null ? registry.settings(namespace, service).trafficSplit : [];
+    const far = this.#otherRegions.instances;
+    // One pass, because a large service is spread over much memory.
+    const [hosts, zones] = [new Set<string>(), new Set<string | null>()];
+    for (const { declared } of instances) {
+      if (isIP(declared.host) === 0) hosts.add(declared.host);
+      zones.add(declared.zone);
+    }
+    for (const { instance } of far) if (isIP(instance.declared.host) === 0) hosts.add(instance.declared.host);
+    this.#watch(hosts);
+    return new Assignment(this.#shared, {
+      name: this.variant,
+      instances,
+      zones,
+      far,
+      split,
+      isHeld: this.#mustHold(),
+    });
+  }
+
+  close(): void {
+    this.#watch(new Set());
+    this.#otherRegions.close();
+  }
+
+  /** A steady stream of new names must not hold back responses for ever. */
+  #mustHold(): boolean {
+    const { lookups } = this.#shared;
+    const isWaiting = [...this.#hostNames].some((name) => lookups.isPending(name));
+    this.#heldSinceMs = isWaiting ? (this.#heldSinceMs ?? performance.now()) : null;
+    return this.#heldSinceMs !== null && performance.now() - this.#heldSinceMs < firstLookupMs;
+  }
+
+  #watch(names: ReadonlySet<string>): void {
+    const { lookups } = this.#shared;
+    for (const name of this.#hostNames) if (!names.has(name)) lookups.unwatch(name, this.#refresh);
+    for (const name of names) if (!this.#hostNames.has(name)) lookups.watch(name, this.#refresh);
+    this.#hostNames = names;
+  }
+}
+
+interface Content {
+  readonly name: string;
+  readonly instances: readonly Instance[];
+  readonly zones: ReadonlySet<string | null>;
+  readonly far: readonly FarInstance[];
+  readonly split: TrafficSplit;
+  readonly isHeld: boolean;
+}
+
+/** An assignment with more instances is encoded in turns. */
+const instancesPerTurn = 1_000;
+
+/** The endpoints of one name at one moment. */
+export class Assignment {
+  readonly name: string;
+  readonly isEmpty: boolean;
+  /**
+   * Some host names are being looked up, and another assignment follows. This one must not be sent: it could be empty,
+   * and gRPC fails calls at once on an empty list.
+   */
+  readonly isHeld: boolean;
+  readonly #shared: Shared;
+  readonly #content: Content;
+  /** For each zone of the instances, and under "" for callers elsewhere. */
+  readonly #resources = new Map<string, Uint8Array>();
+  readonly #encodings = new Map<string, Promise<void>>();
+  /** The same as whole responses of this version. */
+  readonly #answers = new Map<string, Answer>();
+  #version = "";
+
+  constructor(shared: Shared, content: Content) {
+    this.name = content.name;
+    this.isEmpty = content.instances.length + content.far.length === 0;
+    this.isHeld = content.isHeld;
+    this.#shared = shared;
+    this.#content = content;
+  }
+
+  /** If not, wait for `encodeFor` before asking for the resource or the response. */
+  isQuickFor(callerZone: string): boolean {
+    const { instances, far } = this.#content;
+    return (
+      instances.length + far.length <= instancesPerTurn || this.#resources.has(this.#groupOf(callerZone))
+    );
+  }
+
+  encodeFor(callerZone: string): Promise<void> {
+    const zone = this.#groupOf(callerZone);
+    const encoding = this.#encodings.get(zone) ?? ownWorkInTurns(this.#encode(zone));
+    this.#encodings.set(zone, encoding);
+    return encoding;
+  }
+
+  *#encode(zone: string): Steps<void> {
+    const endpoints = yield* this.#endpointsFor(zone);
+    const value = yield* clusterLoadAssignment.encodeInSteps({ clusterName: this.name, endpoints });
+    this.#resources.set(zone, any.encode({ typeUrl: typeUrls.endpoints, value }));
+  }
+
+  #endpointsFor(zone: string): Steps<readonly LocalityLbEndpoints[]> {
+    const { instances, far, split } = this.#content;
+    return endpointsOf(
+      instances,
+      split,
+      { zone, addressOf: (host) => this.#shared.lookups.addressOf(host) },
+      far,
+    );
+  }
+
+  resourceFor(callerZone: string): Uint8Array {
+    const zone = this.#groupOf(callerZone);
+    const resource =
+      this.#resources.get(zone) ?? encodeAssignment(this.name, finish(this.#endpointsFor(zone)));
+    this.#resources.set(zone, resource);
+    return resource;
+  }
+
+  /** The whole response, for callers that need no other resource. */
+  answerFor(callerZone: string): Answer {
+    const { answers } = this.#shared;
+    const { version } = answers;
+    if (this.#version !== version) this.#answers.clear();
+    this.#version = version;
+    const zone = this.#groupOf(callerZone);
+    const answer = this.#answers.get(zone) ?? answers.encode("endpoints", [this.resourceFor(zone)]);
+    this.#answers.set(zone, answer);
+    return answer;
+  }
+
+  #groupOf(callerZone: string): string {
+    return this.#content.zones.has(callerZone) ? callerZone : "";
+  }
+}
+
+export function encodeAssignment(clusterName: string, endpoints: readonly LocalityLbEndpoints[]): Uint8Array {
+  return any.encode(packed(typeUrls.endpoints, clusterLoadAssignment, { clusterName, endpoints }));
+}

@@ -1,0 +1,350 @@
+/**
+ * The connection of a client. Its requests are carried out one after the other, because ZooKeeper promises this
+ * order. So a client that sends faster than it is answered has to wait.
+ */
+
+import type { Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Key } from "../../state/keyspace/model.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { JuteError, JuteReader, JuteWriter } from "../../base/lib/jute.ts";
+import { StreamClosed } from "../../base/net/frame-reader.ts";
+import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
+import type { Caller, Core, Subscription } from "../../serving/contract.ts";
+import type { Policy } from "../../serving/policy.ts";
+import { timeouts } from "../../serving/timeouts.ts";
+import { allWatchesTold } from "../common/keys/key-watch.ts";
+import { hasPermission, permissions } from "./access-lists.ts";
+import type { Client } from "./client.ts";
+import { answerCommand, type Figures } from "./commands.ts";
+import { httpStatusOf, toZooKeeperError, ZooKeeperError, zooKeeperErrors } from "./errors.ts";
+import { NoLengthError, requestsFrom } from "./frames.ts";
+import { Login, policies } from "./login.ts";
+import { readTogether, writeTogether } from "./multi.ts";
+import { seesNode } from "./node-rights.ts";
+import { operationName, operations } from "./operations.ts";
+import { answerRead } from "./reads.ts";
+import { Session } from "./session.ts";
+import { pathOf } from "./tree.ts";
+import { Watches, type Watcher, type WatchEvent } from "./watches.ts";
+import { AclChanged, carryOut, readWrite } from "./writes.ts";
+
+/** A member without a leader answers reads for this long, milliseconds. Then clients have to find another one. */
+const staleMsMax = 5_000;
+
+/** How long an overloaded member lets a request wait before it looks again, milliseconds. */
+const overloadedMs = 50;
+
+/** How often a write is tried while its ACL changes. Then the connection ends. */
+const attemptsMax = 5;
+
+/** A client that does not read what it gets is disconnected, bytes. */
+const unsentBytesMax = 16 * 1024 * 1024;
+
+/** The `xid` of a watch event. */
+const eventNumber = -1;
+
+/** The `xid` and the operation. */
+const requestHeaderBytes = 8;
+
+export interface ZooKeeperPort extends SharedServer {
+  /** The connections that have a session, by its name. */
+  readonly sessions: Map<string, Connection>;
+  readonly figures: Figures;
+}
+
+export class Connection implements Watcher {
+  readonly #port: ZooKeeperPort;
+  readonly #core: Core;
+  readonly #socket: Socket;
+  readonly #watches: Watches;
+  readonly #login: Login;
+  readonly #subscription: Subscription;
+  /** Null until the client has said which session it has. */
+  #session: Session | null = null;
+  /** With the rights that filter its watches. */
+  #caller: Caller;
+  #isBusy = false;
+  #isEnding = false;
+
+  /** Throws a RollcallError if this member cannot serve another client. */
+  constructor(port: ZooKeeperPort, socket: Socket) {
+    port.core.mustBeRunning();
+    this.#port = port;
+    this.#core = port.core;
+    this.#socket = socket;
+    this.#watches = port.core.shared(Watches);
+    this.#login = new Login(port, socket);
+    this.#caller = this.#login.callerFor(policies.connect);
+    this.#subscription = this.#caller.subscribe();
+    this.#subscription.waitInDrains({ mark: () => 0, hasFlushed: () => !socket.writableNeedDrain });
+    // A request may wait for a leader for longer than the session lasts.
+    this.#subscription.onEnd(({ cause }) => (cause === "stopping" ? this.end() : this.#disconnect()));
+    port.connections.requested(socket, socket, true);
+  }
+
+  /** Until the client disconnects. Rejects only because of a bug. */
+  async serve(): Promise<void> {
+    const socket = this.#socket;
+    socket.setTimeout(this.#port.bodyMs, () => socket.destroy());
+    const held = this.#core.overload.bodyMemory("read").hold(socket, () => socket.destroy());
+    try {
+      for await (const request of requestsFrom(socket, (bytes) => held.add(bytes))) {
+        if (this.#isEnding) break;
+        this.#isBusy = true;
+        await (this.#session === null ? this.#connect(request) : this.#answer(this.#session, request));
+        this.#isBusy = false;
+        if (this.#isEnding) break;
+        if (socket.writableNeedDrain) await drained(socket);
+      }
+    } catch (error) {
+      if (error instanceof NoLengthError && this.#session === null && /^[a-z]{4}$/.test(error.bytes))
+        socket.write(await this.#answerCommand(error.bytes));
+      else if (isBug(error)) throw error;
+    } finally {
+      const { sessions } = this.#port;
+      this.#watches.forget(this);
+      if (this.#session !== null && sessions.get(this.#session.name) === this)
+        sessions.delete(this.#session.name);
+      socket.destroySoon();
+    }
+  }
+
+  /** Answers the present request, and disconnects. The client continues its session elsewhere. */
+  end(): void {
+    this.#isEnding = true;
+    if (!this.#isBusy) this.#socket.destroySoon();
+  }
+
+  notify(event: WatchEvent, path: string, revision: number): void {
+    const isConnected = 3;
+    const head = new JuteWriter().int(eventNumber).long(revision).int(0);
+    this.#send(head.int(event).int(isConnected).text(path));
+  }
+
+  sees(node: Key): boolean {
+    const { registry } = this.#core.own;
+    return (
+      seesNode(this.#caller, node) &&
+      hasPermission(registry, pathOf(node.name), permissions.read, this.#login.identities)
+    );
+  }
+
+  lost(): void {
+    this.end();
+  }
+
+  #disconnect(): void {
+    this.#isEnding = true;
+    this.#socket.destroy();
+  }
+
+  #answerCommand(command: string): Promise<string> {
+    const { figures, sessions } = this.#port;
+    const { member, registry } = this.#core.own;
+    const [connections, watches] = [sessions.size, this.#watches.count];
+    const clientPort = this.#socket.localPort ?? 0;
+    return answerCommand(command, { member, registry, figures, connections, watches, clientPort });
+  }
+
+  /** Everything that is sent before the event loop goes on leaves in one write. */
+  #send(message: JuteWriter): void {
+    const socket = this.#socket;
+    if (socket.writableCorked === 0) {
+      socket.cork();
+      process.nextTick(uncork, socket);
+    }
+    socket.write(message.frame());
+    if (socket.writableLength > unsentBytesMax) socket.destroy();
+  }
+
+  /** `thrown`: undefined for a success. */
+  #measure(route: string, startedAtMs: number, thrown: unknown): number {
+    const ms = performance.now() - startedAtMs;
+    const status = thrown === undefined ? 200 : httpStatusOf(thrown);
+    this.#core.metrics.httpRequest({ protocol: this.#port.protocol, route, method: "POST", status, ms });
+    return ms;
+  }
+
+  // ------------------------------------------------------------------ the session
+
+  async #connect(bytes: Buffer): Promise<void> {
+    const startedAtMs = performance.now();
+    try {
+      await this.#openSession(new JuteReader(bytes));
+      this.#measure("zookeeper/connect", startedAtMs, undefined);
+    } catch (thrown) {
+      this.#measure("zookeeper/connect", startedAtMs, thrown);
+      throw thrown;
+    }
+  }
+
+  async #openSession(request: JuteReader): Promise<void> {
+    const [protocol, , timeoutMs] = [request.int(), request.long(), request.int()];
+    const session = await Session.open(this.#core, {
+      id: request.long(),
+      password: request.buffer(),
+      timeoutMs,
+    });
+    if (session !== null) await this.#claim(session, this.#login.withoutPassword());
+    // A timeout of 0 means that the session has expired.
+    const answer = new JuteWriter()
+      .int(protocol)
+      .int(session?.timeoutMs ?? 0)
+      .long(session?.id ?? 0);
+    answer.buffer(session?.password ?? Buffer.alloc(16));
+    // Old clients do not ask for a session that can only read.
+    if (request.hasMore) answer.boolean(false);
+    this.#send(answer);
+    if (session === null) return this.end();
+    this.#session = session;
+    this.#port.sessions.get(session.name)?.end();
+    this.#port.sessions.set(session.name, this);
+    this.#socket.setTimeout(session.timeoutMs);
+  }
+
+  async #claim(session: Session, caller: Caller | null): Promise<void> {
+    if (caller === null) return;
+    this.#subscription.bind(caller);
+    this.#caller = caller;
+    await session.claim(caller);
+  }
+
+  // ------------------------------------------------------------------ requests
+
+  async #answer(session: Session, bytes: Buffer): Promise<void> {
+    const header = new JuteReader(bytes);
+    const [number, operation] = [header.int(), header.int()];
+    const startedAtMs = performance.now();
+    const { figures } = this.#port;
+    figures.received += 1;
+    const body = new JuteWriter();
+    let thrown: unknown;
+    try {
+      await this.#carryOut(session, operation, bytes.subarray(requestHeaderBytes), body);
+    } catch (error) {
+      thrown = error;
+    }
+    figures.answered(this.#measure(`zookeeper/${operationName(operation)}`, startedAtMs, thrown));
+    const code = thrown === undefined ? 0 : toZooKeeperError(thrown)?.code;
+    if (code === undefined) throw thrown;
+    if (code === zooKeeperErrors.sessionExpired || code === zooKeeperErrors.authFailed) this.#isEnding = true;
+    // ZooKeeper promises that a client is notified of a change before it can read it.
+    await allWatchesTold(this.#core);
+    const answer = new JuteWriter().int(number).long(this.#core.own.registry.revision).int(code);
+    this.#send(code === 0 ? answer.append(body) : answer);
+  }
+
+  #carryOut(session: Session, operation: number, bytes: Buffer, answer: JuteWriter): Promise<void> {
+    switch (operation) {
+      case operations.ping:
+        return session.ping();
+      case operations.auth: {
+        const request = new JuteReader(bytes);
+        request.int();
+        return this.#claim(session, this.#login.add(request.text(), request.text()));
+      }
+      case operations.closeSession:
+        this.#isEnding = true;
+        return session.close();
+      case operations.create:
+      case operations.create2:
+      case operations.createContainer:
+      case operations.delete:
+      case operations.setData:
+      case operations.setAcl:
+      case operations.multi:
+        return this.#admitted(session, policies.write, (caller) =>
+          this.#write(caller, session, operation, bytes, answer),
+        );
+      default:
+        return this.#admitted(session, policies.read, (caller) =>
+          this.#read(caller, session, operation, bytes, answer),
+        );
+    }
+  }
+
+  /** An overloaded member lets clients wait: each has only one request under way. */
+  async #admitted(
+    session: Session,
+    policy: Policy,
+    handle: (caller: Caller) => Promise<void>,
+  ): Promise<void> {
+    const caller = this.#login.callerFor(policy);
+    if (!session.isClaimed) throw new ZooKeeperError("noAuth");
+    session.mustBeAlive();
+    const { admission } = this.#core.overload;
+    let leave = admission.enter(policy.priority);
+    for (; leave === null; leave = admission.enter(policy.priority)) {
+      await sleep(overloadedMs);
+      if (this.#socket.destroyed) throw new RollcallError("overloaded", "The client has disconnected.");
+    }
+    try {
+      await handle(caller);
+    } finally {
+      leave();
+    }
+  }
+
+  #clientOf(caller: Caller, session: Session): Client {
+    return { caller, registry: this.#core.own.registry, session, identities: this.#login.identities };
+  }
+
+  async #read(
+    caller: Caller,
+    session: Session,
+    operation: number,
+    bytes: Buffer,
+    answer: JuteWriter,
+  ): Promise<void> {
+    const consistency = operation === operations.sync ? "linearizable" : "local";
+    await caller.read({ consistency, waitMs: timeouts.writeMsDefault, maxStaleMs: staleMsMax });
+    // A new watch is only for changes that the client does not see now.
+    await allWatchesTold(this.#core);
+    const reader = { ...this.#clientOf(caller, session), watches: this.#watches, watcher: this };
+    if (operation === operations.multiRead) readTogether(reader, new JuteReader(bytes), answer);
+    else answerRead(reader, operation, new JuteReader(bytes), answer);
+  }
+
+  async #write(
+    caller: Caller,
+    session: Session,
+    operation: number,
+    bytes: Buffer,
+    answer: JuteWriter,
+  ): Promise<void> {
+    for (let attempt = 1; ; attempt += 1) {
+      const [client, request] = [this.#clientOf(caller, session), new JuteReader(bytes)];
+      try {
+        if (operation === operations.multi) return await writeTogether(client, request, answer);
+        const write = readWrite(operation, request, client);
+        const [results = []] = await carryOut(client, [write]);
+        return write.answer(answer, results, this.#core.own.registry);
+      } catch (error) {
+        if (!(error instanceof AclChanged) || attempt === attemptsMax) throw error;
+      }
+    }
+  }
+}
+
+function uncork(socket: Socket): void {
+  socket.uncork();
+}
+
+function drained(socket: Socket): Promise<void> {
+  return new Promise((resolve) => {
+    const go = (): void => {
+      socket.off("drain", go).off("close", go);
+      resolve();
+    };
+    socket.on("drain", go).on("close", go);
+  });
+}
+
+/** Everything else is the fault of the client, or of the network, or tells it to use another member. */
+function isBug(error: unknown): boolean {
+  const isExpected =
+    error instanceof RollcallError || error instanceof JuteError || error instanceof StreamClosed;
+  // Errors of sockets have a code.
+  return !isExpected && !(error instanceof Error && "code" in error);
+}

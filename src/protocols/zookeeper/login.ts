@@ -1,0 +1,99 @@
+/** What a client has shown of itself: its address, its token or certificate, and further passwords. */
+
+import type { Socket } from "node:net";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { remoteIp } from "../../base/net/ip-address.ts";
+import { credentialsOf } from "../../serving/listeners/http/credentials.ts";
+import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
+import type { Arrival } from "../../serving/arrival.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
+import { isKeysOperator } from "../../serving/lease-owners.ts";
+import { policies as shared, type Policy } from "../../serving/policy.ts";
+import { anyone, digestIdentity, tokenIdentity, type Identities } from "./access-lists.ts";
+import { ZooKeeperError } from "./errors.ts";
+
+export const policies = {
+  connect: shared.probe,
+  session: shared.inspectMember,
+  /** A consumer needs no grant on keys: it sees the nodes that announce the services that it may read. */
+  read: { right: "read", scope: "nothing", priority: "read" },
+  write: shared.writeKeys,
+} as const satisfies Record<string, Policy>;
+
+/** Each request looks through them. */
+const identitiesMax = 100;
+
+export class Login {
+  identities: Identities;
+  readonly #core: Core;
+  readonly #arrival: Arrival;
+  #token: string | null = null;
+
+  constructor({ core, protocol }: SharedServer, socket: Socket) {
+    const address = remoteIp(socket);
+    this.#core = core;
+    this.#arrival = {
+      protocol,
+      address,
+      output: socket,
+      credentials: () => credentialsOf(socket, undefined, this.#token),
+    };
+    this.identities = { all: [{ scheme: "ip", id: address }], creator: [], isSuper: false };
+  }
+
+  /** For each request, so that a removed token stops working. Throws a RollcallError. */
+  callerFor(policy: Policy): Caller {
+    return this.#core.identify(this.#arrival, policy);
+  }
+
+  /** The client, if it needs no `addAuth`: the cluster has no tokens, or a certificate stands for one. */
+  withoutPassword(): Caller | null {
+    if (this.#core.hasTokens && this.#arrival.credentials().certificateName === null) return null;
+    return this.#logIn(null);
+  }
+
+  /**
+   * `addAuth`. The first token counts, with any scheme: it is the whole text, or the password in `USER:PASSWORD`. Later
+   * passwords are only identities for ACLs. Returns the client if this was its token. Throws `authFailed`.
+   */
+  add(scheme: string, credentials: string): Caller | null {
+    const isToken = this.#core.hasTokens && this.#token === null;
+    const hadCertificate = this.identities.all.some((identity) => identity.scheme === "token");
+    const colon = credentials.indexOf(":");
+    const caller = isToken
+      ? this.#logIn(credentials.slice(colon + 1), credentials.slice(0, colon + 1))
+      : null;
+    const isPassword = (scheme === "digest" || scheme === "ip") && (!isToken || hadCertificate);
+    if (caller === null && !isPassword) throw new ZooKeeperError("authFailed");
+    if (scheme !== "digest") return caller;
+    const { all, creator, isSuper } = this.identities;
+    const digest = digestIdentity(credentials);
+    if (all.some(({ id }) => id === digest.id)) return caller;
+    if (all.length >= identitiesMax) throw new ZooKeeperError("authFailed");
+    this.identities = {
+      all: [...all, digest],
+      creator: caller === null ? [...creator, digest] : creator,
+      isSuper,
+    };
+    return caller;
+  }
+
+  /** Null for a wrong token. */
+  #logIn(token: string | null, user = ""): Caller | null {
+    this.#token = token;
+    try {
+      const caller = this.callerFor(policies.session);
+      if (caller.name === null) return caller;
+      const identity = tokenIdentity(caller.name);
+      const all = [...this.identities.all.filter(({ scheme }) => scheme !== "token"), identity];
+      // This user name opts out of `auth`, for a library that cannot be told to create open nodes.
+      const creator = user === `${anyone.id}:` ? anyone : identity;
+      this.identities = { all, creator: [creator], isSuper: isKeysOperator(caller) };
+      return caller;
+    } catch (error) {
+      this.#token = null;
+      if (error instanceof RollcallError) return null;
+      throw error;
+    }
+  }
+}

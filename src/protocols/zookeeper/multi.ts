@@ -1,0 +1,83 @@
+/** Several requests in one: either writes, all of which take effect or none, or reads, each with its own result. */
+
+import type { OperationResult } from "../../state/keyspace/model.ts";
+import type { Client } from "./client.ts";
+import { toZooKeeperError, zooKeeperErrors } from "./errors.ts";
+import { JuteWriter, type JuteReader } from "../../base/lib/jute.ts";
+import { operations } from "./operations.ts";
+import { answerRead, type Reader } from "./reads.ts";
+import { carryOut, readWrite, WriteFailed, type Write } from "./writes.ts";
+
+export async function writeTogether(by: Client, request: JuteReader, answer: JuteWriter): Promise<void> {
+  const writes: Write[] = [];
+  let count = 0;
+  let failed: WriteFailed | null = null;
+  for (const operation of operationsIn(request)) {
+    try {
+      writes.push(readWrite(operation, request, by));
+    } catch (thrown) {
+      const error = toZooKeeperError(thrown);
+      if (error === null || error.code === zooKeeperErrors.unimplemented) throw thrown;
+      failed ??= new WriteFailed(error.name, count);
+    }
+    count += 1;
+  }
+  if (failed !== null) return writeFailures(answer, count, failed);
+  let results: readonly (readonly OperationResult[])[];
+  try {
+    results = await carryOut(by, writes);
+  } catch (error) {
+    if (!(error instanceof WriteFailed)) throw error;
+    return writeFailures(answer, count, error);
+  }
+  for (const [i, write] of writes.entries()) {
+    const { createContainer, create2 } = operations;
+    writeHeader(answer, write.operation === createContainer ? create2 : write.operation, 0);
+    write.answer(answer, results[i] ?? [], by.caller.core.own.registry);
+  }
+  writeEnd(answer);
+}
+
+export function readTogether(reader: Reader, request: JuteReader, answer: JuteWriter): void {
+  for (const operation of operationsIn(request)) {
+    const result = new JuteWriter();
+    try {
+      answerRead(reader, operation, request, result);
+      writeHeader(answer, operation, 0).append(result);
+    } catch (thrown) {
+      const error = toZooKeeperError(thrown);
+      if (error === null) throw thrown;
+      writeError(answer, error.code);
+    }
+  }
+  writeEnd(answer);
+}
+
+/** The request of each follows when it is given. */
+function* operationsIn(request: JuteReader): Generator<number, void> {
+  for (;;) {
+    const [operation, isEnd] = [request.int(), request.boolean()];
+    request.int();
+    if (isEnd) return;
+    yield operation;
+  }
+}
+
+/** Each write has its own error: none before the one that failed, and another one after it. */
+function writeFailures(answer: JuteWriter, count: number, { position, code }: WriteFailed): void {
+  for (let i = 0; i < count; i += 1)
+    writeError(answer, i < position ? 0 : i === position ? code : zooKeeperErrors.runtimeInconsistency);
+  writeEnd(answer);
+}
+
+function writeHeader(answer: JuteWriter, operation: number, error: number): JuteWriter {
+  return answer.int(operation).boolean(false).int(error);
+}
+
+function writeError(answer: JuteWriter, error: number): void {
+  writeHeader(answer, -1, error).int(error);
+}
+
+function writeEnd(answer: JuteWriter): void {
+  answer.int(-1).boolean(true).int(-1);
+}

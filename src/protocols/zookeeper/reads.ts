@@ -1,0 +1,221 @@
+/** Requests that read nodes, and those about watches. */
+
+import { isWithin } from "../../state/keyspace/keys-before.ts";
+import type { Key } from "../../state/keyspace/model.ts";
+import type { MachineView } from "../../state/machine/view.ts";
+import { changesForConsumers, consumedBy } from "../common/keys/consumer-keys.ts";
+import { ResponseCache } from "../common/keys/response-cache.ts";
+import { hasPermission, permissions, shownAccessList, writeAccessList } from "./access-lists.ts";
+import type { Client } from "./client.ts";
+import { ZooKeeperError } from "./errors.ts";
+import { JuteWriter, type JuteReader } from "../../base/lib/jute.ts";
+import { mustReadData, mustSee, seesNode } from "./node-rights.ts";
+import { operations } from "./operations.ts";
+import {
+  allNodes,
+  childNames,
+  childrenOf,
+  dataOf,
+  descendantCount,
+  ephemeralsOf,
+  nodeAt,
+  parentOf,
+  pathOf,
+  rpcxRange,
+  writeStat,
+} from "./tree.ts";
+import { watched, watchEvents, type Watcher, type Watches } from "./watches.ts";
+
+export interface Reader extends Client {
+  readonly watches: Watches;
+  readonly watcher: Watcher;
+}
+
+/** More would take more memory than a client should have. */
+const watchesMax = 100_000;
+
+/** Nothing may happen between reading a node and watching it, so this does not wait. */
+export function answerRead(reader: Reader, operation: number, request: JuteReader, writer: JuteWriter): void {
+  const { registry, session, identities } = reader;
+  switch (operation) {
+    case operations.exists:
+    case operations.getData:
+    case operations.getChildren:
+    case operations.getChildren2:
+    case operations.getAcl:
+    case operations.getAllChildrenNumber:
+      return readNode(reader, operation, request, writer);
+    case operations.getEphemerals: {
+      const prefix = request.text().trim();
+      const lease = registry.lease(session.name);
+      const paths = lease === null ? [] : ephemeralsOf(lease);
+      const found = paths.filter((path) => path.startsWith(prefix));
+      return void writer.list(found, (path) => writer.text(path));
+    }
+    case operations.sync:
+      return void writer.text(request.text());
+    case operations.whoAmI:
+      return void writer.list(identities.all, ({ scheme, id }) =>
+        writer.text(scheme).text(scheme === "digest" ? id.replace(/:.*/s, "") : id),
+      );
+    case operations.setWatches:
+    case operations.setWatches2:
+      return watchAgain(reader, operation, request);
+    case operations.addWatch:
+    case operations.checkWatches:
+    case operations.removeWatches:
+      return changeWatches(reader, operation, request, writer);
+    default:
+      throw new ZooKeeperError("unimplemented");
+  }
+}
+
+function readNode(reader: Reader, operation: number, request: JuteReader, writer: JuteWriter): void {
+  const { caller, registry, identities } = reader;
+  const path = request.text();
+  const what = watchedBy.get(operation);
+  const isWatched = what !== undefined && request.boolean();
+  const node = nodeAt(registry, path);
+  const { read, admin } = permissions;
+  const needed = operation === operations.getAcl ? read | admin : read;
+  if (node !== null && !hasPermission(registry, path, needed, identities)) throw new ZooKeeperError("noAuth");
+  if (operation === operations.getAcl || operation === operations.getAllChildrenNumber) mustSee(caller, path);
+  if (operation === operations.getData && node !== null) mustReadData(caller, node);
+  // A missing node can be watched too, until it is created.
+  if (isWatched && (node !== null || operation === operations.exists)) watch(reader, path, what);
+  if (node === null) throw new ZooKeeperError("noNode");
+  switch (operation) {
+    case operations.getData:
+      writer.buffer(dataOf(registry, node));
+      break;
+    case operations.getChildren:
+    case operations.getChildren2: {
+      const [cache, name] = [caller.core.shared(ResponseCache), `zookeeper ${operation} ${path}`];
+      const encoded =
+        cache.find(caller, name) ??
+        cache.keep(caller, name, registry.revision, {
+          consumed: consumedBy(caller, rpcxRange(path) ?? childrenOf(path)),
+          encoded: encodeChildren(reader, operation, node, path),
+        });
+      return void writer.raw(encoded);
+    }
+    case operations.getAcl:
+      writeAccessList(writer, shownAccessList(registry, path, identities));
+      break;
+    case operations.getAllChildrenNumber:
+      return void writer.int(descendantCount(registry, path));
+  }
+  writeStat(writer, registry, node, node.value.length);
+}
+
+function encodeChildren(
+  { caller, registry }: Client,
+  operation: number,
+  node: Key,
+  path: string,
+): Uint8Array {
+  const writer = new JuteWriter();
+  writer.list(
+    childNames(registry, path, (child) => seesNode(caller, child)),
+    (name) => writer.text(name),
+  );
+  if (operation === operations.getChildren2) writeStat(writer, registry, node, node.value.length);
+  // A copy, or the cache would keep the larger buffer that Node has taken these bytes from.
+  return new Uint8Array(writer.bytes());
+}
+
+/** The reads that can set a watch, and on what. */
+const watchedBy = new Map<number, number>([
+  [operations.exists, watched.data],
+  [operations.getData, watched.data],
+  [operations.getChildren, watched.children],
+  [operations.getChildren2, watched.children],
+]);
+
+function watch({ watches, watcher }: Reader, path: string, what: number): void {
+  if (watches.countOf(watcher) >= watchesMax || !watches.add(watcher, path, what))
+    throw new ZooKeeperError("quotaExceeded");
+}
+
+function changeWatches(reader: Reader, operation: number, request: JuteReader, writer: JuteWriter): void {
+  const { watches, watcher } = reader;
+  const [path, kind] = [request.text(), request.int()];
+  if (operation === operations.addWatch) {
+    if (kind !== 0 && kind !== 1) throw new ZooKeeperError("badArguments");
+    watch(reader, path, kind === 0 ? watched.both : watched.tree);
+    // Clients read an error code here too.
+    return void writer.int(0);
+  }
+  const what = ofType.get(kind);
+  if (what === undefined) throw new ZooKeeperError("badArguments");
+  if ((watches.of(watcher, path) & what) === 0) throw new ZooKeeperError("noWatcher");
+  if (operation === operations.removeWatches) watches.remove(watcher, path, what);
+}
+
+/** ZooKeeper's `WatcherType`. */
+const ofType = new Map<number, number>([
+  [1, watched.children],
+  [2, watched.data],
+  [3, watched.children | watched.data | watched.both | watched.tree],
+  [4, watched.both],
+  [5, watched.tree],
+]);
+
+/**
+ * A client has connected again and names its watches. It now gets the changes since the last revision that it has
+ * seen.
+ */
+function watchAgain(reader: Reader, operation: number, request: JuteReader): void {
+  const { registry, watcher } = reader;
+  const given = Number(request.long());
+  // A zxid from another cluster says nothing about these nodes.
+  const seen = given > registry.revision ? -1 : given;
+  const readPaths = (): readonly string[] => request.list(() => request.text());
+  const [ofData, ofExistence, ofChildren] = [readPaths(), readPaths(), readPaths()];
+  const [ofBoth, ofTree] = operation === operations.setWatches2 ? [readPaths(), readPaths()] : [[], []];
+  const haveChildrenChanged = childrenChangedSince(registry, seen);
+
+  for (const path of ofData) {
+    const node = nodeAt(registry, path);
+    if (node === null) watcher.notify(watchEvents.deleted, path, registry.revision);
+    else if (node.modRevision > seen) watcher.notify(watchEvents.dataChanged, path, registry.revision);
+    else watch(reader, path, watched.data);
+  }
+  for (const path of ofExistence) {
+    if (nodeAt(registry, path) !== null) watcher.notify(watchEvents.created, path, registry.revision);
+    else watch(reader, path, watched.data);
+  }
+  for (const path of ofChildren) {
+    if (nodeAt(registry, path) === null) watcher.notify(watchEvents.deleted, path, registry.revision);
+    else if (haveChildrenChanged(path)) watcher.notify(watchEvents.childrenChanged, path, registry.revision);
+    else watch(reader, path, watched.children);
+  }
+  for (const path of ofBoth) watch(reader, path, watched.both);
+  for (const path of ofTree) watch(reader, path, watched.tree);
+}
+
+/** Whether a node has gained or lost children since that revision. True if the revision is too old to tell. */
+function childrenChangedSince(registry: MachineView, revision: number): (path: string) => boolean {
+  const events = registry.eventsSince(revision);
+  if (events === null) return () => true;
+  const parents = new Set<string>();
+  const ofInstances = events.filter((event) => event.type !== "keys");
+  for (const event of events) {
+    const changes = event.type === "keys" ? event.changes : changesForConsumers(registry, allNodes, event);
+    for (const { before, after } of changes) {
+      const { name } = (after ?? before)!;
+      if (isWithin(allNodes, name) && before?.createRevision !== after?.createRevision)
+        parents.add(parentOf(pathOf(name)));
+    }
+  }
+  const byService = Map.groupBy(
+    ofInstances,
+    (event) => (event.type === "put" ? event.instance : event).service,
+  );
+  return (path) => {
+    const range = rpcxRange(path);
+    if (parents.has(path) || range === null) return parents.has(path);
+    const ofService = byService.get(path.slice(path.lastIndexOf("/") + 1)) ?? [];
+    return ofService.some((event) => changesForConsumers(registry, range, event).length > 0);
+  };
+}

@@ -1,0 +1,226 @@
+/**
+ * ZooKeeper's tree of nodes as keys.
+ *
+ * A node is the key `zookeeper/N/PATH`, where N is its depth. So the children of a node are one range, without
+ * their own children. The key `zookeeper/created/PATH` is written with each new child: its version is the number
+ * of the next sequential child. The key `zookeeper/container/PATH` makes the node a container,
+ * `zookeeper/acl/PATH` has its access list unless it is open, and `zookeeper/null/PATH` says that it was written
+ * without data. The key `zookeeper/resumed/SESSION` is written each time when a client continues its session, and ends
+ * with it.
+ */
+
+import { isWithin } from "../../state/keyspace/keys-before.ts";
+import {
+  keyRoots,
+  type DeleteRange,
+  type Key,
+  type KeyFacts,
+  type KeyRange,
+} from "../../state/keyspace/model.ts";
+import type { LeaseState } from "../../state/keyspace/view.ts";
+import type { MachineView } from "../../state/machine/view.ts";
+import { readKeys, unstored } from "../common/keys/consumer-keys.ts";
+import { ZooKeeperError } from "./errors.ts";
+import type { JuteWriter } from "../../base/lib/jute.ts";
+
+const root = keyRoots.zookeeper;
+
+/** All nodes: their keys begin with a digit. */
+export const allNodes: KeyRange = { name: `${root}0`, end: `${root}:` };
+
+/**
+ * Milliseconds. Clients ask for a timeout of their session, and get the nearest one in this range. The lower end is
+ * ZooKeeper's: some clients ask for less than they can keep on a busy machine.
+ */
+export const sessionLimits = { timeoutMsMin: 4_000, timeoutMsMax: 300_000 } as const;
+
+/** Sessions are leases with these names. */
+export function sessionName(id: bigint): string {
+  return `${root}${BigInt.asUintN(64, id).toString(16).padStart(16, "0")}`;
+}
+
+/** Its version tells the newest connection of a session from those before. */
+export function resumedName(session: string): string {
+  return `${root}resumed/${session.slice(root.length)}`;
+}
+
+function sessionOf(lease: string): bigint {
+  return lease === "" ? 0n : BigInt.asIntN(64, BigInt(`0x${lease.slice(root.length)}`));
+}
+
+/** The paths of the nodes that end with a session. */
+export function ephemeralsOf({ keys }: Pick<LeaseState, "keys">): readonly string[] {
+  return keys()
+    .filter((name) => isWithin(allNodes, name))
+    .map(pathOf);
+}
+
+function bytes(path: string): string {
+  return isAscii(path) ? path : Buffer.from(path).toString("latin1");
+}
+
+/** Nearly all paths are, and they need no conversion. */
+function isAscii(text: string): boolean {
+  return !/[\u0080-\uffff]/.test(text);
+}
+
+function fromBytes(name: string): string {
+  return isAscii(name) ? name : Buffer.from(name, "latin1").toString();
+}
+
+export function nodeName(path: string): string {
+  let depth = 0;
+  if (path !== "/") for (let at = path.indexOf("/"); at >= 0; at = path.indexOf("/", at + 1)) depth += 1;
+  return `${root}${depth}${bytes(path)}`;
+}
+
+export function createdName(path: string): string {
+  return `${root}created${bytes(path)}`;
+}
+
+export function containerName(path: string): string {
+  return `${root}container${bytes(path)}`;
+}
+
+export function accessListName(path: string): string {
+  return `${root}acl${bytes(path)}`;
+}
+
+export function nullName(path: string): string {
+  return `${root}null${bytes(path)}`;
+}
+
+/** Deletes all keys of a node without children. */
+export function removalOf(path: string): readonly DeleteRange[] {
+  const names = [nodeName, createdName, containerName, accessListName, nullName];
+  return names.map((nameFor) => ({ kind: "delete", name: nameFor(path) }));
+}
+
+/** The path of the node with this key. */
+export function pathOf(name: string): string {
+  return fromBytes(name.slice(name.indexOf("/", root.length)));
+}
+
+export function childrenOf(path: string): KeyRange {
+  const before = path === "/" ? `${root}1` : nodeName(`${path}/`).slice(0, -1);
+  // "0" is the character after "/".
+  return { name: `${before}/`, end: `${before}0` };
+}
+
+export function parentOf(path: string): string {
+  return path.slice(0, Math.max(1, path.lastIndexOf("/")));
+}
+
+/** Throws `badArguments` for an invalid path. */
+export function checkPath(path: string): string {
+  // No name is empty, "." or "..".
+  const isValid =
+    path.startsWith("/") && !path.includes("\0") && (path === "/" || !/\/\.{0,2}(\/|$)/.test(path));
+  if (!isValid) throw new ZooKeeperError("badArguments");
+  return path;
+}
+
+/** ZooKeeper's own nodes. They are empty, as those of a server that runs alone. */
+const ownNodes = ["/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
+const ownChildren = new Map([
+  ["/", ["zookeeper"]],
+  ["/zookeeper", ["config", "quota"]],
+]);
+
+/** The node, or null. The root always exists, and so does a service of rpcx that has instances. */
+export function nodeAt(registry: MachineView, path: string): Key | null {
+  const key = registry.key(nodeName(path));
+  if (key !== null) return key;
+  const [instance] = rpcxKeys(registry, { name: rpcxName(path) });
+  if (instance !== undefined) return instance;
+  const exists = path === "/" || ownNodes.includes(path) || rpcxChildren(registry, path).length > 0;
+  return exists ? { ...unstored, name: nodeName(path) } : null;
+}
+
+/** Null if the node was last written without data. */
+export function dataOf(registry: MachineView, { name, value, modRevision }: Key): Uint8Array | null {
+  const isNull = value.length === 0 && registry.key(nullName(pathOf(name)))?.modRevision === modRevision;
+  return isNull ? null : value;
+}
+
+/** The names of the visible children, without their paths. Those of drained providers are left out. */
+export function childNames(
+  registry: MachineView,
+  path: string,
+  isVisible: (node: Key) => boolean,
+): readonly string[] {
+  const namesOf = (nodes: readonly Key[]): string[] =>
+    nodes.filter(isVisible).map(({ name }) => fromBytes(name.slice(name.lastIndexOf("/") + 1)));
+  const stored = namesOf(readKeys(registry, childrenOf(path))?.keys ?? []);
+  const others = [...namesOf(rpcxChildren(registry, path)), ...(ownChildren.get(path) ?? [])];
+  return others.length === 0 ? stored : [...new Set([...stored, ...others])];
+}
+
+/** The number of all nodes below this one. */
+export function descendantCount(registry: MachineView, path: string): number {
+  let count = path === "/" ? ownNodes.length : 0;
+  const [, depth, rest] = /^(\d+)(.*)$/s.exec(childrenOf(path).name.slice(root.length)) ?? [];
+  for (let level = Number(depth); ; level += 1) {
+    const name = `${root}${level}${rest}`;
+    // "0" is the character after "/".
+    const found = registry.keys({ name, end: `${name.slice(0, -1)}0` }, { limit: 0 })?.count ?? 0;
+    if (found === 0) return count;
+    count += found;
+  }
+}
+
+/** Instances that were registered in any way, as consumers of rpcx look for them: see `keys/consumer-keys.ts`. */
+function rpcxChildren(registry: MachineView, path: string): readonly Key[] {
+  const range = rpcxRange(path);
+  return range === null ? [] : rpcxKeys(registry, range);
+}
+
+/** The keys of the instances that rpcx consumers see as children of this path; null for other paths. */
+export function rpcxRange(path: string): KeyRange | null {
+  if (!path.startsWith("/rpcx") || path.split("/").length !== 3) return null;
+  return { name: rpcxName(`${path}/`), end: rpcxName(`${path}0`) };
+}
+
+function rpcxKeys(registry: MachineView, range: KeyRange): readonly Key[] {
+  return range.name.startsWith(rpcxName("/rpcx")) ? (readKeys(registry, range)?.keys ?? []) : [];
+}
+
+export function isMadeFromInstance({ name }: Key): boolean {
+  return name.startsWith(rpcxName("/"));
+}
+
+/** No node has such a key, so only instances are found. */
+function rpcxName(path: string): string {
+  return root + bytes(path);
+}
+
+/** Writes ZooKeeper's `Stat` of a node. */
+export function writeStat(
+  writer: JuteWriter,
+  registry: MachineView,
+  node: KeyFacts,
+  dataBytes: number,
+): void {
+  const path = pathOf(node.name);
+  const children = readKeys(registry, childrenOf(path), { limit: 0 })?.count ?? 0;
+  const created = registry.key(createdName(path));
+  writer
+    .long(node.createRevision)
+    .long(node.modRevision)
+    .long(node.createdAt)
+    .long(node.modifiedAt)
+    .int(node.version - 1)
+    // Counts the children that were created and those that were deleted.
+    .int(2 * (created?.version ?? 0) - children)
+    .int(accessListVersion(registry, node))
+    .long(sessionOf(node.lease))
+    .int(dataBytes)
+    .int(children + (ownChildren.get(path)?.length ?? 0))
+    .long(created?.modRevision ?? node.createRevision);
+}
+
+/** Counts the changes since the node was created. */
+function accessListVersion(registry: MachineView, { name, createRevision }: KeyFacts): number {
+  const list = registry.key(accessListName(pathOf(name)));
+  return list === null || list.modRevision < createRevision ? 0 : list.version - 1;
+}

@@ -1,0 +1,84 @@
+/**
+ * A port for gRPC, and for the same methods in JSON. A call passes the same admission, rights and limits as a request
+ * over HTTP, and then goes to its method.
+ */
+
+import { constants, performServerHandshake, type ServerHttp2Session } from "node:http2";
+import type { Socket } from "node:net";
+import { Deadlines } from "../../../base/net/deadlines.ts";
+import { remoteIp } from "../../../base/net/ip-address.ts";
+import type { ProtocolServer, SharedServer } from "../http/http-server.ts";
+import { Calls } from "./calls.ts";
+import { releaseEndedCalls } from "./ended-calls.ts";
+import { Http2Call, type Http2Connection } from "./http2-call.ts";
+import { passHttp2 } from "./http2.ts";
+import { jsonRoute } from "./json.ts";
+import type { GrpcProtocol } from "./protocol.ts";
+
+const options = {
+  /** The limit for one connection. Clients with this many open calls wait. */
+  settings: { maxConcurrentStreams: 10_000 },
+  /** For each connection, in MB: requests that have come in part, and answers that were not read yet. */
+  maxSessionMemory: 64,
+  /**
+   * How many calls a client may cancel at once, and then in each second, before its connection is closed. Every watch
+   * of etcd's client ends by a cancellation. Node's defaults are 1,000 and 33.
+   */
+  streamResetBurst: 100_000,
+  streamResetRate: 10_000,
+};
+
+/** How long the last calls of a client may take to arrive after it has announced its end, milliseconds. */
+const lastCallsMs = 1_000;
+
+export function grpcServer(shared: SharedServer, protocol: GrpcProtocol): ProtocolServer {
+  const { methods, jsonPaths = {}, pages = [] } = protocol;
+  const calls = new Calls(shared, protocol);
+  const deadlines = new Deadlines();
+  const connections = new Map<ServerHttp2Session, Http2Connection>();
+
+  const serve = (socket: Socket): void => {
+    const address = remoteIp(socket);
+    if (shared.core.turnsAway(address)) return void socket.destroy();
+    const session = performServerHandshake(socket, options);
+    const connection = { shared, calls, deadlines, socket, address, close: session.close.bind(session) };
+    connections.set(session, connection);
+    // Node calls it when a client announces its end (GOAWAY), and then refuses the client's last calls. There is no
+    // option for that.
+    session.close = () => void setTimeout(connection.close, lastCallsMs).unref();
+    // The client has gone, or has broken the protocol. `close` follows, and ends all calls.
+    session.on("error", ignore);
+    session.once("close", () => connections.delete(session));
+    releaseEndedCalls(session);
+    session.on("stream", (stream, headers) => {
+      stream.on("error", ignore);
+      // Clients that want JSON ask again over HTTP/1.1.
+      if (headers["content-type"]?.startsWith("application/grpc") !== true)
+        return stream.close(constants.NGHTTP2_HTTP_1_1_REQUIRED);
+      void new Http2Call(connection, stream, headers).answer(methods.get(headers[":path"] ?? ""));
+    });
+  };
+
+  const routes = Object.entries(jsonPaths).map(([path, name]) => jsonRoute(calls, path, methods.get(name)!));
+  const listener = shared.serverFor([...pages, ...routes], ["h2", "http/1.1"]);
+  passHttp2(listener, serve);
+
+  return {
+    listener,
+    // `shared` does it for its servers.
+    setTls: ignore,
+    stop: async (deadlineMs) => {
+      const closed = new Promise((resolve) => listener.once("close", resolve));
+      listener.close();
+      // Tells clients to use another member, and waits for the calls that have begun.
+      for (const { close } of connections.values()) close();
+      const deadline = setTimeout(() => {
+        for (const session of connections.keys()) session.destroy();
+      }, deadlineMs);
+      await closed;
+      clearTimeout(deadline);
+    },
+  };
+}
+
+function ignore(): void {}

@@ -1,0 +1,140 @@
+/** What an endpoint answers, and how that is sent: with the headers that every answer carries. */
+
+import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
+import { unknownStaleMs } from "../../member.ts";
+import type { Exchange } from "./exchange.ts";
+import { describeProblem, type ReportedError } from "./problem.ts";
+import type { ServerState } from "./server-state.ts";
+
+export type AnswerHeaders = Readonly<Record<string, string>>;
+
+export type Answer =
+  | {
+      readonly kind: "whole";
+      readonly status: number;
+      readonly headers: AnswerHeaders;
+      /** Null: no body. */
+      readonly content: Content | null;
+    }
+  /** Takes over the connection once the headers have been sent. */
+  | {
+      readonly kind: "stream";
+      readonly mediaType: string;
+      readonly headers: AnswerHeaders;
+      readonly open: (response: ServerResponse) => void;
+    };
+
+interface Content {
+  readonly mediaType: string;
+  readonly body: Body;
+}
+
+/** Node sends a string together with the headers in one write, and bytes in a second one. A long body is in chunks. */
+export type Body = string | Uint8Array | Uint8Array[];
+
+export function lengthOf(body: Body): number {
+  return Array.isArray(body) ? body.reduce((sum, { length }) => sum + length, 0) : Buffer.byteLength(body);
+}
+
+export function json(status: number, body: unknown, headers: AnswerHeaders = {}): Answer {
+  const content = { mediaType: "application/json", body: JSON.stringify(body) };
+  return { kind: "whole", status, headers, content };
+}
+
+export function text(status: number, body: string, mediaType = "text/plain; charset=utf-8"): Answer {
+  return { kind: "whole", status, headers: {}, content: { mediaType, body } };
+}
+
+/**
+ * A client that does not take a large answer within this time is disconnected, so that a few of them cannot
+ * hold all memory. Milliseconds.
+ */
+const answerTakenWithinMs = 60_000;
+/** The kernel's socket buffer takes this much at once, so that nothing waits in this process. */
+const smallAnswerBytes = 64 * 1024;
+
+export function respond(server: ServerState, exchange: Exchange, answer: Answer): void {
+  if (answer.kind === "whole")
+    return respondWhole(server, exchange, answer.status, answer.headers, answer.content);
+  const { request, response } = exchange;
+  if (response.destroyed) return;
+  response.writeHead(200, {
+    ...commonHeaders(server, exchange.requestId),
+    ...answer.headers,
+    "Content-Type": answer.mediaType,
+  });
+  if (request.method === "HEAD") return void response.end();
+  // The client must see that the stream is open, even while there is nothing to send.
+  response.flushHeaders();
+  answer.open(response);
+}
+
+export function respondProblem(server: ServerState, exchange: Exchange, error: ReportedError): void {
+  const { status, headers, body } = describeProblem(error, exchange);
+  // Indented, because people read it, often in a terminal.
+  const content = { mediaType: "application/problem+json", body: `${JSON.stringify(body, null, 2)}\n` };
+  respondWhole(server, exchange, status, headers, content);
+}
+
+function respondWhole(
+  server: ServerState,
+  { requestId, response }: Exchange,
+  status: number,
+  headers: AnswerHeaders,
+  content: Content | null,
+): void {
+  if (response.destroyed) return;
+  const length = content === null ? 0 : lengthOf(content.body);
+  response.writeHead(status, {
+    ...commonHeaders(server, requestId),
+    ...headers,
+    ...(content === null ? {} : { "Content-Type": content.mediaType, "Content-Length": length }),
+  });
+  const body = content?.body;
+  if (Array.isArray(body)) sendChunks(response, body, 0);
+  else response.end(body);
+  if (length > smallAnswerBytes) disconnectUnlessTaken(response);
+}
+
+/** One in each turn, because TLS encrypts all that is written at once. */
+function sendChunks(response: ServerResponse, chunks: readonly Uint8Array[], from: number): void {
+  if (response.destroyed) return;
+  if (from === chunks.length - 1) return void response.end(chunks[from]);
+  const next = (): void => void setImmediate(sendChunks, response, chunks, from + 1);
+  if (response.write(chunks[from])) next();
+  else response.once("drain", next);
+}
+
+function disconnectUnlessTaken(response: ServerResponse): void {
+  const timer = setTimeout(() => response.destroy(), answerTakenWithinMs);
+  timer.unref();
+  response.once("close", () => clearTimeout(timer));
+}
+
+/**
+ * Gives a client that is still sending its body, although it has its answer, this long to finish and read it.
+ */
+export function disconnectAfter(ms: number, request: IncomingMessage): void {
+  const timer = setTimeout(() => request.socket.destroy(), ms);
+  timer.unref();
+  request.once("close", () => clearTimeout(timer));
+}
+
+/**
+ * The headers of every answer, as the member stands when it leaves: the revision of a write includes that
+ * write.
+ */
+export function commonHeaders({ core }: ServerState, requestId: string): OutgoingHttpHeaders {
+  const { member } = core;
+  return {
+    "Rollcall-Request-Id": requestId,
+    "Rollcall-Member": member?.id ?? core.memberId,
+    "Rollcall-Cluster": member?.clusterId ?? "",
+    "Rollcall-Leader": member?.leader() ?? "",
+    "Rollcall-Term": member?.term() ?? 0,
+    "Rollcall-Revision": member === null ? 0 : core.own.registry.revision,
+    "Rollcall-Stale-Ms": member?.staleMs() ?? unknownStaleMs,
+    "Cache-Control": "no-store",
+    ...(core.isStopping ? { Connection: "close" } : {}),
+  };
+}

@@ -1,0 +1,71 @@
+/**
+ * Protects members without tokens against web pages. A page in a browser can send requests to every address
+ * that its machine can reach:
+ *
+ * - A page of another site can send simple requests, such as a POST without a body. Browsers mark these with
+ *   `Sec-Fetch-Site` or `Origin`.
+ * - With DNS rebinding, a page makes its own host name point to a member. For the browser it is then the same
+ *   site, but the requests carry the foreign name in `Host`.
+ *
+ * With tokens neither works, because the page has no token. Requests of other sites are refused even then.
+ */
+
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import { isIP } from "node:net";
+import { shorten } from "../../../base/lib/characters.ts";
+import { RollcallError } from "../../../base/lib/errors.ts";
+import { withoutBrackets } from "../../../base/lib/host-and-port.ts";
+
+/**
+ * Throws `forbidden` when a browser sent this request for a page of another site. `allowed`: names of hosts whose pages
+ * are ours, in lower case, because a proxy in front of this member may have replaced `Host`.
+ */
+export function refuseForeignPages({ method, headers }: IncomingMessage, allowed: ReadonlySet<string>): void {
+  const site = headers["sec-fetch-site"];
+  // A link on another site may lead here: the page that opens is ours.
+  if (site !== undefined && headers["sec-fetch-mode"] === "navigate" && method === "GET") return;
+  // Browsers send `Sec-Fetch-Site` only to secure addresses, and `Origin` with everything but a plain GET.
+  if (site === undefined ? isOwnOrigin(headers, allowed) : site === "same-origin" || site === "none") return;
+  const { origin = "" } = headers;
+  const remedy =
+    site === undefined && URL.canParse(origin)
+      ? ` If ${shorten(100, origin)} leads here through a proxy, start the members with --allowed-hosts ${shorten(100, new URL(origin).hostname)}.`
+      : "";
+  throw new RollcallError(
+    "forbidden",
+    `A web page from another site sent this request. Only pages that this member serves itself may use it.${remedy}`,
+  );
+}
+
+function isOwnOrigin({ origin, host }: IncomingHttpHeaders, allowed: ReadonlySet<string>): boolean {
+  if (origin === undefined) return true;
+  if (!URL.canParse(origin)) return false;
+  const page = new URL(origin);
+  return page.host === host?.toLowerCase() || allowed.has(page.hostname);
+}
+
+/**
+ * Throws `forbidden` when a browser asks for a name that a foreign web page could have pointed to this member.
+ * `known`: names with a dot that do lead here, in lower case.
+ */
+export function refuseUnknownHosts({ headers }: IncomingMessage, known: ReadonlySet<string>): void {
+  if (headers.host === undefined || !isFromBrowser(headers)) return;
+  const name = headers.host.toLowerCase().replace(/:\d*$/, "").replace(/\.$/, "");
+  const isAddress = isIP(withoutBrackets(name)) !== 0;
+  // Nobody can register a name without a dot, or one below localhost (RFC 6761, 6.3).
+  if (isAddress || !name.includes(".") || name.endsWith(".localhost") || known.has(name)) return;
+  throw new RollcallError(
+    "forbidden",
+    `A browser asked for the host name "${shorten(100, name)}", which this member does not know. If it leads here, start the member with --allowed-hosts ${shorten(100, name)}, or use the IP address.`,
+  );
+}
+
+/**
+ * Every browser sends `Accept-Language`, and `Origin` with a write: a page can change the first, but leave out neither.
+ * Other programs send neither, except for `fetch` in Node: it has `Sec-Fetch-Mode` without `Sec-Fetch-Site`, and
+ * browsers, which let no page set these, send both or none.
+ */
+function isFromBrowser(headers: IncomingHttpHeaders): boolean {
+  if (headers["sec-fetch-mode"] !== undefined && headers["sec-fetch-site"] === undefined) return false;
+  return headers["accept-language"] !== undefined || headers.origin !== undefined;
+}

@@ -1,0 +1,79 @@
+/**
+ * Answers what cannot be parsed as HTTP. It never becomes a request, so the answer is written to the socket
+ * by hand.
+ */
+
+import { STATUS_CODES, type ServerResponse } from "node:http";
+import type { Duplex } from "node:stream";
+import { RollcallError } from "../../../../base/lib/errors.ts";
+import { commonHeaders } from "../answer.ts";
+import { nextRequestId } from "../exchange.ts";
+import { describeProblem } from "../problem.ts";
+import type { ServerState } from "../server-state.ts";
+
+export interface UnreadableError extends Error {
+  readonly code?: string;
+}
+
+/**
+ * `before`: the newest request of the connection that is not answered yet. What cannot be read may be its own
+ * end.
+ */
+export function refuseUnreadable(
+  server: ServerState,
+  error: UnreadableError,
+  socket: Duplex,
+  before: ServerResponse | null,
+): void {
+  // A complete request is carried out and answered first. Its client would take the refusal for the answer,
+  // and believe that nothing was done.
+  if (before?.req.complete === true && !before.headersSent) {
+    socket.pause();
+    before.once("close", () => {
+      if (socket.writable) socket.end(refusal(server, error));
+      socket.resume();
+    });
+    return;
+  }
+  // An answer is on its way, or is due to an earlier request. The refusal would garble it, or be taken for
+  // it.
+  const isTaken = ("bytesWritten" in socket && socket.bytesWritten !== 0) || before?.socket === null;
+  if (!socket.writable || isTaken) socket.destroy();
+  else socket.end(refusal(server, error));
+}
+
+function refusal(server: ServerState, unreadable: UnreadableError): string {
+  const requestId = nextRequestId();
+  const { status, error } = reasonOf(unreadable);
+  const problem = describeProblem(error, { requestId, isRead: false, isWatch: false });
+  // A request that was only late may be sent again as it is.
+  const body = `${JSON.stringify({ ...problem.body, status, retryable: status === 408 }, null, 2)}\n`;
+  const headers = {
+    ...commonHeaders(server, requestId),
+    "Content-Type": "application/problem+json",
+    "Content-Length": Buffer.byteLength(body),
+    Connection: "close",
+  };
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${String(value)}\r\n`);
+  return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}\r\n${lines.join("")}\r\n${body}`;
+}
+
+function reasonOf({ code = "", message }: UnreadableError): {
+  readonly status: number;
+  readonly error: RollcallError;
+} {
+  switch (code) {
+    case "HPE_HEADER_OVERFLOW":
+      return { status: 431, error: new RollcallError("too_large", "The URL and the headers are too long.") };
+    case "ERR_HTTP_REQUEST_TIMEOUT":
+      return {
+        status: 408,
+        error: new RollcallError("invalid_argument", "The request did not arrive in time."),
+      };
+    default:
+      return {
+        status: 400,
+        error: new RollcallError("invalid_argument", `This is not a valid HTTP request: ${message}.`),
+      };
+  }
+}

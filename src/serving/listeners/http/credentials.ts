@@ -1,0 +1,25 @@
+/** Reads what a client has shown on a connection: a token, or a certificate. */
+
+import type { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
+import type { Credentials } from "../../tokens.ts";
+
+/** `token`: from a place that only this protocol has. It wins over the header `Authorization`, unless it is empty. */
+export function credentialsOf(socket: Socket, authorization?: string, token?: string | null): Credentials {
+  const shown = token?.trim() || tokenIn(authorization);
+  // `authorized` means that the certificate comes from the CA in --tls-ca-file.
+  const isCertified = shown === null && socket instanceof TLSSocket && socket.authorized;
+  const name = isCertified ? socket.getPeerCertificate().subject.CN : null;
+  return { token: shown, certificateName: typeof name === "string" ? name : null };
+}
+
+/**
+ * The token, or the password of Basic authentication: clients that know only an address can have the token in it, as
+ * `http://:TOKEN@HOST:PORT`.
+ */
+function tokenIn(header = ""): string | null {
+  const [, scheme = "", credentials = ""] = /^(Basic|Bearer) +([\x21-\x7e]{1,2048})\s*$/i.exec(header) ?? [];
+  if (scheme.toLowerCase() !== "basic") return credentials || null;
+  const userAndPassword = Buffer.from(credentials, "base64").toString().trimEnd();
+  return userAndPassword.replace(/^[^:]*:?/, "") || null;
+}

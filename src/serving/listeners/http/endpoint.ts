@@ -1,0 +1,310 @@
+/**
+ * An endpoint is data: its path, what it takes, what it may answer, and the function that does the work.
+ * Routing, validation, the 405s and /openapi.json are all made from it. `protocols/native/endpoints.ts` lists ours.
+ *
+ * `read`, `watch`, `write` and `server` make the kinds of endpoints. Each shows what happens to a request of
+ * its kind before `handle`.
+ */
+
+import { z } from "zod";
+import type { ErrorCode, FieldError } from "../../../base/lib/errors.ts";
+import { memoize } from "../../../base/lib/memoize.ts";
+import type { InstanceKey } from "../../../state/registry/model.ts";
+import type { Caller, SuccessOf, WriteLimits } from "../../contract.ts";
+import type { Command } from "../../../state/machine/commands.ts";
+import type { Answer } from "./answer.ts";
+import { arrivalOf, type Exchange } from "./exchange.ts";
+import type { Policy } from "../../policy.ts";
+import type { ArrivalLimits, BodyRule } from "./body.ts";
+import { invalidArgument } from "../../input/invalid.ts";
+import {
+  parseNamed,
+  queryOf,
+  readParameters,
+  readQuery,
+  revisionIn,
+  writeParameters,
+  type Parameters,
+  type ParameterShape,
+} from "./parameters.ts";
+import { idempotencyKey, type RequestHeader } from "./preconditions.ts";
+import { name } from "../../input/schema-parts.ts";
+import { arrivalLimits, type ServerState } from "./server-state.ts";
+
+export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE" | "OPTIONS";
+
+/** One answer that an endpoint may give, for /openapi.json. */
+export interface PossibleAnswer {
+  readonly status: number;
+  readonly description: string;
+  /** Null: no body, or text. */
+  readonly schema: z.ZodType | null;
+  readonly mediaTypes?: readonly string[];
+  /** It carries an `ETag`. */
+  readonly isTagged?: true;
+}
+
+interface Description {
+  /** Unique; the operationId in /openapi.json. */
+  readonly id: string;
+  /** With {names}. A path under /v1/services also exists under /v1/namespaces/{namespace}/services. */
+  readonly path: string;
+  readonly summary: string;
+  readonly policy: Policy;
+  /** Those that only some endpoints take. */
+  readonly headers?: readonly RequestHeader[];
+  readonly answers: readonly PossibleAnswer[];
+  /**
+   * Error codes that only some endpoints give. `docs/openapi.ts` adds those of every endpoint of the kind.
+   */
+  readonly errors?: readonly ErrorCode[];
+}
+
+/** What it takes to serve an endpoint. The rest is for /openapi.json. */
+export interface Route {
+  readonly method: Method;
+  readonly path: string;
+  readonly policy: Policy;
+  /** The name of the gateway, if the port is not its own. */
+  readonly protocol?: string;
+  /** `diagnostic`: a read that also works while the member cannot say how fresh it is. */
+  readonly kind: "read" | "diagnostic" | "watch" | "write" | "server";
+  /** Checks the request, and does what it asks for. Throws a RollcallError for every refusal. */
+  readonly answer: (server: ServerState, exchange: Exchange, names: PathNames) => Promise<Answer>;
+}
+
+export interface Endpoint extends Description, Route {
+  readonly params?: ParameterShape;
+  readonly query: ParameterShape;
+  readonly body: BodyRule<unknown> | null;
+  /** Whether the first result is kept under an `Idempotency-Key`, and given again to a repeated request. */
+  readonly keepsResult: boolean;
+}
+
+/** The names in the path, decoded. */
+export type PathNames = Readonly<Record<string, string>>;
+
+/** What the request itself says, checked against the endpoint's schemas. */
+interface CheckedParameters<Params extends ParameterShape, Query extends ParameterShape> {
+  readonly caller: Caller;
+  /** That of the token where the path names none. */
+  readonly namespace: string;
+  readonly params: Parameters<Params>;
+  readonly query: Parameters<Query>;
+}
+
+/** What `handle` gets for a request that a running member answers. */
+export interface EndpointCall<
+  Params extends ParameterShape = ParameterShape,
+  Query extends ParameterShape = ParameterShape,
+> extends CheckedParameters<Params, Query> {
+  readonly exchange: Exchange;
+}
+
+export interface ReadCall<Params extends ParameterShape, Query extends ParameterShape> extends EndpointCall<
+  Params,
+  Query
+> {
+  readonly level: ReadLevel;
+}
+
+export interface WriteCall<
+  Params extends ParameterShape,
+  Query extends ParameterShape,
+  Body,
+> extends EndpointCall<Params, Query> {
+  readonly body: Body;
+  /** From the request. */
+  readonly options: Required<WriteLimits>;
+  /** For an endpoint that reads its body itself. */
+  readonly arrival: ArrivalLimits;
+  /** `caller.write` with these options. */
+  readonly write: <Kind extends Command["kind"]>(
+    command: Extract<Command, { readonly kind: Kind }>,
+  ) => Promise<SuccessOf<Kind>>;
+}
+
+type Handler<Called> = (call: Called) => Promise<Answer> | Answer;
+
+/** The schemas of the names in the path, and of the query parameters. */
+interface Takes<Params extends ParameterShape, Query extends ParameterShape> extends Description {
+  readonly params?: Params;
+  readonly query?: Query;
+}
+
+type None = Record<never, never>;
+
+export function read<Params extends ParameterShape = None, Query extends ParameterShape = None>(
+  endpoint: Takes<Params, Query> & {
+    readonly kind?: "diagnostic";
+    readonly handle: Handler<ReadCall<Params, Query>>;
+  },
+): Endpoint {
+  const { kind = "read" } = endpoint;
+  const check = checkerOf(endpoint, readParameters);
+  return {
+    ...endpoint,
+    kind,
+    method: "GET",
+    query: { ...endpoint.query, ...readParameters },
+    body: null,
+    keepsResult: false,
+    answer: async (server, exchange, names) => {
+      const [checked, level] = check(server, exchange, names);
+      server.core.mustBeRunning();
+      if (kind === "read" || isLevelAsked(level)) await awaitLevel(checked.caller, level);
+      return endpoint.handle({ ...checked, exchange, level });
+    },
+  };
+}
+
+/** A stream of changes. It chooses by itself how fresh it must be. */
+export function watch<Query extends ParameterShape>(
+  endpoint: Takes<None, Query> & {
+    readonly query: Query;
+    readonly handle: Handler<EndpointCall<None, Query>>;
+  },
+): Endpoint {
+  const check = checkerOf(endpoint, {});
+  return {
+    ...endpoint,
+    kind: "watch",
+    method: "GET",
+    body: null,
+    keepsResult: false,
+    answer: async (server, exchange, names) => {
+      const [checked] = check(server, exchange, names);
+      server.core.mustBeRunning();
+      return endpoint.handle({ ...checked, exchange });
+    },
+  };
+}
+
+export function write<Body, Params extends ParameterShape = None, Query extends ParameterShape = None>(
+  endpoint: Takes<Params, Query> & {
+    readonly method: Exclude<Method, "GET">;
+    readonly body: BodyRule<Body>;
+    /**
+     * False where a write may be repeated as it is: an `Idempotency-Key` is accepted then, and has no effect.
+     */
+    readonly keepsResult?: false;
+    readonly handle: Handler<WriteCall<Params, Query, Body>>;
+  },
+): Endpoint {
+  const check = checkerOf(endpoint, writeParameters);
+  return {
+    ...endpoint,
+    kind: "write",
+    query: { ...endpoint.query, ...writeParameters },
+    keepsResult: endpoint.keepsResult ?? true,
+    answer: async (server, exchange, names) => {
+      const [checked, { timeoutMs }] = check(server, exchange, names);
+      server.core.mustBeRunning();
+      const arrival = arrivalLimits(server, endpoint.policy);
+      const body = await endpoint.body.read(exchange, arrival);
+      const key = idempotencyKey(exchange.request);
+      const options = { timeoutMs, idempotencyKey: key };
+      return endpoint.handle({
+        ...checked,
+        exchange,
+        body,
+        options,
+        arrival,
+        write: (command) => checked.caller.write(command, options),
+      });
+    },
+  };
+}
+
+/** Answered by the process, whether or not a member runs in it yet. */
+export function server<Params extends ParameterShape = None>(
+  endpoint: Description & {
+    readonly method?: Method;
+    readonly params?: Params;
+    readonly handle: (
+      server: ServerState,
+      params: Parameters<Params>,
+      exchange: Exchange,
+      caller: Caller,
+    ) => Promise<Answer> | Answer;
+  },
+): Endpoint {
+  const check = checkerOf(endpoint, {});
+  return {
+    ...endpoint,
+    kind: "server",
+    method: endpoint.method ?? "GET",
+    query: {},
+    body: null,
+    keepsResult: false,
+    answer: async (server, exchange, names) => {
+      const [{ params, caller }] = check(server, exchange, names);
+      return endpoint.handle(server, params, exchange, caller);
+    },
+  };
+}
+
+const namespaceSchema = z.object({ namespace: name });
+
+/**
+ * Makes the function that checks the token, the path and the query of a request. `shared`: the query
+ * parameters that all endpoints of the kind take. The schemas are made once, because making one is slow and
+ * using it is fast.
+ */
+function checkerOf<
+  Params extends ParameterShape,
+  Query extends ParameterShape,
+  Shared extends ParameterShape,
+>(
+  { policy, params, query }: Takes<Params, Query>,
+  shared: Shared,
+): (
+  server: ServerState,
+  exchange: Exchange,
+  names: PathNames,
+) => readonly [CheckedParameters<Params, Query>, Parameters<Shared>] {
+  const shape = { ...query, ...shared };
+  const paramsSchema: z.ZodType<Parameters<Params>> = z.object(params);
+  const querySchema: z.ZodType<Parameters<Query>> = z.object(query);
+  const sharedSchema: z.ZodType<Parameters<Shared>> = z.object(shared);
+  // Most requests have no query, and the others repeat a few.
+  const parseQuery = memoize((text, errors: FieldError[]) => {
+    const given = readQuery(text, shape, errors);
+    const query = parseNamed(given, querySchema, errors);
+    const sharedQuery = parseNamed(given, sharedSchema, errors);
+    return query && sharedQuery && errors.length === 0 ? { query, sharedQuery } : undefined;
+  });
+  return (server, exchange, names) => {
+    const caller = server.core.identify(arrivalOf(exchange), policy);
+    // Everything that is wrong is said at once.
+    const errors: FieldError[] = [];
+    const place = "namespace" in names ? parseNamed(names, namespaceSchema, errors) : caller;
+    const params = parseNamed(names, paramsSchema, errors);
+    const asked = parseQuery(queryOf(exchange.request.url ?? ""), errors);
+    if (!place || !params || !asked) throw invalidArgument(errors);
+    const { query, sharedQuery } = asked;
+    return [{ caller, namespace: place.namespace, params, query }, sharedQuery];
+  };
+}
+
+type ReadLevel = Parameters<typeof readParameters>;
+
+function isLevelAsked({ consistency, minRevision, maxStaleMs }: ReadLevel): boolean {
+  return consistency === "linearizable" || minRevision !== undefined || maxStaleMs !== undefined;
+}
+
+function awaitLevel(caller: Caller, level: ReadLevel): Promise<void> {
+  const { consistency, waitMs, maxStaleMs = null } = level;
+  const minRevision = revisionIn(caller.member.clusterId, level.minRevision);
+  const options = { consistency, minRevision, waitMs, maxStaleMs };
+  if (minRevision === null || minRevision <= caller.registry.revision) return caller.read(options);
+  return caller.readLater(options);
+}
+
+/** The instance that a path names. */
+export function keyOf(call: {
+  readonly namespace: string;
+  readonly params: { readonly service: string; readonly id: string };
+}): InstanceKey {
+  return { namespace: call.namespace, service: call.params.service, id: call.params.id };
+}

@@ -1,0 +1,86 @@
+/** Finds the endpoints at a path, and the names in it. */
+
+import type { IncomingMessage } from "node:http";
+import { Router, type Request, type Response } from "express";
+import { memoize } from "../../../base/lib/memoize.ts";
+import type { PathNames, Route } from "./endpoint.ts";
+import { invalidArgument } from "../../input/invalid.ts";
+
+export interface PathMatch {
+  /**
+   * With {names}. A slash too many at the end is ignored. A last one with a star, {key*}, may be empty and may hold
+   * slashes.
+   */
+  readonly path: string;
+  /** One for each method. */
+  readonly endpoints: readonly Route[];
+  readonly names: PathNames;
+}
+
+/** Gives null if there is nothing at the target of a request. */
+export type FindPath = (request: Pick<IncomingMessage, "method" | "url">) => PathMatch | null;
+
+export function routing(endpoints: readonly Route[]): FindPath {
+  let found: PathMatch | null = null;
+  const paths = [...Map.groupBy(endpoints, (one) => one.path)];
+  // Express tries one path after the other, which takes 4 % of a Consul write. So each section has a router with only
+  // the paths that can be in it.
+  const routerFor = (section: string | null): Router => {
+    const router = Router({ caseSensitive: true });
+    for (const [path, those] of paths.filter(([one]) => [section, null].includes(sectionOf(one))))
+      router.all(expressPath(path), ({ params }) => {
+        found = { path, endpoints: those, names: namesIn(params) };
+      });
+    return router;
+  };
+  const sections = new Set([null, ...paths.map(([path]) => sectionOf(path))]);
+  const routers = new Map([...sections].map((section) => [section, routerFor(section)]));
+  const matchOf = (target: string): PathMatch | null => {
+    found = null;
+    // Express would take the path out of an absolute URL.
+    if (!target.startsWith("/")) return null;
+    const router = routers.get(sectionOf(target)) ?? routers.get(null)!;
+    // Finds it at once, because no handler waits. Express keeps notes in the request, so it gets one of its own.
+    router({ method: "GET", url: target } as Request, {} as Response, () => {});
+    return found;
+  };
+  // Clients ask for the same again and again, but what they register is new each time.
+  const rememberedMatchOf = memoize(matchOf);
+  return ({ method, url = "" }) => (method === "PUT" ? matchOf(url) : rememberedMatchOf(url));
+}
+
+/** The endpoint for a method. HEAD asks for what GET would give. */
+export function endpointAt({ endpoints }: PathMatch, method: string | undefined): Route | undefined {
+  return endpoints.find((one) => one.method === (method === "HEAD" ? "GET" : method));
+}
+
+/** The first two segments, such as `/v1/kv`. Null if there are fewer, or if one of them is a {name}. */
+function sectionOf(path: string): string | null {
+  return /^\/[^/?#{]+\/[^/?#{]+(?=$|[/?#])/.exec(path)?.[0] ?? null;
+}
+
+/** {name} is :name for Express, and {name*} is {*name}. */
+function expressPath(path: string): string {
+  return path.replaceAll(/\{(\w+)\}/g, ":$1").replace(/\{(\w+)\*\}/, "{*$1}");
+}
+
+/** Express splits what {name*} stands for at its slashes. */
+function namesIn(params: Readonly<Record<string, string | string[]>>): PathNames {
+  const names: Record<string, string> = {};
+  for (const [name, value] of Object.entries(params))
+    names[name] = Array.isArray(value) ? value.join("/") : value;
+  return names;
+}
+
+/** Throws `invalid_argument` if the target of a request has no readable path. */
+export function checkPath(target: string): void {
+  const path = target.split("?", 1)[0] ?? "";
+  // Proxies get absolute URLs, and `OPTIONS *` is about no path at all.
+  if (!path.startsWith("/"))
+    throw invalidArgument([{ pointer: "path", detail: "must begin with /, without a host before it" }]);
+  try {
+    decodeURIComponent(path);
+  } catch {
+    throw invalidArgument([{ pointer: "path", detail: "is not percent-encoded UTF-8" }]);
+  }
+}

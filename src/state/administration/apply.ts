@@ -1,0 +1,130 @@
+/** Applies the commands on tokens and quotas. */
+
+import type { Grant } from "../../base/lib/access-token.ts";
+import { hasAtMost } from "../../base/lib/characters.ts";
+import { isName, nameRule } from "../../base/lib/names.ts";
+import { isWhole } from "../registry/declaration.ts";
+import { failure, type Failure } from "../common/failure.ts";
+import { hasLimit, type Quotas } from "../common/quotas.ts";
+import {
+  administrationLimits,
+  type AddToken,
+  type AdministrationCommand,
+  type AdministrationResult,
+  type ChangeToken,
+  type RotateToken,
+  type SetQuota,
+} from "./commands.ts";
+import type { StoredTokens } from "./tokens.ts";
+import { hasExpired, type Secret, type Token } from "./view.ts";
+
+interface Context {
+  readonly tokens: StoredTokens;
+  readonly quotas: Quotas;
+  /** Wall clock of the member that took the request, ms since 1970. */
+  readonly at: number;
+}
+
+export function applyAdministration(context: Context, command: AdministrationCommand): AdministrationResult {
+  return carryOut(context, command) ?? { ok: true, kind: command.kind };
+}
+
+/** Null if it was done. */
+function carryOut(context: Context, command: AdministrationCommand): Failure | null {
+  // Like every audited command, it gets its entry after it has succeeded.
+  if (command.kind === "recordAction") return null;
+  if (command.kind === "setQuota") return setQuota(context, command);
+  if (command.kind === "addToken") return addToken(context, command);
+  const token = context.tokens.named(command.name);
+  if (token === null) return failure("not_found", `no token ${command.name} is stored in the cluster`);
+  if (command.kind === "rotateToken") return rotateToken(context, token, command);
+  if (command.kind === "changeToken") return changeToken(context, token, command);
+  context.tokens.remove(token.name);
+  return null;
+}
+
+function addToken({ tokens, at }: Context, { name, digest, grants, lifetimeMs }: AddToken): Failure | null {
+  if (!isName(name)) return failure("invalid_argument", `the name of a token must be ${nameRule}`);
+  if (tokens.named(name) !== null)
+    return failure("conflict", `the token ${name} exists already; rotate it, or remove it first`);
+  const fault = digestFault(tokens, digest) ?? grantsFault(grants) ?? durationFault(lifetimeMs);
+  if (fault !== null) return fault;
+  if (tokens.size >= administrationLimits.tokens)
+    return failure("storage_full", `there are ${administrationLimits.tokens} tokens already; remove some`);
+  const secret = secretOf(digest, at, lifetimeMs);
+  tokens.put({ name, grants, createdAt: at, lifetimeMs, secret, previous: null });
+  return null;
+}
+
+function rotateToken(
+  { tokens, at }: Context,
+  token: Token,
+  { digest, overlapMs }: RotateToken,
+): Failure | null {
+  const fault = digestFault(tokens, digest) ?? durationFault(overlapMs);
+  if (fault !== null) return fault;
+  // Programs that still use the oldest secret would stop without warning. No overlap is meant for a leak, and ends both.
+  if (overlapMs > 0 && token.previous !== null && !hasExpired(token.previous, at))
+    return failure("conflict", `the previous secret of ${token.name} still works; end it first`);
+  const expiresAt = Math.min(at + overlapMs, token.secret.expiresAt ?? Infinity);
+  const previous = overlapMs === 0 ? null : { digest: token.secret.digest, expiresAt };
+  tokens.put({ ...token, secret: secretOf(digest, at, token.lifetimeMs), previous });
+  return null;
+}
+
+function changeToken({ tokens, at }: Context, token: Token, change: ChangeToken): Failure | null {
+  const { lifetime, endsPrevious } = change;
+  const grants = change.grants ?? token.grants;
+  const fault = grantsFault(grants) ?? durationFault(lifetime?.ms ?? null);
+  if (fault !== null) return fault;
+  const secret = lifetime === null ? token.secret : secretOf(token.secret.digest, at, lifetime.ms);
+  // The previous secret never outlives the present one.
+  const previous = token.previous && {
+    digest: token.previous.digest,
+    expiresAt: Math.min(token.previous.expiresAt ?? at, secret.expiresAt ?? Infinity),
+  };
+  const lifetimeMs = lifetime === null ? token.lifetimeMs : lifetime.ms;
+  tokens.put({ ...token, grants, lifetimeMs, secret, previous: endsPrevious ? null : previous });
+  return null;
+}
+
+function secretOf(digest: string, at: number, lifetimeMs: number | null): Secret {
+  return { digest, expiresAt: lifetimeMs === null ? null : at + lifetimeMs };
+}
+
+function digestFault(tokens: StoredTokens, digest: string): Failure | null {
+  if (!/^[0-9a-f]{64}$/.test(digest)) return failure("invalid_argument", "sha256 must be 64 hex digits");
+  return tokens.withDigest(digest) === null ? null : failure("conflict", "a token has this secret already");
+}
+
+function grantsFault(grants: readonly Grant[]): Failure | null {
+  const { grantsPerToken, grantPrefixChars } = administrationLimits;
+  if (grants.length === 0 || grants.length > grantsPerToken)
+    return failure("invalid_argument", `a token must have 1 to ${grantsPerToken} grants`);
+  if (!grants.every(({ namespace }) => namespace === null || isName(namespace)))
+    return failure("invalid_argument", `the namespace of a grant must be ${nameRule}`);
+  if (grants.every(({ prefix }) => hasAtMost(grantPrefixChars, prefix) && prefix.isWellFormed())) return null;
+  return failure(
+    "invalid_argument",
+    `the prefix of a grant must be text of at most ${grantPrefixChars} characters`,
+  );
+}
+
+function durationFault(ms: number | null): Failure | null {
+  const { tokenMsMax } = administrationLimits;
+  if (ms === null || isWhole(ms, 0, tokenMsMax)) return null;
+  return failure("invalid_argument", `a time of a token must be from 0 to ${tokenMsMax} ms`);
+}
+
+function setQuota({ quotas }: Context, { scope, name, instances, bytes }: SetQuota): Failure | null {
+  const quota = { scope, name, instances, bytes };
+  const isNew = quotas.find(scope, name) === null;
+  if (!isName(name)) return failure("invalid_argument", `the name of a ${scope} must be ${nameRule}`);
+  if ((instances ?? 0) < 0 || (bytes ?? 0) < 0)
+    return failure("invalid_argument", "a quota cannot be negative");
+  if (isNew && !hasLimit(quota)) return failure("not_found", `the ${scope} ${name} has no quota`);
+  if (isNew && quotas.size >= administrationLimits.quotas)
+    return failure("storage_full", `there are ${administrationLimits.quotas} quotas already; remove some`);
+  quotas.set(quota);
+  return null;
+}

@@ -1,0 +1,76 @@
+/** The commands of this folder as arrays of fields, and back. The order of fields is a format on disk. */
+
+import { accessRights, resourceKinds, type Grant } from "../../base/lib/access-token.ts";
+import { auditActions } from "../../base/lib/audit.ts";
+import type { FieldReader } from "../../base/lib/message-pack.ts";
+import { quotaFields, readQuota } from "../common/quotas.ts";
+import type { AdministrationCommand } from "./commands.ts";
+
+export function administrationFields(command: AdministrationCommand): readonly unknown[] {
+  switch (command.kind) {
+    case "addToken":
+      return [command.name, command.digest, command.grants.map(grantFields), command.lifetimeMs];
+    case "rotateToken":
+      return [command.name, command.digest, command.overlapMs];
+    case "changeToken": {
+      const { name, grants, lifetime, endsPrevious } = command;
+      return [name, grants && grants.map(grantFields), lifetime && [lifetime.ms], endsPrevious];
+    }
+    case "removeToken":
+      return [command.name];
+    case "setQuota":
+      return quotaFields(command);
+    case "recordAction":
+      return [command.action, command.subject, command.detail];
+  }
+}
+
+export function readAdministration(
+  kind: AdministrationCommand["kind"],
+  fields: FieldReader,
+): AdministrationCommand {
+  switch (kind) {
+    case "addToken":
+      return {
+        kind,
+        name: fields.text(),
+        digest: fields.text(),
+        grants: fields.nested("grants", readGrants),
+        lifetimeMs: fields.integerOrNull(),
+      };
+    case "rotateToken":
+      return { kind, name: fields.text(), digest: fields.text(), overlapMs: fields.integer() };
+    case "changeToken":
+      return {
+        kind,
+        name: fields.text(),
+        grants: fields.nestedOrNull("grants", readGrants),
+        lifetime: fields.nestedOrNull("lifetime", (lifetime) => ({ ms: lifetime.integerOrNull() })),
+        endsPrevious: fields.boolean(),
+      };
+    case "removeToken":
+      return { kind, name: fields.text() };
+    case "setQuota":
+      return { kind, ...readQuota(fields) };
+    case "recordAction":
+      return { kind, action: fields.oneOf(auditActions), subject: fields.text(), detail: fields.text() };
+  }
+}
+
+export function grantFields({ right, on, namespace, prefix }: Grant): readonly unknown[] {
+  return [right, on, namespace, prefix];
+}
+
+export function readGrants(fields: FieldReader): readonly Grant[] {
+  const grants: Grant[] = [];
+  while (fields.hasMore())
+    grants.push(
+      fields.nested("grant", (grant) => ({
+        right: grant.oneOf(accessRights),
+        on: grant.oneOf(resourceKinds),
+        namespace: grant.textOrNull(),
+        prefix: grant.text(),
+      })),
+    );
+  return grants;
+}

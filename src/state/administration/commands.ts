@@ -1,0 +1,97 @@
+/** The commands on tokens, quotas and the audit trail. */
+
+import type { Grant } from "../../base/lib/access-token.ts";
+import type { AuditAction } from "../../base/lib/audit.ts";
+import type { Failure } from "../common/failure.ts";
+import type { Quota } from "../common/quotas.ts";
+
+/** All limits of this folder. They are part of the state machine. */
+export const administrationLimits = {
+  tokens: 20_000,
+  grantsPerToken: 100,
+  grantPrefixChars: 512,
+  /** Ten years: the longest life of a token that expires, and of its previous secret. */
+  tokenMsMax: 315_360_000_000,
+  quotas: 20_000,
+  /** Of each kind; written and deleted keys are two kinds. */
+  auditEntries: 5_000,
+  auditTextChars: 512,
+  /** A command that writes or deletes more keys gets one entry for all of them. */
+  auditedKeysPerCommand: 20,
+} as const;
+
+/** Fails with `conflict` if a token has this name or this digest. */
+export interface AddToken {
+  readonly kind: "addToken";
+  readonly name: string;
+  /** SHA-256 of the secret, in lower-case hex. The secret itself never reaches the log. */
+  readonly digest: string;
+  readonly grants: readonly Grant[];
+  /** Null: it does not expire. */
+  readonly lifetimeMs: number | null;
+}
+
+/** Gives a token a new secret, with a new lifetime of the same length. */
+export interface RotateToken {
+  readonly kind: "rotateToken";
+  readonly name: string;
+  readonly digest: string;
+  /** How long the present secret still works. */
+  readonly overlapMs: number;
+}
+
+export interface ChangeToken {
+  readonly kind: "changeToken";
+  readonly name: string;
+  /** Null leaves them as they are. */
+  readonly grants: readonly Grant[] | null;
+  /** Counted from now. Null leaves the expiry as it is. */
+  readonly lifetime: { readonly ms: number | null } | null;
+  /** Ends the overlap of the last rotation. */
+  readonly endsPrevious: boolean;
+}
+
+export interface RemoveToken {
+  readonly kind: "removeToken";
+  readonly name: string;
+}
+
+/** Without any limit it removes the quota. */
+export interface SetQuota extends Quota {
+  readonly kind: "setQuota";
+}
+
+/** Adds something to the audit trail that is not a command itself, such as a membership change. */
+export interface RecordAction {
+  readonly kind: "recordAction";
+  readonly action: AuditAction;
+  readonly subject: string;
+  readonly detail: string;
+}
+
+export type AdministrationCommand =
+  | AddToken
+  | RotateToken
+  | ChangeToken
+  | RemoveToken
+  | SetQuota
+  | RecordAction;
+
+export const administrationKinds = [
+  "addToken",
+  "rotateToken",
+  "changeToken",
+  "removeToken",
+  "setQuota",
+  "recordAction",
+] as const satisfies readonly AdministrationCommand["kind"][];
+
+export function isAdministration(command: { readonly kind: string }): command is AdministrationCommand {
+  return (administrationKinds as readonly string[]).includes(command.kind);
+}
+
+export type AdministrationSuccess = {
+  [Kind in AdministrationCommand["kind"]]: { readonly ok: true; readonly kind: Kind };
+}[AdministrationCommand["kind"]];
+
+export type AdministrationResult = AdministrationSuccess | Failure;

@@ -1,0 +1,95 @@
+/** The tokens that are stored in the cluster, each with its record. */
+
+import type { FieldReader } from "../../base/lib/message-pack.ts";
+import { type ChangedRecords, Recorded } from "../common/records.ts";
+import { grantFields, readGrants } from "./codec.ts";
+import type { Secret, Token, TokensView } from "./view.ts";
+
+export class TokenRecord extends Recorded {
+  readonly token: Token;
+
+  constructor(token: Token) {
+    super();
+    this.token = token;
+  }
+
+  override get recordKey(): string {
+    return `token/${this.token.name}`;
+  }
+
+  override recordValue(): readonly unknown[] {
+    const { name, grants, createdAt, lifetimeMs, secret, previous } = this.token;
+    const secrets = [secret, previous].map((one) => one && [one.digest, one.expiresAt]);
+    return [name, grants.map(grantFields), createdAt, lifetimeMs, ...secrets];
+  }
+
+  static read(fields: FieldReader): TokenRecord {
+    return new TokenRecord({
+      name: fields.text(),
+      grants: fields.nested("grants", readGrants),
+      createdAt: fields.integer(),
+      lifetimeMs: fields.integerOrNull(),
+      secret: fields.nested("secret", readSecret),
+      previous: fields.nestedOrNull("previous secret", readSecret),
+    });
+  }
+}
+
+function readSecret(fields: FieldReader): Secret {
+  return { digest: fields.text(), expiresAt: fields.integerOrNull() };
+}
+
+export class StoredTokens implements TokensView {
+  readonly #changed: ChangedRecords;
+  readonly #byName = new Map<string, TokenRecord>();
+  readonly #byDigest = new Map<string, Token>();
+  edition: object = {};
+
+  constructor(changed: ChangedRecords) {
+    this.#changed = changed;
+  }
+
+  get size(): number {
+    return this.#byName.size;
+  }
+
+  named(name: string): Token | null {
+    return this.#byName.get(name)?.token ?? null;
+  }
+
+  withDigest(digest: string): Token | null {
+    return this.#byDigest.get(digest) ?? null;
+  }
+
+  all(): Iterable<Token> {
+    return this.#byName.values().map(({ token }) => token);
+  }
+
+  /** Replaces the token with this name, if there is one. */
+  put(token: Token): void {
+    this.remove(token.name);
+    const record = new TokenRecord(token);
+    this.load(record);
+    this.#changed.put(record);
+  }
+
+  remove(name: string): void {
+    const record = this.#byName.get(name);
+    if (record === undefined) return;
+    this.#byName.delete(name);
+    for (const digest of digestsOf(record.token)) this.#byDigest.delete(digest);
+    this.#changed.remove(record);
+    this.edition = {};
+  }
+
+  load(record: TokenRecord): void {
+    const { token } = record;
+    this.#byName.set(token.name, record);
+    for (const digest of digestsOf(token)) this.#byDigest.set(digest, token);
+    this.edition = {};
+  }
+}
+
+function digestsOf({ secret, previous }: Token): readonly string[] {
+  return previous === null ? [secret.digest] : [secret.digest, previous.digest];
+}

@@ -1,0 +1,72 @@
+/** Queries on tokens and the audit trail. */
+
+import type { Grant } from "../../base/lib/access-token.ts";
+import type { AuditAction, AuditKind } from "../../base/lib/audit.ts";
+import type { Origin } from "../common/shared-state.ts";
+
+export interface Secret {
+  readonly digest: string;
+  /** Wall clock, ms since 1970. Null: it does not expire. */
+  readonly expiresAt: number | null;
+}
+
+/** Never changed, only replaced. An expired token stays until it is removed, so that operators see why a client fails. */
+export interface Token {
+  readonly name: string;
+  readonly grants: readonly Grant[];
+  /** Wall clock, ms since 1970. */
+  readonly createdAt: number;
+  /** Of each new secret. */
+  readonly lifetimeMs: number | null;
+  readonly secret: Secret;
+  /** The secret before the last rotation. */
+  readonly previous: Secret | null;
+}
+
+export interface TokensView {
+  /** Another object after every change, also after a snapshot was installed. */
+  readonly edition: object;
+  named(name: string): Token | null;
+  /** By its present or its previous secret, expired or not. */
+  withDigest(digest: string): Token | null;
+  /** In no order. */
+  all(): Iterable<Token>;
+}
+
+export function hasExpired({ expiresAt }: Secret, wallMs: number): boolean {
+  return expiresAt !== null && expiresAt <= wallMs;
+}
+
+/** What was done. It never holds a value or a secret. */
+export interface Action {
+  readonly action: AuditAction;
+  /** What was changed. For many keys at once: how their names begin, and `*`. */
+  readonly subject: string;
+  readonly detail: string;
+}
+
+export interface AuditEntry extends Action, Origin {
+  /** Rises by one with each entry. */
+  readonly sequence: number;
+  /** Wall clock of the member that took the request, ms since 1970. */
+  readonly at: number;
+  readonly member: string;
+  /** The name of the token; null without one. */
+  readonly by: string | null;
+}
+
+export interface AuditQuery {
+  readonly kind?: AuditKind | undefined;
+  readonly by?: string | undefined;
+  /** A part of the subject. */
+  readonly subject?: string | undefined;
+  /** Only entries with a lower sequence. */
+  readonly before?: number | undefined;
+  readonly limit: number;
+}
+
+export interface AdministrationView {
+  readonly tokens: TokensView;
+  /** The newest first. */
+  audit(query: AuditQuery): readonly AuditEntry[];
+}

@@ -1,0 +1,187 @@
+/**
+ * Changes keys for one transaction, or for the end of one lease. It remembers the old keys, to undo the changes and
+ * to put them into the event.
+ *
+ * All changes together raise the revision by one and make one event.
+ */
+
+import type { KeyspaceContext } from "./context.ts";
+import { failure, type Failure } from "../common/failure.ts";
+import { instanceOf, registerDescribed, removeDescribed, renewKeyLease } from "./described-instance.ts";
+import { bytesOf, holderOf, type Keyspace } from "./keyspace.ts";
+import { keyspaceLimits } from "./limits.ts";
+import type { DescribedInstance, Key } from "./model.ts";
+import { StoredKey } from "./stored-key.ts";
+import { isUserKey } from "./user-keys.ts";
+import { bytesOfInstance, growthBy } from "../registry/size.ts";
+import type { Growth } from "../common/quotas.ts";
+
+interface Change {
+  readonly before: StoredKey | null;
+  readonly after: StoredKey | null;
+}
+
+export class KeyChanges {
+  readonly #context: KeyspaceContext;
+  readonly #keyspace: Keyspace;
+  /** By the name of the key. */
+  readonly #touched = new Map<string, { readonly before: StoredKey | null; after: StoredKey | null }>();
+  /** Leases to be renewed. */
+  readonly #renewed = new Set<string>();
+  /** The instances that new keys describe, by the name of the key. */
+  readonly #described = new Map<string, DescribedInstance>();
+
+  constructor(context: KeyspaceContext) {
+    this.#context = context;
+    this.#keyspace = context.keyspace;
+  }
+
+  /** `described`: an instance, "none", or "same" as before. */
+  put(
+    name: string,
+    { value, lease }: Pick<Key, "value" | "lease">,
+    described: DescribedInstance | "none" | "same",
+  ): StoredKey {
+    const { state, envelope } = this.#context;
+    const present = this.#keyspace.keys.get(name);
+    const revision = state.counters.revision + 1;
+    const writer = isUserKey(name) ? state.ownerFor(envelope) : null;
+    const owner = present !== null && value === present.value ? present.owner : writer;
+    const key = new StoredKey(
+      {
+        name,
+        value,
+        lease,
+        createRevision: present?.createRevision ?? revision,
+        modRevision: revision,
+        version: (present?.version ?? 0) + 1,
+        createdAt: present?.createdAt ?? envelope.at,
+        modifiedAt: envelope.at,
+      },
+      owner,
+    );
+    if (described === "same") key.incarnation = present?.incarnation ?? 0;
+    if (typeof described === "string") this.#described.delete(name);
+    else this.#described.set(name, described);
+    this.#remember(name, present, key);
+    this.#keyspace.keys.set(key);
+    return key;
+  }
+
+  delete(key: StoredKey): void {
+    this.#remember(key.name, key, null);
+    this.#keyspace.keys.delete(key.name);
+  }
+
+  /** For entries from before version 4 of the commands. */
+  renew(lease: string): void {
+    this.#renewed.add(lease);
+  }
+
+  /** Why the changes are too large; null if they are not. */
+  fault(): Failure | null {
+    const { transactionBytes, keyspaceBytes, leaseBytes } = keyspaceLimits;
+    let changed = 0;
+    let growth = 0;
+    const ofLeases = new Map<string, number>();
+    const count = (key: Key | null, sign: 1 | -1): void => {
+      if (key === null) return;
+      const bytes = bytesOf(key);
+      changed += bytes;
+      growth += sign * bytes;
+      if (key.lease !== "") ofLeases.set(key.lease, (ofLeases.get(key.lease) ?? 0) + sign * bytes);
+    };
+    for (const { before, after } of this.#changes()) {
+      count(before, -1);
+      count(after, 1);
+    }
+    if (changed > transactionBytes)
+      return failure(
+        "too_large",
+        `the transaction changes ${changed} bytes, more than ${transactionBytes}; split it`,
+      );
+    if (growth > 0 && this.#keyspace.bytes + growth > keyspaceBytes)
+      return failure("storage_full", `all keys together may take ${keyspaceBytes} bytes; delete some`);
+    for (const [id, bytes] of ofLeases) {
+      if (bytes > 0 && (this.#keyspace.lease(id)?.bytes ?? 0) + bytes > leaseBytes)
+        return failure("too_large", `the keys of one lease may take ${leaseBytes} bytes; use several leases`);
+    }
+    const { quotas } = this.#context.state;
+    return quotas.size === 0
+      ? null
+      : quotas.fault(this.#changes().flatMap((change) => this.#growthBy(change)));
+  }
+
+  /** With the instances that the keys describe. They are registered later, when nothing can be refused any more. */
+  #growthBy({ before, after }: Change): readonly Growth[] {
+    const { state, envelope } = this.#context;
+    const bytes = (after === null ? 0 : bytesOf(after)) - (before === null ? 0 : bytesOf(before));
+    const growth = [{ ...holderOf((after ?? before)!), instances: 0, bytes }];
+    const described = after === null || after.lease === "" ? undefined : this.#described.get(after.name);
+    const present = described === undefined ? null : state.catalog.find(described);
+    if (described !== undefined) {
+      const holder = { namespace: described.namespace, token: state.ownerFor(envelope) };
+      growth.push({ ...holder, ...growthBy(bytesOfInstance(described), present?.instance ?? null) });
+    }
+    const former = before === null ? null : instanceOf(this.#context, before);
+    if (former !== null && former !== present && former.incarnation !== after?.incarnation) {
+      const { instance, owner: token } = former;
+      growth.push({ namespace: instance.namespace, token, instances: -1, bytes: -bytesOfInstance(instance) });
+    }
+    return growth;
+  }
+
+  /** Raises the revision and makes the event, if anything has changed. The instances of the keys follow. */
+  commit(): void {
+    const { state, events } = this.#context;
+    for (const id of this.#renewed) {
+      const lease = this.#keyspace.lease(id);
+      if (lease !== null) renewKeyLease(this.#context, lease);
+    }
+    const changes = this.#changes();
+    if (changes.length === 0) return;
+    const event = { type: "keys", revision: state.nextRevision(), changes } as const;
+    events.push(event);
+    for (const change of changes) {
+      this.#changeInstance(change);
+      this.#keyspace.noteChange(change);
+    }
+  }
+
+  #changeInstance({ before, after }: Change): void {
+    const described = after === null ? undefined : this.#described.get(after.name);
+    const lease = after === null ? null : this.#keyspace.lease(after.lease);
+    if (after !== null && described !== undefined && lease !== null)
+      after.incarnation = registerDescribed(this.#context, described, lease.lease);
+    if (before !== null && before.incarnation !== after?.incarnation)
+      removeDescribed(this.#context, before, "deregistered");
+  }
+
+  undo(): void {
+    for (const [name, { before }] of this.#touched) {
+      if (before === null) this.#keyspace.keys.delete(name);
+      else this.#keyspace.keys.set(before);
+    }
+  }
+
+  #changes(): Change[] {
+    return [...this.#touched.values()].filter(({ before, after }) => before !== after);
+  }
+
+  #remember(name: string, before: StoredKey | null, after: StoredKey | null): void {
+    const known = this.#touched.get(name);
+    if (known === undefined) this.#touched.set(name, { before, after });
+    else known.after = after;
+  }
+}
+
+/** The instance with this incarnation was removed, so its key goes too. */
+export function deleteKeyOf(context: KeyspaceContext, incarnation: number): void {
+  const { keyspace } = context;
+  const name = keyspace.keyOf(incarnation);
+  const key = name === null ? null : keyspace.keys.get(name);
+  if (key === null) return;
+  const changes = new KeyChanges(context);
+  changes.delete(key);
+  changes.commit();
+}

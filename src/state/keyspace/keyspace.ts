@@ -1,0 +1,158 @@
+/** All keys, and the leases that they end with. */
+
+import type { ChangedRecords } from "../common/records.ts";
+import type { Holder, Usage } from "../common/usage.ts";
+import type { KeyLease } from "./key-lease.ts";
+import { keyRoots, type Key, type KeyChange, type KeyRange } from "./model.ts";
+import { SortedKeys } from "./sorted-keys.ts";
+import type { StoredKey } from "./stored-key.ts";
+import type { KeyQuery, KeysFound } from "./view.ts";
+import { namespaceOfKey } from "./user-keys.ts";
+
+export class Keyspace {
+  readonly #changed: ChangedRecords;
+  readonly #usage: Usage;
+  readonly keys = new SortedKeys();
+  readonly #leases = new Map<string, KeyLease>();
+  /** The same by the root of their ids, so that a protocol lists its own without those of the others. */
+  readonly #leasesByRoot = new Map<string, Set<KeyLease>>();
+  /** The names of keys that describe instances, by incarnation. */
+  readonly #describing = new Map<number, string>();
+  /** The size of all keys, as `bytesOf` counts it. */
+  bytes = 0;
+  /** The part of it that is in the heap. V8 keeps all but the smallest values outside. */
+  heapBytes = 0;
+
+  constructor(changed: ChangedRecords, usage: Usage) {
+    this.#usage = usage;
+    this.#changed = changed;
+  }
+
+  get leaseCount(): number {
+    return this.#leases.size;
+  }
+
+  lease(id: string): KeyLease | null {
+    return this.#leases.get(id) ?? null;
+  }
+
+  /** Those whose ids begin with the prefix. */
+  leases(prefix: string): readonly KeyLease[] {
+    return [...this.#leasesByRoot]
+      .filter(([root]) => root.startsWith(prefix) || prefix.startsWith(root))
+      .flatMap(([, leases]) => [...leases].filter(({ lease }) => lease.id.startsWith(prefix)));
+  }
+
+  addLease(lease: KeyLease): void {
+    this.loadLease(lease);
+    this.#changed.put(lease);
+  }
+
+  removeLease(lease: KeyLease): void {
+    this.#leases.delete(lease.lease.id);
+    this.#leasesByRoot.get(rootOf(lease))?.delete(lease);
+    this.#changed.remove(lease);
+  }
+
+  /** The name of the key that has registered this instance. */
+  keyOf(incarnation: number): string | null {
+    return this.#describing.get(incarnation) ?? null;
+  }
+
+  /** From now on the instance stays when its key goes. */
+  detach(incarnation: number): void {
+    this.#describing.delete(incarnation);
+  }
+
+  *range({ name, end }: KeyRange): Generator<StoredKey> {
+    if (end !== undefined) return yield* this.keys.range(name, end);
+    const key = this.keys.get(name);
+    if (key !== null) yield key;
+  }
+
+  /** See `KeyQuery`. Without `except`, the keys beyond the limit are counted without a visit. */
+  find(range: KeyRange, limit: number, except: KeyQuery["except"]): KeysFound {
+    const keys: Key[] = [];
+    let count = 0;
+    for (const key of this.range(range)) {
+      if (except?.(key) === true) continue;
+      count += 1;
+      if (count <= limit) keys.push(key);
+      else if (except === undefined && range.end !== undefined)
+        return { keys, count: this.keys.count(range.name, range.end) };
+    }
+    return { keys, count };
+  }
+
+  /** Updates everything that depends on `keys` after a change. */
+  noteChange({
+    before,
+    after,
+  }: {
+    readonly before: StoredKey | null;
+    readonly after: StoredKey | null;
+  }): void {
+    if (before !== null) {
+      this.#changed.remove(before);
+      this.#count(before, -1);
+      const lease = this.lease(before.lease);
+      lease?.keys.delete(before.name);
+      lease?.describing.delete(before.name);
+      if (this.keyOf(before.incarnation) === before.name) this.#describing.delete(before.incarnation);
+    }
+    if (after !== null) {
+      this.#changed.put(after);
+      this.#index(after);
+    }
+  }
+
+  /** At load. */
+  load(key: StoredKey): void {
+    this.keys.set(key);
+    this.#index(key);
+  }
+
+  loadLease(lease: KeyLease): void {
+    this.#leases.set(lease.lease.id, lease);
+    const root = rootOf(lease);
+    this.#leasesByRoot.set(root, (this.#leasesByRoot.get(root) ?? new Set()).add(lease));
+  }
+
+  #index(key: StoredKey): void {
+    this.#count(key, 1);
+    const lease = this.lease(key.lease);
+    lease?.keys.add(key.name);
+    if (key.incarnation === 0) return;
+    lease?.describing.add(key.name);
+    this.#describing.set(key.incarnation, key.name);
+  }
+
+  #count(key: StoredKey, sign: 1 | -1): void {
+    const bytes = sign * bytesOf(key);
+    this.bytes += bytes;
+    this.heapBytes += bytes - sign * key.value.length;
+    this.#usage.add(holderOf(key), 0, bytes);
+    const lease = this.lease(key.lease);
+    if (lease !== null) lease.bytes += bytes;
+  }
+}
+
+function rootOf({ lease: { id } }: KeyLease): string {
+  return Object.values(keyRoots).find((root) => id.startsWith(root)) ?? "";
+}
+
+/**
+ * The size of a key, in memory and between members: never less than its encoding, in which a character of the name
+ * can have two bytes. Writes are refused by this size, so it is the same on every member.
+ */
+export function bytesOf({ name, value }: Pick<Key, "name" | "value">): number {
+  return 256 + 2 * name.length + value.length;
+}
+
+export function holderOf({ name, owner }: StoredKey): Holder {
+  return { namespace: namespaceOfKey(name), token: owner };
+}
+
+export function bytesOfChange({ before, after }: KeyChange): number {
+  return (before === null ? 0 : bytesOf(before)) + (after === null ? 0 : bytesOf(after));
+}

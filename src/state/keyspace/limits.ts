@@ -1,0 +1,44 @@
+import { isInForce } from "../common/versions.ts";
+
+/** All limits of the keyspace. They are part of the state machine: changing one raises commandVersion. */
+export const keyspaceLimits = {
+  /** The largest request to ZooKeeper. */
+  keyNameBytes: 1024 * 1024,
+  /** The largest request to etcd, which is more than ZooKeeper allows. */
+  keyValueBytes: 1.5 * 1024 * 1024,
+  /** The size of all keys together. They are in memory, including old versions that recent events hold. */
+  keyspaceBytes: 256 * 1024 * 1024,
+  /**
+   * The most that one transaction may change, and the most that it may return. Every event is one record, which
+   * members send each other in one piece of at most 8 MiB.
+   */
+  transactionBytes: 4 * 1024 * 1024,
+  /** Comparisons and operations of one transaction, with all branches. */
+  operationsPerTransaction: 50_000,
+  /** How many keys they may look at. */
+  keysVisited: 1_000_000,
+  branchesNested: 8,
+  leases: 500_000,
+  /** The size of all keys of one lease: they end in one event. */
+  leaseBytes: 3 * 1024 * 1024,
+  leaseIdBytes: 256,
+  leaseDataBytes: 4_096,
+  leaseTtlMsMin: 1_000,
+  /** As in etcd. */
+  leaseTtlMsMax: 9_000_000_000_000,
+} as const;
+
+export type KeyspaceLimits = Readonly<Record<keyof typeof keyspaceLimits, number>>;
+
+const limitsBefore4: KeyspaceLimits = {
+  ...keyspaceLimits,
+  keyNameBytes: 4_096,
+  operationsPerTransaction: 1_000,
+  leases: 100_000,
+  leaseTtlMsMax: 86_400_000,
+};
+
+/** The limits while this version of the commands is in force. */
+export function keyspaceLimitsOf(commandVersion: number): KeyspaceLimits {
+  return isInForce("wideLimits", { commandVersion }) ? keyspaceLimits : limitsBefore4;
+}

@@ -1,0 +1,226 @@
+/** Applies one entry: its commands in order, with nothing in between, and then the removal of old data. */
+
+import { kindNumbers, UnknownCommandError } from "./command-codec.ts";
+import type {
+  Batch,
+  Command,
+  CommandBatch,
+  CommandResult,
+  Envelope,
+  InstanceCommand,
+  RegistryEvent,
+} from "./commands.ts";
+import type { KeyspaceContext } from "../keyspace/context.ts";
+import { deleteKeyOf } from "../keyspace/key-changes.ts";
+import { applyGrantLease, applyRenewLease, applyRevokeLease } from "../keyspace/leases.ts";
+import { applyTransaction } from "../keyspace/transaction.ts";
+import { registryLimits } from "../registry/limits.ts";
+import { commandFingerprint, KeptResult } from "./idempotency.ts";
+import { applyExpire, applyRenew } from "./renew-and-expire.ts";
+import type { MachineState } from "./state.ts";
+import { failure } from "../common/failure.ts";
+import type { Deregister, RegistryResult } from "../registry/commands.ts";
+import { applyReportChecks } from "../registry/apply/checks.ts";
+import { applyDeregister } from "../registry/apply/deregister.ts";
+import { applySetOverride } from "../registry/apply/override.ts";
+import { applyPatch } from "../registry/apply/patch.ts";
+import { applyPresence } from "../registry/apply/presence.ts";
+import { applyRegister } from "../registry/apply/register.ts";
+import { applyRemoveService, forget } from "../registry/apply/remove-service.ts";
+import { applyRenewOne } from "../registry/apply/renew.ts";
+import type { RegistryState } from "../registry/data/registry-state.ts";
+import { ServiceChange } from "../registry/data/service-change.ts";
+import { applySetSettings } from "../registry/apply/settings.ts";
+import { commandVersion, isInForce } from "../common/versions.ts";
+import { applyAdministration } from "../administration/apply.ts";
+import { actionOf, actionsOnKeys, isAction } from "../administration/audited.ts";
+import { quotaFault } from "../administration/quota-faults.ts";
+import type { AuditEntry } from "../administration/view.ts";
+import { Barrier } from "./barrier.ts";
+
+/** The results and events of one entry. */
+export interface AppliedBatch {
+  /** One for each envelope, in order. */
+  readonly results: CommandResult[];
+  /** In order of revision, without a gap: the registry's revision has risen by their number. */
+  readonly events: RegistryEvent[];
+  /** The new entries of the audit trail. */
+  readonly audited: AuditEntry[];
+}
+
+interface EntryContext extends KeyspaceContext {
+  readonly machine: MachineState;
+  readonly envelope: Envelope;
+  readonly events: (RegistryEvent | ServiceChange)[];
+  readonly audited: AuditEntry[];
+}
+
+export function applyBatch(machine: MachineState, batch: CommandBatch): AppliedBatch {
+  refuseUnknown(batch);
+  const { registry: state, keyspace, events: window } = machine;
+  const isUpgrade =
+    !isInForce("barrier", state.counters) && isInForce("barrier", { commandVersion: batch.version });
+  // A new cluster has no older release to go back to.
+  if (isUpgrade && state.counters.revision > 0) state.changed.put(new Barrier());
+  state.counters.commandVersion = Math.max(state.counters.commandVersion, batch.version);
+  state.changed.useVersion(state.counters.commandVersion);
+  state.backlog.beginEntry(state.counters);
+  const changes: (RegistryEvent | ServiceChange)[] = [];
+  const audited: AuditEntry[] = [];
+  const { historyBytes } = state.usage;
+  const results = batch.envelopes.map((envelope) =>
+    applyOnce({ machine, state, keyspace, events: changes, audited, envelope }),
+  );
+  const events = changes.map((change) => (change instanceof ServiceChange ? change.event : change));
+  for (const change of changes) window.push(change, state.now, state.counters.commandVersion);
+  removeOldData(machine);
+  state.histories.trim(historyBytes);
+  state.counters.events = window.size;
+  return { results, events, audited };
+}
+
+/** Runs first, so that a member that stops never has half of an entry in its state. */
+function refuseUnknown(batch: CommandBatch): void {
+  if (batch.version > commandVersion) {
+    throw new UnknownCommandError(`commands of version ${batch.version}`);
+  }
+  for (const { command } of batch.envelopes) {
+    const operations = command.kind === "batch" ? command.operations : [];
+    for (const { kind } of [command, ...operations]) {
+      if (!Object.hasOwn(kindNumbers, kind)) throw new UnknownCommandError(`a command of kind ${kind}`);
+    }
+  }
+}
+
+/**
+ * A repeat with the same idempotency key gets the first result again, even a failure: the client was told of
+ * it.
+ */
+function applyOnce(context: EntryContext): CommandResult {
+  const { state, envelope, machine } = context;
+  const { command, idempotencyKey: key } = envelope;
+  const { keptResults } = machine;
+  if (key === null) return applyAudited(context);
+  const fingerprint = commandFingerprint(command);
+  const kept = keptResults.find(key, state.now);
+  if (kept !== null) {
+    if (kept.fingerprint === fingerprint) return kept.result;
+    return failure("conflict", `the idempotency key ${key} was used for another request; use a new one`);
+  }
+  const result = applyAudited(context);
+  state.counters.keptResultSequence += 1;
+  const sequence = state.counters.keptResultSequence;
+  keptResults.keep(new KeptResult({ key, sequence, at: state.now, fingerprint, result }));
+  return result;
+}
+
+function applyAudited(context: EntryContext): CommandResult {
+  const { state, envelope, events, machine, audited } = context;
+  const { command, origin } = envelope;
+  const eventsBefore = events.length;
+  const result = applyCommand(context, command);
+  if (origin === undefined || !result.ok) return result;
+  const keyChanges = events.slice(eventsBefore).flatMap((event) => ("changes" in event ? event.changes : []));
+  const actions = isAction(command)
+    ? [actionOf(command)]
+    : actionsOnKeys(keyChanges, state.ownerFor(envelope));
+  for (const action of actions) audited.push(machine.auditTrail.add(envelope, origin, action));
+  return result;
+}
+
+function applyCommand(context: EntryContext, command: Command): CommandResult {
+  switch (command.kind) {
+    case "register":
+    case "renewOne":
+    case "patch":
+    case "deregister":
+      return applyToInstance(context, command);
+    case "renew":
+      return applyRenew(context, command);
+    case "expire":
+      return applyExpire(context);
+    case "setOverride":
+      return applySetOverride(context, command);
+    case "setSettings":
+      return applySetSettings(context, command);
+    case "presence":
+      return applyPresence(context, command);
+    case "batch":
+      return applyOperations(context, command);
+    case "removeService":
+      return applyRemoveService(context, command);
+    case "reportChecks":
+      return applyReportChecks(context, command);
+    case "transaction":
+      return applyTransaction(context, command);
+    case "grantLease":
+      return applyGrantLease(context, command);
+    case "renewLease":
+      return applyRenewLease(context, command);
+    case "revokeLease":
+      return applyRevokeLease(context, command);
+    case "addToken":
+    case "rotateToken":
+    case "changeToken":
+    case "removeToken":
+    case "setQuota":
+    case "recordAction": {
+      const { machine, state, envelope } = context;
+      return applyAdministration({ tokens: machine.tokens, quotas: state.quotas, at: envelope.at }, command);
+    }
+  }
+}
+
+function applyToInstance(context: KeyspaceContext, command: InstanceCommand): RegistryResult {
+  switch (command.kind) {
+    case "register":
+      return quotaFault(context, command) ?? applyRegister(context, command);
+    case "renewOne":
+      return applyRenewOne(context, command);
+    case "patch":
+      return quotaFault(context, command) ?? applyPatch(context, command);
+    case "deregister":
+      return deregister(context, command);
+  }
+}
+
+function applyOperations(context: KeyspaceContext, { operations }: Batch): CommandResult {
+  const results = operations.map((operation) => applyToInstance(context, operation));
+  return { ok: true, kind: "batch", results, revision: context.state.counters.revision };
+}
+
+/** The key that has announced the instance is deleted with it. */
+function deregister(context: KeyspaceContext, command: Deregister): RegistryResult {
+  const { catalog, counters } = context.state;
+  const { incarnation = 0 } = catalog.find(command) ?? {};
+  const result = applyDeregister(context, command);
+  if (!result.ok) return result;
+  deleteKeyOf(context, incarnation);
+  return { ok: true, kind: "deregister", revision: counters.revision };
+}
+
+/**
+ * With every entry and within bounds, so that all members remove the same. None of it is a visible change.
+ */
+function removeOldData({ registry: state, events, keptResults }: MachineState): void {
+  const limit = registryLimits.tidiedPerEntry;
+  if (!isInForce("eventsOfAnyAge", state.counters)) events.dropOld(state.now, limit);
+  keptResults.tidy(state.now, limit);
+  state.parkedOverrides.tidy(state.now, limit);
+  state.leases.tidy(state.now, limit);
+  forgetEmptyServices(state, limit);
+}
+
+function forgetEmptyServices(state: RegistryState, limit: number): void {
+  const { catalog, counters } = state;
+  for (let i = 0; i < limit; i += 1) {
+    const service = catalog.oldestEmpty();
+    const { emptySince } = service ?? { emptySince: null };
+    if (service === null || emptySince === null) return;
+    const isOld = emptySince <= state.now - registryLimits.emptyServiceKeptMs;
+    const areMany =
+      isInForce("emptyServicesBounded", counters) && catalog.emptyCount > registryLimits.emptyServicesKept;
+    if (!isOld && !areMany) return;
+    forget(state, service);
+  }
+}

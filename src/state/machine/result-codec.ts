@@ -1,0 +1,172 @@
+/**
+ * Results as arrays of fields, and back, for replies to other members and for results that are kept for
+ * repeated writes.
+ */
+
+import type { RegistryResult } from "../registry/commands.ts";
+import type { CommandResult, Success } from "./commands.ts";
+import type { Failure } from "../common/failure.ts";
+import type { FieldReader } from "../../base/lib/message-pack.ts";
+import { operationResultFields, readOperationResults } from "../keyspace/codec.ts";
+import { readSettings, readWholeInstance, settingsFields, wholeInstanceFields } from "../registry/codec.ts";
+import { administrationKinds } from "../administration/commands.ts";
+
+const failureCodes = [
+  "not_registered",
+  "not_found",
+  "superseded",
+  "conflict",
+  "precondition_failed",
+  "storage_full",
+  "invalid_argument",
+  "too_large",
+  "forbidden",
+] as const satisfies readonly Failure["code"][];
+
+const kinds = [
+  "register",
+  "renew",
+  "renewOne",
+  "patch",
+  "deregister",
+  "expire",
+  "setOverride",
+  "setSettings",
+  "presence",
+  "batch",
+  "removeService",
+  "transaction",
+  "grantLease",
+  "renewLease",
+  "revokeLease",
+  "reportChecks",
+  ...administrationKinds,
+] as const satisfies readonly Success["kind"][];
+
+export function resultToArray(result: CommandResult): unknown[] {
+  if (!result.ok) return ["failure", result.code, result.detail, result.revision];
+  return [result.kind, ...successFields(result)];
+}
+
+function successFields(result: Success): readonly unknown[] {
+  switch (result.kind) {
+    case "register":
+      return [wholeInstanceFields(result.instance), result.revision, result.created, result.changed];
+    case "renew":
+      return [result.ttlsMs];
+    case "renewOne":
+      return [result.incarnation, result.ttlMs, wholeInstanceFields(result.instance), result.changed];
+    case "patch":
+    case "setOverride":
+      return [wholeInstanceFields(result.instance), result.revision, result.changed];
+    case "deregister":
+    case "removeService":
+    case "grantLease":
+    case "revokeLease":
+      return [result.revision];
+    case "transaction": {
+      const { revision, succeeded, results, failedCheck } = result;
+      return [revision, succeeded, results.map(operationResultFields), failedCheck];
+    }
+    case "addToken":
+    case "rotateToken":
+    case "changeToken":
+    case "removeToken":
+    case "setQuota":
+    case "recordAction":
+      return [];
+    case "renewLease":
+      return [result.incarnation, result.ttlMs];
+    case "expire":
+      return [result.expired, result.suspected];
+    case "setSettings":
+      return [settingsFields(result.settings), result.revision];
+    case "presence":
+      return [result.connection, result.attached];
+    case "reportChecks":
+      return [result.accepted, result.revision];
+    case "batch":
+      return [result.results.map(resultToArray), result.revision];
+  }
+}
+
+export function readResult(fields: FieldReader): CommandResult {
+  const kind = fields.oneOf(["failure", ...kinds]);
+  if (kind === "failure") return readFailure(fields);
+  return readSuccess(kind, fields);
+}
+
+function readFailure(fields: FieldReader): Failure {
+  return {
+    ok: false,
+    code: fields.oneOf(failureCodes),
+    detail: fields.text(),
+    revision: fields.integerOrNull(),
+  };
+}
+
+function readSuccess(kind: Success["kind"], fields: FieldReader): Success {
+  const ok = true;
+  switch (kind) {
+    case "register": {
+      const instance = fields.nested("instance", readWholeInstance);
+      const revision = fields.integer();
+      return { ok, kind, instance, revision, created: fields.boolean(), changed: fields.boolean() };
+    }
+    case "renew":
+      return { ok, kind, ttlsMs: fields.list("ttlsMs", (item) => item.integer()) };
+    case "renewOne": {
+      const incarnation = fields.integer();
+      const ttlMs = fields.integer();
+      const instance = fields.nested("instance", readWholeInstance);
+      return { ok, kind, incarnation, ttlMs, instance, changed: fields.boolean() };
+    }
+    case "patch":
+    case "setOverride": {
+      const instance = fields.nested("instance", readWholeInstance);
+      return { ok, kind, instance, revision: fields.integer(), changed: fields.boolean() };
+    }
+    case "deregister":
+    case "removeService":
+    case "grantLease":
+    case "revokeLease":
+      return { ok, kind, revision: fields.integer() };
+    case "transaction":
+      return {
+        ok,
+        kind,
+        revision: fields.integer(),
+        succeeded: fields.boolean(),
+        results: readOperationResults(fields),
+        failedCheck: fields.integerOrNull(),
+      };
+    case "addToken":
+    case "rotateToken":
+    case "changeToken":
+    case "removeToken":
+    case "setQuota":
+    case "recordAction":
+      return { ok, kind };
+    case "renewLease":
+      return { ok, kind, incarnation: fields.integer(), ttlMs: fields.integer() };
+    case "expire":
+      return { ok, kind, expired: fields.integer(), suspected: fields.integer() };
+    case "setSettings":
+      return { ok, kind, settings: fields.nested("settings", readSettings), revision: fields.integer() };
+    case "presence": {
+      const connection = fields.integer();
+      return { ok, kind, connection, attached: fields.list("attached", (item) => item.boolean()) };
+    }
+    case "reportChecks":
+      return {
+        ok,
+        kind,
+        accepted: fields.list("accepted", (item) => item.boolean()),
+        revision: fields.integer(),
+      };
+    case "batch": {
+      const results = fields.list("results", (item) => item.nested("result", readResult)) as RegistryResult[];
+      return { ok, kind, results, revision: fields.integer() };
+    }
+  }
+}

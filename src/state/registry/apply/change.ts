@@ -1,0 +1,255 @@
+/**
+ * Every visible change goes through this file. It raises the revision by one, and leaves exactly one event
+ * and one line of history.
+ */
+
+import { failure, type Failure } from "../../common/failure.ts";
+import type { Sender } from "../../common/shared-state.ts";
+import type { DeleteReason, ServiceEvent } from "../commands.ts";
+import {
+  isNode,
+  nodeOf,
+  nodesPlace,
+  type InheritedStatus,
+  type Instance,
+  type InstanceKey,
+} from "../model.ts";
+import { HistoryLine } from "../data/history.ts";
+import { inheritedFrom, oldestOf } from "../data/nodes.ts";
+import { ParkedOverride } from "../data/parked-overrides.ts";
+import { keyText, type Registration } from "../data/registration.ts";
+import type { Service } from "../data/service.ts";
+import { ServiceChange } from "../data/service-change.ts";
+import type { RegistryState } from "../data/registry-state.ts";
+import type { HistoryEvent } from "../view.ts";
+import { isInForce } from "../../common/versions.ts";
+
+/** The state and the entry that a command works with. */
+export interface Context {
+  readonly state: RegistryState;
+  /**
+   * Takes the events of the entry, in order. Before version 5 of the commands an event has a record of its own, without
+   * the history.
+   */
+  readonly events: { push(event: ServiceEvent | ServiceChange): void };
+  readonly envelope: Sender;
+}
+
+/** Why a change was made, for the history. */
+export interface Note {
+  readonly type: HistoryEvent["type"];
+  readonly reason: string | null;
+  /** Cluster time. */
+  readonly lastRenewal?: number;
+  /** For a removal: the process may still run, so its drain waits for it. Default: if it has expired. */
+  readonly mayReturn?: boolean;
+}
+
+/** The fields of an instance that the caller decides. */
+type InstanceFields = Omit<Instance, "revision" | "incarnation" | "inherited">;
+
+export type InstanceChanges = Partial<Omit<InstanceFields, keyof InstanceKey>> & {
+  /** Gives the instance a new incarnation. */
+  readonly isNewRegistration?: boolean;
+};
+
+/** All instances are made here, so that V8 uses one hidden class for them. */
+function makeInstance(
+  state: RegistryState,
+  fields: InstanceFields,
+  incarnation: number,
+  revision: number,
+): Instance {
+  return {
+    namespace: fields.namespace,
+    service: fields.service,
+    id: fields.id,
+    incarnation,
+    revision,
+    session: fields.session,
+    declared: fields.declared,
+    override: fields.override,
+    registeredAt: fields.registeredAt,
+    suspect: fields.suspect,
+    health: fields.health,
+    hasLease: fields.hasLease,
+    node: fields.node,
+    checks: fields.checks,
+    lapsed: fields.lapsed,
+    drain: fields.drain,
+    inherited: inheritedOn(state, nodeOf(fields)),
+  };
+}
+
+function inheritedOn(state: RegistryState, node: string | null): InheritedStatus | null {
+  if (node === null || !isInForce("nodeStatus", state.counters)) return null;
+  const nodes = state.catalog.service(nodesPlace.namespace, nodesPlace.service);
+  return inheritedFrom(nodes?.find(node)?.instance ?? null);
+}
+
+/** After any change of an instance: if it stands for a node, the instances on that node follow its status. */
+function followNode(context: Context, changed: InstanceKey): void {
+  if (isNode(changed)) applyNodeStatus(context, changed.id);
+}
+
+/** Later entries change the instances for which this one has no room. */
+export function applyNodeStatus(context: Context, node: string): void {
+  const { byNode, backlog } = context.state;
+  const inherited = inheritedOn(context.state, node);
+  const note = { type: "status", reason: inherited?.reason ?? `its node ${node} is up` } as const;
+  const outdated = byNode.on(node).filter(({ instance }) => instance.inherited?.reason !== inherited?.reason);
+  const next = oldestOf(outdated, backlog.remaining);
+  backlog.remaining -= next.length;
+  backlog.note({ node }, next.length < outdated.length);
+  for (const registration of next) changeInstance(context, registration, {}, note);
+}
+
+/** The protection of a service also begins and ends with the checks that it holds. */
+function announceProtection(context: Context, service: Service, wasProtected: boolean): void {
+  if (service.isProtected === wasProtected) return;
+  const started = {
+    type: "suspect",
+    reason: "mass-expiry protection started: too many checks are silent",
+  } as const;
+  changeService(context, service, wasProtected ? protectionEnded : started);
+}
+
+const protectionEnded: Note = { type: "recovered", reason: "mass-expiry protection ended" };
+
+/** Makes the instance of a new registration. The caller adds the registration, and then announces it. */
+export function firstInstance(state: RegistryState, fields: InstanceFields): Instance {
+  const revision = state.nextRevision();
+  return makeInstance(state, fields, revision, revision);
+}
+
+export function announceAdded(context: Context, service: Service, registration: Registration): void {
+  const { instance } = registration;
+  const event = { type: "put", revision: instance.revision, instance } as const;
+  announce(context, service, event, registration, { type: "registered", reason: null });
+  followNode(context, instance);
+}
+
+export function changeInstance(
+  context: Context,
+  registration: Registration,
+  changes: InstanceChanges,
+  note: Note,
+): Instance {
+  const { state } = context;
+  const service = state.catalog.serviceOf(registration.instance);
+  const revision = state.nextRevision();
+  registration.change?.leaveInstance(state.changed);
+  const incarnation = changes.isNewRegistration === true ? revision : registration.instance.incarnation;
+  const instance = makeInstance(state, { ...registration.instance, ...changes }, incarnation, revision);
+  const wasProtected = service.isProtected;
+  state.byNode.delete(registration);
+  service.replace(registration, instance);
+  state.byNode.add(registration);
+  state.changed.put(registration);
+  announce(context, service, { type: "put", revision, instance }, registration, note);
+  announceProtection(context, service, wasProtected);
+  followNode(context, instance);
+  return instance;
+}
+
+/** Removes a registration with its lease. Its override waits for the next registration under the same id. */
+export function removeInstance(
+  context: Context,
+  registration: Registration,
+  reason: DeleteReason,
+  note: Note,
+): void {
+  const { state } = context;
+  const { instance } = registration;
+  const service = state.catalog.serviceOf(instance);
+  const revision = state.nextRevision();
+  registration.change?.leaveInstance(state.changed);
+  state.leases.release(registration);
+  state.overrideEnds.delete(registration.slot);
+  state.checkEnds.delete(registration.slot);
+  state.byNode.delete(registration);
+  const wasProtected = service.isProtected;
+  service.remove(registration);
+  state.changed.remove(registration);
+  const { override, session } = instance;
+  const drain = (note.mayReturn ?? reason === "expired") ? instance.drain : null;
+  if (override !== null || drain !== null) {
+    const decisions = { override, drain, session };
+    state.parkedOverrides.park(new ParkedOverride(keyText(instance), decisions, state.now, revision));
+  }
+  const { namespace, service: name, id } = instance;
+  const event = { type: "delete", revision, reason, namespace, service: name, id } as const;
+  announce(context, service, event, registration, note);
+  announceProtection(context, service, wasProtected);
+  if (registration.isProtected) endProtectionOfOne(context, service);
+  followNode(context, instance);
+}
+
+/**
+ * One instance fewer is kept by mass-expiry protection. With the last of them the service's protection ends.
+ */
+export function endProtectionOfOne(context: Context, service: Service): void {
+  service.protectedCount -= 1;
+  if (service.isProtected) return;
+  changeService(context, service, protectionEnded);
+}
+
+/** Announces a change of the service itself. */
+export function changeService(context: Context, service: Service, note: Note): void {
+  const { trafficSplit } = service.effectiveSettings;
+  const event: ServiceEvent = {
+    type: "service",
+    revision: context.state.nextRevision(),
+    namespace: service.namespace,
+    service: service.name,
+    protected: service.isProtected,
+    ...(trafficSplit.length > 0 && { trafficSplit }),
+  };
+  announce(context, service, event, null, note);
+}
+
+function announce(
+  { state, events, envelope }: Context,
+  service: Service,
+  event: ServiceEvent,
+  registration: Registration | null,
+  { type, reason, lastRenewal }: Note,
+): void {
+  const instance = registration?.instance;
+  const isOneRecord = isInForce("oneRecordPerChange", state.counters);
+  if (service.revision === 0 && isOneRecord) service.firstRevision = event.revision;
+  service.revision = event.revision;
+  state.catalog.noteEmptiness(service, state.now);
+  state.changed.put(service);
+  const line: HistoryEvent = {
+    revision: event.revision,
+    at: envelope.at,
+    type,
+    id: instance?.id ?? null,
+    incarnation: instance?.incarnation ?? null,
+    reason,
+    by: envelope.by,
+    member: envelope.member,
+    // People read wall clocks: that of the member that brought the command, minus the cluster time since
+    // then.
+    lastRenewal: lastRenewal === undefined ? null : envelope.at - (state.now - lastRenewal),
+  };
+  if (isOneRecord) {
+    const partOf = event.type === "put" && registration?.holdsChange === true ? registration : null;
+    const change = new ServiceChange(service, { at: state.now, line, event }, partOf);
+    if (partOf === null) state.changed.put(change);
+    events.push(change);
+    return state.histories.add(service, change);
+  }
+  events.push(event);
+  const own = new HistoryLine(service.namespace, service.name, line);
+  state.changed.put(own);
+  state.histories.add(service, own);
+}
+
+export function notRegistered(key: InstanceKey): Failure {
+  return failure(
+    "not_registered",
+    `${key.id} is not registered in service ${key.service} of namespace ${key.namespace}; register it again`,
+  );
+}

@@ -1,0 +1,272 @@
+/**
+ * The results of checks: reports from members and from instances, and what time does to them.
+ *
+ * Each check has one deadline. A critical check removes its instance then, a check that protection holds becomes
+ * critical, and any other TTL check has become silent.
+ */
+
+import { shorten } from "../../../base/lib/characters.ts";
+import { definitionFields } from "../check-codec.ts";
+import {
+  isFailing,
+  isProbe,
+  serviceCheckId,
+  type Check,
+  type CheckDefinition,
+  type CheckResult,
+  type CheckStatus,
+  type DeclaredCheck,
+} from "../checks.ts";
+import type { RegistryResult, ReportChecks } from "../commands.ts";
+import { isSame } from "../declaration.ts";
+import { registryLimits } from "../limits.ts";
+import { statusOf, plainHealth, type Declaration, type Instance } from "../model.ts";
+import { mayExpire } from "../data/protection.ts";
+import { never, type Registration } from "../data/registration.ts";
+import type { Service } from "../data/service.ts";
+import { nameCheck } from "../status.ts";
+import { positionOf } from "../../../base/lib/sorted-by-name.ts";
+import { changeInstance, removeInstance, type Context } from "./change.ts";
+
+export function applyReportChecks(context: Context, { reports, voters }: ReportChecks): RegistryResult {
+  const accepted = reports.map((report) => {
+    const registration = context.state.catalog.find(report);
+    if (registration === null) return false;
+    const { incarnation, checks } = registration.instance;
+    const position = checks.findIndex(({ definition }) => definition.id === report.check);
+    if (position < 0 || incarnation !== (report.incarnation ?? incarnation)) return false;
+    const output = shorten(registryLimits.checkOutputChars, report.output);
+    const place = { context, registration, position };
+    if (report.outcome === "silent") noteSilence(place, output, voters);
+    else noteResponse(place, report.outcome, output, voters);
+    return true;
+  });
+  return { ok: true, kind: "reportChecks", accepted, revision: context.state.counters.revision };
+}
+
+/** One check of one instance, in the entry that is applied. */
+interface Place {
+  readonly context: Context;
+  readonly registration: Registration;
+  readonly position: number;
+}
+
+function checkAt({ registration, position }: Place): Check {
+  return registration.instance.checks[position]!;
+}
+
+function noteResponse(place: Place, status: CheckStatus, output: string, voters: readonly string[]): void {
+  const { member } = place.context.envelope;
+  const { definition, result } = checkAt(place);
+  // After a confirmed silence, one response shows that the target is back.
+  const isBack = result.silentFor.length > 1;
+  const silentFor = isBack ? [] : result.silentFor.filter((id) => id !== member && voters.includes(id));
+  // Programs may send another text with each heartbeat, and every change wakes all subscribers of the service.
+  const isChatter = definition.kind === "ttl" && status === "passing" && result.output !== "";
+  const isNews =
+    status !== result.status ||
+    (output !== result.output && !isChatter) ||
+    result.member === null ||
+    result.isHeld ||
+    silentFor.length !== result.silentFor.length;
+  if (isNews) {
+    const what = { passing: "passes", warning: "warns", critical: "failed" }[status];
+    change(place, { status, output, silentFor, isHeld: false }, output === "" ? what : `${what}: ${output}`);
+  } else if (definition.kind === "ttl" && status !== "critical") {
+    setDeadline(place, place.context.state.now + definition.ttlMs);
+  }
+}
+
+/** A timeout counts once two members have seen it, or the only one that there is. */
+function noteSilence(place: Place, output: string, voters: readonly string[]): void {
+  const { member } = place.context.envelope;
+  const check = checkAt(place);
+  const { result } = check;
+  const silentFor = [...result.silentFor.filter((id) => id !== member && voters.includes(id)), member];
+  const isConfirmed = silentFor.length >= Math.min(2, voters.length);
+  const isKnown = result.silentFor.includes(member);
+  if (isConfirmed && !result.isHeld && !(isKnown && isFailing(check)))
+    return becomeSilent(place, output, silentFor);
+  if (isKnown) return;
+  const next = isConfirmed ? "" : "; another member must confirm this";
+  change(place, { silentFor }, `got no response at ${member}: ${output}${next}`);
+}
+
+/** Silence may be the fault of the network, so mass-expiry protection limits how many instances it takes down. */
+function becomeSilent(place: Place, output: string, silentFor: readonly string[]): void {
+  const { state } = place.context;
+  const { instance } = place.registration;
+  const service = state.catalog.serviceOf(instance);
+  const isDownAlready = instance.checks.some(({ result }) => result.status === "critical");
+  // `mayExpire` changes the window of the service.
+  state.changed.put(service);
+  const seen = silentFor.length === 0 ? "" : ` (at ${silentFor.join(" and ")})`;
+  if (isDownAlready || mayExpire(service, state.now))
+    return change(place, { status: "critical", output, silentFor }, `failed: ${output}${seen}`);
+  const reason = `is silent, kept by mass-expiry protection: ${output}${seen}`;
+  change(place, { output, silentFor, isHeld: true }, reason);
+}
+
+/** Acts on the first deadline among the checks of the instance. Returns whether the instance is gone. */
+export function expireCheck(context: Context, registration: Registration): boolean {
+  const { checkDeadlines } = registration;
+  const place = { context, registration, position: checkDeadlines.indexOf(Math.min(...checkDeadlines)) };
+  const check = checkAt(place);
+  const { status, isHeld, output } = check.result;
+  if (status === "critical") {
+    const reason = `${nameCheck(check)} was critical for ${check.definition.deregisterAfterMs} ms`;
+    removeInstance(context, registration, "expired", { type: "expired", reason });
+    return true;
+  }
+  if (isHeld)
+    change(place, { status: "critical", isHeld: false }, `failed, and protection has ended: ${output}`);
+  else becomeSilent(place, "TTL expired", []);
+  return false;
+}
+
+/** `what`: the rest of a sentence that begins with the name of the check. */
+function change(place: Place, changes: Partial<CheckResult>, what: string): void {
+  const { context, registration, position } = place;
+  const { state, envelope } = context;
+  const { instance } = registration;
+  const before = checkAt(place);
+  const hasStatus = changes.status !== undefined;
+  const isNewStatus = hasStatus && (changes.status !== before.result.status || before.result.member === null);
+  const result: CheckResult = {
+    ...before.result,
+    ...changes,
+    ...(hasStatus && { member: envelope.member }),
+    ...(isNewStatus && { since: state.now, sinceAt: envelope.at }),
+  };
+  const check = { definition: before.definition, result };
+  const checks = instance.checks.with(position, check);
+  const [from, to] = [statusOf(instance), statusOf({ ...instance, checks })];
+  const reason = `${from === to ? "" : `${from} -> ${to}: `}${nameCheck(check)} ${what}`;
+  const note = { type: "check", reason: shorten(2 * registryLimits.reasonChars, reason) } as const;
+  changeInstance(context, registration, { checks }, note);
+  const goesOn = result.status === "critical" ? !isNewStatus : result.isHeld && before.result.isHeld;
+  if (!goesOn) setDeadline(place, deadlineOf(check, state.now, state.catalog.serviceOf(instance)));
+}
+
+function deadlineOf({ definition, result }: Check, now: number, service: Service): number {
+  if (result.status === "critical")
+    return definition.deregisterAfterMs === null ? never : now + definition.deregisterAfterMs;
+  if (result.isHeld) return now + service.effectiveSettings.protectionHoldMs;
+  return definition.kind === "ttl" ? now + definition.ttlMs : never;
+}
+
+function setDeadline({ context, registration, position }: Place, deadline: number): void {
+  setDeadlines(context, registration, registration.checkDeadlines.with(position, deadline));
+}
+
+function setDeadlines({ state }: Context, registration: Registration, deadlines: readonly number[]): void {
+  registration.checkDeadlines = deadlines;
+  state.changed.put(registration);
+  state.noteCheckDeadlines(registration);
+}
+
+/**
+ * The checks of a registration, with that of its service last. A check keeps its result if it tests the same thing as
+ * before, so that registering again neither hides a failure nor causes one.
+ */
+export function checksFor(
+  context: Context,
+  service: Service,
+  given: { readonly declared: Declaration; readonly checks: readonly DeclaredCheck[] },
+  present: Instance | null,
+): readonly Check[] {
+  const { check: ofService } = service.effectiveSettings;
+  const all = ofService === null ? given.checks : [...given.checks, { definition: ofService }];
+  if (all.length === 0) return plainHealth.checks;
+  return all.map((declared) => {
+    const { definition } = declared;
+    const before = present?.checks.find((check) => check.definition.id === definition.id);
+    const isKept =
+      before !== undefined &&
+      isSame(targetOf(before.definition, present!.declared), targetOf(definition, given.declared));
+    return { definition, result: isKept ? before.result : firstResult(context, declared) };
+  });
+}
+
+function targetOf(definition: CheckDefinition, { host, port }: Declaration): readonly unknown[] {
+  const { kind } = definition;
+  return isProbe(definition) ? [kind, definition.host ?? host, definition.port ?? port] : [kind];
+}
+
+function firstResult({ state, envelope }: Context, { definition, initial }: DeclaredCheck): CheckResult {
+  const { status = "critical", output = "" } = initial ?? {};
+  const member = definition.kind === "external" ? envelope.member : null;
+  return { status, output, member, since: state.now, sinceAt: envelope.at, silentFor: [], isHeld: false };
+}
+
+/** After a registration: all times begin again, and external checks get the results that came with it. */
+export function restartChecks(
+  context: Context,
+  registration: Registration,
+  declared: readonly DeclaredCheck[],
+  before: Pick<Registration, "instance" | "checkDeadlines"> | null,
+): void {
+  const { checks } = registration.instance;
+  if (checks.length === 0 && registration.checkDeadlines.length === 0) return;
+  const service = context.state.catalog.serviceOf(registration.instance);
+  const deadlines = checks.map((check) => {
+    // A process that registers again and again must not prolong the protection.
+    const held = before?.instance.checks.findIndex(({ result }) => result.isHeld && result === check.result);
+    return before?.checkDeadlines[held ?? -1] ?? deadlineOf(check, context.state.now, service);
+  });
+  setDeadlines(context, registration, deadlines);
+  declared.forEach(({ definition, initial }, position) => {
+    if (definition.kind === "external" && initial !== undefined)
+      noteResponse({ context, registration, position }, initial.status, initial.output, []);
+  });
+}
+
+export function areSameChecks(present: readonly Check[], declared: readonly DeclaredCheck[]): boolean {
+  if (present.length === 0) return declared.length === 0;
+  const fields = (checks: readonly DeclaredCheck[]): unknown[] =>
+    checks.map(({ definition }) => definitionFields(definition));
+  return isSame(
+    fields(present.filter(({ definition }) => definition.id !== serviceCheckId)),
+    fields(declared),
+  );
+}
+
+/**
+ * Gives all instances of the service its new check, or takes the old one away. They begin as passing, because setting
+ * a check must not take a service down. It begins at the id `from`, and later entries change the instances for which this
+ * one has no room.
+ */
+export function applyServiceCheck(context: Context, service: Service, from = ""): void {
+  const { backlog } = context.state;
+  const { check: definition } = service.effectiveSettings;
+  const all = service.instances();
+  const first = positionOf(all, from, ({ id }) => id);
+  const next = all.slice(first, first + backlog.remaining);
+  const left = all[first + next.length];
+  backlog.remaining -= next.length;
+  backlog.note(
+    { namespace: service.namespace, service: service.name, from: left?.id ?? "" },
+    left !== undefined,
+  );
+  const reason = `the check of the service was ${definition === null ? "removed" : "set"}`;
+  const initial = { status: "passing", output: "" } as const;
+  for (const { id } of next) {
+    const registration = service.find(id)!;
+    const { checks: present } = registration.instance;
+    const before = present.find((check) => check.definition.id === serviceCheckId);
+    const own = before === undefined ? present : present.slice(0, -1);
+    const added = definition && {
+      definition,
+      result: before?.result ?? firstResult(context, { definition, initial }),
+    };
+    changeInstance(
+      context,
+      registration,
+      { checks: added ? [...own, added] : own },
+      { type: "check", reason },
+    );
+    const deadlines = registration.checkDeadlines.slice(0, own.length);
+    if (added) deadlines.push(deadlineOf(added, context.state.now, service));
+    setDeadlines(context, registration, deadlines);
+  }
+}

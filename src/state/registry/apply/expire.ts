@@ -1,0 +1,72 @@
+/**
+ * Handles an instance whose lease has ended: it expires, is kept by mass-expiry protection, or stays listed as down.
+ */
+
+import { isInForce } from "../../common/versions.ts";
+import { mayExpire, protectionReason } from "../data/protection.ts";
+import type { Registration } from "../data/registration.ts";
+import type { RegistryState } from "../data/registry-state.ts";
+import { changeService, endProtectionOfOne, removeInstance, type Context } from "./change.ts";
+import { lastRenewalOf, suspect } from "./keep-alive.ts";
+
+/** Returns false if the instance stays listed for now. */
+export function expireOne(context: Context, registration: Registration): boolean {
+  const { state } = context;
+  const service = state.catalog.serviceOf(registration.instance);
+  const { suspicion } = registration;
+  // An instance that was kept for its full time expires in any case.
+  const wasKept = suspicion !== null && suspicion.cause !== "presence";
+  if (!wasKept && !mayExpire(service, state.now)) {
+    protect(context, registration);
+    return false;
+  }
+  const { health } = registration.instance;
+  const isFirstEnd =
+    suspicion === null || (registration.isProtected && isInForce("observedLapse", state.counters));
+  if (isFirstEnd && health !== null && health.keepDownMs > 0) {
+    keepDown(context, registration, health.keepDownMs);
+    return false;
+  }
+  const reason = expiryReason(state, registration);
+  const lastRenewal = lastRenewalOf(registration);
+  removeInstance(context, registration, "expired", { type: "expired", reason, lastRenewal });
+  return true;
+}
+
+function protect(context: Context, registration: Registration): void {
+  const { state } = context;
+  const service = state.catalog.serviceOf(registration.instance);
+  const until = state.now + service.effectiveSettings.protectionHoldMs;
+  // This decision may have opened a new protection window.
+  state.changed.put(service);
+  suspect(context, registration, { cause: "protection", until, reason: protectionReason(service) });
+  service.protectedCount += 1;
+  if (service.protectedCount > 1) return;
+  const reason = "mass-expiry protection started: too many leases ended at once";
+  changeService(context, service, { type: "suspect", reason });
+}
+
+/** Lists the instance as down for a while. It may still renew. */
+function keepDown(context: Context, registration: Registration, keepDownMs: number): void {
+  const { state } = context;
+  const { declared } = registration.instance;
+  const reason = `down: ${expiryReason(state, registration)}`;
+  const wasProtected = registration.isProtected;
+  const changes = isInForce("observedLapse", state.counters)
+    ? { lapsed: true }
+    : { declared: { ...declared, status: "down" as const } };
+  suspect(context, registration, { cause: "down", until: state.now + keepDownMs, reason }, changes);
+  if (wasProtected) endProtectionOfOne(context, state.catalog.serviceOf(registration.instance));
+}
+
+function expiryReason(state: RegistryState, registration: Registration): string {
+  const via = state.memberName(registration.via);
+  const through = via === null ? "" : `, last through ${via}`;
+  const { suspicion, instance } = registration;
+  if (suspicion?.cause === "presence")
+    return "its connection broke and did not return within its linger time";
+  if (suspicion?.cause === "down") return `down for as long as its health rules keep it${through}`;
+  if (suspicion?.cause === "protection")
+    return `overdue, kept by mass-expiry protection for as long as it may${through}`;
+  return `not renewed for ${instance.declared.ttlMs} ms${through}`;
+}

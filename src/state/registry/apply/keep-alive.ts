@@ -1,0 +1,67 @@
+/** Extends leases and ends suspicions, for renewals and for every other command that shows that a client is alive. */
+
+import type { Instance } from "../model.ts";
+import { never, type Registration, type Suspicion } from "../data/registration.ts";
+import {
+  changeInstance,
+  endProtectionOfOne,
+  type Context,
+  type InstanceChanges,
+  type Note,
+} from "./change.ts";
+
+/**
+ * Starts the lease again from the entry's own time. An overdue instance that is still listed may renew too.
+ */
+export function renewLease({ state, envelope }: Context, registration: Registration): void {
+  state.leases.move(registration, leaseEnd(registration, state.now), state.memberNumber(envelope.member));
+}
+
+/** When a lease ends that begins now. */
+export function leaseEnd({ instance }: Registration, now: number): number {
+  return instance.hasLease ? now + instance.declared.ttlMs : never;
+}
+
+/** A renewal that changes nothing else. It is visible only if it ends a suspicion. Returns whether it did. */
+export function keepAlive(context: Context, registration: Registration): boolean {
+  renewLease(context, registration);
+  if (registration.suspicion === null) return false;
+  changeAlive(context, registration, {}, { type: "recovered", reason: "renewed" });
+  return true;
+}
+
+/** A visible change by a client that is alive. It ends a suspicion. */
+export function changeAlive(
+  context: Context,
+  registration: Registration,
+  changes: InstanceChanges,
+  note: Note,
+): Instance {
+  const wasProtected = registration.isProtected;
+  registration.suspicion = null;
+  const instance = changeInstance(context, registration, { ...changes, suspect: false, lapsed: false }, note);
+  if (wasProtected) endProtectionOfOne(context, context.state.catalog.serviceOf(instance));
+  return instance;
+}
+
+/** Makes an instance suspect. It expires at `until` unless it is renewed before. */
+export function suspect(
+  context: Context,
+  registration: Registration,
+  why: { readonly cause: Suspicion["cause"]; readonly until: number; readonly reason: string },
+  changes: Pick<InstanceChanges, "declared" | "lapsed"> | null = null,
+): void {
+  const { state } = context;
+  const lastRenewal = lastRenewalOf(registration);
+  registration.suspicion = { cause: why.cause, lastRenewal };
+  state.leases.move(registration, why.until, registration.via);
+  state.changed.put(registration);
+  if (registration.instance.suspect && changes === null) return;
+  const note = { type: "suspect", reason: why.reason, lastRenewal } as const;
+  changeInstance(context, registration, { ...changes, suspect: true }, note);
+}
+
+/** Cluster time. */
+export function lastRenewalOf({ suspicion, instance, dueAt }: Registration): number {
+  return suspicion?.lastRenewal ?? dueAt - instance.declared.ttlMs;
+}

@@ -1,0 +1,76 @@
+/**
+ * Patch: changes a declaration. It keeps the incarnation, and does not count as a renewal, because it may
+ * come from an operator.
+ */
+
+import { hasAtMost } from "../../../base/lib/characters.ts";
+import type { RegistryResult, Patch } from "../commands.ts";
+import { changedFields, declarationFault, patchedDeclaration, tooLong } from "../declaration.ts";
+import { limitsOf, registryLimits } from "../limits.ts";
+import { statusOf, type Declaration, type Drain } from "../model.ts";
+import { leaseEnd } from "./keep-alive.ts";
+import type { Registration } from "../data/registration.ts";
+import { changeInstance, type Context, notRegistered, type Note } from "./change.ts";
+import { failure } from "../../common/failure.ts";
+import { checkIncarnation, checkRevision } from "./preconditions.ts";
+
+export function applyPatch(context: Context, command: Patch): RegistryResult {
+  const registration = context.state.catalog.find(command);
+  if (registration === null) return notRegistered(command);
+  const refused =
+    checkIncarnation(registration, command.incarnation) ??
+    checkRevision(command, registration, command.ifRevision);
+  if (refused !== null) return refused;
+
+  const { reason } = command;
+  if (reason !== undefined && !hasAtMost(registryLimits.reasonChars, reason)) {
+    return failure("invalid_argument", tooLong("reason", registryLimits.reasonChars));
+  }
+  const { declared } = registration.instance;
+  const patched = patchedDeclaration(declared, command.changes);
+  const fault = declarationFault(patched, limitsOf(context.state.counters.commandVersion));
+  if (fault !== null) {
+    return failure("invalid_argument", `with the patch ${fault}`, registration.instance.revision);
+  }
+  const changed = changedFields(declared, patched);
+  if (changed.length > 0) {
+    const note = noteOf(declared, patched, changed, reason);
+    changeInstance(context, registration, { declared: patched }, note);
+    if (patched.ttlMs !== declared.ttlMs) restartLease(context, registration);
+  }
+  const { drained } = command.changes;
+  const isDrainNew = drained !== undefined && drained !== (registration.instance.drain !== null);
+  if (isDrainNew) setDrain(context, registration, drained ? { reason: reason ?? "" } : null);
+  const { instance } = registration;
+  const { revision } = instance;
+  return { ok: true, kind: "patch", instance, revision, changed: changed.length > 0 || isDrainNew };
+}
+
+function setDrain(context: Context, registration: Registration, drain: Drain | null): void {
+  const { instance } = registration;
+  const why = drain === null || drain.reason === "" ? "" : `: ${drain.reason}`;
+  const reason = `${statusOf(instance)} -> ${statusOf({ ...instance, drain })}${why}`;
+  changeInstance(context, registration, { drain }, { type: "status", reason });
+}
+
+/**
+ * A new TTL starts now. Counted from the last renewal it might be over already, before the client knows of it. A
+ * suspect instance keeps its deadline.
+ */
+function restartLease({ state }: Context, registration: Registration): void {
+  if (registration.suspicion !== null) return;
+  state.leases.move(registration, leaseEnd(registration, state.now), registration.via);
+}
+
+function noteOf(
+  before: Declaration,
+  after: Declaration,
+  changed: readonly string[],
+  why: string | undefined,
+): Note {
+  const given = why === undefined ? "" : `: ${why}`;
+  if (changed.length === 1 && changed[0] === "status") {
+    return { type: "status", reason: `${before.status} -> ${after.status}${given}` };
+  }
+  return { type: "patched", reason: `changed ${changed.join(", ")}${given}` };
+}

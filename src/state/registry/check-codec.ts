@@ -1,0 +1,106 @@
+/** Checks as arrays of fields, and back. */
+
+import type { FieldReader } from "../../base/lib/message-pack.ts";
+import {
+  checkStatuses,
+  isProbe,
+  probeKinds,
+  type Check,
+  type CheckDefinition,
+  type DeclaredCheck,
+  type ProbeCheck,
+} from "./checks.ts";
+
+export function definitionFields(definition: CheckDefinition): readonly unknown[] {
+  const { kind, id, name, notes, deregisterAfterMs } = definition;
+  const common = [kind, id, name, notes, deregisterAfterMs];
+  if (isProbe(definition)) return [...common, ...probeFields(definition)];
+  return definition.kind === "ttl" ? [...common, definition.ttlMs] : common;
+}
+
+function probeFields(probe: ProbeCheck): readonly unknown[] {
+  const common = [
+    probe.host,
+    probe.port,
+    probe.tls === null ? null : [probe.tls.verify, probe.tls.serverName],
+    probe.intervalMs,
+    probe.timeoutMs,
+    probe.successesBeforePassing,
+    probe.failuresBeforeWarning,
+    probe.failuresBeforeCritical,
+  ];
+  if (probe.kind === "tcp") return common;
+  if (probe.kind === "grpc") return [...common, probe.service];
+  return [...common, probe.path, probe.method, probe.headers, probe.body, probe.followsRedirects];
+}
+
+export function readDefinition(fields: FieldReader): CheckDefinition {
+  const kind = fields.oneOf([...probeKinds, "ttl", "external"]);
+  const common = {
+    id: fields.text(),
+    name: fields.text(),
+    notes: fields.text(),
+    deregisterAfterMs: fields.integerOrNull(),
+  };
+  if (kind === "external") return { kind, ...common };
+  if (kind === "ttl") return { kind, ...common, ttlMs: fields.integer() };
+  const probe = {
+    ...common,
+    host: fields.textOrNull(),
+    port: fields.integerOrNull(),
+    tls: fields.nestedOrNull("tls", (tls) => ({ verify: tls.boolean(), serverName: tls.textOrNull() })),
+    intervalMs: fields.integer(),
+    timeoutMs: fields.integer(),
+    successesBeforePassing: fields.integer(),
+    failuresBeforeWarning: fields.integer(),
+    failuresBeforeCritical: fields.integer(),
+  };
+  if (kind === "tcp") return { kind, ...probe };
+  if (kind === "grpc") return { kind, ...probe, service: fields.text() };
+  return {
+    kind,
+    ...probe,
+    path: fields.text(),
+    method: fields.text(),
+    headers: fields.list("headers", (item) =>
+      item.nested("header", (header) => [header.text(), header.text()] as const),
+    ),
+    body: fields.text(),
+    followsRedirects: fields.boolean(),
+  };
+}
+
+export function readProbe(fields: FieldReader): ProbeCheck {
+  const definition = readDefinition(fields);
+  return isProbe(definition) ? definition : fields.refuse(`a ${definition.kind} check is not a probe`);
+}
+
+export function declaredCheckFields({ definition, initial }: DeclaredCheck): readonly unknown[] {
+  return [definitionFields(definition), ...(initial === undefined ? [] : [initial.status, initial.output])];
+}
+
+export function readDeclaredCheck(fields: FieldReader): DeclaredCheck {
+  const definition = fields.nested("definition", readDefinition);
+  if (!fields.hasMore()) return { definition };
+  return { definition, initial: { status: fields.oneOf(checkStatuses), output: fields.text() } };
+}
+
+export function checkFields({ definition, result }: Check): readonly unknown[] {
+  const { status, output, member, since, sinceAt, silentFor, isHeld } = result;
+  return [definitionFields(definition), status, output, member, since, sinceAt, silentFor, isHeld];
+}
+
+export function readCheck(fields: FieldReader): Check {
+  return {
+    definition: fields.nested("definition", readDefinition),
+    result: {
+      status: fields.oneOf(checkStatuses),
+      output: fields.text(),
+      member: fields.textOrNull(),
+      since: fields.integer(),
+      sinceAt: fields.integer(),
+      silentFor: fields.list("members", (item) => item.text()),
+      isHeld: fields.boolean(),
+    },
+  };
+}

@@ -1,0 +1,209 @@
+/** The commands on instances and services, with their results and events. */
+
+import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
+import type { Failure } from "../common/failure.ts";
+import type { CheckStatus, DeclaredCheck } from "./checks.ts";
+import type {
+  Declaration,
+  HealthRules,
+  Instance,
+  InstanceKey,
+  InstanceStatus,
+  ServiceSettings,
+} from "./model.ts";
+
+export interface Register extends InstanceKey {
+  readonly kind: "register";
+  readonly declared: Declaration;
+  readonly session: string | null;
+  /** Refuse (precondition_failed) when the instance exists. */
+  readonly ifAbsent: boolean;
+  /** Refuse (precondition_failed) unless the instance's revision is this. */
+  readonly ifRevision: number | null;
+  /** Absent: an instance whose lease ends is removed at once. */
+  readonly health?: HealthRules;
+  /** Absent for an instance that has only its lease. */
+  readonly monitoring?: Monitoring;
+}
+
+/** How the cluster knows whether an instance is healthy. See the fields of `Instance`. */
+export interface Monitoring {
+  readonly checks: readonly DeclaredCheck[];
+  readonly hasLease: boolean;
+  readonly node: string | null;
+}
+
+export interface CheckReport extends InstanceKey {
+  /** Null for any. */
+  readonly incarnation: number | null;
+  /** Its id. */
+  readonly check: string;
+  /** `silent`: a probe got no response. */
+  readonly outcome: CheckStatus | "silent";
+  readonly output: string;
+}
+
+/** Results of checks. Members report only changes. A TTL check needs every report, and each restarts its time. */
+export interface ReportChecks {
+  readonly kind: "reportChecks";
+  readonly reports: readonly CheckReport[];
+  /** The voters that run probes at present, as the reporting member knows them. Empty if no report is of a probe. */
+  readonly voters: readonly string[];
+}
+
+/**
+ * A renewal by name, optionally with a new status. Fails with superseded if `incarnation` is an earlier one.
+ */
+export interface RenewOne extends InstanceKey {
+  readonly kind: "renewOne";
+  readonly incarnation: number | null;
+  readonly status: InstanceStatus | null;
+  /** 0 to 100. */
+  readonly loadPercent?: number;
+}
+
+/**
+ * A merge patch (RFC 7396), already validated: an absent field stays, null (where allowed) resets to the
+ * default.
+ */
+export interface Patch extends InstanceKey {
+  readonly kind: "patch";
+  readonly changes: {
+    readonly host?: string;
+    readonly port?: number;
+    readonly scheme?: string | null;
+    readonly version?: string | null;
+    readonly zone?: string | null;
+    readonly weight?: number | null;
+    readonly tags?: readonly string[] | null;
+    /** Pairs to set, or with null to remove; null clears all. */
+    readonly metadata?: readonly (readonly [key: string, value: string | null])[] | null;
+    readonly status?: InstanceStatus | null;
+    readonly ttlMs?: number | null;
+    /** Begins or ends an operator's drain. */
+    readonly drained?: boolean;
+  };
+  readonly incarnation: number | null;
+  readonly ifRevision: number | null;
+  /** The client's reason, for the history. */
+  readonly reason?: string;
+}
+
+export interface Deregister extends InstanceKey {
+  readonly kind: "deregister";
+  readonly incarnation: number | null;
+  /** The process did not ask for it, but lost its connection. So a drain waits for it to come back. */
+  readonly isDisconnect?: true;
+}
+
+/** Sets an operator's override, or clears it with null. `endsInMs` counts from the entry's cluster time. */
+export interface SetOverride extends InstanceKey {
+  readonly kind: "setOverride";
+  readonly override: {
+    readonly weight: number | null;
+    readonly tags: readonly string[] | null;
+    readonly status: InstanceStatus | null;
+    readonly reason: string;
+    readonly endsInMs: number | null;
+  } | null;
+}
+
+export interface SetSettings {
+  readonly kind: "setSettings";
+  readonly namespace: string;
+  readonly service: string;
+  readonly changes: Partial<ServiceSettings>;
+}
+
+/** Forgets a service that has no instances, with its settings and its history. */
+export interface RemoveService {
+  readonly kind: "removeService";
+  readonly namespace: string;
+  readonly service: string;
+}
+
+/**
+ * A presence connection was opened (`attach`) or broke (`break`). Every connection has a higher number than
+ * the one before, so that a late break of an older connection changes nothing.
+ */
+export interface PresenceChange {
+  readonly kind: "presence";
+  readonly change: "attach" | "break";
+  readonly instances: readonly (InstanceKey & { readonly incarnation: number })[];
+  /** For a break: the connection's number, which the result of `attach` told. 0 for `attach`. */
+  readonly connection: number;
+  readonly lingerMs: number;
+}
+
+/** `revision` is that of the instance if the result has one, and otherwise that of the registry. */
+export type RegistrySuccess =
+  | {
+      readonly ok: true;
+      readonly kind: "register";
+      readonly instance: Instance;
+      readonly revision: number;
+      readonly created: boolean;
+      readonly changed: boolean;
+    }
+  | {
+      readonly ok: true;
+      readonly kind: "renewOne";
+      readonly incarnation: number;
+      readonly ttlMs: number;
+      readonly instance: Instance;
+      readonly changed: boolean;
+    }
+  | {
+      readonly ok: true;
+      readonly kind: "patch";
+      readonly instance: Instance;
+      readonly revision: number;
+      readonly changed: boolean;
+    }
+  | { readonly ok: true; readonly kind: "deregister"; readonly revision: number }
+  | {
+      readonly ok: true;
+      readonly kind: "setOverride";
+      readonly instance: Instance;
+      readonly revision: number;
+      readonly changed: boolean;
+    }
+  | {
+      readonly ok: true;
+      readonly kind: "setSettings";
+      readonly settings: ServiceSettings;
+      readonly revision: number;
+    }
+  | {
+      readonly ok: true;
+      readonly kind: "presence";
+      readonly connection: number;
+      readonly attached: readonly boolean[];
+    }
+  | {
+      readonly ok: true;
+      readonly kind: "reportChecks";
+      /** For each report: false if the instance, its incarnation or the check is gone. */
+      readonly accepted: readonly boolean[];
+      readonly revision: number;
+    }
+  | { readonly ok: true; readonly kind: "removeService"; readonly revision: number };
+
+export type RegistryResult = RegistrySuccess | Failure;
+
+export type DeleteReason = "deregistered" | "expired";
+
+/** A visible change of an instance or a service, as watches deliver it. */
+export type ServiceEvent =
+  | { readonly type: "put"; readonly revision: number; readonly instance: Instance }
+  | ({ readonly type: "delete"; readonly revision: number; readonly reason: DeleteReason } & InstanceKey)
+  /** A change of the service itself: its settings or its protection. It tells how both are now. */
+  | {
+      readonly type: "service";
+      readonly revision: number;
+      readonly namespace: string;
+      readonly service: string;
+      readonly protected: boolean;
+      /** Absent if there is none. */
+      readonly trafficSplit?: TrafficSplit;
+    };

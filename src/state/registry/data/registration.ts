@@ -1,0 +1,111 @@
+/**
+ * One registered instance, with the state that clients do not see: its lease, its connection and why it is suspect.
+ */
+
+import type { FieldReader } from "../../../base/lib/message-pack.ts";
+import { joinNames } from "../../../base/lib/names.ts";
+import { instanceFields, readInstance } from "../codec.ts";
+import type { Instance, InstanceKey } from "../model.ts";
+import { Recorded } from "../../common/records.ts";
+import type { ServiceChange } from "./service-change.ts";
+
+/** Why an instance is suspect. Its lease then ends when the instance expires, unless it is renewed before. */
+export interface Suspicion {
+  /**
+   * `presence`: its connection broke. `protection`: it is overdue, and mass-expiry protection keeps it.
+   * `down`: it is overdue, and its health rules keep it listed as `down`.
+   */
+  readonly cause: "presence" | "protection" | "down";
+  /** Cluster time of its last renewal. */
+  readonly lastRenewal: number;
+}
+
+/** A cluster time that never comes. */
+export const never = 2 ** 52;
+
+const noDeadlines: readonly number[] = [];
+
+export class Registration extends Recorded {
+  /** Never changed but replaced at every visible change, so that answers and events may keep the old one. */
+  instance: Instance;
+  /**
+   * Its lease: which slot it has, the cluster time at which it ends, and the number of the member that
+   * renewed it last.
+   */
+  readonly slot: number;
+  /** Whether its record can hold `change`: from version 5 of the commands on. */
+  readonly holdsChange: boolean;
+  dueAt = 0;
+  via = 0;
+  /** The number of its presence connection; 0 for none. */
+  connection = 0;
+  suspicion: Suspicion | null = null;
+  /** Cluster times, one for each check of the instance. `apply/checks.ts` says what they mean. */
+  checkDeadlines = noDeadlines;
+  /** The name of the token that registered it. */
+  owner: string | null = null;
+  /**
+   * The change that made the instance what it is; null once events and history have dropped it. The stored record keeps
+   * it until it is written anew.
+   */
+  change: ServiceChange | null = null;
+  /**
+   * The load in its last renewal, 0 to 100; null for unknown. Only for answers to clients: it is in no record and in
+   * no hash, because no command may depend on it. After a restart it is unknown until the next renewal.
+   */
+  loadPercent: number | null = null;
+
+  constructor(instance: Instance, slot: number, holdsChange: boolean) {
+    super();
+    this.instance = instance;
+    this.slot = slot;
+    this.holdsChange = holdsChange;
+  }
+
+  get incarnation(): number {
+    return this.instance.incarnation;
+  }
+
+  get isProtected(): boolean {
+    return this.suspicion?.cause === "protection";
+  }
+
+  /** Older releases cannot read the change. They read `meta` before it, and end there with the right advice. */
+  override get recordKey(): string {
+    return `${this.holdsChange ? "registration" : "instance"}/${keyText(this.instance)}`;
+  }
+
+  override recordValue(): readonly unknown[] {
+    const { slot, connection, change, owner } = this;
+    const suspicion = this.suspicion === null ? null : [this.suspicion.cause, this.suspicion.lastRenewal];
+    const instance = instanceFields(this.instance);
+    const fields = [slot, connection, suspicion, instance];
+    const all = this.instance.checks.length === 0 ? fields : [...fields, this.checkDeadlines];
+    if (owner !== null) return [...all, change?.fieldsInInstance() ?? null, owner];
+    return change === null ? all : [...all, change.fieldsInInstance()];
+  }
+
+  static read(key: InstanceKey, holdsChange: boolean, fields: FieldReader): Registration {
+    const slot = fields.integer();
+    const connection = fields.integer();
+    const suspicion = fields.nestedOrNull("suspicion", readSuspicion);
+    const registration = new Registration(
+      fields.nested("instance", (inner) => readInstance(key, inner)),
+      slot,
+      holdsChange,
+    );
+    registration.connection = connection;
+    registration.suspicion = suspicion;
+    if (registration.instance.checks.length > 0)
+      registration.checkDeadlines = fields.list("deadlines", (item) => item.integer());
+    return registration;
+  }
+}
+
+function readSuspicion(fields: FieldReader): Suspicion {
+  return { cause: fields.oneOf(["presence", "protection", "down"]), lastRenewal: fields.integer() };
+}
+
+export function keyText({ namespace, service, id }: InstanceKey): string {
+  return joinNames(namespace, service, id);
+}

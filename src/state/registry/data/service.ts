@@ -1,0 +1,191 @@
+/**
+ * One service: its instances and their counts, its settings, its history, and its window of mass-expiry
+ * protection.
+ */
+
+import type { FieldReader } from "../../../base/lib/message-pack.ts";
+import type { HistoryEntry } from "./history.ts";
+import { readSettings, settingsFields } from "../codec.ts";
+import { statusOf, defaultServiceSettings, type Instance, type ServiceSettings } from "../model.ts";
+import { joinNames } from "../../../base/lib/names.ts";
+import { isHeld, isSuspect } from "../status.ts";
+import { Recorded } from "../../common/records.ts";
+import type { Usage } from "../../common/usage.ts";
+import type { Registration } from "./registration.ts";
+import type { DepartedInstance, InstanceCounts, ServiceSummary } from "../view.ts";
+import { bytesOfInstance } from "../size.ts";
+import { SortedByName } from "../../../base/lib/sorted-by-name.ts";
+
+/** The period in which expiries are counted together. The first expiry after its end opens the next one. */
+export interface ProtectionWindow {
+  /** Cluster time. */
+  readonly startedAt: number;
+  /** How many instances the service had then. */
+  readonly base: number;
+  /** How many of them have expired since. */
+  readonly removed: number;
+}
+
+type MutableCounts = { -readonly [Name in keyof InstanceCounts]: number };
+
+export class Service extends Recorded {
+  readonly namespace: string;
+  readonly name: string;
+  /** The revision of its last visible change. */
+  revision = 0;
+  /** Cluster time since when it has no instance; null while it has one. */
+  emptySince: number | null = null;
+  /** Null for the defaults. */
+  settings: ServiceSettings | null = null;
+  window: ProtectionWindow | null = null;
+  /** Instances that stay listed only because of mass-expiry protection. */
+  protectedCount = 0;
+  /**
+   * Its history does not go behind this revision: that of its first change, or the one after the last line that the
+   * budget has dropped. 0 for services from before version 5 of the commands.
+   */
+  firstRevision = 0;
+  /** Oldest first; only `HistoryBudget` changes it. */
+  readonly history: HistoryEntry[] = [];
+  /** Its place in `HistoryBudget`, while it has a history. It differs between members. */
+  historySlot = 0;
+  readonly #registrations = new Map<string, Registration>();
+  readonly #instances = new SortedByName(idOf);
+  /** Instances with checks or health rules. */
+  checkedCount = 0;
+  /** Instances with a check that mass-expiry protection holds. */
+  #heldCount = 0;
+  readonly #counts: MutableCounts = { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0 };
+  /** Of its instances, as `bytesOfInstance` counts them. */
+  bytes = 0;
+  readonly #usage: Usage;
+
+  constructor(namespace: string, name: string, usage: Usage) {
+    super();
+    this.#usage = usage;
+    this.namespace = namespace;
+    this.name = name;
+  }
+
+  get isProtected(): boolean {
+    return this.protectedCount > 0 || this.#heldCount > 0;
+  }
+
+  get instanceCount(): number {
+    return this.#registrations.size;
+  }
+
+  get effectiveSettings(): ServiceSettings {
+    return this.settings ?? defaultServiceSettings;
+  }
+
+  find(id: string): Registration | null {
+    return this.#registrations.get(id) ?? null;
+  }
+
+  add(registration: Registration): void {
+    this.#registrations.set(registration.instance.id, registration);
+    this.#instances.set(registration.instance.id, registration.instance);
+    this.#count(registration, 1);
+  }
+
+  remove(registration: Registration): void {
+    this.#registrations.delete(registration.instance.id);
+    this.#instances.set(registration.instance.id, null);
+    this.#count(registration, -1);
+  }
+
+  /** Replaces the instance of a registration. */
+  replace(registration: Registration, instance: Instance): void {
+    this.#count(registration, -1);
+    registration.instance = instance;
+    this.#instances.set(instance.id, instance);
+    this.#count(registration, 1);
+  }
+
+  /** Call it together with a change of the instance, which writes the record. */
+  changeOwner(registration: Registration, owner: string | null): void {
+    if (owner === registration.owner) return;
+    this.#count(registration, -1);
+    registration.owner = owner;
+    this.#count(registration, 1);
+  }
+
+  /** In an order that differs between members. */
+  registrations(): Iterable<Registration> {
+    return this.#registrations.values();
+  }
+
+  /** Sorted by id. Later changes leave this array as it is. */
+  instances(): readonly Instance[] {
+    return this.#instances.items;
+  }
+
+  summary(): ServiceSummary {
+    const lastInstance = this.instanceCount === 0 ? this.#lastDeparture() : null;
+    return {
+      namespace: this.namespace,
+      name: this.name,
+      revision: this.revision,
+      instances: { ...this.#counts },
+      protected: this.isProtected,
+      ...(lastInstance !== null && { lastInstance }),
+    };
+  }
+
+  #lastDeparture(): DepartedInstance | null {
+    for (let i = this.history.length - 1; i >= 0; i -= 1) {
+      const { id, type, at } = this.history[i]!.line;
+      if (id !== null && (type === "expired" || type === "deregistered")) return { id, reason: type, at };
+    }
+    return null;
+  }
+
+  #count({ instance, owner }: Registration, difference: 1 | -1): void {
+    const bytes = difference * bytesOfInstance(instance);
+    this.bytes += bytes;
+    this.#usage.add({ namespace: this.namespace, token: owner }, difference, bytes);
+    const status = statusOf(instance);
+    this.#counts.total += difference;
+    this.#counts[status] += difference;
+    if (isSuspect(instance)) this.#counts.suspect += difference;
+    if (isHeld(instance.checks)) this.#heldCount += difference;
+    if (hasChecks(instance)) this.checkedCount += difference;
+  }
+
+  override get recordKey(): string {
+    return joinNames("service", this.namespace, this.name);
+  }
+
+  override recordValue(): readonly unknown[] {
+    const window = this.window;
+    return [
+      this.revision,
+      this.emptySince,
+      this.settings === null ? null : settingsFields(this.settings),
+      window === null ? null : [window.startedAt, window.base, window.removed],
+      ...(this.firstRevision === 0 ? [] : [this.firstRevision]),
+    ];
+  }
+
+  /** At load. */
+  read(fields: FieldReader): void {
+    this.revision = fields.integer();
+    this.emptySince = fields.integerOrNull();
+    this.settings = fields.nestedOrNull("settings", readSettings);
+    this.window = fields.nestedOrNull("window", readWindow);
+    this.firstRevision = fields.hasMore() ? fields.integer() : 0;
+  }
+}
+
+function idOf({ id }: Instance): string {
+  return id;
+}
+
+export function hasChecks({ health, checks }: Instance): boolean {
+  return health !== null || checks.length > 0;
+}
+
+function readWindow(fields: FieldReader): ProtectionWindow {
+  return { startedAt: fields.integer(), base: fields.integer(), removed: fields.integer() };
+}

@@ -1,0 +1,205 @@
+/** Tokens that the cluster stores, their quotas and the audit trail, through the API and the command line. */
+
+import { hash } from "node:crypto";
+import { afterEach, expect, test, vi } from "vitest";
+import { accessRights, type AccessRight, type AccessToken } from "../../src/base/lib/access-token.ts";
+import { silentLogger, type LogFields } from "../../src/base/observability/logger.ts";
+import { unknownStaleMs } from "../../src/serving/member.ts";
+import { policies } from "../../src/serving/policy.ts";
+import { rollcall, type Ended } from "../cli/commands.ts";
+import { servedMember } from "../cli/served-member.ts";
+import { anArrival } from "../support/local-core.ts";
+import { serve, type Reply, type Served } from "./harness.ts";
+import { failureLimits } from "../../src/serving/tokens.ts";
+
+const dayMs = 86_400_000;
+
+/** Each secret is the name of its token. */
+function inFile(name: string, rights: readonly AccessRight[]): AccessToken {
+  return { name, sha256: hash("sha256", name, "buffer"), rights, namespace: null, servicePrefix: null };
+}
+
+const tokens = [inFile("admin", accessRights), inFile("operator", ["read", "write", "operate", "check"])];
+const shop = { name: "shop", grants: { read: ["services"], write: ["services:shop-"] } };
+
+interface Secured extends Served {
+  readonly as: (secret: string, method: string, path: string, body?: unknown) => Promise<Reply>;
+  readonly works: (secret: string) => Promise<boolean>;
+  readonly add: (more?: object) => Promise<string>;
+  readonly logged: readonly LogFields[];
+}
+
+async function secured(): Promise<Secured> {
+  const logged: LogFields[] = [];
+  const logger = {
+    ...silentLogger,
+    info: (fields: LogFields, line: string) => void logged.push({ line, ...fields }),
+  };
+  const served = await serve({ tokens, logger });
+  // The member's wall clock is part of its envelopes.
+  vi.useFakeTimers({ toFake: ["Date"], now: 1_760_000_001_000 });
+  const as: Secured["as"] = (secret, method, path, body) =>
+    served.ask(method, path, { body, headers: { authorization: `Bearer ${secret}` } });
+  return {
+    ...served,
+    as,
+    logged,
+    works: async (secret) => (await as(secret, "GET", "/v1/whoami")).status === 200,
+    add: async (more) => (await as("admin", "POST", "/v1/tokens", { ...shop, ...more })).json.token as string,
+  };
+}
+
+afterEach(() => void vi.useRealTimers());
+
+test("a stored token has its grants until it is removed, and only its hash is stored", async () => {
+  const { as, add, works, member } = await secured();
+  const secret = await add();
+  const instance = { host: "10.0.0.1", port: 80 };
+  expect((await as(secret, "PUT", "/v1/services/shop-web/instances/a", instance)).status).toBe(201);
+  expect((await as(secret, "PUT", "/v1/services/pay/instances/a", instance)).status).toBe(403);
+  const list = await as("admin", "GET", "/v1/tokens");
+  expect(list.json.tokens).toMatchObject([
+    { source: "file" },
+    { source: "file" },
+    { ...shop, source: "cluster" },
+  ]);
+  const records = member.registry
+    .takeChanges()
+    .puts.map(([, bytes]) => Buffer.from(bytes).toString("latin1"));
+  expect(records.join() + list.text).not.toContain(secret);
+  expect(records.join()).toContain(hash("sha256", secret));
+  await as("admin", "DELETE", "/v1/tokens/shop");
+  expect(await works(secret)).toBe(false);
+});
+
+test("an operator's token from before the upgrade cannot manage tokens, and a team cannot read the trail", async () => {
+  const { as, add } = await secured();
+  const secret = await add();
+  const calls = [
+    as("operator", "POST", "/v1/tokens", { ...shop, name: "mine" }),
+    as("operator", "POST", "/v1/tokens/shop/rotate"),
+    as("operator", "DELETE", "/v1/tokens/shop"),
+    as(secret, "GET", "/v1/tokens"),
+    as(secret, "GET", "/v1/audit"),
+    as(secret, "DELETE", "/v1/quotas/token/shop"),
+  ];
+  for (const { status } of await Promise.all(calls)) expect(status).toBe(403);
+});
+
+test("a cluster without tokens stores none, and the names and secrets of the file are taken", async () => {
+  expect((await (await serve()).ask("POST", "/v1/tokens", { body: shop })).status).toBe(409);
+  const { as } = await secured();
+  expect((await as("admin", "POST", "/v1/tokens", { ...shop, name: "admin" })).status).toBe(409);
+  expect((await as("admin", "POST", "/v1/tokens", { ...shop, sha256: hash("sha256", "admin") })).status).toBe(
+    409,
+  );
+  expect((await as("admin", "DELETE", "/v1/tokens/operator")).json.detail).toContain("token file");
+  expect((await as("admin", "POST", "/v1/tokens", { name: "none", grants: {} })).status).toBe(400);
+});
+
+test("after a rotation both secrets work for the overlap, and a rotation without one ends all earlier secrets", async () => {
+  const { as, add, works } = await secured();
+  const rotate = (body: object): Promise<Reply> => as("admin", "POST", "/v1/tokens/shop/rotate", body);
+  const first = await add();
+  const second = (await rotate({ overlapMs: dayMs })).json.token as string;
+  expect([await works(first), await works(second)]).toEqual([true, true]);
+  expect((await rotate({})).status, "the first secret would end without warning").toBe(409);
+  vi.setSystemTime(Date.now() + dayMs);
+  expect([await works(first), await works(second)]).toEqual([false, true]);
+  expect((await as(first, "GET", "/v1/whoami")).json.detail).toContain("has expired");
+  const third = (await rotate({ overlapMs: 0 })).json.token as string;
+  expect([await works(second), await works(third)]).toEqual([false, true]);
+});
+
+test.each([
+  ["is removed", ({ as }: Secured) => as("admin", "DELETE", "/v1/tokens/shop")],
+  [
+    "gets other grants",
+    ({ as }: Secured) => as("admin", "PATCH", "/v1/tokens/shop", { grants: { read: ["keys"] } }),
+  ],
+  ["expires", () => vi.setSystemTime(Date.now() + dayMs)],
+])("the subscriptions of a stored token end when it %s, and not when it is rotated", async (_, end) => {
+  const served = await secured();
+  const subscribe = async (secret: string) =>
+    (
+      await served.core.admit(anArrival({ destroyed: false, on: () => {} }, secret), policies.readService)
+    ).subscribe();
+  const subscription = await subscribe(await served.add({ lifetimeMs: dayMs }));
+  const witness = await subscribe(await served.add({ name: "witness" }));
+  await served.as("admin", "POST", "/v1/tokens/shop/rotate");
+  await served.as("admin", "DELETE", "/v1/tokens/witness");
+  await expect.poll(() => witness.isRevoked).toBe(true);
+  expect(subscription.isRevoked).toBe(false);
+  await end(served);
+  await expect.poll(() => subscription.isRevoked).toBe(true);
+});
+
+test("a member that has not caught up since its start does not call a token unknown, or count it as wrong", async () => {
+  const { as, member } = await secured();
+  member.stale = unknownStaleMs;
+  for (let i = 0; i <= failureLimits.failuresMax; i += 1)
+    expect((await as("stored-meanwhile", "GET", "/v1/services")).status).toBe(503);
+  member.stale = 0;
+  expect((await as("wrong", "GET", "/v1/services")).status, "none of them has counted").toBe(401);
+});
+
+test("a team sees its own quotas, and refusals are logged once for each client, without the secret", async () => {
+  const { as, add, logged } = await secured();
+  const secret = await add({ grants: { write: ["blue/services"] } });
+  for (const whose of ["token/shop", "token/pay", "namespace/blue", "namespace/green"])
+    await as("admin", "PUT", `/v1/quotas/${whose}`, { instances: 0 });
+  expect((await as(secret, "GET", "/v1/quotas")).json.quotas).toMatchObject([
+    { name: "blue" },
+    { name: "shop" },
+  ]);
+  for (let i = 0; i < 2; i += 1) {
+    expect((await as(secret, "PUT", "/v1/services/web/instances/a", { host: "h", port: 1 })).status).toBe(
+      507,
+    );
+    await as("wrong-secret", "GET", "/v1/services");
+  }
+  expect(logged.filter(({ line }) => line === "audit: refused")).toMatchObject([
+    { code: "storage_full", by: "shop", protocol: "native", address: "127.0.0.1" },
+    { code: "unauthenticated", by: null },
+  ]);
+  expect(JSON.stringify(logged)).not.toContain("wrong-secret");
+});
+
+test("the trail has tokens, settings and membership, in pages", async () => {
+  const { as, add } = await secured();
+  await add();
+  await as("operator", "PUT", "/v1/services/web/settings", { protectionMinInstances: 3 });
+  await as("operator", "DELETE", "/v1/cluster/members/n4");
+  const { entries, next } = (await as("operator", "GET", "/v1/audit?limit=2")).json;
+  expect(entries).toMatchObject([
+    { action: "member.remove", subject: "n4", by: "operator", protocol: "native", address: "127.0.0.1" },
+    { action: "service.settings", subject: "default/web", detail: "protectionMinInstances" },
+  ]);
+  expect((await as("operator", "GET", `/v1/audit?cursor=${next}`)).json).toMatchObject({
+    entries: [{ action: "token.add", subject: "shop", by: "admin" }],
+  });
+});
+
+test("doctor and the metrics warn of a quota that fills up and of a token that expires", async () => {
+  const { url } = await servedMember({ tokens });
+  vi.useFakeTimers({ toFake: ["Date"], now: 1_760_000_001_000 });
+  const run = (line: string, token = "admin"): Promise<Ended> =>
+    rollcall(...line.split(" "), "-s", url, `--token=${token}`);
+  const secret = (await run("tokens add shop --write services --expires 40d")).printed.trim();
+  await run("quotas set token shop --instances 5");
+  expect((await run("quotas set token shop --bytes 1MiB")).printed).toContain(
+    "0 of 5 instances, and uses 0 B of 1 MiB",
+  );
+  for (const id of "abcd") await run(`register web ${id} --host h --port 1`, secret);
+  expect((await run("doctor")).printed).toContain("The token shop uses 4 of the 5 instances of its quota.");
+  expect((await run("doctor -o name")).printed).not.toContain("token_expires");
+  vi.setSystemTime(Date.now() + 35 * dayMs);
+  expect((await run("doctor")).printed).toContain("The token shop expires in 5d.");
+  const metrics = await (
+    await fetch(`${url}/metrics`, { headers: { authorization: "Bearer admin" } })
+  ).text();
+  expect(metrics).toMatch(/rollcall_quota_used_ratio\{scope="token",name="shop".*\} 0.8/);
+  expect(metrics).toMatch(/rollcall_usage_bytes\{scope="token",name="shop".*\} 4096/);
+  for (const code of ["quota_low", "token_expires"])
+    expect(metrics).toMatch(new RegExp(`code="${code}".*\\} 1`));
+});

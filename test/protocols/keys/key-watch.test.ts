@@ -1,0 +1,118 @@
+import { expect, test } from "vitest";
+import { allWatchesTold, KeyWatch } from "../../../src/protocols/common/keys/key-watch.ts";
+import type { KeyRange } from "../../../src/state/keyspace/model.ts";
+import { Machine } from "../../../src/state/machine/machine.ts";
+import { put, transaction } from "../../keyspace/keys.ts";
+import { register } from "../../support/commands.ts";
+import { servedMember, type ServedMember } from "./served-member.ts";
+
+const range = { name: "a", end: "b" };
+
+/** Starts a watch that writes down what it is told. */
+function watch(
+  member: ServedMember,
+  from: number,
+  watched: KeyRange = range,
+): { told: string[]; close: () => void } {
+  const told: string[] = [];
+  const keyWatch = new KeyWatch(member.core.own, watched, from, {
+    changed: (revision, changes) => {
+      told.push(`${revision}: ${changes.map(({ before, after }) => (after ?? before)?.name).join(" ")}`);
+    },
+    lost: (known) => {
+      told.push(`lost before ${known}`);
+    },
+  });
+  keyWatch.start();
+  return { told, close: () => keyWatch.close() };
+}
+
+test("a watch tells past and new changes of its range, each once and in order", async () => {
+  const member = servedMember();
+  member.commit(transaction([put("a1", "")]));
+  member.commit(transaction([put("a2", ""), put("a3", ""), put("b", "")]));
+  const fromPast = watch(member, 2);
+  const ofOneKey = watch(member, 1, { name: "a2" });
+  const fromFuture = watch(member, 5);
+  member.commit(register("x"));
+  await allWatchesTold(member.core);
+  member.commit(transaction([put("a4", "")]));
+  member.commit(transaction([{ kind: "delete", ...range }]));
+  await allWatchesTold(member.core);
+  expect(fromPast.told).toEqual(["2: a2 a3", "4: a4", "5: a1 a2 a3 a4"]);
+  expect(ofOneKey.told).toEqual(["2: a2", "5: a2"]);
+  expect(fromFuture.told).toEqual(["5: a1 a2 a3 a4"]);
+  fromPast.close();
+  member.commit(transaction([put("a5", "")]));
+  await allWatchesTold(member.core);
+  expect(fromPast.told).toHaveLength(3);
+  expect(fromFuture.told).toHaveLength(2);
+});
+
+test("a watch ends when changes are no longer known, such as after a restore, and the others go on", async () => {
+  const member = servedMember();
+  member.commit(transaction([put("a1", "")]));
+  const past = watch(member, 2);
+  await allWatchesTold(member.core);
+  const restored = Machine.load(member.registry.takeChanges().puts);
+  restored.leapAhead();
+  member.replaceRegistry(restored);
+  const known = 2 ** 40 + 1;
+  const next = watch(member, known);
+  member.commit(transaction([put("a2", "")]));
+  await allWatchesTold(member.core);
+  expect(past.told).toEqual([`lost before ${known}`]);
+  expect(next.told).toEqual([`${known}: a2`]);
+});
+
+test("a watch that fails ends alone, and says from where its client can continue", async () => {
+  const member = servedMember();
+  const lost: unknown[] = [];
+  const failing = (range: KeyRange): void => {
+    const changed = (): never => {
+      throw new Error("planted");
+    };
+    new KeyWatch(member.core.own, range, 1, { changed, lost: (from, bug) => lost.push(from, bug) }).start();
+  };
+  const before = watch(member, 1);
+  failing(range);
+  failing({ name: "a1" });
+  const after = watch(member, 1);
+  for (const name of ["a1", "a2"]) {
+    member.commit(transaction([put(name, "")]));
+    await allWatchesTold(member.core);
+  }
+  expect([before.told, after.told]).toEqual([
+    ["1: a1", "2: a2"],
+    ["1: a1", "2: a2"],
+  ]);
+  expect(lost).toEqual([2, new Error("planted"), 2, new Error("planted")]);
+});
+
+test("thousands of watches are told after the change is applied, and other work goes on meanwhile", async () => {
+  const member = servedMember();
+  let told = 0;
+  const changed = (): void => {
+    // As long as it takes to send a change to a client.
+    for (const endMs = performance.now() + 0.02; performance.now() < endMs;);
+    told += 1;
+  };
+  const lost = (): void => {};
+  for (let i = 0; i < 5_000; i += 1)
+    new KeyWatch(member.core.own, { name: "a" }, 1, { changed, lost }).start();
+  for (let i = 0; i < 5_000; i += 1)
+    new KeyWatch(member.core.own, { name: "a", end: `b${i}` }, 1, { changed, lost }).start();
+  await allWatchesTold(member.core);
+  member.commit(transaction([put("a", "")]));
+  expect(told).toBe(0);
+  let turns = 0;
+  const countTurns = (): void => {
+    turns += 1;
+    if (told < 10_000) setImmediate(countTurns);
+  };
+  countTurns();
+  await allWatchesTold(member.core);
+  expect(told).toBe(10_000);
+  // They take at least 200 ms.
+  expect(turns).toBeGreaterThan(20);
+});
