@@ -5,7 +5,7 @@ import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Command, CommandResult } from "../state/machine/commands.ts";
 import type { MachineView } from "../state/machine/view.ts";
-import type { Arrival } from "./arrival.ts";
+import type { Arrival } from "./request.ts";
 import { needsOf, type Need } from "./command-rights.ts";
 import {
   renewalError,

@@ -6,7 +6,7 @@ import { AgedMap } from "../base/lib/aged-map.ts";
 import { joinNames, serviceNameChars } from "../base/lib/names.ts";
 import type { InstanceKey } from "../state/registry/model.ts";
 import type { ClientsQuery, SeenClient } from "../cluster/replica/ports.ts";
-import type { Arrival } from "./arrival.ts";
+import type { Arrival } from "./request.ts";
 import { serviceResource, type Rights } from "./rights.ts";
 
 /** A `Caller`, or what a protocol without tokens knows of its client. */

@@ -8,7 +8,7 @@ import type { MachineView } from "../state/machine/view.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
 import type { Register } from "../state/registry/commands.ts";
-import type { Arrival } from "./arrival.ts";
+import type { Arrival } from "./request.ts";
 import type { Changing } from "./changes.ts";
 import type { Clients } from "./clients.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";

@@ -7,7 +7,7 @@ import type { RegistryEvent } from "../state/machine/commands.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
 import { RecentPause } from "../cluster/runtime/recent-pause.ts";
-import type { Arrival } from "./arrival.ts";
+import type { Arrival } from "./request.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
 import { Clients } from "./clients.ts";
 import type { Caller, Core } from "./contract.ts";

@@ -8,7 +8,7 @@
 
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Steps } from "../base/lib/steps.ts";
-import type { Output } from "./arrival.ts";
+import type { Output } from "./request.ts";
 
 /** Work gets this long at once, whatever else waits. Short lists need less. */
 const atOnceMs = 0.5;

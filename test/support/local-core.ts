@@ -3,7 +3,7 @@
 import { onTestFinished } from "vitest";
 import { silentLogger } from "../../src/base/observability/logger.ts";
 import { Metrics } from "../../src/base/observability/metrics.ts";
-import type { Arrival, Output } from "../../src/serving/arrival.ts";
+import type { Arrival, Output } from "../../src/serving/request.ts";
 import { MemberCore, type CoreOptions } from "../../src/serving/core.ts";
 import { LocalMember } from "./local-member.ts";
 

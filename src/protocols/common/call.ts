@@ -7,7 +7,7 @@ import type { Caller } from "../../serving/contract.ts";
 import type { Method, PathNames, Route } from "../../serving/listeners/http/endpoint.ts";
 import { arrivalOf, type Exchange } from "../../serving/listeners/http/exchange.ts";
 import type { Policy } from "../../serving/policy.ts";
-import type { Answer } from "../../serving/listeners/http/answer.ts";
+import type { Answer } from "../../serving/listeners/http/response.ts";
 import type { ArrivalLimits } from "../../serving/listeners/http/body.ts";
 import { queryOf as rawQueryOf } from "../../serving/listeners/http/parameters.ts";
 import { arrivalLimits, type ServerState } from "../../serving/listeners/http/server-state.ts";

@@ -1,6 +1,6 @@
 /** The reads of Consul's agent API. An agent knows only its own services: here those of the caller's machine. */
 
-import { json, text, type Answer } from "../../serving/listeners/http/answer.ts";
+import { json, text, type Answer } from "../../serving/listeners/http/response.ts";
 import { isNode, type Instance } from "../../state/registry/model.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { instancesNamed } from "../common/services.ts";
@@ -14,7 +14,7 @@ import {
   type Steps,
 } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
-import { longJson } from "../../serving/listeners/http/long-answer.ts";
+import { longJson } from "../../serving/listeners/http/long-response.ts";
 import { answerForAll, waitUntil } from "./blocking.ts";
 import { filterOf, type ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { checksOf, reportCheck } from "../../serving/legacy/any-version.ts";
 import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { text, type Answer } from "../../serving/listeners/http/answer.ts";
+import { text, type Answer } from "../../serving/listeners/http/response.ts";
 import { body } from "../../serving/listeners/http/body.ts";
 import { checkStatuses, isProbe, type CheckStatus } from "../../state/registry/checks.ts";
 import { registryLimits } from "../../state/registry/limits.ts";

@@ -6,8 +6,8 @@
 import { setTimeout } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import { joinNames } from "../../base/lib/names.ts";
-import { json, type Answer, type AnswerHeaders } from "../../serving/listeners/http/answer.ts";
-import { encodedOnce, type Piece } from "../../serving/listeners/http/answer-cache.ts";
+import { json, type Answer, type AnswerHeaders } from "../../serving/listeners/http/response.ts";
+import { encodedOnce, type Piece } from "../../serving/listeners/http/response-cache.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
 import type { Changing } from "../../serving/changes.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";

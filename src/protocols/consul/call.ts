@@ -5,7 +5,7 @@
 
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isName, nameRule } from "../../base/lib/names.ts";
-import { text, type Answer } from "../../serving/listeners/http/answer.ts";
+import { text, type Answer } from "../../serving/listeners/http/response.ts";
 import type { PathNames } from "../../serving/listeners/http/endpoint.ts";
 import type { Exchange } from "../../serving/listeners/http/exchange.ts";
 import { problemKinds } from "../../serving/listeners/http/problem.ts";

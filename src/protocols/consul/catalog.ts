@@ -1,8 +1,8 @@
 /** The reads of Consul's catalog and health APIs: services, nodes and checks of the whole cluster. */
 
 import { compareText } from "../../base/lib/names.ts";
-import { json, type Answer } from "../../serving/listeners/http/answer.ts";
-import type { Piece } from "../../serving/listeners/http/answer-cache.ts";
+import { json, type Answer } from "../../serving/listeners/http/response.ts";
+import type { Piece } from "../../serving/listeners/http/response-cache.ts";
 import { checkStatuses } from "../../state/registry/checks.ts";
 import { nodesPlace, type Instance } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";

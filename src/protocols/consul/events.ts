@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto";
 import { z } from "zod";
 import { keyRoots, type Key } from "../../state/keyspace/model.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { json, type Answer } from "../../serving/listeners/http/answer.ts";
+import { json, type Answer } from "../../serving/listeners/http/response.ts";
 import { readBytes } from "../../serving/listeners/http/body.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Resource } from "../../serving/rights.ts";

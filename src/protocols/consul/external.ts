@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { json, type Answer } from "../../serving/listeners/http/answer.ts";
+import { json, type Answer } from "../../serving/listeners/http/response.ts";
 import { body } from "../../serving/listeners/http/body.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import { nodesPlace, type Instance } from "../../state/registry/model.ts";

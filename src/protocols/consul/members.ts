@@ -1,6 +1,6 @@
 /** The members of the cluster as Consul's servers, and the machine that asks as an agent. */
 
-import { json, type Answer } from "../../serving/listeners/http/answer.ts";
+import { json, type Answer } from "../../serving/listeners/http/response.ts";
 import { answerNow } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
 import { shapes } from "./filter/selectors.ts";

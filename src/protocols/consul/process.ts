@@ -1,7 +1,7 @@
 /** What an agent says about its process and its machine. Here it is the member that answers. */
 
 import { cpus, freemem, hostname, platform, release, totalmem, uptime } from "node:os";
-import { json, text, type Answer } from "../../serving/listeners/http/answer.ts";
+import { json, text, type Answer } from "../../serving/listeners/http/response.ts";
 import type { ConsulCall } from "./call.ts";
 import { version } from "./servers.ts";
 

@@ -3,7 +3,7 @@
  * Consul's paths begin with /v1 too.
  */
 
-import { text } from "../../serving/listeners/http/answer.ts";
+import { text } from "../../serving/listeners/http/response.ts";
 import type { Method, Route } from "../../serving/listeners/http/endpoint.ts";
 import { policies, type Policy } from "../../serving/policy.ts";
 import { rollcall } from "../../base/lib/own-command.ts";

@@ -4,14 +4,14 @@
  */
 
 import { onDemand } from "../common/on-demand.ts";
-import { json, type Answer } from "../../serving/listeners/http/answer.ts";
+import { json, type Answer } from "../../serving/listeners/http/response.ts";
 import type { Method, Route } from "../../serving/listeners/http/endpoint.ts";
 import type { Exchange } from "../../serving/listeners/http/exchange.ts";
 import { policies, type Policy } from "../../serving/policy.ts";
 import { problemKinds } from "../../serving/listeners/http/problem.ts";
 import type { RollcallError } from "../../base/lib/errors.ts";
 import { answerOr, gatewayRoute, openCall, type GatewayCall } from "../common/call.ts";
-import { longJson } from "../../serving/listeners/http/long-answer.ts";
+import { longJson } from "../../serving/listeners/http/long-response.ts";
 import type { Reply } from "./reply.ts";
 
 type Handler = (call: GatewayCall) => Promise<Reply> | Reply;

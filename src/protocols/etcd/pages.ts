@@ -1,6 +1,6 @@
 /** The pages that etcd serves over HTTP/1.1: `/health`, `/version`, and its methods in JSON. */
 
-import { json } from "../../serving/listeners/http/answer.ts";
+import { json } from "../../serving/listeners/http/response.ts";
 import type { Route } from "../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
 import { RollcallError } from "../../base/lib/errors.ts";

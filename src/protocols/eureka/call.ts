@@ -1,6 +1,6 @@
 /** Checks a request of a Eureka client before it is answered. The errors are those of the HTTP API. */
 
-import type { Answer } from "../../serving/listeners/http/answer.ts";
+import type { Answer } from "../../serving/listeners/http/response.ts";
 import type { PathNames } from "../../serving/listeners/http/endpoint.ts";
 import type { Exchange } from "../../serving/listeners/http/exchange.ts";
 import type { Policy } from "../../serving/policy.ts";

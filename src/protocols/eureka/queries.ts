@@ -1,8 +1,8 @@
 /** Answers the reads of Eureka's clients: all applications, recent changes, one application, or one instance. */
 
 import { preferred } from "../../serving/listeners/http/accept.ts";
-import { encodedOnce, type Piece } from "../../serving/listeners/http/answer-cache.ts";
-import { text, type Answer } from "../../serving/listeners/http/answer.ts";
+import { encodedOnce, type Piece } from "../../serving/listeners/http/response-cache.ts";
+import { text, type Answer } from "../../serving/listeners/http/response.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import type { Instance } from "../../state/registry/model.ts";
@@ -20,7 +20,7 @@ import {
 import { type LongText } from "../../base/lib/long-text.ts";
 import { filterInSteps, groupInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
-import { longText } from "../../serving/listeners/http/long-answer.ts";
+import { longText } from "../../serving/listeners/http/long-response.ts";
 import { Applications, hashcodeOf, type Lookup } from "./applications.ts";
 import { serviceOf } from "./call.ts";
 import { jsonFormat, xmlFormat, type Format } from "./formats.ts";

@@ -1,7 +1,7 @@
 /** A registry in HTTP headers, as GeeRPC has it: one header for a heartbeat, and one for the list. */
 
 import { onDemand } from "../common/on-demand.ts";
-import { text } from "../../serving/listeners/http/answer.ts";
+import { text } from "../../serving/listeners/http/response.ts";
 import { read, write, type Endpoint } from "../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
 import { noBody } from "../../serving/listeners/http/body.ts";

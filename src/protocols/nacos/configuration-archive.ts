@@ -9,7 +9,7 @@ import type { ConfigurationName } from "../../state/keyspace/configuration-keys.
 import { keyspaceLimits } from "../../state/keyspace/limits.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Steps } from "../../base/lib/steps.ts";
-import type { Answer } from "../../serving/listeners/http/answer.ts";
+import type { Answer } from "../../serving/listeners/http/response.ts";
 import { readName, readPublication } from "./configuration-fields.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { inTurns } from "../../serving/long-work.ts";

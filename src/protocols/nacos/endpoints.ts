@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { json, type Answer } from "../../serving/listeners/http/answer.ts";
+import { json, type Answer } from "../../serving/listeners/http/response.ts";
 import { body, noBody, readBytes, type BodyRule } from "../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../serving/listeners/http/endpoint.ts";
 import { integerParameter } from "../../serving/listeners/http/parameters.ts";

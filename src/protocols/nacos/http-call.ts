@@ -1,7 +1,7 @@
 /** What every HTTP request passes before its handler, and the formats of responses and errors in Nacos' API versions. */
 
 import type { ErrorCode, RollcallError } from "../../base/lib/errors.ts";
-import { json, text, type Answer } from "../../serving/listeners/http/answer.ts";
+import { json, text, type Answer } from "../../serving/listeners/http/response.ts";
 import { readBytes } from "../../serving/listeners/http/body.ts";
 import type { Method, Route } from "../../serving/listeners/http/endpoint.ts";
 import { arrivalOf, type Exchange } from "../../serving/listeners/http/exchange.ts";
@@ -10,7 +10,7 @@ import { arrivalLimits, type ServerState } from "../../serving/listeners/http/se
 import { serviceResource } from "../../serving/rights.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { answerOr, gatewayRoute, openCall, type GatewayCall } from "../common/call.ts";
-import { longJson } from "../../serving/listeners/http/long-answer.ts";
+import { longJson } from "../../serving/listeners/http/long-response.ts";
 import { archiveBytesMax } from "./configuration-archive.ts";
 import { placeOf, registryPlace, type Place } from "./names.ts";
 import { Parameters } from "./parameters.ts";

@@ -2,9 +2,9 @@
 
 import { configurationKeyName } from "../../state/keyspace/configuration-keys.ts";
 import type { Key } from "../../state/keyspace/model.ts";
-import { json, text, type Answer } from "../../serving/listeners/http/answer.ts";
+import { json, text, type Answer } from "../../serving/listeners/http/response.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { longJson } from "../../serving/listeners/http/long-answer.ts";
+import { longJson } from "../../serving/listeners/http/long-response.ts";
 import { exportArchive, readArchive } from "./configuration-archive.ts";
 import {
   always,

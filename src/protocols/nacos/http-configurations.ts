@@ -3,7 +3,7 @@
 import { unescape } from "node:querystring";
 import { configurationKeyName, type ConfigurationName } from "../../state/keyspace/configuration-keys.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { json, text, type Answer } from "../../serving/listeners/http/answer.ts";
+import { json, text, type Answer } from "../../serving/listeners/http/response.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { holdForKeys } from "../common/keys/hold-for-keys.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";

@@ -3,7 +3,7 @@
  * or a deletion has the content from before it, so publishing that content undoes it.
  */
 
-import type { Answer } from "../../serving/listeners/http/answer.ts";
+import type { Answer } from "../../serving/listeners/http/response.ts";
 import { findConfiguration, findDeleted } from "./configurations.ts";
 import { absent, success, type HttpCall } from "./http-call.ts";
 import { pageIn } from "./http-configuration-search.ts";

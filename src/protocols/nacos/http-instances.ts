@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
-import { json, type Answer } from "../../serving/listeners/http/answer.ts";
+import { json, type Answer } from "../../serving/listeners/http/response.ts";
 import { effective, type Instance, type InstanceKey } from "../../state/registry/model.ts";
 import { parseForeignJson, parseWith } from "../../serving/input/json.ts";
 import { filterInSteps } from "../../base/lib/steps.ts";

@@ -12,7 +12,7 @@ import {
   namesInKey,
 } from "../../state/keyspace/configuration-keys.ts";
 import { compareText } from "../../base/lib/names.ts";
-import type { Answer } from "../../serving/listeners/http/answer.ts";
+import type { Answer } from "../../serving/listeners/http/response.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { text } from "../../serving/input/schema-parts.ts";
 import { changeKeys, type Decision } from "./change-keys.ts";

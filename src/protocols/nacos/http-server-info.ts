@@ -1,6 +1,6 @@
 /** What clients ask before anything else, and what load balancers probe: the login and the health paths. */
 
-import { json, text, type Answer } from "../../serving/listeners/http/answer.ts";
+import { json, text, type Answer } from "../../serving/listeners/http/response.ts";
 import type { Route } from "../../serving/listeners/http/endpoint.ts";
 import { arrivalOf, type Exchange } from "../../serving/listeners/http/exchange.ts";
 import type { ServerState } from "../../serving/listeners/http/server-state.ts";

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import type { MachineView } from "../../state/machine/view.ts";
-import type { Answer } from "../../serving/listeners/http/answer.ts";
+import type { Answer } from "../../serving/listeners/http/response.ts";
 import { groupInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { changeKeys, type Decision } from "./change-keys.ts";

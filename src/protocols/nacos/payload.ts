@@ -14,8 +14,8 @@ import {
   type Decoded,
 } from "../../serving/listeners/grpc/protobuf.ts";
 import { jsonText } from "../../base/lib/long-text.ts";
-import type { Body } from "../../serving/listeners/http/answer.ts";
-import { bodyOf } from "../../serving/listeners/http/long-answer.ts";
+import type { Body } from "../../serving/listeners/http/response.ts";
+import { bodyOf } from "../../serving/listeners/http/long-response.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { inTurns } from "../../serving/long-work.ts";
 

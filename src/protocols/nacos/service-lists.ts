@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { jsonText } from "../../base/lib/long-text.ts";
 import type { Steps } from "../../base/lib/steps.ts";
 import type { MachineView } from "../../state/machine/view.ts";
-import { bodyOf } from "../../serving/listeners/http/long-answer.ts";
+import { bodyOf } from "../../serving/listeners/http/long-response.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { Feeds, type Feed, type FeedSubscriber } from "../../serving/feeds.ts";
 import { ownWorkInTurns } from "../../serving/long-work.ts";

@@ -8,7 +8,7 @@ import { isIPv4 } from "node:net";
 import { Writable } from "node:stream";
 import { gzipSync } from "node:zlib";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { lengthOf } from "../../serving/listeners/http/answer.ts";
+import { lengthOf } from "../../serving/listeners/http/response.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { policies } from "../../serving/policy.ts";
 import { infoForHttp, type Wanted } from "./service-info.ts";

@@ -1,8 +1,8 @@
 /** Instances as targets for Prometheus' `http_sd_configs`. */
 
 import { onDemand } from "../common/on-demand.ts";
-import type { Answer } from "../../serving/listeners/http/answer.ts";
-import { encodedOnce, type Piece } from "../../serving/listeners/http/answer-cache.ts";
+import type { Answer } from "../../serving/listeners/http/response.ts";
+import { encodedOnce, type Piece } from "../../serving/listeners/http/response-cache.ts";
 import { read, type Endpoint, type EndpointCall } from "../../serving/listeners/http/endpoint.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { matches } from "../../state/registry/query.ts";

@@ -1,7 +1,7 @@
 /** The addresses of a service as lines of text, for brpc's naming service `http://` and for shell scripts. */
 
 import { onDemand } from "../common/on-demand.ts";
-import { longText } from "../../serving/listeners/http/long-answer.ts";
+import { longText } from "../../serving/listeners/http/long-response.ts";
 import { read, type Endpoint } from "../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
 import { filterParameters, toFilter } from "../../serving/listeners/http/parameters.ts";

@@ -8,7 +8,7 @@ import type { Caller, Core } from "../../serving/contract.ts";
 import { Feeds, type Feed, type FeedSubscriber, type Topic } from "../../serving/feeds.ts";
 import { finish, type Steps } from "../../base/lib/steps.ts";
 import { ownWorkInTurns } from "../../serving/long-work.ts";
-import { Answers, type Answer } from "./answers.ts";
+import { Answers, type Answer } from "./responses.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { firstLookupMs, HostNames } from "./host-names.ts";
 import { any, clusterLoadAssignment, packed, type LocalityLbEndpoints } from "./messages.ts";

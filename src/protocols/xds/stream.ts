@@ -14,7 +14,7 @@ import type { TrackedStream } from "../../serving/propagation.ts";
 import { GrpcError } from "../../serving/listeners/grpc/errors.ts";
 import { drained, isBlocked, type GrpcCall, type Stream } from "../../serving/listeners/grpc/method.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
-import { Answers, type Answer } from "./answers.ts";
+import { Answers, type Answer } from "./responses.ts";
 import { encodeAssignment, type Assignment, type Assignments } from "./assignments.ts";
 import { servicesTopic, type ServiceNames } from "./clusters.ts";
 import { any, type ClientNode, type DiscoveryRequest, type DiscoveryResponse } from "./messages.ts";

@@ -5,7 +5,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { remoteIp } from "../../base/net/ip-address.ts";
 import { credentialsOf } from "../../serving/listeners/http/credentials.ts";
 import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
-import type { Arrival } from "../../serving/arrival.ts";
+import type { Arrival } from "../../serving/request.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { isKeysOperator } from "../../serving/lease-owners.ts";
 import { policies as shared, type Policy } from "../../serving/policy.ts";

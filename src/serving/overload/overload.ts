@@ -2,7 +2,7 @@
 
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Metrics } from "../../base/observability/metrics.ts";
-import type { Output } from "../arrival.ts";
+import type { Output } from "../request.ts";
 import { priorities, type Priority } from "../policy.ts";
 import { Admission, defaultAdmissionLimits, type AdmissionLimits } from "./admission.ts";
 import { BodyMemory } from "./body-memory.ts";

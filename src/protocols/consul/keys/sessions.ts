@@ -8,7 +8,7 @@ import type { LeaseState } from "../../../state/keyspace/view.ts";
 import { compareText } from "../../../base/lib/names.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { sortInSteps } from "../../../base/lib/steps.ts";
-import { json, type Answer } from "../../../serving/listeners/http/answer.ts";
+import { json, type Answer } from "../../../serving/listeners/http/response.ts";
 import { optionalBody } from "../../../serving/listeners/http/body.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import { preview } from "../../../serving/input/invalid.ts";
@@ -20,7 +20,7 @@ import { durationMs } from "../go-values.ts";
 import { aliveCheckId } from "../instances.ts";
 import { nodeNamed } from "../lookup.ts";
 import { isSameName } from "../machine.ts";
-import { longJson } from "../../../serving/listeners/http/long-answer.ts";
+import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { failingCheck, sessionDataOf, type SessionData } from "./session-data.ts";
 
 const lockDelayMsDefault = 15_000;

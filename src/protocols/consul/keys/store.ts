@@ -1,6 +1,6 @@
 /** Consul's key-value store: https://developer.hashicorp.com/consul/api-docs/kv */
 
-import { json, type Answer } from "../../../serving/listeners/http/answer.ts";
+import { json, type Answer } from "../../../serving/listeners/http/response.ts";
 import { readBytes } from "../../../serving/listeners/http/body.ts";
 import { invalidArgument } from "../../../serving/input/invalid.ts";
 import type { RegistryEvent } from "../../../state/machine/commands.ts";
@@ -11,7 +11,7 @@ import { changesForConsumers, recordConsumer } from "../../common/keys/consumer-
 import { holdForKeys } from "../../common/keys/hold-for-keys.ts";
 import { queryHeaders, reaches, seenRevision, waitMsOf } from "../blocking.ts";
 import { hasFlag, type ConsulCall } from "../call.ts";
-import { longJson } from "../../../serving/listeners/http/long-answer.ts";
+import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { changeKeys, revisionOf, treeOf, type Change } from "./change.ts";
 import { entriesOf, entryJson, entryOf, keysIn, nameText } from "./entry.ts";
 

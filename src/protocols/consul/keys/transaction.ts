@@ -1,12 +1,12 @@
 /** Consul's transactions of keys: https://developer.hashicorp.com/consul/api-docs/txn */
 
 import { z } from "zod";
-import { json, type Answer } from "../../../serving/listeners/http/answer.ts";
+import { json, type Answer } from "../../../serving/listeners/http/response.ts";
 import { bodyLimits, readBytes } from "../../../serving/listeners/http/body.ts";
 import { parseForeignJson, parseWith } from "../../../serving/input/json.ts";
 import type { ConsulCall } from "../call.ts";
 import { fields, textField } from "../fields.ts";
-import { longJson, longJsonAfterWrite } from "../../../serving/listeners/http/long-answer.ts";
+import { longJson, longJsonAfterWrite } from "../../../serving/listeners/http/long-response.ts";
 import { changeKeys, revisionOf, verbs, type Change } from "./change.ts";
 import { entryJson } from "./entry.ts";
 import { isFlags } from "./store.ts";

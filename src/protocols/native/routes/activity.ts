@@ -1,10 +1,10 @@
 /** For people who look at this member: who they are to it, and what it did lately. */
 
 import { accessRights, grantsJson } from "../../../base/lib/access-token.ts";
-import { json } from "../../../serving/listeners/http/answer.ts";
+import { json } from "../../../serving/listeners/http/response.ts";
 import { read, server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/answer-schemas.ts";
+import * as answers from "../schema/response-schemas.ts";
 
 export const whoAmI: Endpoint = read({
   id: "whoAmI",

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { auditActions, auditKinds } from "../../../base/lib/audit.ts";
-import { json } from "../../../serving/listeners/http/answer.ts";
+import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { badCursor, integerParameter, pageParameters } from "../../../serving/listeners/http/parameters.ts";
 import { oneOf, text } from "../../../serving/input/schema-parts.ts";

@@ -1,10 +1,10 @@
 /** Several writes in one request: applied in order, with nothing between them. */
 
 import type { Batch } from "../../../state/machine/commands.ts";
-import { json } from "../../../serving/listeners/http/answer.ts";
+import { json } from "../../../serving/listeners/http/response.ts";
 import { write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/answer-schemas.ts";
+import * as answers from "../schema/response-schemas.ts";
 import { body, bodyLimits } from "../../../serving/listeners/http/body.ts";
 import { failureJson, successJson } from "../schema/render.ts";
 import { batch, inNamespace, toChanges, type BatchOperation } from "../schema/request-schemas.ts";

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import type { ClientList, ClusterClient } from "../../../api/diagnosis/clients.ts";
-import { json } from "../../../serving/listeners/http/answer.ts";
+import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { integerParameter } from "../../../serving/listeners/http/parameters.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";

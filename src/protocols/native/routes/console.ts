@@ -10,7 +10,7 @@ import { LRUCache } from "lru-cache";
 import { z } from "zod";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { takesGzip } from "../../../serving/listeners/http/accept.ts";
-import { text } from "../../../serving/listeners/http/answer.ts";
+import { text } from "../../../serving/listeners/http/response.ts";
 import { server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { linkedFrom } from "../page-links.ts";
 import { policies } from "../../../serving/policy.ts";

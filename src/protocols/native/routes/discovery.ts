@@ -4,10 +4,10 @@ import { joinNames } from "../../../base/lib/names.ts";
 import { matches } from "../../../state/registry/query.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import type { InstanceFilter, ServiceSummary } from "../../../state/registry/view.ts";
-import type { Answer } from "../../../serving/listeners/http/answer.ts";
+import type { Answer } from "../../../serving/listeners/http/response.ts";
 import { read, type EndpointCall, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/answer-schemas.ts";
+import * as answers from "../schema/response-schemas.ts";
 import { invalidArgument } from "../../../serving/input/invalid.ts";
 import {
   filterKey,
@@ -25,7 +25,7 @@ import { answerEncoded } from "./encoded-list.ts";
 import { ordered, Rotation } from "../../../serving/ordering.ts";
 import { jsonText, type LongText } from "../../../base/lib/long-text.ts";
 import { filterInSteps } from "../../../base/lib/steps.ts";
-import { longJson, longText } from "../../../serving/listeners/http/long-answer.ts";
+import { longJson, longText } from "../../../serving/listeners/http/long-response.ts";
 
 const query = {
   ...filterParameters,

@@ -1,12 +1,12 @@
 /** This API's own documentation, for programs and for people. */
 
 import { errorCodes } from "../../../base/lib/errors.ts";
-import { json, text } from "../../../serving/listeners/http/answer.ts";
+import { json, text } from "../../../serving/listeners/http/response.ts";
 import { docsPage, pageHeaders, pageStyle } from "../docs/docs-page.ts";
 import { server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { linkedFrom } from "../page-links.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/answer-schemas.ts";
+import * as answers from "../schema/response-schemas.ts";
 import { problemKinds } from "../../../serving/listeners/http/problem.ts";
 import { oneOf } from "../../../serving/input/schema-parts.ts";
 

@@ -1,7 +1,7 @@
 /** Answers with a list that is encoded once for each revision. */
 
-import type { Answer } from "../../../serving/listeners/http/answer.ts";
-import { encodedOnce, type List } from "../../../serving/listeners/http/answer-cache.ts";
+import type { Answer } from "../../../serving/listeners/http/response.ts";
+import { encodedOnce, type List } from "../../../serving/listeners/http/response-cache.ts";
 import type { EndpointCall } from "../../../serving/listeners/http/endpoint.ts";
 import { clientHas } from "../../../serving/listeners/http/preconditions.ts";
 

@@ -1,7 +1,7 @@
 /** What the process says about itself, whether or not a member runs in it yet. */
 
 import { readinessInWords } from "../../../api/diagnosis/member.ts";
-import { text } from "../../../serving/listeners/http/answer.ts";
+import { text } from "../../../serving/listeners/http/response.ts";
 import { server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import type { Exchange } from "../../../serving/listeners/http/exchange.ts";
 import { policies } from "../../../serving/policy.ts";

@@ -4,10 +4,10 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { serviceNameChars } from "../../../base/lib/names.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import { historyTypes, type HistoryEvent, type RegistryView } from "../../../state/registry/view.ts";
-import { json } from "../../../serving/listeners/http/answer.ts";
+import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/answer-schemas.ts";
+import * as answers from "../schema/response-schemas.ts";
 import {
   badCursor,
   integerParameter,

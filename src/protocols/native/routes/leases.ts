@@ -1,9 +1,9 @@
 /** The time left on leases. It always changes, so lists and watches do not have it. */
 
-import { json } from "../../../serving/listeners/http/answer.ts";
+import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/answer-schemas.ts";
+import * as answers from "../schema/response-schemas.ts";
 import { repeatable } from "../../../serving/listeners/http/parameters.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";
 

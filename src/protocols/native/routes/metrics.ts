@@ -6,7 +6,7 @@ import { problemsOfService } from "../../../api/diagnosis/service.ts";
 import type { Verdict } from "../../../api/diagnosis/verdict.ts";
 import { renderServices, type MeasuredService } from "../../../base/observability/service-metrics.ts";
 import type { RegistryView } from "../../../state/registry/view.ts";
-import { text } from "../../../serving/listeners/http/answer.ts";
+import { text } from "../../../serving/listeners/http/response.ts";
 import { server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
 import type { Core } from "../../../serving/contract.ts";

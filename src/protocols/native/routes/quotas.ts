@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { compareText } from "../../../base/lib/names.ts";
-import { json } from "../../../serving/listeners/http/answer.ts";
+import { json } from "../../../serving/listeners/http/response.ts";
 import { body, noBody } from "../../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { counter, name, oneOf, strict } from "../../../serving/input/schema-parts.ts";

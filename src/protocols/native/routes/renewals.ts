@@ -3,10 +3,10 @@
 import type { ErrorCode } from "../../../base/lib/errors.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import type { Renewal, RenewalResult } from "../../../serving/member.ts";
-import { json } from "../../../serving/listeners/http/answer.ts";
+import { json } from "../../../serving/listeners/http/response.ts";
 import { keyOf, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/answer-schemas.ts";
+import * as answers from "../schema/response-schemas.ts";
 import { body, bodyLimits, optionalBody } from "../../../serving/listeners/http/body.ts";
 import { leftAfterRenewalMs, renewAfterMs, renewedJson } from "../schema/render.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";

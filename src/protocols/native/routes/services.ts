@@ -2,10 +2,10 @@
 
 import { configurationCounts } from "../../../state/keyspace/configuration-keys.ts";
 import { compareText, isServiceName, serviceNameChars } from "../../../base/lib/names.ts";
-import { json } from "../../../serving/listeners/http/answer.ts";
+import { json } from "../../../serving/listeners/http/response.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/answer-schemas.ts";
+import * as answers from "../schema/response-schemas.ts";
 import { noBody } from "../../../serving/listeners/http/body.ts";
 import { badCursor, pageParameters } from "../../../serving/listeners/http/parameters.ts";
 import { serviceJson } from "../schema/render.ts";

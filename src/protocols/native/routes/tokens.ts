@@ -15,7 +15,7 @@ import {
 } from "../../../base/lib/access-token.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { compareText } from "../../../base/lib/names.ts";
-import { json } from "../../../serving/listeners/http/answer.ts";
+import { json } from "../../../serving/listeners/http/response.ts";
 import { body, noBody, optionalBody } from "../../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { pageParameters } from "../../../serving/listeners/http/parameters.ts";

@@ -6,7 +6,7 @@ import type { LargestUsers } from "../../../api/diagnosis/usage.ts";
 import { isUserKey, shownKey } from "../../../state/keyspace/user-keys.ts";
 import { compareText } from "../../../base/lib/names.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
-import { json } from "../../../serving/listeners/http/answer.ts";
+import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
 

@@ -1,6 +1,6 @@
 /** The response to a request for one write. */
 
-import { json, type Answer } from "../../../serving/listeners/http/answer.ts";
+import { json, type Answer } from "../../../serving/listeners/http/response.ts";
 import { revisionTag } from "../../../serving/listeners/http/preconditions.ts";
 import type { RegistrySuccess } from "../../../state/registry/commands.ts";
 import { successJson, type RenderContext } from "../schema/render.ts";

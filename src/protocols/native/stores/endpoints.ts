@@ -5,7 +5,7 @@ import { z } from "zod";
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
 import type { Key } from "../../../state/keyspace/model.ts";
 import { keyStoreNames, type KeyStoreName, type ListedKey } from "../../../base/lib/key-stores.ts";
-import { json } from "../../../serving/listeners/http/answer.ts";
+import { json } from "../../../serving/listeners/http/response.ts";
 import { body, noBody } from "../../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { integerParameter, pageParameters } from "../../../serving/listeners/http/parameters.ts";

@@ -4,7 +4,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import type { SharedServer } from "../http/http-server.ts";
-import type { Arrival } from "../../arrival.ts";
+import type { Arrival } from "../../request.ts";
 import type { Caller, Core, Subscription } from "../../contract.ts";
 import type { Policy, Priority } from "../../policy.ts";
 import { toGrpcError, type GrpcError } from "./errors.ts";

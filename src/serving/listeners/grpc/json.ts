@@ -4,13 +4,13 @@
  */
 
 import type { ServerResponse } from "node:http";
-import { json, type Answer } from "../http/answer.ts";
+import { json, type Answer } from "../http/response.ts";
 import type { Route } from "../http/endpoint.ts";
 import { arrivalOf, ClientGone, type Exchange } from "../http/exchange.ts";
 import { parseForeignJson } from "../../input/json.ts";
 import { readText } from "../http/body.ts";
 import { arrivalLimits, type ServerState } from "../http/server-state.ts";
-import { longJson } from "../http/long-answer.ts";
+import { longJson } from "../http/long-response.ts";
 import type { Calls, IncomingCall } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
 import { isEncoded, prefixBytes, type Frame } from "./framing.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { disconnectAfter, respondProblem } from "./answer.ts";
+import { disconnectAfter, respondProblem } from "./response.ts";
 import type { App } from "./app.ts";
 import { openExchange } from "./exchange.ts";
 import type { Priority } from "../../policy.ts";

@@ -17,7 +17,7 @@
 import type { IncomingMessage } from "node:http";
 import { shorten } from "../../../base/lib/characters.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
-import { disconnectAfter, respond, respondProblem } from "./answer.ts";
+import { disconnectAfter, respond, respondProblem } from "./response.ts";
 import { refuseForeignPages, refuseUnknownHosts } from "./browsers.ts";
 import type { Pipelining } from "./connections/pipelining.ts";
 import type { Route } from "./endpoint.ts";

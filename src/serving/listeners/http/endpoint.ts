@@ -12,7 +12,7 @@ import { memoize } from "../../../base/lib/memoize.ts";
 import type { InstanceKey } from "../../../state/registry/model.ts";
 import type { Caller, SuccessOf, WriteLimits } from "../../contract.ts";
 import type { Command } from "../../../state/machine/commands.ts";
-import type { Answer } from "./answer.ts";
+import type { Answer } from "./response.ts";
 import { arrivalOf, type Exchange } from "./exchange.ts";
 import type { Policy } from "../../policy.ts";
 import type { ArrivalLimits, BodyRule } from "./body.ts";

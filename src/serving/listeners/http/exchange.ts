@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { isCallerGone } from "../../../base/net/caller-gone.ts";
 import { remoteIp } from "../../../base/net/ip-address.ts";
-import type { Arrival } from "../../arrival.ts";
+import type { Arrival } from "../../request.ts";
 import { credentialsOf } from "./credentials.ts";
 import type { Priority } from "../../policy.ts";
 

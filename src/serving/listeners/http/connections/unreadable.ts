@@ -6,7 +6,7 @@
 import { STATUS_CODES, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import { RollcallError } from "../../../../base/lib/errors.ts";
-import { commonHeaders } from "../answer.ts";
+import { commonHeaders } from "../response.ts";
 import { nextRequestId } from "../exchange.ts";
 import { describeProblem } from "../problem.ts";
 import type { ServerState } from "../server-state.ts";

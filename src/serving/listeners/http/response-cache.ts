@@ -15,8 +15,8 @@ import type { Steps } from "../../../base/lib/steps.ts";
 import type { Caller } from "../../contract.ts";
 import { inTurns } from "../../long-work.ts";
 import { takesGzip } from "./accept.ts";
-import { lengthOf, type Body } from "./answer.ts";
-import { bodyOf } from "./long-answer.ts";
+import { lengthOf, type Body } from "./response.ts";
+import { bodyOf } from "./long-response.ts";
 
 export interface List {
   /** Names the list, and everything that decides what is in it. */

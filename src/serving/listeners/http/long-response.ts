@@ -5,7 +5,7 @@ import { jsonText, type LongText } from "../../../base/lib/long-text.ts";
 import type { Steps } from "../../../base/lib/steps.ts";
 import type { Caller } from "../../contract.ts";
 import { inTurns, restOfWriteInTurns } from "../../long-work.ts";
-import type { Answer, AnswerHeaders, Body } from "./answer.ts";
+import type { Answer, AnswerHeaders, Body } from "./response.ts";
 
 /** The work ends when this request's client has gone. */
 interface Request {

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
 import { gunzipSync } from "node:zlib";
-import type { Body } from "../../src/serving/listeners/http/answer.ts";
-import { AnswerCache, type List } from "../../src/serving/listeners/http/answer-cache.ts";
+import type { Body } from "../../src/serving/listeners/http/response.ts";
+import { AnswerCache, type List } from "../../src/serving/listeners/http/response-cache.ts";
 
 function accepting(encoding: string): IncomingMessage {
   const request = new IncomingMessage(new Socket());
