@@ -7,7 +7,7 @@ import { instancesPath } from "../client/paths.ts";
 import type { Registry } from "../client/registry.ts";
 import type { ServiceList } from "../client/types.ts";
 import { linksNamespace } from "../base/lib/link-marks.ts";
-import { storeForGood } from "./record.ts";
+import { storePermanently } from "./record.ts";
 
 /**
  * Each page is an instance, and holds the digests that begin with one character: about 11,000 of them. All 64 pages
@@ -64,7 +64,7 @@ export class Ledger {
     for (const id of changedPages) {
       const text = (pages.get(id) ?? []).join("");
       const tags = text.match(new RegExp(`.{1,${digestChars * digestsPerTag}}`, "g")) ?? [];
-      await storeForGood(this.#registry, { service: this.#service, id }, { tags }, { signal });
+      await storePermanently(this.#registry, { service: this.#service, id }, { tags }, { signal });
     }
     for (const digest of dropped) this.#neededAt.delete(digest);
     for (const digest of added) this.#neededAt.set(digest, now);

@@ -27,7 +27,7 @@ export interface LinkRecord {
 const dayMs = 86_400_000;
 
 /** Stores an instance that the members renew. */
-export async function storeForGood(
+export async function storePermanently(
   registry: Registry,
   name: { readonly service: string; readonly id: string },
   { tags, metadata }: Pick<DeclarationChange, "tags" | "metadata">,
@@ -119,11 +119,14 @@ export async function createRecord(
     namespace: settings.namespace,
   };
   const metadata = { ...settingsFields(record), mark, keysDirection, ...region };
-  await storeForGood(registry, { service: name, id: recordId }, { metadata }, { signal, isNew: true }).catch(
-    (error) => {
-      if (!(error instanceof RegistryError) || error.code !== "precondition_failed") throw error;
-    },
-  );
+  await storePermanently(
+    registry,
+    { service: name, id: recordId },
+    { metadata },
+    { signal, isNew: true },
+  ).catch((error) => {
+    if (!(error instanceof RegistryError) || error.code !== "precondition_failed") throw error;
+  });
 }
 
 export function storeSettings(

@@ -13,12 +13,12 @@ const timeoutMs = 10_000;
 const permanent = { metadata: [permanentMark] };
 
 /** Renewals that fail are tried again the next time. */
-export async function renewPermanentInstances(own: Pick<Caller, "registry" | "renewAll">): Promise<void> {
-  for (const { name: namespace } of own.registry.namespaces()) {
-    for (const { name: service } of own.registry.services(namespace)) {
+export async function renewPermanentInstances(own: Pick<Caller, "view" | "renewAll">): Promise<void> {
+  for (const { name: namespace } of own.view.namespaces()) {
+    for (const { name: service } of own.view.services(namespace)) {
       // Requests come first: there may be many services.
       await turnOfTheLoop();
-      const instances = own.registry.instances(namespace, service, permanent);
+      const instances = own.view.instances(namespace, service, permanent);
       const renewals = instances.map((key) => ({ key, incarnation: key.incarnation, status: null }));
       if (renewals.length > 0) await own.renewAll(renewals, timeoutMs).catch(() => []);
     }

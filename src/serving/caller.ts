@@ -5,7 +5,7 @@ import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Command, CommandResult } from "../state/machine/commands.ts";
 import type { MachineView } from "../state/machine/view.ts";
-import type { Arrival } from "./request.ts";
+import type { IncomingRequest } from "./request.ts";
 import { needsOf, type Need } from "./command-rights.ts";
 import {
   renewalError,
@@ -50,19 +50,19 @@ export interface CallerHost {
   running(): RunningMember;
   readonly refusals: RefusalLog;
   /** Records the refusal, and returns the error. */
-  refused(arrival: Arrival, token: AccessToken | null, error: RollcallError): RollcallError;
+  refused(request: IncomingRequest, token: AccessToken | null, error: RollcallError): RollcallError;
 }
 
 export class AdmittedCaller implements Caller {
-  readonly arrival: Arrival;
+  readonly request: IncomingRequest;
   readonly identity: Identity;
   readonly #host: CallerHost;
   readonly #policy: Policy;
   #scoped: MachineView | null = null;
 
-  constructor(host: CallerHost, arrival: Arrival, identity: Identity, policy: Policy) {
+  constructor(host: CallerHost, request: IncomingRequest, identity: Identity, policy: Policy) {
     this.#host = host;
-    this.arrival = arrival;
+    this.request = request;
     this.identity = identity;
     this.#policy = policy;
   }
@@ -98,7 +98,7 @@ export class AdmittedCaller implements Caller {
   get unrestricted(): Caller {
     return new AdmittedCaller(
       this.#host,
-      this.arrival,
+      this.request,
       { ...this.identity, rights: Rights.all },
       this.#policy,
     );
@@ -117,12 +117,12 @@ export class AdmittedCaller implements Caller {
   #refuse(right: Need[0], resource: Resource): never {
     const verb = { see: "read", check: "declare checks of" }[right as string] ?? right;
     const message = `The token "${this.name}" may not ${verb} ${resourceInWords(resource)}. It may ${this.rights.words}.`;
-    throw this.#host.refused(this.arrival, this.identity.token, new RollcallError("forbidden", message));
+    throw this.#host.refused(this.request, this.identity.token, new RollcallError("forbidden", message));
   }
 
   // ------------------------------------------------------------------ reads
 
-  get registry(): MachineView {
+  get view(): MachineView {
     const { member } = this.#host.running();
     if (!this.rights.isLimited) return member.registry;
     this.#scoped ??= scopedView(member, this, (resource) => this.#refuse("see", resource));
@@ -176,12 +176,12 @@ export class AdmittedCaller implements Caller {
       for (const [right, resource] of needsOf(command, this.#onServices)) this.must(right, resource);
     const limited = this.rights === Rights.all ? command : withWriterLimits(command, this);
     if (this.#host.pause.isRecent) await this.#mustStillWait();
-    const { protocol, address } = this.arrival;
+    const { protocol, address } = this.request;
     const options = { timeoutMs, idempotencyKey, by: this.name, origin: { protocol, address } };
     const result = await this.#host.running().member.submit(limited, options);
     for (const one of result.ok && result.kind === "batch" ? result.results : [result])
       if (!one.ok && (one.code === "forbidden" || one.code === "storage_full"))
-        this.#host.refusals.add(this.arrival, this.name, one.code, one.detail);
+        this.#host.refusals.add(this.request, this.name, one.code, one.detail);
     return result;
   }
 
@@ -214,11 +214,11 @@ export class AdmittedCaller implements Caller {
       "forbidden",
       `The token "${this.name}" may not renew the lease of another token.`,
     );
-    return Promise.reject(this.#host.refused(this.arrival, this.identity.token, error));
+    return Promise.reject(this.#host.refused(this.request, this.identity.token, error));
   }
 
   awaitSubscribers(revision: number, budgetMs: number): Promise<readonly string[]> {
-    this.arrival.park?.();
+    this.request.park?.();
     return this.#host.running().member.awaitWatches(revision, budgetMs);
   }
 
@@ -233,7 +233,7 @@ export class AdmittedCaller implements Caller {
   async #mustStillWait(): Promise<void> {
     await nextTurn();
     await nextTurn();
-    if (this.arrival.isGone?.() ?? this.arrival.output.destroyed)
+    if (this.request.isGone?.() ?? this.request.output.destroyed)
       throw new RollcallError("unavailable", "The client has disconnected.");
   }
 

@@ -6,12 +6,12 @@ import { AgedMap } from "../base/lib/aged-map.ts";
 import { joinNames, serviceNameChars } from "../base/lib/names.ts";
 import type { InstanceKey } from "../state/registry/model.ts";
 import type { ClientsQuery, SeenClient } from "../cluster/replica/ports.ts";
-import type { Arrival } from "./request.ts";
+import type { IncomingRequest } from "./request.ts";
 import { serviceResource, type Rights } from "./rights.ts";
 
 /** A `Caller`, or what a protocol without tokens knows of its client. */
 export interface Who {
-  readonly arrival: Pick<Arrival, "protocol" | "address">;
+  readonly request: Pick<IncomingRequest, "protocol" | "address">;
   /** Of the token. */
   readonly name: string | null;
   readonly rights: Rights;
@@ -104,7 +104,7 @@ export class Clients {
     });
   }
 
-  #clientOf({ arrival: { protocol, address }, name: token }: Who): Client {
+  #clientOf({ request: { protocol, address }, name: token }: Who): Client {
     const key = `${protocol} ${address} ${token ?? ""}`;
     const atMs = performance.now();
     const known = this.#clients.get(key);

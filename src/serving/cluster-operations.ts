@@ -10,7 +10,7 @@ import type { ClusterOperations } from "./member.ts";
 const recordMs = 3_000;
 
 export function auditedOperations(caller: Caller, member: RegistryMember): ClusterOperations {
-  const { protocol, address } = caller.arrival;
+  const { protocol, address } = caller.request;
   const who = { by: caller.name, protocol, address };
   const record = async (action: Action): Promise<void> => {
     const options = { timeoutMs: recordMs, idempotencyKey: crypto.randomUUID(), by: who.by, origin: who };

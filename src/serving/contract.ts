@@ -8,7 +8,7 @@ import type { MachineView } from "../state/machine/view.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
 import type { Register } from "../state/registry/commands.ts";
-import type { Arrival } from "./request.ts";
+import type { IncomingRequest } from "./request.ts";
 import type { Changing } from "./changes.ts";
 import type { Clients } from "./clients.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
@@ -55,9 +55,9 @@ export interface Core {
    * Checks the token and the rate limits. At a member that has just started, it also waits until the member has caught
    * up, for a few seconds at most. Throws a RollcallError.
    */
-  admit(arrival: Arrival, policy: Policy): Promise<Caller>;
+  admit(request: IncomingRequest, policy: Policy): Promise<Caller>;
   /** `admit` without the wait, for requests that say themselves how fresh they need the member, or need none. */
-  identify(arrival: Arrival, policy: Policy): Caller;
+  identify(request: IncomingRequest, policy: Policy): Caller;
   /** Whether to close a new connection at once, because its client was just sent to another member. */
   turnsAway(address: string): boolean;
   /** Throws `unavailable` until the member runs, with what it waits for. */
@@ -111,7 +111,7 @@ export type NewInstance = Omit<Register, "kind" | "session" | "ifAbsent" | "ifRe
  */
 export interface Caller {
   readonly core: Core;
-  readonly arrival: Arrival;
+  readonly request: IncomingRequest;
   readonly member: MemberFacts;
 
   readonly identity: Identity;
@@ -133,8 +133,8 @@ export interface Caller {
   clients(query: ClientsQuery): Promise<ClientsByMember>;
 
   /** The applied state of this member, as far as the token covers it. */
-  readonly registry: MachineView;
-  /** Resolves when this member is fresh enough. Read `registry` in the same turn of the event loop. */
+  readonly view: MachineView;
+  /** Resolves when this member is fresh enough. Read `view` in the same turn of the event loop. */
   read(options?: Partial<ReadOptions>): Promise<void>;
   /** `read` for a revision that this member has not reached. Meanwhile the request counts among the subscriptions. */
   readLater(options: Partial<ReadOptions>): Promise<void>;

@@ -7,7 +7,7 @@ import type { RegistryEvent } from "../state/machine/commands.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
 import { RecentPause } from "../cluster/runtime/recent-pause.ts";
-import type { Arrival } from "./request.ts";
+import type { IncomingRequest } from "./request.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
 import { Clients } from "./clients.ts";
 import type { Caller, Core } from "./contract.ts";
@@ -40,7 +40,7 @@ export interface CoreOptions extends OverloadOptions {
 }
 
 /** For the writes that the member makes itself. */
-const ownArrival: Arrival = {
+const ownRequest: IncomingRequest = {
   protocol: "member",
   address: "",
   output: { destroyed: false, on: () => {} },
@@ -88,21 +88,21 @@ export class MemberCore implements Core {
       running: () => this.#mustRun(),
       refused: (...refusal) => this.#refused(...refusal),
     };
-    this.own = new AdmittedCaller(this.#host, ownArrival, unlimited, policies.operateCluster);
+    this.own = new AdmittedCaller(this.#host, ownRequest, unlimited, policies.operateCluster);
   }
 
   // ------------------------------------------------------------------ requests
 
-  async admit(arrival: Arrival, policy: Policy): Promise<Caller> {
-    const caller = this.identify(arrival, policy);
+  async admit(request: IncomingRequest, policy: Policy): Promise<Caller> {
+    const caller = this.identify(request, policy);
     if (policy.scope !== "nothing" && caller.member.staleMs() === unknownStaleMs) await caller.read();
     return caller;
   }
 
-  identify(arrival: Arrival, policy: Policy): Caller {
-    const identity = this.#tokens.isOpen ? unlimited : this.#identityOf(arrival, policy);
-    this.overload.rateLimits.count(arrival, policy, identity.token?.name ?? null);
-    const caller = new AdmittedCaller(this.#host, arrival, identity, policy);
+  identify(request: IncomingRequest, policy: Policy): Caller {
+    const identity = this.#tokens.isOpen ? unlimited : this.#identityOf(request, policy);
+    this.overload.rateLimits.count(request, policy, identity.token?.name ?? null);
+    const caller = new AdmittedCaller(this.#host, request, identity, policy);
     if (policy.right !== "open") this.clients.requested(caller);
     return caller;
   }
@@ -111,24 +111,24 @@ export class MemberCore implements Core {
     return this.#running?.turnsAway(address) ?? false;
   }
 
-  #identityOf(arrival: Arrival, { right, scope }: Policy): Identity {
+  #identityOf(request: IncomingRequest, { right, scope }: Policy): Identity {
     if (right === "open") return anonymous;
     let identity: Identity;
     try {
-      identity = this.#tokens.identify(arrival.credentials(), arrival.address);
+      identity = this.#tokens.identify(request.credentials(), request.address);
     } catch (error) {
-      throw this.#refused(arrival, null, error as RollcallError);
+      throw this.#refused(request, null, error as RollcallError);
     }
     const { token, rights } = identity;
     const kind = scope === "nothing" ? null : scope;
     if (right === "any" || rights.has(right, kind)) return identity;
     const message = `The token "${token?.name}" does not have the right to ${right}${kind === null ? "" : ` ${kind}`}. It may ${rights.words}.`;
-    throw this.#refused(arrival, token, new RollcallError("forbidden", message));
+    throw this.#refused(request, token, new RollcallError("forbidden", message));
   }
 
-  #refused(arrival: Arrival, token: AccessToken | null, error: RollcallError): RollcallError {
+  #refused(request: IncomingRequest, token: AccessToken | null, error: RollcallError): RollcallError {
     if (error.code !== "unavailable")
-      this.#host.refusals.add(arrival, token?.name ?? null, error.code, error.message);
+      this.#host.refusals.add(request, token?.name ?? null, error.code, error.message);
     return error;
   }
 

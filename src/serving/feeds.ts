@@ -99,7 +99,7 @@ export class Feed<Value> {
   }
 
   #read(before: Value | null): Value {
-    const value = this.#topic.read(this.#reader.registry, before);
+    const value = this.#topic.read(this.#reader.view, before);
     this.#isUnread = false;
     if (value instanceof Promise) {
       this.#isReading = true;
@@ -135,7 +135,7 @@ export class Feed<Value> {
     try {
       while (this.#isDue && this.#subscribers.size > 0) {
         this.#isDue = false;
-        const { revision } = this.#reader.registry;
+        const { revision } = this.#reader.view;
         await this.#push();
         if (this.#isDue && this.#subscribers.size > 0) this.#behind.set(this, revision);
         else this.#behind.delete(this);

@@ -47,7 +47,7 @@ export function writerLimitsOf({ name, rights }: Writer): WriterLimits | undefin
 }
 
 /** Adds the rights that only the state machine can check. */
-export function withWriterLimits(command: Command, caller: Writer & Pick<Caller, "registry">): Command {
+export function withWriterLimits(command: Command, caller: Writer & Pick<Caller, "view">): Command {
   if (command.kind === "transaction") {
     const limits = writerLimitsOf(caller);
     return limits === undefined ? command : { ...command, limits };
@@ -56,5 +56,5 @@ export function withWriterLimits(command: Command, caller: Writer & Pick<Caller,
   const owners = ownNames(caller.name);
   if (!caller.rights.may("write", allKeysResource)) return { ...command, owners };
   // Leases from before the upgrade have no owner, and such a token could always end them.
-  return isInForce("writerLimits", caller.registry) ? { ...command, owners: [...owners, ""] } : command;
+  return isInForce("writerLimits", caller.view) ? { ...command, owners: [...owners, ""] } : command;
 }

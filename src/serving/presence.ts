@@ -73,8 +73,8 @@ export class Presence {
   }
 
   async #leave(reason: string): Promise<void> {
-    const { core, arrival } = this.#subscription.caller;
-    const fields = { protocol: arrival.protocol, reason };
+    const { core, request } = this.#subscription.caller;
+    const fields = { protocol: request.protocol, reason };
     // A renewal that came later in the log would bring the instances of a dead client back.
     await this.#renewing;
     try {
@@ -117,8 +117,8 @@ export class Presence {
 
   /** A third of the shortest TTL. */
   #renewEveryMs(): number {
-    const { registry } = this.#subscription.caller.core.own;
-    const ttlOf = (key: InstanceKey): number => registry.instance(key)?.declared.ttlMs ?? Infinity;
+    const { view } = this.#subscription.caller.core.own;
+    const ttlOf = (key: InstanceKey): number => view.instance(key)?.declared.ttlMs ?? Infinity;
     return this.#client.instances().reduce((shortest, key) => Math.min(shortest, ttlOf(key)), Infinity) / 3;
   }
 
@@ -138,7 +138,7 @@ export class Presence {
 
 /** As far as this member knows. If not, a renewal finds out for certain. */
 export function isRegistered({ caller }: Subscription, instance: PresentInstance): boolean {
-  return caller.core.own.registry.instance(instance)?.incarnation === instance.incarnation;
+  return caller.core.own.view.instance(instance)?.incarnation === instance.incarnation;
 }
 
 function lostCode(result: RenewalResult): "not_registered" | "superseded" | null {

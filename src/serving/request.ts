@@ -9,7 +9,7 @@ export interface Output {
   on(event: "close", listener: () => void): unknown;
 }
 
-export interface Arrival {
+export interface IncomingRequest {
   /** The name of the gateway, or `native`. A label of metrics. */
   readonly protocol: string;
   /** The IP address of the client. */
@@ -22,5 +22,5 @@ export interface Arrival {
   /** Whether the client has given up. Default: `output.destroyed`. */
   isGone?(): boolean;
   /** For protocols that can tell a client how much of its rate limit is left. */
-  tellRate?(usage: RateUsage): void;
+  reportRate?(usage: RateUsage): void;
 }

@@ -97,7 +97,7 @@ export class Subscriptions {
 
   open(caller: Caller, options: SubscriptionOptions): Subscription {
     const { kind = "watch" } = options;
-    const { arrival } = caller;
+    const { request } = caller;
     const open = this.#open[kind];
     if (this.#isStopped) throw stopping();
     if (open.size >= this.#max[kind]) {
@@ -110,17 +110,17 @@ export class Subscriptions {
     const subscription = new OpenSubscription(caller, options);
     // The token may have been removed while the request waited.
     if (!subscription.isValid(this.#tokens)) throw revoked();
-    arrival.park?.();
+    request.park?.();
     const close = (): void => {
       open.delete(subscription);
-      this.#metrics.subscriptionsChanged(arrival.protocol, -1);
+      this.#metrics.subscriptionsChanged(request.protocol, -1);
       subscription.end({ cause: "closed" });
     };
     open.add(subscription);
-    this.#metrics.subscriptionsChanged(arrival.protocol, 1);
+    this.#metrics.subscriptionsChanged(request.protocol, 1);
     // A closed output will not close again.
-    if (arrival.output.destroyed) close();
-    else arrival.output.on("close", close);
+    if (request.output.destroyed) close();
+    else request.output.on("close", close);
     return subscription;
   }
 
@@ -151,7 +151,7 @@ export class Subscriptions {
     const leaving = this.#all().filter(
       ({ options, isOver }) => options.staysWithoutLeader !== true && !isOver,
     );
-    const addresses = new Set(leaving.map(({ caller }) => caller.arrival.address));
+    const addresses = new Set(leaving.map(({ caller }) => caller.request.address));
     for (const subscription of leaving) subscription.end({ cause: "cutOff", error });
     return addresses;
   }

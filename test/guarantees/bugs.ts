@@ -25,7 +25,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     name: "a member acknowledges a registration that its own copy already has",
     file: "serving/caller.ts",
     find: 'return this.write({ kind: "register",',
-    replace: `const known = this.registry.instance(instance);
+    replace: `const known = this.view.instance(instance);
       if (known !== null) return Promise.resolve({ ok: true, kind: "register", instance: known });
       return this.write({ kind: "register",`,
     caughtBy: "discovery",
@@ -129,7 +129,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   subscriptionMetrics: {
     name: "a subscription that has ended still counts",
     file: "serving/subscriptions.ts",
-    find: "this.#metrics.subscriptionsChanged(arrival.protocol, -1);",
+    find: "this.#metrics.subscriptionsChanged(request.protocol, -1);",
     replace: "",
     caughtBy: "etcd gRPC",
     error: /still counted: expected 1 to/,

@@ -6,7 +6,7 @@ import { flagOf, optionNames, options } from "../../src/base/config/options.ts";
 import { keyspaceLimits as keys } from "../../src/state/keyspace/limits.ts";
 import { nameRule, serviceNameRule } from "../../src/base/lib/names.ts";
 import { eventLimits } from "../../src/state/machine/events.ts";
-import { bodyLimits } from "../../src/serving/listeners/http/body.ts";
+import { bodySizes } from "../../src/serving/listeners/http/body.ts";
 import { registryLimits as registry } from "../../src/state/registry/limits.ts";
 import { clientLimits } from "../../src/serving/clients.ts";
 import { timeouts } from "../../src/serving/timeouts.ts";
@@ -73,8 +73,8 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Services recorded by name for one client": count(clientLimits.servicesPerClient),
   },
   "Requests to the HTTP API": {
-    Body: size(bodyLimits.bytesMax),
-    "Body of a batch": size(bodyLimits.bulkBytesMax),
+    Body: size(bodySizes.bytesMax),
+    "Body of a batch": size(bodySizes.bulkBytesMax),
     "Operations in a batch": count(registry.operationsPerBatch),
     "Renewals in a request": count(registry.renewalsPerRequest),
     "Timeout of a write": time(timeouts.writeMsMax),

@@ -7,7 +7,7 @@ const namespace = "default";
 const web = { namespace, service: "web" };
 
 function who(address: string, rights = Rights.all): Who {
-  return { arrival: { protocol: "test", address }, name: null, rights };
+  return { request: { protocol: "test", address }, name: null, rights };
 }
 
 test("a client is subscribed until its last subscription ends", () => {

@@ -3,7 +3,7 @@
 import { onTestFinished } from "vitest";
 import { silentLogger } from "../../src/base/observability/logger.ts";
 import { Metrics } from "../../src/base/observability/metrics.ts";
-import type { Arrival, Output } from "../../src/serving/request.ts";
+import type { IncomingRequest, Output } from "../../src/serving/request.ts";
 import { MemberCore, type CoreOptions } from "../../src/serving/core.ts";
 import { LocalMember } from "./local-member.ts";
 
@@ -19,7 +19,7 @@ export function localCore(options: Partial<CoreOptions> = {}): {
   return { core, member };
 }
 
-export function anArrival(output: Output, token: string | null = null): Arrival {
+export function anArrival(output: Output, token: string | null = null): IncomingRequest {
   return {
     protocol: "test",
     address: "10.0.0.9",

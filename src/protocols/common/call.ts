@@ -7,10 +7,10 @@ import type { Caller } from "../../serving/contract.ts";
 import type { Method, PathNames, Route } from "../../serving/listeners/http/endpoint.ts";
 import { arrivalOf, type Exchange } from "../../serving/listeners/http/exchange.ts";
 import type { Policy } from "../../serving/policy.ts";
-import type { Answer } from "../../serving/listeners/http/response.ts";
-import type { ArrivalLimits } from "../../serving/listeners/http/body.ts";
+import type { HttpResponse } from "../../serving/listeners/http/response.ts";
+import type { BodyLimits } from "../../serving/listeners/http/body.ts";
 import { queryOf as rawQueryOf } from "../../serving/listeners/http/parameters.ts";
-import { arrivalLimits, type ServerState } from "../../serving/listeners/http/server-state.ts";
+import { bodyLimitsOf, type ServerState } from "../../serving/listeners/http/server-state.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
 
@@ -21,7 +21,7 @@ export interface GatewayCall {
   readonly names: PathNames;
   readonly query: URLSearchParams;
   /** For reading the body. */
-  readonly arrival: ArrivalLimits;
+  readonly bodyLimits: BodyLimits;
 }
 
 export interface RequiredAccess {
@@ -37,9 +37,9 @@ export function gatewayRoute(method: Method, path: string, policy: Policy, answe
 
 /** For protocols with errors of their own: `refusal` words them. Bugs are reported as in the HTTP API. */
 export async function answerOr(
-  refusal: (error: RollcallError) => Answer,
-  answer: () => Promise<Answer>,
-): Promise<Answer> {
+  refusal: (error: RollcallError) => HttpResponse,
+  answer: () => Promise<HttpResponse>,
+): Promise<HttpResponse> {
   try {
     return await answer();
   } catch (error) {
@@ -56,8 +56,8 @@ export async function openCall(
 ): Promise<GatewayCall> {
   const caller = await server.core.admit(arrivalOf(exchange, token), policy);
   server.core.mustBeRunning();
-  const arrival = arrivalLimits(server, policy);
-  return { caller, exchange, names, query: queryOf(exchange), arrival };
+  const bodyLimits = bodyLimitsOf(server, policy);
+  return { caller, exchange, names, query: queryOf(exchange), bodyLimits };
 }
 
 export function queryOf({ request }: Pick<Exchange, "request">): URLSearchParams {
@@ -71,7 +71,7 @@ export async function overrideStatusOf(
   status: InstanceStatus | null,
   reason: string,
 ): Promise<void> {
-  const { weight = null, tags = null } = caller.registry.instance(key)?.override ?? {};
+  const { weight = null, tags = null } = caller.view.instance(key)?.override ?? {};
   const isEmpty = status === null && weight === null && tags === null;
   const override = isEmpty ? null : { status, weight, tags, reason, endsInMs: null };
   await caller.write({ kind: "setOverride", ...key, override });

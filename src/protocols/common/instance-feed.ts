@@ -44,21 +44,21 @@ export class EventCursor {
   }
 
   get hasMissedEvents(): boolean {
-    return this.#work === null && this.#revision < this.#core.own.registry.compactedRevision;
+    return this.#work === null && this.#revision < this.#core.own.view.compactedRevision;
   }
 
   get #isBehind(): boolean {
-    return this.#revision !== this.#core.own.registry.revision;
+    return this.#revision !== this.#core.own.view.revision;
   }
 
   *#read(): Steps<void> {
     try {
       while (this.#isBehind) {
-        const { registry } = this.#core.own;
-        const { revision } = registry;
-        const events = this.#revision < 0 ? null : registry.eventsSince(this.#revision);
+        const { view } = this.#core.own;
+        const { revision } = view;
+        const events = this.#revision < 0 ? null : view.eventsSince(this.#revision);
         this.#revision = -1;
-        if (events === null) yield* this.#reader.rebuild(registry);
+        if (events === null) yield* this.#reader.rebuild(view);
         else yield* forEachInSteps(events, (event) => this.#reader.take(event));
         this.#revision = revision;
       }
@@ -113,7 +113,7 @@ export class InstanceFeed<Index extends InstanceIndex> {
     // An index that cannot catch up any more only keeps old instances in memory.
     for (const [name, other] of this.#indexes) if (other.cursor.hasMissedEvents) this.#indexes.delete(name);
     // A request can name any namespace.
-    if (this.#core.own.registry.serviceCount(namespace) > 0) this.#indexes.set(namespace, made);
+    if (this.#core.own.view.serviceCount(namespace) > 0) this.#indexes.set(namespace, made);
     return made;
   }
 }

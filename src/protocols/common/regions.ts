@@ -15,10 +15,10 @@ export interface Region {
 export const allLinks = { namespace: linksNamespace, service: "" } as const;
 
 /** The regions whose instances of this namespace are here. A cluster has few links. */
-export function regionsOf({ own: { registry } }: Core, namespace: string): readonly Region[] {
-  return registry.services(linksNamespace).flatMap(({ name: link }) => {
+export function regionsOf({ own: { view } }: Core, namespace: string): readonly Region[] {
+  return view.services(linksNamespace).flatMap(({ name: link }) => {
     const record = new Map(
-      registry.instance({ namespace: linksNamespace, service: link, id: recordId })?.declared.metadata,
+      view.instance({ namespace: linksNamespace, service: link, id: recordId })?.declared.metadata,
     );
     const name = record.get("region");
     return name && record.get("namespace") === namespace
@@ -28,8 +28,8 @@ export function regionsOf({ own: { registry } }: Core, namespace: string): reado
 }
 
 /** How long the link has been unable to copy the region: 0 while it can, and Infinity if no process of it works. */
-export function silenceMsOf({ own: { registry } }: Core, { link }: Region): number {
-  const instances = registry
+export function silenceMsOf({ own: { view } }: Core, { link }: Region): number {
+  const instances = view
     .instances(linksNamespace, link)
     .map(({ id, declared }) => ({ id, metadata: Object.fromEntries(declared.metadata) }));
   const report = linkOf(link, instances)?.report;

@@ -1,6 +1,6 @@
 /** The reads of Consul's agent API. An agent knows only its own services: here those of the caller's machine. */
 
-import { json, text, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { isNode, type Instance } from "../../state/registry/model.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { instancesNamed } from "../common/services.ts";
@@ -22,7 +22,7 @@ import { shapes } from "./filter/selectors.ts";
 import { aliveCheckId, checksJson, nodeChecksJson, serviceJson, type CheckJson } from "./instances.ts";
 import { bestOf, findAtAgent, mustFindAtAgent, withNodeSnapshot } from "./lookup.ts";
 
-export function agentServices(call: ConsulCall): Promise<Answer> {
+export function agentServices(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.service);
   function* list(now: ConsulCall): LongText {
     const services = (yield* ownServices(now)).values().map((instance) => agentServiceJson(now, instance));
@@ -33,7 +33,7 @@ export function agentServices(call: ConsulCall): Promise<Answer> {
   return answerForAll(call, list, call.machine);
 }
 
-export function agentChecks(call: ConsulCall): Promise<Answer> {
+export function agentChecks(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.check);
   function* list(now: ConsulCall): LongText {
     // Two services may have a check with the same id.
@@ -68,12 +68,11 @@ function checksOfNode(call: ConsulCall, node: string): CheckJson[] {
 }
 
 /** A client that sends the hash of the present state waits until the state changes. */
-export async function agentService(call: ConsulCall): Promise<Answer> {
+export async function agentService(call: ConsulCall): Promise<HttpResponse> {
   const find = async (): Promise<Instance> =>
     (await mustFindAtAgent(call, "service", call.names["id"] ?? "")).instance;
   const first = await find();
-  const hash = (): string =>
-    (call.caller.registry.instance(first)?.revision ?? 0).toString(16).padStart(16, "0");
+  const hash = (): string => (call.caller.view.instance(first)?.revision ?? 0).toString(16).padStart(16, "0");
   const seen = call.query.get("hash") ?? "";
   if (seen !== "") await waitUntil(call, [first], () => hash() !== seen);
   const service = agentServiceJson(call, await find());
@@ -103,7 +102,7 @@ function healthJson(call: ConsulCall, instance: Instance) {
   return { AggregatedStatus, Service: agentServiceJson(call, instance), Checks };
 }
 
-export async function agentHealthById(call: ConsulCall): Promise<Answer> {
+export async function agentHealthById(call: ConsulCall): Promise<HttpResponse> {
   const { id = "" } = call.names;
   const found = await findAtAgent(call, "service", id);
   if (found === null) {
@@ -115,7 +114,7 @@ export async function agentHealthById(call: ConsulCall): Promise<Answer> {
   return wantsText(call) ? text(status, health.AggregatedStatus) : json(status, health);
 }
 
-export async function agentHealthByName(call: ConsulCall): Promise<Answer> {
+export async function agentHealthByName(call: ConsulCall): Promise<HttpResponse> {
   const { service = "" } = call.names;
   const all = await inTurns(healthOfOwn(withNodeSnapshot(call), service));
   if (all.length === 0) {
@@ -129,7 +128,7 @@ export async function agentHealthByName(call: ConsulCall): Promise<Answer> {
 }
 
 function* healthOfOwn(call: ConsulCall, service: string): Steps<ReturnType<typeof healthJson>[]> {
-  const named = instancesNamed(call.caller.registry, call.namespace, service);
+  const named = instancesNamed(call.caller.view, call.namespace, service);
   const own = new Set(yield* ownServices(call));
   return yield* mapInSteps(named, (instance) => (own.has(instance) ? healthJson(call, instance) : undefined));
 }

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { checksOf, reportCheck } from "../../serving/legacy/any-version.ts";
 import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { text, type Answer } from "../../serving/listeners/http/response.ts";
+import { text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { body } from "../../serving/listeners/http/body.ts";
 import { checkStatuses, isProbe, type CheckStatus } from "../../state/registry/checks.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
@@ -19,7 +19,7 @@ import { anyNode } from "./directory.ts";
 import { fields, lenientBody, textField } from "./fields.ts";
 import { goFlag } from "./go-values.ts";
 import { findOn, mustFindAtAgent, nodeRecord } from "./lookup.ts";
-import { changeChecks, keyOf, putNode, putService, whileChanged } from "./registration.ts";
+import { changeChecks, keyOf, putNode, putService, retryOnConflict } from "./registration.ts";
 import { describeService, hostOfNode, serviceFields, type Described } from "./service-definitions.ts";
 
 const serviceBody = body(
@@ -42,8 +42,8 @@ const updateBody = body(
 
 const done = text(200, "");
 
-export async function register(request: ConsulCall): Promise<Answer> {
-  const given = await serviceBody.read(request.exchange, request.arrival);
+export async function register(request: ConsulCall): Promise<HttpResponse> {
+  const given = await serviceBody.read(request.exchange, request.bodyLimits);
   const { Name: name } = given;
   if (name === "") throw new RollcallError("invalid_argument", "Missing service name");
   const call = inNamespace(request, given.Namespace);
@@ -52,7 +52,7 @@ export async function register(request: ConsulCall): Promise<Answer> {
   const described = describeService(given, { id, node: machine }, hostOfNode(machine));
   const checks = serviceChecks([given.Check, ...(given.Checks ?? [])], { id, name }, machine);
   const isReplacing = hasFlag(call, "replace-existing-checks");
-  await whileChanged(() => {
+  await retryOnConflict(() => {
     const present = findOn(call, "service", machine, id) ?? sameFromElsewhere(call, name, described);
     return putService(call, name, described, present, { checks, isRemoved: () => isReplacing });
   });
@@ -66,8 +66,8 @@ function sameFromElsewhere(call: ConsulCall, name: string, { declared, facts }: 
   return found?.service === name && host === declared.host && port === declared.port ? found : null;
 }
 
-export async function deregister(call: ConsulCall): Promise<Answer> {
-  await whileChanged(async () => {
+export async function deregister(call: ConsulCall): Promise<HttpResponse> {
+  await retryOnConflict(async () => {
     const { instance } = await mustFindAtAgent(call, "service", call.names["id"] ?? "");
     await call.caller.write({ kind: "deregister", ...keyOf(instance), incarnation: instance.incarnation });
   });
@@ -75,8 +75,8 @@ export async function deregister(call: ConsulCall): Promise<Answer> {
 }
 
 /** Without a service, it is a check of the machine that registers it. */
-export async function registerCheck(request: ConsulCall): Promise<Answer> {
-  const given = await checkBody.read(request.exchange, request.arrival);
+export async function registerCheck(request: ConsulCall): Promise<HttpResponse> {
+  const given = await checkBody.read(request.exchange, request.bodyLimits);
   const { Name: name, ServiceID } = given;
   if (name === "") throw new RollcallError("invalid_argument", "Missing check name");
   const call = inNamespace(request, given.Namespace);
@@ -84,7 +84,7 @@ export async function registerCheck(request: ConsulCall): Promise<Answer> {
   // Consul never removes a node because of a check.
   const meant = ServiceID === "" ? { ...given, DeregisterCriticalServiceAfter: "" } : given;
   const changes = { checks: [checkOf(meant, names, call.machine)] };
-  await whileChanged(async () => {
+  await retryOnConflict(async () => {
     if (ServiceID === "") return putNode(call, call.machine, changes);
     return changeChecks(call, (await mustFindAtAgent(call, "service", ServiceID)).instance, changes);
   });
@@ -92,33 +92,33 @@ export async function registerCheck(request: ConsulCall): Promise<Answer> {
 }
 
 /** The service of the check stays. */
-export async function deregisterCheck(call: ConsulCall): Promise<Answer> {
-  await whileChanged(async () => {
+export async function deregisterCheck(call: ConsulCall): Promise<HttpResponse> {
+  await retryOnConflict(async () => {
     const { instance, id } = await mustFindAtAgent(call, "check", call.names["check"] ?? "");
     await changeChecks(call, instance, { checks: [], isRemoved: (check) => check === id });
   });
   return done;
 }
 
-export function pass(call: ConsulCall): Promise<Answer> {
+export function pass(call: ConsulCall): Promise<HttpResponse> {
   return report(call, "passing", call.query.get("note") ?? "");
 }
 
-export function warn(call: ConsulCall): Promise<Answer> {
+export function warn(call: ConsulCall): Promise<HttpResponse> {
   return report(call, "warning", call.query.get("note") ?? "");
 }
 
-export function fail(call: ConsulCall): Promise<Answer> {
+export function fail(call: ConsulCall): Promise<HttpResponse> {
   return report(call, "critical", call.query.get("note") ?? "");
 }
 
-export async function updateCheck(call: ConsulCall): Promise<Answer> {
-  const { Status, Output } = await updateBody.read(call.exchange, call.arrival);
+export async function updateCheck(call: ConsulCall): Promise<HttpResponse> {
+  const { Status, Output } = await updateBody.read(call.exchange, call.bodyLimits);
   return report(call, Status, Output);
 }
 
-async function report(call: ConsulCall, status: CheckStatus, output: string): Promise<Answer> {
-  await whileChanged(async () => {
+async function report(call: ConsulCall, status: CheckStatus, output: string): Promise<HttpResponse> {
+  await retryOnConflict(async () => {
     const { instance, id } = await mustFindAtAgent(call, "check", call.names["check"] ?? "");
     if (checksOf(instance).some(({ definition }) => definition.id === id && isProbe(definition)))
       throw new RollcallError("unavailable", `CheckID ${preview(id)} does not have associated TTL`);
@@ -127,9 +127,9 @@ async function report(call: ConsulCall, status: CheckStatus, output: string): Pr
   return done;
 }
 
-export async function setMaintenance(call: ConsulCall): Promise<Answer> {
+export async function setMaintenance(call: ConsulCall): Promise<HttpResponse> {
   const isEnabled = enableIn(call);
-  await whileChanged(async () => {
+  await retryOnConflict(async () => {
     const { instance } = await mustFindAtAgent(call, "service", call.names["id"] ?? "");
     await maintain(call.caller, instance, isEnabled, call.query.get("reason"));
   });
@@ -137,11 +137,11 @@ export async function setMaintenance(call: ConsulCall): Promise<Answer> {
 }
 
 /** The node is the caller's machine. The route needs the right to operate the cluster, which covers all nodes. */
-export async function setNodeMaintenance(request: ConsulCall): Promise<Answer> {
+export async function setNodeMaintenance(request: ConsulCall): Promise<HttpResponse> {
   const isEnabled = enableIn(request);
   const call = { ...request, caller: request.caller.unrestricted };
   await call.caller.read({ consistency: "linearizable" });
-  await whileChanged(async () => {
+  await retryOnConflict(async () => {
     const node =
       nodeRecord(call, call.machine) ??
       (isEnabled ? await putNode(call, call.machine, { checks: [] }) : null);
@@ -163,12 +163,12 @@ async function maintain(
   const key = keyOf(instance);
   const noReason = `Maintenance mode is enabled for this ${isNode(key) ? "node" : "service"}, but no reason was provided. This is a default message.`;
   const reason = shorten(registryLimits.reasonChars, given || noReason);
-  const hasDrains = isInForce("lastingDrains", caller.registry);
+  const hasDrains = isInForce("lastingDrains", caller.view);
   if (hasDrains) {
     const drain = { changes: { drained: isEnabled }, ...(isEnabled && { reason }) };
     await caller.write({ kind: "patch", ...key, ...drain, incarnation: null, ifRevision: null });
   }
-  const isOverridden = caller.registry.instance(key)?.override?.status === "draining";
+  const isOverridden = caller.view.instance(key)?.override?.status === "draining";
   if (!hasDrains || (isOverridden && !isEnabled))
     await overrideStatusOf({ caller }, key, isEnabled ? "draining" : null, reason);
 }

@@ -6,7 +6,7 @@
 import { setTimeout } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import { joinNames } from "../../base/lib/names.ts";
-import { json, type Answer, type AnswerHeaders } from "../../serving/listeners/http/response.ts";
+import { json, type HttpResponse, type ResponseHeaders } from "../../serving/listeners/http/response.ts";
 import { encodedOnce, type Piece } from "../../serving/listeners/http/response-cache.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
 import type { Changing } from "../../serving/changes.ts";
@@ -38,11 +38,15 @@ const listParameters = ["passing", "tag", "node-meta", "filter", "peer", "near"]
 export type MakeList = (call: ConsulCall, piece: Piece) => LongText;
 
 /** Responds with what `make` says about one service. Only a change of it, or of its nodes, ends a blocking query. */
-export async function answerForService(call: ConsulCall, service: string, make: MakeList): Promise<Answer> {
+export async function answerForService(
+  call: ConsulCall,
+  service: string,
+  make: MakeList,
+): Promise<HttpResponse> {
   const { namespace, caller } = call;
   const revision = (): number => serviceRevision(call, service);
   if (seenRevision(call) !== null) {
-    const names = new Set([service, ...caller.registry.spellings(namespace, service)]);
+    const names = new Set([service, ...caller.view.spellings(namespace, service)]);
     const awaited = [...names].map((name) => ({ namespace, service: name }));
     await waitForChange(call, [...awaited, nodesPlace], revision);
   }
@@ -50,7 +54,7 @@ export async function answerForService(call: ConsulCall, service: string, make: 
 }
 
 /** Responds with what `make` says about all services or nodes. Give `machine` if that differs between machines. */
-export async function answerForAll(call: ConsulCall, make: MakeList, machine = ""): Promise<Answer> {
+export async function answerForAll(call: ConsulCall, make: MakeList, machine = ""): Promise<HttpResponse> {
   const revision = (): number => call.directory.servicesRevision;
   const awaited = [{ namespace: call.namespace, service: "" }, nodesPlace];
   if (await waitForChange(call, awaited, revision)) await setTimeout(gatherMs);
@@ -58,8 +62,8 @@ export async function answerForAll(call: ConsulCall, make: MakeList, machine = "
 }
 
 /** For responses that are quick to make, or that change without a revision. */
-export function answerNow(call: ConsulCall, value: object): Answer {
-  return json(200, value, queryHeaders(call, call.caller.registry.revision));
+export function answerNow(call: ConsulCall, value: object): HttpResponse {
+  return json(200, value, queryHeaders(call, call.caller.view.revision));
 }
 
 async function encoded(
@@ -67,7 +71,7 @@ async function encoded(
   revision: () => number,
   machine: string,
   make: MakeList,
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const { exchange, query, caller, namespace } = call;
   const [path] = exchange.request.url?.split("?", 1) ?? [];
   const parameters = listParameters.map((name) => query.getAll(name));
@@ -87,7 +91,7 @@ async function encoded(
 export function queryHeaders(
   { caller: { member, core }, consistency, region }: ConsulCall,
   revision: number,
-): AnswerHeaders {
+): ResponseHeaders {
   const staleMs = (consistency === "stale" ? member.staleMs() : 0) + (region ? silenceMsOf(core, region) : 0);
   return {
     "X-Consul-Index": String(toIndex(revision)),
@@ -108,18 +112,18 @@ class NodeRevisions extends LRUCache<string, { readonly asOf: number; readonly r
 /** The last change of a service, whatever the case of its name, or of one of its nodes. */
 function serviceRevision(call: ConsulCall, service: string): number {
   const { caller, namespace } = call;
-  const { registry } = caller;
-  const spellings = registry.spellings(namespace, service);
+  const { view } = caller;
+  const spellings = view.spellings(namespace, service);
   const names = spellings.length > 0 ? spellings : [service];
-  const own = Math.max(...names.map((name) => registry.service(namespace, name).revision));
-  const asOf = caller.core.own.registry.service(nodesPlace.namespace, nodesPlace.service).revision;
+  const own = Math.max(...names.map((name) => view.service(namespace, name).revision));
+  const asOf = caller.core.own.view.service(nodesPlace.namespace, nodesPlace.service).revision;
   if (asOf <= own) return own;
   const remembered = caller.core.shared(NodeRevisions);
   const key = joinNames(namespace, ...names);
   const known = remembered.get(key);
   if (known?.asOf === asOf) return known.revision;
   let revision = own;
-  for (const instance of instancesNamed(registry, namespace, service))
+  for (const instance of instancesNamed(view, namespace, service))
     revision = Math.max(revision, nodeRecord(call, factsOf(instance).node)?.revision ?? 0);
   remembered.set(key, { asOf, revision });
   return revision;

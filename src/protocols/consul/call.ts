@@ -5,7 +5,7 @@
 
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isName, nameRule } from "../../base/lib/names.ts";
-import { text, type Answer } from "../../serving/listeners/http/response.ts";
+import { text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { PathNames } from "../../serving/listeners/http/endpoint.ts";
 import type { Exchange } from "../../serving/listeners/http/exchange.ts";
 import { problemKinds } from "../../serving/listeners/http/problem.ts";
@@ -37,7 +37,7 @@ export interface ConsulCall extends GatewayCall {
   readonly consistency: "leader" | "consistent" | "stale";
 }
 
-export type Handler = (call: ConsulCall) => Promise<Answer> | Answer;
+export type Handler = (call: ConsulCall) => Promise<HttpResponse> | HttpResponse;
 
 interface ConsulEndpoint {
   readonly names: PathNames;
@@ -50,7 +50,7 @@ export async function answerCall(
   server: ServerState,
   exchange: Exchange,
   { names, policy, datacenter, handle }: ConsulEndpoint,
-): Promise<Answer> {
+): Promise<HttpResponse> {
   return answerOr(refusal, async () => {
     const { headers, url = "" } = exchange.request;
     const token = String(headers["x-consul-token"] ?? queryOf(exchange).get("token") ?? "");
@@ -128,7 +128,7 @@ function consistencyOf(call: GatewayCall): ConsulCall["consistency"] {
 }
 
 /** Errors are plain text. Clients try again only after a 500. */
-function refusal({ code, message }: RollcallError): Answer {
+function refusal({ code, message }: RollcallError): HttpResponse {
   const { status } = problemKinds[code];
   if (code === "no_leader") return text(500, "No cluster leader");
   return text(status === 401 ? 403 : Math.min(status, 500), message);

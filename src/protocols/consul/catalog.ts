@@ -1,7 +1,7 @@
 /** The reads of Consul's catalog and health APIs: services, nodes and checks of the whole cluster. */
 
 import { compareText } from "../../base/lib/names.ts";
-import { json, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { Piece } from "../../serving/listeners/http/response-cache.ts";
 import { checkStatuses } from "../../state/registry/checks.ts";
 import { nodesPlace, type Instance } from "../../state/registry/model.ts";
@@ -49,7 +49,7 @@ import { nodeNamed, servicesOn } from "./lookup.ts";
 import { isSameName } from "./machine.ts";
 import { consulService } from "./members.ts";
 
-export async function healthService(call: ConsulCall): Promise<Answer> {
+export async function healthService(call: ConsulCall): Promise<HttpResponse> {
   if (goFlag(call.query.get("passing") || "true") === null)
     throw invalidArgument([{ pointer: "passing", detail: "must be true or false" }]);
   const isKept = filterOf(call, shapes.health);
@@ -67,7 +67,7 @@ export async function healthService(call: ConsulCall): Promise<Answer> {
 function answerForInstances(
   call: ConsulCall,
   describe: (now: ConsulCall, instance: Instance) => readonly object[],
-): Promise<Answer> {
+): Promise<HttpResponse> {
   return answerForService(call, serviceIn(call), function* (now) {
     const instances = yield* instancesFor(now);
     yield* jsonText(itemsOf(instances, (instance) => describe(now, instance)));
@@ -86,7 +86,7 @@ function* itemsOf<Source, Item>(
   }
 }
 
-export async function catalogService(call: ConsulCall): Promise<Answer> {
+export async function catalogService(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.catalogService);
   if (isOfServers(call)) {
     const servers = (await consulService(call)).map(({ Node, Service }) => catalogJson(Node, Service));
@@ -97,11 +97,11 @@ export async function catalogService(call: ConsulCall): Promise<Answer> {
 
 /** Unless somebody has registered a service with this name. */
 function isOfServers(call: ConsulCall): boolean {
-  const { registry } = call.caller.core.own;
+  const { view } = call.caller.core.own;
   return (
     call.region === undefined &&
     isSameName(serviceIn(call), "consul") &&
-    instancesNamed(registry, call.namespace, "consul").length === 0
+    instancesNamed(view, call.namespace, "consul").length === 0
   );
 }
 
@@ -109,19 +109,19 @@ function onNodeJson(call: ConsulCall, instance: Instance) {
   return catalogJson(nodeJson(call, factsOf(instance).node), serviceJson(instance));
 }
 
-export function healthChecks(call: ConsulCall): Promise<Answer> {
+export function healthChecks(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.check);
   return answerForInstances(call, (_, instance) => checksJson(instance).filter(isKept));
 }
 
-export function healthState(call: ConsulCall): Promise<Answer> {
+export function healthState(call: ConsulCall): Promise<HttpResponse> {
   const { state = "" } = call.names;
   if (!["any", "unknown", ...checkStatuses].includes(state))
     throw invalidArgument([{ pointer: "state", detail: "must be any, passing, warning or critical" }]);
   const isKept = filterOf(call, shapes.check);
   const { query, caller, namespace } = call;
   function* list(now: ConsulCall, piece: Piece): LongText {
-    const services = listedServices(caller.registry, namespace);
+    const services = listedServices(caller.view, namespace);
     const isMeant = isMeantNode(now);
     const kept = (checks: readonly CheckJson[]): CheckJson[] =>
       checks.filter(
@@ -147,7 +147,7 @@ export function healthState(call: ConsulCall): Promise<Answer> {
   );
 }
 
-export function healthNode(call: ConsulCall): Promise<Answer> {
+export function healthNode(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.check);
   return answerForNode(call, [], (now, node, services) => {
     const checks = (instance: Instance | null): CheckJson[] =>
@@ -157,7 +157,7 @@ export function healthNode(call: ConsulCall): Promise<Answer> {
 }
 
 /** The names of all services, with the tags that any of their instances has. */
-export function services(call: ConsulCall): Promise<Answer> {
+export function services(call: ConsulCall): Promise<HttpResponse> {
   const { query, caller, namespace } = call;
   const passes = filterOf(call, shapes.catalogService);
   // Most clients want all, and describing thousands of instances takes a while.
@@ -172,7 +172,7 @@ export function services(call: ConsulCall): Promise<Answer> {
       (!query.has("node-meta") || isMeant(factsOf(instance).node)) &&
       (!hasFilter || passes(onNodeJson(now, instance)));
     const tagsByService = new Map<string, Set<string>>(hasServers ? [["consul", new Set()]] : []);
-    yield* forEachInSteps(instancesIn(caller.registry, namespace), (instance) => {
+    yield* forEachInSteps(instancesIn(caller.view, namespace), (instance) => {
       if (!isKept(instance)) return;
       const tags = tagsByService.get(instance.service) ?? new Set();
       tagsByService.set(instance.service, tags);
@@ -182,10 +182,10 @@ export function services(call: ConsulCall): Promise<Answer> {
   });
 }
 
-export function nodes(call: ConsulCall): Promise<Answer> {
+export function nodes(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.node);
   function* list(now: ConsulCall): LongText {
-    const all = yield* nodeNames(now, listedServices(now.caller.registry, now.namespace));
+    const all = yield* nodeNames(now, listedServices(now.caller.view, now.namespace));
     const names = yield* nearFirst(now, yield* filterInSteps(all, isMeantNode(now)), (name) => name);
     yield* jsonText(itemsOf(names, (name) => [nodeJson(now, name)].filter(isKept)));
   }
@@ -193,7 +193,7 @@ export function nodes(call: ConsulCall): Promise<Answer> {
 }
 
 /** A node with its services by id. `null` if there is none. */
-export function catalogNode(call: ConsulCall): Promise<Answer> {
+export function catalogNode(call: ConsulCall): Promise<HttpResponse> {
   return withServices(
     call,
     (services) => new JsonPairs(services.map((one) => one && ([one.ID, one] as const))),
@@ -201,14 +201,14 @@ export function catalogNode(call: ConsulCall): Promise<Answer> {
 }
 
 /** The same with a list. */
-export function nodeServices(call: ConsulCall): Promise<Answer> {
+export function nodeServices(call: ConsulCall): Promise<HttpResponse> {
   return withServices(call, (services) => services);
 }
 
 function withServices(
   call: ConsulCall,
   shape: (services: IteratorObject<ReturnType<typeof serviceJson> | undefined>) => object,
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.service);
   return answerForNode(call, null, (now, node, services) => ({
     Node: nodeJson(now, node),
@@ -220,7 +220,7 @@ function answerForNode(
   call: ConsulCall,
   unknown: object | null,
   make: (now: ConsulCall, node: string, services: readonly Instance[]) => object,
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const { node: given = "" } = call.names;
   function* describe(now: ConsulCall): LongText {
     const node = nodeNamed(now, given);
@@ -245,12 +245,12 @@ function* nodeNames(
   return yield* sortInSteps([...names], compareText);
 }
 
-export function datacenters({ datacenter, namespace, caller }: ConsulCall): Answer {
+export function datacenters({ datacenter, namespace, caller }: ConsulCall): HttpResponse {
   return json(200, [...new Set([datacenter, ...regionsOf(caller.core, namespace).map(({ name }) => name)])]);
 }
 
 /** For lists that are empty in a cluster without a service mesh. */
-export function nothing(call: ConsulCall): Promise<Answer> {
+export function nothing(call: ConsulCall): Promise<HttpResponse> {
   return answerForAll(call, () => ["[]"]);
 }
 
@@ -265,8 +265,8 @@ function* instancesFor(call: ConsulCall): Steps<readonly Instance[]> {
   const tags = call.query.getAll("tag").map((tag) => tag.toLowerCase());
   const isMeant = isMeantNode(call);
   const { caller, namespace } = call;
-  const named = instancesNamed(caller.registry, namespace, serviceIn(call));
-  const services = servicesNamed(caller.registry, namespace, serviceIn(call));
+  const named = instancesNamed(caller.view, namespace, serviceIn(call));
+  const services = servicesNamed(caller.view, namespace, serviceIn(call));
   caller.core.clients.found(
     caller,
     services.length > 0 ? services : [{ namespace, service: serviceIn(call) }],

@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto";
 import { z } from "zod";
 import { keyRoots, type Key } from "../../state/keyspace/model.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { json, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { readBytes } from "../../serving/listeners/http/body.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Resource } from "../../serving/rights.ts";
@@ -46,11 +46,11 @@ function resourceOf(name: string): Resource {
   return { kind: "keys", namespace: null, name };
 }
 
-export async function fireEvent(call: ConsulCall): Promise<Answer> {
-  const { exchange, query, names, arrival } = call;
+export async function fireEvent(call: ConsulCall): Promise<HttpResponse> {
+  const { exchange, query, names, bodyLimits } = call;
   const { event: name = "" } = names;
   call.caller.must("write", resourceOf(name));
-  const payload = await readBytes(exchange, { bytesMax: payloadBytesMax, ...arrival });
+  const payload = await readBytes(exchange, { bytesMax: payloadBytesMax, ...bodyLimits });
   const patternIn = (parameter: string): string => {
     const pattern = query.get(parameter) ?? "";
     goPattern(pattern, parameter);
@@ -69,7 +69,7 @@ export async function fireEvent(call: ConsulCall): Promise<Answer> {
     throw invalidArgument([{ pointer: "tag", detail: "needs service" }]);
   const caller = call.caller.unrestricted;
   for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
-    const present = caller.registry.key(key);
+    const present = caller.view.key(key);
     const before = eventsIn(present);
     const value = newest([...before, { ...event, LTime: (before.at(-1)?.LTime ?? 0) + 1 }]);
     const compare = [
@@ -98,7 +98,7 @@ function newest(events: readonly Event[]): Buffer {
 }
 
 /** The index is that of the last event, made from its id. Spring uses it to skip the events that it has already seen. */
-export async function listEvents(call: ConsulCall): Promise<Answer> {
+export async function listEvents(call: ConsulCall): Promise<HttpResponse> {
   const { query, caller } = call;
   const name = query.get("name") ?? "";
   const isKept = filterOf(call, shapes.event);
@@ -107,7 +107,7 @@ export async function listEvents(call: ConsulCall): Promise<Answer> {
     caller.rights.may("read", resourceOf(event.Name)) &&
     isKept(event) &&
     isForMachine(call, event);
-  const all = (): readonly Event[] => eventsIn(caller.core.own.registry.key(key));
+  const all = (): readonly Event[] => eventsIn(caller.core.own.view.key(key));
   const index = (): string => indexOf(all().findLast(isMeant));
   const seen = query.get("index") ?? "";
   if (!["", "0"].includes(seen)) await waitUntil(call, ["others"], () => index() !== seen);

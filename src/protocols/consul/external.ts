@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { json, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { body } from "../../serving/listeners/http/body.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import { nodesPlace, type Instance } from "../../state/registry/model.ts";
@@ -37,7 +37,7 @@ import {
   putNode,
   putService,
   removeAll,
-  whileChanged,
+  retryOnConflict,
   type CheckChanges,
 } from "./registration.ts";
 import {
@@ -82,8 +82,8 @@ const registrationBody = body(
 );
 type Registration = Awaited<ReturnType<typeof registrationBody.read>>;
 
-export async function registerInCatalog(request: ConsulCall): Promise<Answer> {
-  const given = await registrationBody.read(request.exchange, request.arrival);
+export async function registerInCatalog(request: ConsulCall): Promise<HttpResponse> {
+  const given = await registrationBody.read(request.exchange, request.bodyLimits);
   checkDatacenter(request.datacenter, given.Datacenter);
   if (given.Node === "" || (given.Address === "" && !given.SkipNodeUpdate))
     throw invalidArgument([{ pointer: "", detail: "must have Node and Address" }]);
@@ -94,7 +94,7 @@ export async function registerInCatalog(request: ConsulCall): Promise<Answer> {
     throw invalidArgument([{ pointer: "/Check/Node", detail: "does not match Node" }]);
   const call = inNamespace(request, given.Service?.Namespace || given.Namespace);
   const byService = Map.groupBy(checks, ({ ServiceID }) => ServiceID);
-  await whileChanged(() => registerAll(call, given, byService));
+  await retryOnConflict(() => registerAll(call, given, byService));
   return json(200, true);
 }
 
@@ -199,14 +199,14 @@ function changesOf(given: readonly Check[] = []): CheckChanges {
 const deregistrationBody = body(fields({ ...place, ServiceID: textField, CheckID: textField }), lenientBody);
 
 /** One service, one check, or the node with everything on it. What does not exist counts as deregistered. */
-export async function deregisterInCatalog(request: ConsulCall): Promise<Answer> {
-  const given = await deregistrationBody.read(request.exchange, request.arrival);
+export async function deregisterInCatalog(request: ConsulCall): Promise<HttpResponse> {
+  const given = await deregistrationBody.read(request.exchange, request.bodyLimits);
   const { Node, ServiceID, CheckID } = given;
   checkDatacenter(request.datacenter, given.Datacenter);
   if (Node === "") throw invalidArgument([{ pointer: "/Node", detail: "is missing" }]);
   const call = inNamespace(request, given.Namespace);
   await call.caller.read({ consistency: "linearizable" });
-  await whileChanged(async () => {
+  await retryOnConflict(async () => {
     if (ServiceID !== "") return removeAll(call, serviceOn(call, Node, ServiceID));
     if (CheckID === "") return removeAll(call, (await inTurns(allOn(call, Node))).toReversed());
     const owner = findOn(call, "check", Node, CheckID);

@@ -81,7 +81,7 @@ export function* servicesOn(call: ConsulCall, node: string): Steps<Instance[]> {
 
 /** Every instance on a node, whatever the token: of all namespaces, and the node itself. Oldest first. */
 export function* allOn({ directory, caller }: ConsulCall, node: string): Steps<Instance[]> {
-  const [ofDirectory, ofRegistry] = [[...directory.on(node)], caller.core.own.registry.instancesOn(node)];
+  const [ofDirectory, ofRegistry] = [[...directory.on(node)], caller.core.own.view.instancesOn(node)];
   const registered = new Set<Instance>();
   yield* forEachInSteps(ofDirectory, (instance) => registered.add(instance));
   yield* forEachInSteps(ofRegistry, (instance) => {
@@ -93,7 +93,7 @@ export function* allOn({ directory, caller }: ConsulCall, node: string): Steps<I
 /** The node that a client means, in its registered spelling; null if there is none. */
 export function nodeNamed({ directory, machine, caller }: ConsulCall, given: string): string | null {
   if (given.toLowerCase() === machine) return machine;
-  return directory.spelling(given) ?? (caller.core.own.registry.instancesOn(given).length > 0 ? given : null);
+  return directory.spelling(given) ?? (caller.core.own.view.instancesOn(given).length > 0 ? given : null);
 }
 
 /** The registration of the node itself. Most machines have none. All tokens may read the nodes of their services. */
@@ -101,7 +101,7 @@ export function nodeRecord(
   { caller, nodes }: Pick<ConsulCall, "caller" | "nodes">,
   name: string,
 ): Instance | null {
-  if (nodes === undefined) return caller.core.own.registry.instance({ ...nodesPlace, id: name });
+  if (nodes === undefined) return caller.core.own.view.instance({ ...nodesPlace, id: name });
   const found = nodes[positionOf(nodes, name, ({ id }) => id)];
   return found?.id === name ? found : null;
 }
@@ -110,6 +110,6 @@ export function nodeRecord(
 export function withNodeSnapshot(call: ConsulCall): ConsulCall {
   return {
     ...call,
-    nodes: call.caller.core.own.registry.instances(nodesPlace.namespace, nodesPlace.service),
+    nodes: call.caller.core.own.view.instances(nodesPlace.namespace, nodesPlace.service),
   };
 }

@@ -12,7 +12,7 @@ const isLocal = memoize(isLoopback);
 const hostOf = memoize((url) => hostOfUrl(url));
 
 /** The name of the caller's node: an address that all members can reach. */
-export function machineOf({ arrival: { address }, member }: Caller): string {
+export function machineOf({ request: { address }, member }: Caller): string {
   return isLocal(address) ? hostOf(member.clientUrl) : address;
 }
 

@@ -1,6 +1,6 @@
 /** The members of the cluster as Consul's servers, and the machine that asks as an agent. */
 
-import { json, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { answerNow } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
 import { shapes } from "./filter/selectors.ts";
@@ -8,7 +8,7 @@ import { machineId, nodeChecksJson, nodeJson } from "./instances.ts";
 import { portOf, serversOf, version } from "./servers.ts";
 
 /** Programs such as Vault take their own address from it. */
-export async function self(call: ConsulCall): Promise<Answer> {
+export async function self(call: ConsulCall): Promise<HttpResponse> {
   const { datacenter, machine: node } = call;
   const { member } = call.caller;
   const Config = {
@@ -41,7 +41,7 @@ export async function self(call: ConsulCall): Promise<Answer> {
 }
 
 /** Machines, not processes: each once. */
-export async function members(call: ConsulCall): Promise<Answer> {
+export async function members(call: ConsulCall): Promise<HttpResponse> {
   const { datacenter, machine } = call;
   const names = [...new Set([machine, ...(await serversOf(call.caller.member)).map(({ node }) => node)])];
   const isWide = hasFlag(call, "wan");
@@ -80,19 +80,19 @@ export async function consulService(call: ConsulCall) {
   });
 }
 
-export async function leader(call: ConsulCall): Promise<Answer> {
+export async function leader(call: ConsulCall): Promise<HttpResponse> {
   const found = (await serversOf(call.caller.member)).find(({ isLeader }) => isLeader);
   return json(200, found?.address ?? "");
 }
 
-export async function peers(call: ConsulCall): Promise<Answer> {
+export async function peers(call: ConsulCall): Promise<HttpResponse> {
   return json(
     200,
     (await serversOf(call.caller.member)).map(({ address }) => address),
   );
 }
 
-export async function raftConfiguration(call: ConsulCall): Promise<Answer> {
+export async function raftConfiguration(call: ConsulCall): Promise<HttpResponse> {
   const Servers = (await serversOf(call.caller.member)).map(({ id, node, address, isLeader, isVoter }) => ({
     ID: id,
     Node: node,
@@ -104,7 +104,7 @@ export async function raftConfiguration(call: ConsulCall): Promise<Answer> {
   return json(200, { Servers, Index: 0 });
 }
 
-export async function autopilotHealth(call: ConsulCall): Promise<Answer> {
+export async function autopilotHealth(call: ConsulCall): Promise<HttpResponse> {
   const { peers: views, failuresTolerated } = await call.caller.member.cluster();
   const isAlive = (id: string): boolean =>
     id === call.caller.member.id || (views.find((view) => view.id === id)?.reachable ?? false);

@@ -1,16 +1,16 @@
 /** What an agent says about its process and its machine. Here it is the member that answers. */
 
 import { cpus, freemem, hostname, platform, release, totalmem, uptime } from "node:os";
-import { json, text, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { ConsulCall } from "./call.ts";
 import { version } from "./servers.ts";
 
-export function agentVersion(): Answer {
+export function agentVersion(): HttpResponse {
   return json(200, { SHA: "", BuildDate: "1970-01-01T00:00:00Z", HumanVersion: version, FIPS: "" });
 }
 
 /** Without the disks. */
-export function agentHost(): Answer {
+export function agentHost(): HttpResponse {
   const [total, free] = [totalmem(), freemem()];
   const nowMs = Date.now();
   return json(200, {
@@ -29,7 +29,7 @@ export function agentHost(): Answer {
 }
 
 /** The few that mean the same here. Our own are at `/metrics` of the HTTP API, for Prometheus. */
-export async function agentMetrics({ caller: { member }, query }: ConsulCall): Promise<Answer> {
+export async function agentMetrics({ caller: { member }, query }: ConsulCall): Promise<HttpResponse> {
   if (query.get("format") === "prometheus")
     return text(415, "Prometheus finds the metrics of this member at /metrics of its HTTP API (--listen).");
   const { appliedIndex, lastIndex } = (await member.cluster()).raft;

@@ -27,7 +27,7 @@ const attemptsMax = 10;
  * Runs an attempt that decides by this member's state, and writes only if that state still holds. After a refused write
  * the member has caught up, so the next attempt sees the new state.
  */
-export async function whileChanged(attempt: () => Promise<unknown>): Promise<void> {
+export async function retryOnConflict(attempt: () => Promise<unknown>): Promise<void> {
   for (let left = attemptsMax; left > 0; left -= 1) {
     try {
       return void (await attempt());
@@ -68,7 +68,7 @@ function freeKey({ caller, namespace }: ConsulCall, service: string, described: 
   const isPlain = !isExternal && !isAmbiguous(id, service, described.declared.port);
   for (let turn = isPlain ? 0 : 1; ; turn += 1) {
     const key = { namespace, service, id: [id, `${id}@${node}`][turn] ?? `${id}@${node}#${turn}` };
-    const taken = caller.registry.instance(key);
+    const taken = caller.view.instance(key);
     if (taken === null || isCopy(taken.declared.metadata)) return key;
   }
 }
@@ -128,12 +128,12 @@ async function put(
   for (const mark of [permanentMark[0], marks.check, marks.results]) metadata.delete(mark);
   const stored = { ...facts, definitions: definitions.length > 0 ? definitions : undefined };
   metadata.set(marks.service, JSON.stringify(stored satisfies Facts));
-  if (!isInForce("consulCheckList", caller.registry) && checks[0] !== undefined)
+  if (!isInForce("consulCheckList", caller.view) && checks[0] !== undefined)
     metadata.set(marks.check, `${checks[0].definition.id}@${facts.node}`);
   // Before the rule `lastingDrains`, a drain is the declared status.
   const status = present?.declared.status === "draining" ? "draining" : "up";
   const replaced = present?.service === key.service ? present : copyAt(call, key);
-  const command = inVersionInForce(caller.registry, {
+  const command = inVersionInForce(caller.view, {
     kind: "register",
     ...key,
     declared: { ...declared, metadata: [...metadata], status },
@@ -149,7 +149,7 @@ async function put(
 }
 
 function copyAt({ caller }: ConsulCall, key: InstanceKey): Instance | null {
-  const taken = caller.registry.instance(key);
+  const taken = caller.view.instance(key);
   return taken !== null && isCopy(taken.declared.metadata) ? taken : null;
 }
 

@@ -81,8 +81,8 @@ function servicesIn({ query, caller }: GatewayCall): string[] {
 /** Clients take 0 for an error. */
 function timestampOf(call: GatewayCall, service: string): number {
   if (service === ownService) return 1;
-  const { registry, namespace } = call.caller;
-  return 1 + Math.max(registry.service(namespace, service).revision, zonesOf(call).revision);
+  const { view, namespace } = call.caller;
+  return 1 + Math.max(view.service(namespace, service).revision, zonesOf(call).revision);
 }
 
 /** A client that comes from the original server knows a time in nanoseconds. It starts over. */
@@ -114,7 +114,7 @@ function* instancesOf(call: GatewayCall, service: string): Steps<Listed[]> {
   const { caller, query } = call;
   const [env, zone] = [query.get("env") ?? "", query.get("zone") ?? ""];
   const status = query.get("status") ?? "1";
-  return yield* mapInSteps(caller.registry.instances(caller.namespace, service), (instance) => {
+  return yield* mapInSteps(caller.view.instances(caller.namespace, service), (instance) => {
     const one = instanceJson(instance);
     const isWanted =
       (env === "" || one.env === "" || one.env === env) &&

@@ -1,7 +1,7 @@
 /** Providers register, renew their lease every 30 s, and cancel. A host name is one instance in each environment. */
 
 import { z } from "zod";
-import { bodyLimits, readText } from "../../serving/listeners/http/body.ts";
+import { bodySizes, readText } from "../../serving/listeners/http/body.ts";
 import type { InstanceKey } from "../../state/registry/model.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { serviceName } from "../../serving/input/schema-parts.ts";
@@ -38,8 +38,8 @@ function keyOf({ caller }: GatewayCall, fields: URLSearchParams): InstanceKey {
 }
 
 /** kratos sends the fields in the query, and brpc as a form. */
-async function readFields({ exchange, query, arrival }: GatewayCall): Promise<URLSearchParams> {
-  const text = await readText(exchange, { bytesMax: bodyLimits.bytesMax, ...arrival });
+async function readFields({ exchange, query, bodyLimits }: GatewayCall): Promise<URLSearchParams> {
+  const text = await readText(exchange, { bytesMax: bodySizes.bytesMax, ...bodyLimits });
   // brpc escapes nothing. Its metadata comes last, and may have any characters.
   const start = text.indexOf("&metadata={");
   const form = new URLSearchParams(start === -1 ? text : text.slice(0, start));

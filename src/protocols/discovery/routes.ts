@@ -4,7 +4,7 @@
  */
 
 import { onDemand } from "../common/on-demand.ts";
-import { json, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { Method, Route } from "../../serving/listeners/http/endpoint.ts";
 import type { Exchange } from "../../serving/listeners/http/exchange.ts";
 import { policies, type Policy } from "../../serving/policy.ts";
@@ -42,7 +42,7 @@ function route(method: Method, name: string, policy: Policy, load: () => Promise
   );
 }
 
-function refusal(exchange: Exchange, { code, message }: RollcallError): Answer {
+function refusal(exchange: Exchange, { code, message }: RollcallError): HttpResponse {
   exchange.measuredStatus = problemKinds[code].status;
   return json(200, { code: -exchange.measuredStatus, message });
 }

@@ -45,7 +45,7 @@ interface RecordQuery {
 export async function recordsFor(query: RecordQuery): Promise<Records> {
   const { question, domain, datacenter, caller, instancesMax } = query;
   const {
-    registry,
+    view,
     member,
     core: { random },
   } = caller;
@@ -69,10 +69,10 @@ export async function recordsFor(query: RecordQuery): Promise<Records> {
       return known(isAddress ? hostRecords(name, type, [{ host, port: 0, weight: 1 }]) : []);
     }
     case "service": {
-      const found = await inTurns(findInstances(registry, meaning));
+      const found = await inTurns(findInstances(view, meaning));
       if (found.length === 0 && !isOfServers(meaning)) return unknownName;
       const arrival = { protocol: "dns", address: query.address };
-      caller.core.clients.found({ arrival, name: null, rights: caller.rights }, found);
+      caller.core.clients.found({ request: arrival, name: null, rights: caller.rights }, found);
       const some = part(found, instancesMax, random);
       const order = { order: "weighted", random, nearZone: "", turn: () => 0 } as const;
       const declared =

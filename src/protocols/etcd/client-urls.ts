@@ -13,13 +13,13 @@ import type { ClusterPicture } from "../../serving/member.ts";
  * By member id. Without those that take no clients of etcd, or have just started. `socket`: of a client of this one.
  */
 export function clientUrls(
-  { registry }: Caller,
+  { view }: Caller,
   { members, member: own }: ClusterPicture,
   socket: Socket,
 ): ReadonlyMap<string, string> {
   const urls = new Map<string, string>();
   for (const { id, clientUrl } of members) {
-    const key = registry.key(nameOf(id));
+    const key = view.key(nameOf(id));
     if (id === own) urls.set(id, urlOf(clientUrl, socket.localPort, socket instanceof TLSSocket));
     else if (key !== null) urls.set(id, Buffer.from(key.value).toString());
   }
@@ -37,7 +37,7 @@ export async function announceClientUrl(caller: Caller, listener: Server): Promi
   if (own === undefined) return;
   const name = nameOf(member.id);
   const value = Buffer.from(urlOf(own.clientUrl, port, listener instanceof TlsServer));
-  if (value.equals(caller.registry.key(name)?.value ?? Buffer.alloc(0))) return;
+  if (value.equals(caller.view.key(name)?.value ?? Buffer.alloc(0))) return;
   const put = { kind: "put", name, value } as const;
   await caller.write({ kind: "transaction", compare: [], success: [put], failure: [] });
 }

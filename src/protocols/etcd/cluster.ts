@@ -52,8 +52,8 @@ export async function status({ caller }: GrpcCall): Promise<Sendable<StatusRespo
     raftTerm: term,
     raftAppliedIndex: appliedIndex,
     // `etcdctl` divides by the size. It is never 0, because members write their addresses.
-    dbSize: caller.registry.keyBytes,
-    dbSizeInUse: caller.registry.keyBytes,
+    dbSize: caller.view.keyBytes,
+    dbSizeInUse: caller.view.keyBytes,
     dbSizeQuota: keyspaceLimits.keyspaceBytes,
     errors: leader === null ? ["etcdserver: no leader"] : [],
     isLearner: membership.learners.includes(id),

@@ -21,12 +21,12 @@ export async function compact(call: GrpcCall, request: CompactionRequest): Promi
   const caller = call.caller.unrestricted;
   await caller.read({ consistency: "linearizable" });
   const { revision } = request;
-  const { registry } = caller;
-  if (revision > registry.revision) throw etcdError("futureRevision");
+  const { view } = caller;
+  if (revision > view.revision) throw etcdError("futureRevision");
   if (revision <= firstReadable(caller)) throw etcdError("compacted");
   const { succeeded } = await caller.write({
     kind: "transaction",
-    compare: [{ name, target: "modRevision", is: "=", value: registry.key(name)?.modRevision ?? 0 }],
+    compare: [{ name, target: "modRevision", is: "=", value: view.key(name)?.modRevision ?? 0 }],
     success: [{ kind: "put", name, value: Buffer.from(String(revision)) }],
     failure: [],
   });
@@ -36,14 +36,14 @@ export async function compact(call: GrpcCall, request: CompactionRequest): Promi
 
 /** The oldest revision that clients can read. */
 export function firstReadable({ core }: Caller): number {
-  const { registry } = core.own;
-  return Math.max(chosen(registry), registry.compactedRevision);
+  const { view } = core.own;
+  return Math.max(chosen(view), view.compactedRevision);
 }
 
 /** The oldest revision whose changes clients can watch. */
 export function firstWatchable({ core }: Caller): number {
-  const { registry } = core.own;
-  return Math.max(chosen(registry), registry.compactedRevision + 1);
+  const { view } = core.own;
+  return Math.max(chosen(view), view.compactedRevision + 1);
 }
 
 function chosen(registry: MachineView): number {

@@ -5,7 +5,7 @@ import type { Caller } from "../../serving/contract.ts";
 import type { Header } from "./messages.ts";
 
 /** `revision`: by default the present one. */
-export function headerOf({ member, registry }: Caller, revision = registry.revision): Header {
+export function headerOf({ member, view }: Caller, revision = view.revision): Header {
   return {
     clusterId: numberOf(member.clusterId),
     memberId: numberOf(member.id),

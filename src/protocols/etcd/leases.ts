@@ -75,7 +75,7 @@ export async function timeToLive(
 ): Promise<Sendable<LeaseTimeToLiveResponse>> {
   await call.caller.read({ consistency: "linearizable" });
   const { caller } = call;
-  const lease = caller.registry.lease(nameOf(id));
+  const lease = caller.view.lease(nameOf(id));
   const answer = { header: headerOf(caller), id };
   if (lease === null) return { ...answer, ttl: -1 };
   return {
@@ -89,7 +89,7 @@ export async function timeToLive(
 export async function leases(call: GrpcCall): Promise<LongResponse<LeaseLeasesResponse>> {
   await call.caller.read({ consistency: "linearizable" });
   const { caller } = call;
-  const [header, all] = [headerOf(caller), caller.registry.leases(keyRoots.etcd)];
+  const [header, all] = [headerOf(caller), caller.view.leases(keyRoots.etcd)];
   const known = await inTurns(filterInSteps(all, ({ owner }) => isListedFor(caller, owner)));
   const sorted = await inTurns(sortInSteps(known, (left, right) => compareText(left.id, right.id)));
   const listed = sorted.values().map(({ id }) => ({ id: leaseIdOf(id) }));

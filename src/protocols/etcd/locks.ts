@@ -40,7 +40,7 @@ export async function campaign(
   const place = await becomeFirst(call, name, value, lease);
   const leader = { name, key: place.key, rev: place.revision, lease: place.lease };
   // The session may have campaigned before, with another value.
-  const present = call.caller.registry.key(nameOf(place.key));
+  const present = call.caller.view.key(nameOf(place.key));
   const isSame = present !== null && Buffer.compare(present.value, value) === 0;
   return { header: isSame ? headerOf(call.caller) : await announce(call, leader, value), leader };
 }
@@ -101,7 +101,7 @@ export async function observe(call: GrpcCall, stream: Stream<LeaderRequest, Lead
       stream.send({ header: headerOf(caller, first.modRevision), kv: keyValueOf(first) });
     };
     const ended = Promise.withResolvers<void>();
-    const watch = new KeyWatch(caller, range, caller.registry.revision + 1, {
+    const watch = new KeyWatch(caller, range, caller.view.revision + 1, {
       changed: tell,
       lost: (_, bug) => ended.reject(bug ?? etcdError("compacted")),
     });

@@ -27,7 +27,7 @@ import { mustSeeRange } from "./rights.ts";
 export async function alarm(call: GrpcCall, { action }: AlarmRequest): Promise<Sendable<AlarmResponse>> {
   if (action === alarmActions.activate) throw instead("doctor");
   const { header = null } = await done(call);
-  const { bytes, bytesMax, valueBytesMax } = call.caller.registry.keyspaceUse;
+  const { bytes, bytesMax, valueBytesMax } = call.caller.view.keyspaceUse;
   // It ends by itself when keys are deleted, so there is nothing to deactivate.
   const isFull = action === alarmActions.get && bytes + valueBytesMax > bytesMax;
   const memberId = numberOf(call.caller.member.id);
@@ -59,11 +59,11 @@ const keysPerTurn = 1_000;
 export async function hashKv(call: GrpcCall, { revision }: HashKvRequest): Promise<Sendable<HashKvResponse>> {
   mustSeeRange(call.caller, allKeys);
   await call.caller.read({ consistency: "linearizable" });
-  const { registry } = call.caller;
-  if (revision > registry.revision) throw etcdError("futureRevision");
-  const at = revision > 0 ? revision : registry.revision;
+  const { view } = call.caller;
+  if (revision > view.revision) throw etcdError("futureRevision");
+  const at = revision > 0 ? revision : view.revision;
   const compactRevision = firstReadable(call.caller);
-  const found = at < compactRevision ? null : registry.keys(allKeys, { at });
+  const found = at < compactRevision ? null : view.keys(allKeys, { at });
   if (found === null) throw etcdError("compacted");
   let hash = 0;
   for (const [i, { name, createRevision, modRevision, version, value }] of found.keys.entries()) {

@@ -31,7 +31,7 @@ export function firstIn({ caller }: GrpcCall, range: KeyRange): Key | undefined 
   // Among some of the keys, another one could be the first.
   mustSeeRange(caller, range);
   let first: Key | undefined;
-  for (const key of caller.registry.keys(range)?.keys ?? [])
+  for (const key of caller.view.keys(range)?.keys ?? [])
     if (first === undefined || byAge(key, first) < 0) first = key;
   return first;
 }
@@ -91,7 +91,7 @@ export async function leave(
 async function untilFirst(call: GrpcCall, range: KeyRange, { key, revision }: Place): Promise<void> {
   /** Throws if the place has ended with its lease. */
   const isFirst = (): boolean => {
-    const keys = call.caller.registry.keys(range)?.keys ?? [];
+    const keys = call.caller.view.keys(range)?.keys ?? [];
     if (!keys.some(({ name }) => name === nameOf(key))) throw etcdError("sessionExpired");
     return keys.every(({ createRevision }) => createRevision >= revision);
   };
@@ -110,7 +110,7 @@ async function untilFirst(call: GrpcCall, range: KeyRange, { key, revision }: Pl
       watch.close();
       settle();
     };
-    const watch = new KeyWatch(call.caller, range, call.caller.registry.revision + 1, {
+    const watch = new KeyWatch(call.caller, range, call.caller.view.revision + 1, {
       changed: look,
       lost: (_, bug) => (bug === undefined ? giveUp() : end(() => reject(bug))),
     });

@@ -47,20 +47,20 @@ export async function range(
  * has not reached yet: etcd's transactional memory (STM) does.
  */
 export function untilReadable(caller: Caller, ranges: readonly RangeRequest[]): Promise<void> {
-  const present = caller.registry.revision;
+  const present = caller.view.revision;
   const mayBeStale = ranges.length > 0 && ranges.every((one) => one.serializable && one.revision <= present);
   return caller.read({ consistency: mayBeStale ? "local" : "linearizable" });
 }
 
 /** Reads the keys now. The steps filter and sort them. */
 export function readRange(caller: Caller, request: RangeRequest, budget: ReadBudget): Steps<RangeResult> {
-  const { registry } = caller;
+  const { view } = caller;
   const { revision } = request;
-  if (revision > registry.revision) throw etcdError("futureRevision");
+  if (revision > view.revision) throw etcdError("futureRevision");
   if (revision > 0 && revision < firstReadable(caller)) throw etcdError("compacted");
   const asked = rangeOf(request);
   const at = revision > 0 ? revision : undefined;
-  const found = readKeys(registry, asked, { limit: readLimitOf(request), at });
+  const found = readKeys(view, asked, { limit: readLimitOf(request), at });
   if (found === null) throw etcdError("compacted");
   if (found.count === 0) {
     // A range is filtered, but "no such key" would be wrong.
@@ -100,15 +100,15 @@ export async function readOnlyTransaction(
 
 /** Reads all keys now, so that they are of one revision. */
 function readBranch(caller: Caller, request: TxnRequest, budget: ReadBudget): Steps<Sendable<TxnResponse>> {
-  const { registry } = caller;
+  const { view } = caller;
   const succeeded = request.compare.map(comparisonOf).every((comparison) => {
     mustSeeRange(caller, comparison);
-    const keys = registry.keys(comparison)?.keys ?? [];
+    const keys = view.keys(comparison)?.keys ?? [];
     if (keys.length === 0) caller.confirmAbsence();
     budget.visited(keys.length);
     return holdsForAll(comparison, keys);
   });
-  const header = { revision: registry.revision };
+  const header = { revision: view.revision };
   const reads = (succeeded ? request.success : request.failure).map(({ range: read, txn }) =>
     read === null ? { txn: readBranch(caller, txn!, budget) } : { range: readRange(caller, read, budget) },
   );

@@ -53,8 +53,8 @@ export async function watch(call: GrpcCall, stream: WatchStream): Promise<void> 
  */
 const revisionsAheadMax = 10;
 
-function isFarAhead({ registry }: Caller, { startRevision }: WatchCreateRequest): boolean {
-  return startRevision > registry.revision + 1 + revisionsAheadMax;
+function isFarAhead({ view }: Caller, { startRevision }: WatchCreateRequest): boolean {
+  return startRevision > view.revision + 1 + revisionsAheadMax;
 }
 
 interface Watch {
@@ -126,7 +126,7 @@ class Watches implements TrackedStream {
     }
     while (this.#open.has(this.#nextId)) this.#nextId += 1;
     const id = request.watchId === 0 ? this.#nextId : request.watchId;
-    const next = request.startRevision > 0 ? request.startRevision : this.#caller.registry.revision + 1;
+    const next = request.startRevision > 0 ? request.startRevision : this.#caller.view.revision + 1;
     const opened: Watch = { id, range, request, source: null, next, past: null };
     this.#open.set(id, opened);
     this.#send({ watchId: id, created: true });
@@ -149,7 +149,7 @@ class Watches implements TrackedStream {
   /** A watch of a range is filtered. A watch of one hidden key would stay silent for ever. */
   #maySee(key: KeyRange): boolean {
     try {
-      if (readKeys(this.#caller.registry, key)?.count === 0) mustSeeRange(this.#caller, key);
+      if (readKeys(this.#caller.view, key)?.count === 0) mustSeeRange(this.#caller, key);
       return true;
     } catch (error) {
       if (error instanceof RollcallError) return false;

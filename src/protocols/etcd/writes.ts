@@ -73,8 +73,8 @@ interface TransactionAnswer {
 async function transact(caller: Caller, request: TxnRequest): Promise<TransactionAnswer> {
   const ofPast = rangesIn(request).filter(({ revision }) => revision > 0);
   const past = ofPast.length === 0 ? noPastReads : await readPast(caller, ofPast);
-  if (caller.registry.revision === 0) await leaveFirstRevision(caller.core.own);
-  const result = await caller.write({ kind: "transaction", ...partsOf(caller.registry, request) });
+  if (caller.view.revision === 0) await leaveFirstRevision(caller.core.own);
+  const result = await caller.write({ kind: "transaction", ...partsOf(caller.view, request) });
   // The only checks are for keys whose value or lease should stay.
   if (result.failedCheck !== null) throw etcdError("keyNotFound");
   const { revision, succeeded, results } = result;

@@ -2,7 +2,7 @@
 
 import { preferred } from "../../serving/listeners/http/accept.ts";
 import { encodedOnce, type Piece } from "../../serving/listeners/http/response-cache.ts";
-import { text, type Answer } from "../../serving/listeners/http/response.ts";
+import { text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import type { Instance } from "../../state/registry/model.ts";
@@ -33,12 +33,12 @@ class ApplicationsFeed extends InstanceFeed<Applications> {
   }
 }
 
-export function allApplications(call: GatewayCall): Promise<Answer> {
+export function allApplications(call: GatewayCall): Promise<HttpResponse> {
   const { caller } = call;
-  const { registry, namespace } = caller;
+  const { view, namespace } = caller;
   return answerEncodedOnce(call, "all", function* (format, piece) {
-    const { revision } = registry;
-    const services = listedServices(registry, namespace);
+    const { revision } = view;
+    const services = listedServices(view, namespace);
     if (services.length === 0) caller.confirmAbsence();
     const hashcode = yield* hashcodeOf(services.values().flatMap(({ instances }) => instances));
     const textOf = (service: ListedService): LongText =>
@@ -52,19 +52,19 @@ export function allApplications(call: GatewayCall): Promise<Answer> {
 }
 
 /** Only what has changed, but the hash code of everything. */
-export async function changedApplications(call: GatewayCall): Promise<Answer> {
-  const { core, registry, namespace, rights } = call.caller;
+export async function changedApplications(call: GatewayCall): Promise<HttpResponse> {
+  const { core, view, namespace, rights } = call.caller;
   const feed = rights.sees(serviceResource({ namespace, service: "" }))
     ? core.shared(ApplicationsFeed)
     : null;
   await feed?.catchUp(namespace);
-  const isMissingSome = core.shared(ChangeWindow).isIncomplete(registry);
+  const isMissingSome = core.shared(ChangeWindow).isIncomplete(view);
   return answerEncodedOnce(call, `changes ${isMissingSome}`, function* (format) {
-    const { revision } = registry;
+    const { revision } = view;
     // No client has this hash code, so all of them fetch everything.
     const known = isMissingSome ? "MISSING_1_" : feed?.indexOf(namespace).hashcode;
-    const counted = known === undefined ? instancesIn(registry, namespace) : [];
-    const changes = yield* recentChanges(registry, namespace);
+    const counted = known === undefined ? instancesIn(view, namespace) : [];
+    const changes = yield* recentChanges(view, namespace);
     const byName = yield* groupInSteps(changes, ([{ service }]) => service.toUpperCase());
     const applications = byName
       .entries()
@@ -82,59 +82,59 @@ async function answerEncodedOnce(
   call: GatewayCall,
   what: string,
   list: (format: Format, piece: Piece) => LongText,
-): Promise<Answer> {
-  const { core, namespace, registry } = call.caller;
+): Promise<HttpResponse> {
+  const { core, namespace, view } = call.caller;
   core.clients.reads(call.caller, { namespace, prefix: "" });
   const format = formatFor(call);
   const { mediaType } = format;
   const { body, headers } = await encodedOnce(call, {
     query: `eureka ${namespace} ${what} ${mediaType}`,
-    revision: () => registry.revision,
+    revision: () => view.revision,
     encode: (piece) => format.document("applications", list(format, piece)),
   });
   return { kind: "whole", status: 200, headers, content: { mediaType, body } };
 }
 
-export function oneApplication(call: GatewayCall): Promise<Answer> {
-  const { registry, namespace } = call.caller;
-  const instances = instancesNamed(registry, namespace, serviceOf(call.names));
-  call.caller.core.clients.found(call.caller, servicesNamed(registry, namespace, serviceOf(call.names)));
+export function oneApplication(call: GatewayCall): Promise<HttpResponse> {
+  const { view, namespace } = call.caller;
+  const instances = instancesNamed(view, namespace, serviceOf(call.names));
+  call.caller.core.clients.found(call.caller, servicesNamed(view, namespace, serviceOf(call.names)));
   const { service } = instances[0] ?? notFound(call);
   const format = formatFor(call);
   const application = format.application(service.toUpperCase(), [instancesText(format, instances)]);
   return longText(call, format.document("application", application), format.mediaType);
 }
 
-export function oneInstance(call: GatewayCall): Answer {
-  const { registry, namespace } = call.caller;
+export function oneInstance(call: GatewayCall): HttpResponse {
+  const { view, namespace } = call.caller;
   const { id = "" } = call.names;
-  const [instance] = registry
+  const [instance] = view
     .spellings(namespace, serviceOf(call.names))
-    .flatMap((service) => registry.instance({ namespace, service, id }) ?? []);
+    .flatMap((service) => view.instance({ namespace, service, id }) ?? []);
   return answerInstance(call, instance);
 }
 
-export async function instanceById(call: GatewayCall): Promise<Answer> {
+export async function instanceById(call: GatewayCall): Promise<HttpResponse> {
   await call.caller.core.shared(ApplicationsFeed).catchUp(call.caller.namespace);
   const [instance] = await inTurns(find(call.caller, "id", call.names["id"]));
   return answerInstance(call, instance);
 }
 
-export function byVip(call: GatewayCall): Promise<Answer> {
+export function byVip(call: GatewayCall): Promise<HttpResponse> {
   return withAddress(call, "vipAddress");
 }
 
-export function bySecureVip(call: GatewayCall): Promise<Answer> {
+export function bySecureVip(call: GatewayCall): Promise<HttpResponse> {
   return withAddress(call, "secureVipAddress");
 }
 
 /** An address without instances has an empty list. After a 404, Java's client would keep its old list. */
-async function withAddress(call: GatewayCall, lookup: Lookup): Promise<Answer> {
+async function withAddress(call: GatewayCall, lookup: Lookup): Promise<HttpResponse> {
   const { caller, names } = call;
   const format = formatFor(call);
   await caller.core.shared(ApplicationsFeed).catchUp(caller.namespace);
   function* list(): LongText {
-    const { revision } = caller.registry;
+    const { revision } = caller.view;
     const instances = yield* find(caller, lookup, names["vip"]);
     caller.core.clients.found(caller, instances);
     if (instances.length === 0) caller.confirmAbsence();
@@ -161,7 +161,7 @@ function notFound({ caller }: GatewayCall): never {
   throw new RollcallError("not_registered", "There is no such application or instance.");
 }
 
-function answerInstance(call: GatewayCall, instance: Instance | undefined): Answer {
+function answerInstance(call: GatewayCall, instance: Instance | undefined): HttpResponse {
   const format = formatFor(call);
   return text(200, format.instance(instanceJson(instance ?? notFound(call))), format.mediaType);
 }

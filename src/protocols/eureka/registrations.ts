@@ -2,8 +2,8 @@
 
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
-import type { Answer } from "../../serving/listeners/http/response.ts";
-import { bodyLimits, readText } from "../../serving/listeners/http/body.ts";
+import type { HttpResponse } from "../../serving/listeners/http/response.ts";
+import { bodySizes, readText } from "../../serving/listeners/http/body.ts";
 import type { Instance, InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { overrideStatusOf, type GatewayCall } from "../common/call.ts";
@@ -15,17 +15,17 @@ import { statusFrom, statusNames } from "./statuses.ts";
 /** Tells the overrides that follow Eureka's rules from those of an operator. */
 const overrideReason = "status set through Eureka's API";
 
-const done = { kind: "whole", status: 200, headers: {}, content: null } as const satisfies Answer;
+const done = { kind: "whole", status: 200, headers: {}, content: null } as const satisfies HttpResponse;
 
 /** Clients take no other status for a success. */
-const registered: Answer = { ...done, status: 204 };
+const registered: HttpResponse = { ...done, status: 204 };
 
-export async function register(call: GatewayCall): Promise<Answer> {
-  const content = await readText(call.exchange, { bytesMax: bodyLimits.bytesMax, ...call.arrival });
+export async function register(call: GatewayCall): Promise<HttpResponse> {
+  const content = await readText(call.exchange, { bytesMax: bodySizes.bytesMax, ...call.bodyLimits });
   const service = serviceOf(call.names);
   const { id, declared, overriddenStatus, lastDirtyTimestamp } = readInstance(content, service);
   const key = { namespace: call.caller.namespace, service, id };
-  const present = call.caller.registry.instance(key);
+  const present = call.caller.view.instance(key);
   // A delayed registration must not undo a newer one.
   const isOutdated = present !== null && dirtyMsAfter(present, lastDirtyTimestamp) < 0;
   const latest = isOutdated ? present.declared : declared;
@@ -42,9 +42,9 @@ export async function register(call: GatewayCall): Promise<Answer> {
 }
 
 /** A heartbeat never changes the status. After a 404, the client registers again. */
-export async function beat(call: GatewayCall): Promise<Answer> {
+export async function beat(call: GatewayCall): Promise<HttpResponse> {
   const key = keyOf(call);
-  const present = call.caller.registry.instance(key);
+  const present = call.caller.view.instance(key);
   if (present !== null && isCopy(present.declared.metadata)) throw mustRegister("only a link's copy");
   await call.caller.renew({ key, incarnation: null, status: null });
   if (present !== null && dirtyMsAfter(present, call.query.get("lastDirtyTimestamp")) > 0)
@@ -69,13 +69,13 @@ function dirtyMsAfter(instance: Instance, lastDirtyTimestamp: string | null | un
   return given! - stored!;
 }
 
-export async function deregister(call: GatewayCall): Promise<Answer> {
+export async function deregister(call: GatewayCall): Promise<HttpResponse> {
   await call.caller.write({ kind: "deregister", ...keyOf(call), incarnation: null });
   return done;
 }
 
 /** Each query parameter is one pair. Of a repeated one, the first value counts. */
-export async function setMetadata(call: GatewayCall): Promise<Answer> {
+export async function setMetadata(call: GatewayCall): Promise<HttpResponse> {
   const given = [...new Map([...call.query].toReversed())];
   const { metadata, ...lifted } = splitMetadata(given);
   // `zone` and `version` are either fields or metadata. The new value removes the old one from the other place.
@@ -88,16 +88,16 @@ export async function setMetadata(call: GatewayCall): Promise<Answer> {
   return done;
 }
 
-export async function overrideStatus(call: GatewayCall): Promise<Answer> {
+export async function overrideStatus(call: GatewayCall): Promise<HttpResponse> {
   await overrideStatusOf(call, keyOf(call), statusIn(call) ?? "down", overrideReason);
   return done;
 }
 
 /** `value` is the status from now on. Without it, the instance has the status that it registered. */
-export async function removeStatusOverride(call: GatewayCall): Promise<Answer> {
+export async function removeStatusOverride(call: GatewayCall): Promise<HttpResponse> {
   const key = keyOf(call);
   const status = call.query.has("value") ? statusIn(call) : null;
-  const present = call.caller.registry.instance(key);
+  const present = call.caller.view.instance(key);
   if (
     status !== null &&
     typeof present?.override?.status === "string" &&
@@ -120,9 +120,9 @@ function statusIn({ query }: GatewayCall): InstanceStatus | null {
 }
 
 /** The instance in the path. If it registered through another protocol, its service may have capital letters. */
-function keyOf({ names, caller: { registry, namespace } }: GatewayCall): InstanceKey {
+function keyOf({ names, caller: { view, namespace } }: GatewayCall): InstanceKey {
   const usual = { namespace, service: serviceOf(names), id: names["id"] ?? "" };
-  const keys = registry.spellings(namespace, usual.service).map((service) => ({ ...usual, service }));
-  const found = keys.filter((key) => registry.instance(key) !== null);
+  const keys = view.spellings(namespace, usual.service).map((service) => ({ ...usual, service }));
+  const found = keys.filter((key) => view.instance(key) !== null);
   return found.find(({ service }) => service === usual.service) ?? found[0] ?? usual;
 }

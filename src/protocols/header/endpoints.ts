@@ -46,7 +46,7 @@ function list(path: string, header: string): Endpoint {
     answers: [{ status: 200, description: "The header has the list.", schema: null }],
     handle: async ({ caller, params: { service }, query: { namespace = caller.namespace } }) => {
       const { addressesOf } = await loadAddresses();
-      const addresses = await addressesOf(caller.registry, namespace, service);
+      const addresses = await addressesOf(caller.view, namespace, service);
       caller.core.clients.reads(caller, { namespace, service });
       if (addresses.length === 0) caller.confirmAbsence();
       return { kind: "whole", status: 200, headers: { [header]: addresses.join(",") }, content: null };

@@ -72,8 +72,11 @@ export function respond(
     // Clients add up all responses, so a member that may have outdated instances stays silent.
     core.own.confirmAbsence();
     const arrival = { protocol: "mdns", address };
-    core.clients.reads({ arrival, name: null, rights: core.own.rights }, { namespace: "default", service });
-    return responsesTo(query, core.own.registry, service);
+    core.clients.reads(
+      { request: arrival, name: null, rights: core.own.rights },
+      { namespace: "default", service },
+    );
+    return responsesTo(query, core.own.view, service);
   } catch (error) {
     status = error instanceof RollcallError ? 503 : 500;
     if (status === 500) core.reportBug("mDNS query failed", error);

@@ -30,7 +30,7 @@ export async function changeKeys<const Result>(
   const endsAtMs = performance.now() + timeoutMs;
   do {
     const { operations: success, result } = decide();
-    const compare = keys.map((name) => isUnchanged(caller.registry, name));
+    const compare = keys.map((name) => isUnchanged(caller.view, name));
     const { succeeded } = await caller.write(
       { kind: "transaction", compare, success, failure: [] },
       { timeoutMs },

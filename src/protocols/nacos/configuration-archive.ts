@@ -9,7 +9,7 @@ import type { ConfigurationName } from "../../state/keyspace/configuration-keys.
 import { keyspaceLimits } from "../../state/keyspace/limits.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Steps } from "../../base/lib/steps.ts";
-import type { Answer } from "../../serving/listeners/http/response.ts";
+import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { readName, readPublication } from "./configuration-fields.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { inTurns } from "../../serving/long-work.ts";
@@ -45,14 +45,14 @@ export async function exportArchive(
   caller: Caller,
   listed: readonly Listed[],
   format: "current" | "old",
-): Promise<Answer> {
+): Promise<HttpResponse> {
   // One file is for the metadata.
   if (listed.length >= zippedFilesMax)
     throw new RollcallError(
       "too_large",
       `One export can have ${zippedFilesMax - 1} configurations, and ${listed.length} match. Export them in parts.`,
     );
-  const body = await inTurns(zipTexts(filesOf(listed, format)), caller.arrival.output);
+  const body = await inTurns(zipTexts(filesOf(listed, format)), caller.request.output);
   const time = new Date().toISOString().replaceAll(/\D/g, "").slice(0, 14);
   const headers = { "Content-Disposition": `attachment;filename=nacos_config_export_${time}.zip` };
   return { kind: "whole", status: 200, headers, content: { mediaType: "application/zip", body } };
@@ -89,7 +89,7 @@ interface Archive {
 
 /** Validates everything before anything is imported. Throws `invalid_argument`, `too_large` or `forbidden`. */
 export function readArchive(caller: Caller, zip: Uint8Array, namespace: string): Promise<Archive> {
-  return inTurns(archiveIn(caller, zip, namespace), caller.arrival.output);
+  return inTurns(archiveIn(caller, zip, namespace), caller.request.output);
 }
 
 function* archiveIn(caller: Caller, zip: Uint8Array, namespace: string): Steps<Archive> {

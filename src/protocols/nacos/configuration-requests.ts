@@ -17,7 +17,7 @@ export const configurationRequests: readonly (readonly [name: string, type: Requ
   [
     "ConfigQueryRequest",
     requestType(policies.readConfigurations, taggedName, ({ caller }, given) => {
-      const found = findConfiguration(caller.registry, nameOf(caller, given));
+      const found = findConfiguration(caller.view, nameOf(caller, given));
       if (found === null || given.tag !== "") {
         caller.confirmAbsence();
         // The Rust client cannot decode a response without these fields.
@@ -68,7 +68,7 @@ export const configurationRequests: readonly (readonly [name: string, type: Requ
             return false;
           }
           // Throws unless the token covers the configuration.
-          const isChanged = hasChanged(caller.registry, nameOf(caller, given), md5);
+          const isChanged = hasChanged(caller.view, nameOf(caller, given), md5);
           client.listen(caller, given);
           return isChanged;
         });

@@ -149,9 +149,9 @@ export function publish(
   { details, ...published }: Publication,
   condition: Condition,
 ): Promise<boolean> {
-  const { registry } = writer.caller;
+  const { view } = writer.caller;
   return change(writer, name, () => {
-    const present = findConfiguration(registry, name);
+    const present = findConfiguration(view, name);
     if (!condition(present)) return { operations: [], result: false };
     const fields = { ...detailsOf(present ?? noDetails), ...details, ...published };
     // Programs publish the same content at each start. That must not push real changes out of the history.
@@ -162,10 +162,10 @@ export function publish(
 
 /** Publishes the version that was deleted. */
 export function restore(writer: Writer, name: ConfigurationName): Promise<"restored" | "exists" | "unknown"> {
-  const { registry } = writer.caller;
+  const { view } = writer.caller;
   return change(writer, name, () => {
-    if (findConfiguration(registry, name) !== null) return { operations: [], result: "exists" };
-    const deleted = findDeleted(registry, name);
+    if (findConfiguration(view, name) !== null) return { operations: [], result: "exists" };
+    const deleted = findDeleted(view, name);
     if (deleted === null) return { operations: [], result: "unknown" };
     const { content, type, encryptedDataKey } = deleted;
     const fields = { ...detailsOf(deleted), content, type, encryptedDataKey };
@@ -179,10 +179,10 @@ export async function remove(
   name: ConfigurationName,
   condition: Condition,
 ): Promise<boolean> {
-  const { registry } = writer.caller;
+  const { view } = writer.caller;
   try {
     const isRemoved = await change(writer, name, () => {
-      const present = findConfiguration(registry, name);
+      const present = findConfiguration(view, name);
       if (!condition(present)) return { operations: [], result: false };
       const operations: Operation[] = [{ kind: "delete", name: configurationKeyName(name) }];
       if (present === null) return { operations, result: true };
@@ -205,7 +205,7 @@ export async function remove(
 /** Removes a configuration together with its history. Resolves with false if the condition does not hold. */
 export function purge(writer: Writer, name: ConfigurationName, condition: Condition): Promise<boolean> {
   return change(writer, name, () => {
-    if (!condition(findConfiguration(writer.caller.registry, name))) return { operations: [], result: false };
+    if (!condition(findConfiguration(writer.caller.view, name))) return { operations: [], result: false };
     const operations = keysOf(name).map((key) => ({ kind: "delete", name: key }) as const);
     return { operations, result: true };
   });
@@ -229,9 +229,9 @@ type Fields = Details & Omit<Publication, "details">;
 
 /** The operations that put a new version on top of the history, whether the last one is published or deleted. */
 function supersede(writer: Writer, name: ConfigurationName, fields: Fields): readonly Operation[] {
-  const { registry } = writer.caller;
-  const present = findConfiguration(registry, name);
-  const last = present ?? findDeleted(registry, name);
+  const { view } = writer.caller;
+  const present = findConfiguration(view, name);
+  const last = present ?? findDeleted(view, name);
   const earlier = last === null ? [] : [versionOf(last), ...last.earlier];
   const value = encode(writer, { ...fields, by: writer.caller.name, isFirst: present === null, earlier });
   if (value.length > keyspaceLimits.keyValueBytes)
@@ -246,7 +246,7 @@ function supersede(writer: Writer, name: ConfigurationName, fields: Fields): rea
 }
 
 function encode({ caller }: Writer, configuration: Stored): Buffer {
-  return encodeConfiguration(configuration, isInForce("unescapedConfigurations", caller.registry));
+  return encodeConfiguration(configuration, isInForce("unescapedConfigurations", caller.view));
 }
 
 function versionOf({ md5: _md5, earlier: _earlier, ...version }: Configuration): Version {
@@ -263,7 +263,7 @@ function hasFields(present: Configuration, fields: Fields): boolean {
 
 /** One transaction for each key, because a few large values exceed the limit of one. */
 async function forgetOldest(writer: Writer, namespace: string): Promise<void> {
-  const newestFirst = deletedKeys(writer.caller.registry, namespace).toSorted(
+  const newestFirst = deletedKeys(writer.caller.view, namespace).toSorted(
     (left, right) => right.modRevision - left.modRevision,
   );
   let bytes = 0;
@@ -275,7 +275,7 @@ async function forgetOldest(writer: Writer, namespace: string): Promise<void> {
   await Promise.allSettled(
     surplus.map(({ name, modRevision }) =>
       changeKeys(writer, [name], () => {
-        const isSame = writer.caller.registry.key(name)?.modRevision === modRevision;
+        const isSame = writer.caller.view.key(name)?.modRevision === modRevision;
         return { operations: isSame ? [{ kind: "delete", name }] : [], result: null };
       }),
     ),

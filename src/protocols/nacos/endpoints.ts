@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { json, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { body, noBody, readBytes, type BodyRule } from "../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../serving/listeners/http/endpoint.ts";
 import { integerParameter } from "../../serving/listeners/http/parameters.ts";
@@ -45,7 +45,7 @@ function written(
   { revision }: KeyspaceView,
   isWritten: boolean,
   otherwise = "The configuration was modified meanwhile.",
-): Answer {
+): HttpResponse {
   if (isWritten) return json(200, { revision });
   throw new RollcallError("precondition_failed", otherwise);
 }
@@ -64,7 +64,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
       query: { namespace = caller.namespace, search, limit, deleted: areDeleted },
     }) => {
       const list = areDeleted ? configurations.listDeleted : configurations.listConfigurations;
-      const listed = (await list(caller.registry, namespace, matching(search))).slice(0, limit);
+      const listed = (await list(caller.view, namespace, matching(search))).slice(0, limit);
       const found = [];
       for await (const { group, dataId, type, by, modifiedAt, deleted } of configurations.decoded(listed))
         found.push({ group, dataId, type, by, modifiedAt, deleted });
@@ -79,7 +79,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     query: { ...query, search },
     answers: [{ status: 200, description: "The ZIP.", schema: null, mediaTypes: ["application/zip"] }],
     handle: async ({ caller, query: { namespace = caller.namespace, search } }) => {
-      const listed = await configurations.listConfigurations(caller.registry, namespace, matching(search));
+      const listed = await configurations.listConfigurations(caller.view, namespace, matching(search));
       return exportArchive(caller, listed, "current");
     },
   }),
@@ -101,7 +101,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
       if (ifPresent === "abort") {
         await call.caller.read({ consistency: "linearizable", waitMs: call.options.timeoutMs });
         const present = given.find(
-          (one) => configurations.findConfiguration(call.caller.registry, one.name) !== null,
+          (one) => configurations.findConfiguration(call.caller.view, one.name) !== null,
         );
         if (present !== undefined)
           throw new RollcallError(
@@ -129,7 +129,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     answers: [{ status: 200, description: "The configuration.", schema: null }],
     handle: ({ caller, params: { group, dataId }, query: { namespace = caller.namespace, deleted } }) => {
       const find = deleted ? configurations.findDeleted : configurations.findConfiguration;
-      const found = find(caller.registry, { namespace, group, dataId });
+      const found = find(caller.view, { namespace, group, dataId });
       if (found !== null) return json(200, found);
       caller.confirmAbsence();
       throw new RollcallError(
@@ -171,7 +171,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
         condition,
       );
       const exists = `The configuration ${named.group}/${named.dataId} exists already.`;
-      return written(call.caller.registry, isWritten, ifAbsent ? exists : undefined);
+      return written(call.caller.view, isWritten, ifAbsent ? exists : undefined);
     },
   }),
   write({
@@ -192,7 +192,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
       const isRemoved = await remove(call, { namespace, ...call.params }, (present) =>
         ["", present?.md5].includes(ifMd5),
       );
-      return written(call.caller.registry, isRemoved);
+      return written(call.caller.view, isRemoved);
     },
   }),
   write({
@@ -214,7 +214,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
         group,
         dataId,
       });
-      if (outcome === "restored") return written(call.caller.registry, true);
+      if (outcome === "restored") return written(call.caller.view, true);
       throw outcome === "exists"
         ? new RollcallError(
             "conflict",

@@ -1,12 +1,12 @@
 /** What every HTTP request passes before its handler, and the formats of responses and errors in Nacos' API versions. */
 
 import type { ErrorCode, RollcallError } from "../../base/lib/errors.ts";
-import { json, text, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { readBytes } from "../../serving/listeners/http/body.ts";
 import type { Method, Route } from "../../serving/listeners/http/endpoint.ts";
 import { arrivalOf, type Exchange } from "../../serving/listeners/http/exchange.ts";
 import { problemKinds } from "../../serving/listeners/http/problem.ts";
-import { arrivalLimits, type ServerState } from "../../serving/listeners/http/server-state.ts";
+import { bodyLimitsOf, type ServerState } from "../../serving/listeners/http/server-state.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { answerOr, gatewayRoute, openCall, type GatewayCall } from "../common/call.ts";
@@ -21,7 +21,7 @@ export interface HttpCall extends GatewayCall {
   readonly api: 1 | 2 | 3;
 }
 
-export type Handler = (call: HttpCall) => Promise<Answer> | Answer;
+export type Handler = (call: HttpCall) => Promise<HttpResponse> | HttpResponse;
 
 /** Clients may have their token in the form. Then it can be checked only after this much has been read. */
 const bodyBytesMaxWithoutToken = 512 * 1024;
@@ -54,18 +54,21 @@ export function placeIn({ parameters, caller, exchange }: HttpCall): Place {
 }
 
 /** Version 1 sends the data alone. Later versions wrap it. */
-export function success({ api }: Pick<HttpCall, "api">, data: object | string | boolean | null): Answer {
+export function success(
+  { api }: Pick<HttpCall, "api">,
+  data: object | string | boolean | null,
+): HttpResponse {
   if (api > 1) return json(200, { code: 0, message: "success", data });
   return typeof data === "object" ? json(200, data) : text(200, String(data));
 }
 
 /** `success` for data with long lists. `jsonText` says how to write them. */
-export function longSuccess(call: HttpCall, data: object): Promise<Answer> {
+export function longSuccess(call: HttpCall, data: object): Promise<HttpResponse> {
   return longJson(call, 200, call.api > 1 ? { code: 0, message: "success", data } : data);
 }
 
 /** The wrapper that version 1 has for requests of Nacos' console. */
-export function consoleSuccess(call: HttpCall, data: object | boolean | null): Answer {
+export function consoleSuccess(call: HttpCall, data: object | boolean | null): HttpResponse {
   return call.api > 1 ? success(call, data) : json(200, { code: 200, message: null, data });
 }
 
@@ -90,7 +93,7 @@ export function failure(
   kind: Failure,
   detail: string,
   status: number = failures[kind].status,
-): Answer {
+): HttpResponse {
   const { code, message } = failures[kind];
   return api === 1 ? text(status, detail) : json(status, { code, message, data: detail });
 }
@@ -104,14 +107,14 @@ const failureOf: Partial<Record<ErrorCode, Failure>> = {
   not_registered: "notFound",
 };
 
-export function refusal(api: HttpCall["api"], { code, message }: RollcallError): Answer {
+export function refusal(api: HttpCall["api"], { code, message }: RollcallError): HttpResponse {
   const { status } = problemKinds[code];
   // After 403 clients log in again.
   return failure({ api }, failureOf[code] ?? "other", message, status === 401 ? 403 : status);
 }
 
 /** For "does not exist". Throws `unavailable` at a member that cannot tell yet. */
-export function absent(call: HttpCall, kind: Failure, detail: string, status?: number): Answer {
+export function absent(call: HttpCall, kind: Failure, detail: string, status?: number): HttpResponse {
   call.caller.confirmAbsence();
   return failure(call, kind, detail, status);
 }
@@ -130,6 +133,6 @@ export async function readForm(
   { policy, isAdmitted }: { readonly policy: Policy; readonly isAdmitted: boolean },
 ): Promise<void> {
   const bytesMax = isAdmitted ? archiveBytesMax : bodyBytesMaxWithoutToken;
-  const body = await readBytes(exchange, { bytesMax, ...arrivalLimits(server, policy) });
+  const body = await readBytes(exchange, { bytesMax, ...bodyLimitsOf(server, policy) });
   await parameters.addBody(body, exchange.request.headers["content-type"]);
 }

@@ -2,7 +2,7 @@
 
 import { configurationKeyName } from "../../state/keyspace/configuration-keys.ts";
 import type { Key } from "../../state/keyspace/model.ts";
-import { json, text, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { longJson } from "../../serving/listeners/http/long-response.ts";
 import { exportArchive, readArchive } from "./configuration-archive.ts";
@@ -52,7 +52,7 @@ async function select(call: HttpCall, isBlur: boolean): Promise<readonly Listed[
   const [appName, content] = [parameters.text("appName"), parameters.text("config_detail")];
   const setOf = (name: string): ReadonlySet<string> => new Set(listIn(parameters.text(name)));
   const [ids, tags, types] = [setOf("ids"), setOf("config_tags"), setOf("types")];
-  const named = await listConfigurations(caller.registry, namespaceOf(call.caller, tenantIn(call)), (one) =>
+  const named = await listConfigurations(caller.view, namespaceOf(call.caller, tenantIn(call)), (one) =>
     ids.size > 0 ? ids.has(idOf(one)) : fits(dataId, one.dataId) && fits(group, one.group),
   );
   if (named.length === 0) caller.confirmAbsence();
@@ -96,7 +96,7 @@ export function pageIn<Item>({ parameters }: HttpCall, all: readonly Item[]) {
 }
 
 /** Version 2 does not wrap this response. */
-export async function search(call: HttpCall): Promise<Answer> {
+export async function search(call: HttpCall): Promise<HttpResponse> {
   const kind = call.parameters.text("search") || "blur";
   if (kind !== "blur" && kind !== "accurate") throw invalidParameter("search", "must be accurate or blur");
   const page = pageIn(call, await select(call, kind === "blur"));
@@ -108,7 +108,7 @@ export async function search(call: HttpCall): Promise<Answer> {
 }
 
 /** The names in a namespace, without contents. */
-export async function names(call: HttpCall): Promise<Answer> {
+export async function names(call: HttpCall): Promise<HttpResponse> {
   const items = [];
   const leftOut = { content: null, md5: null, encryptedDataKey: null };
   for await (const found of decoded(await select(call, false)))
@@ -117,10 +117,10 @@ export async function names(call: HttpCall): Promise<Answer> {
 }
 
 /** `show=all`. Nacos responds with an empty body if there is no such configuration. */
-export function details(call: HttpCall): Answer {
-  const { registry } = call.caller;
+export function details(call: HttpCall): HttpResponse {
+  const { view } = call.caller;
   const name = nameIn(call);
-  const [key, found] = [registry.key(configurationKeyName(name)), findConfiguration(registry, name)];
+  const [key, found] = [view.key(configurationKeyName(name)), findConfiguration(view, name)];
   if (key === null || found === null) {
     call.caller.confirmAbsence();
     return text(200, "");
@@ -140,13 +140,13 @@ export function details(call: HttpCall): Answer {
   });
 }
 
-export async function exportZip(call: HttpCall): Promise<Answer> {
+export async function exportZip(call: HttpCall): Promise<HttpResponse> {
   const format = call.parameters.flag("exportV2") === true ? "current" : "old";
   return exportArchive(call.caller, await select(call, true), format);
 }
 
 /** As in Nacos, `ABORT` stops at the first configuration that exists, and keeps those before it. */
-export async function importZip(call: HttpCall): Promise<Answer> {
+export async function importZip(call: HttpCall): Promise<HttpResponse> {
   const { parameters } = call;
   const policy = parameters.text("policy") || "ABORT";
   if (!["ABORT", "SKIP", "OVERWRITE"].includes(policy))

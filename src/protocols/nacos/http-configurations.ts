@@ -3,7 +3,7 @@
 import { unescape } from "node:querystring";
 import { configurationKeyName, type ConfigurationName } from "../../state/keyspace/configuration-keys.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { json, text, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { holdForKeys } from "../common/keys/hold-for-keys.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
@@ -24,8 +24,8 @@ export function nameIn(call: HttpCall): ConfigurationName {
 }
 
 /** No configuration has a variant for a beta or a tag, because publishing one is refused. */
-export function read(call: HttpCall): Answer {
-  const found = findConfiguration(call.caller.registry, nameIn(call));
+export function read(call: HttpCall): HttpResponse {
+  const found = findConfiguration(call.caller.view, nameIn(call));
   if (call.parameters.flag("beta") === true) return consoleSuccess(call, null);
   if (found === null || call.parameters.text("tag") !== "")
     return absent(call, "notFound", "config data not exist", call.api === 3 ? 200 : 404);
@@ -56,7 +56,7 @@ const publishedFields = [
 ];
 
 /** `src_user` is ignored: the history names the token. */
-export async function write(call: HttpCall): Promise<Answer> {
+export async function write(call: HttpCall): Promise<HttpResponse> {
   const { parameters, exchange } = call;
   if (parameters.flag("clone") === true)
     throw invalidParameter("clone", "is not supported: export and import instead");
@@ -73,7 +73,7 @@ export async function write(call: HttpCall): Promise<Answer> {
   return failure(call, "changedMeanwhile", "Cas publish fail, server md5 may have changed.");
 }
 
-export async function erase(call: HttpCall): Promise<Answer> {
+export async function erase(call: HttpCall): Promise<HttpResponse> {
   const { parameters } = call;
   if (parameters.text("delType") !== "")
     throw invalidParameter("delType", "is not supported: delete by dataId and group");
@@ -89,18 +89,18 @@ const earlierMs = 500;
 const waitMsMax = 60_000;
 
 /** Responds with the configurations that have changed: at once, when one changes, or with none after the timeout. */
-export async function waitForChange(call: HttpCall): Promise<Answer> {
+export async function waitForChange(call: HttpCall): Promise<HttpResponse> {
   const { exchange, caller, parameters } = call;
   const { headers } = exchange.request;
   const awaited = readAwaited(caller, parameters.text("Listening-Configs"));
-  const changed = () => awaited.filter(({ name, md5 }) => hasChanged(caller.registry, name, md5));
+  const changed = () => awaited.filter(({ name, md5 }) => hasChanged(caller.view, name, md5));
   const waitMs = Math.min(Number(headers["long-pulling-timeout"]) || 0, waitMsMax) - earlierMs;
   const isPatient = headers["long-pulling-timeout-no-hangup"] !== "true" && waitMs > 0;
   if (isPatient && changed().length === 0) {
     const ranges = awaited.map(({ name }) => ({ name: configurationKeyName(name) }));
     const [watched, names] = [caller.core.shared(WatchedNames), ranges.map(({ name }) => name)];
     watched.mustTake(names);
-    const held = holdForKeys(call, ranges, { after: caller.registry.revision, waitMs });
+    const held = holdForKeys(call, ranges, { after: caller.view.revision, waitMs });
     const end = await held.finally(() => watched.giveBack(names));
     // After a 503, clients poll another member.
     if (end === "sentAway")

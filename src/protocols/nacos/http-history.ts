@@ -3,7 +3,7 @@
  * or a deletion has the content from before it, so publishing that content undoes it.
  */
 
-import type { Answer } from "../../serving/listeners/http/response.ts";
+import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { findConfiguration, findDeleted } from "./configurations.ts";
 import { absent, success, type HttpCall } from "./http-call.ts";
 import { pageIn } from "./http-configuration-search.ts";
@@ -13,9 +13,9 @@ import { md5Of, type Version } from "./stored-configuration.ts";
 
 /** The newest first. */
 function rowsOf(call: HttpCall) {
-  const { registry } = call.caller;
+  const { view } = call.caller;
   const name = nameIn(call);
-  const last = findConfiguration(registry, name) ?? findDeleted(registry, name);
+  const last = findConfiguration(view, name) ?? findDeleted(view, name);
   const versions: readonly Version[] = last === null ? [] : [last, ...last.earlier];
   const row = (version: Version, opType: "I" | "U" | "D", srcUser: string | null, at: number) => ({
     // A version has up to two rows.
@@ -45,12 +45,12 @@ function rowsOf(call: HttpCall) {
   });
 }
 
-export function list(call: HttpCall): Answer {
+export function list(call: HttpCall): HttpResponse {
   const rows = rowsOf(call).map((row) => ({ ...row, content: null, md5: null }));
   return success(call, pageIn(call, rows));
 }
 
-export function read(call: HttpCall): Answer {
+export function read(call: HttpCall): HttpResponse {
   const id = call.parameters.required("nid");
   const row = rowsOf(call).find((one) => one.id === id);
   return row === undefined
@@ -58,7 +58,7 @@ export function read(call: HttpCall): Answer {
     : success(call, row);
 }
 
-export function readNewest(call: HttpCall): Answer {
+export function readNewest(call: HttpCall): HttpResponse {
   const [row] = rowsOf(call);
   return row === undefined
     ? absent(call, "notFound", "The configuration has no history.")

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
-import { json, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { effective, type Instance, type InstanceKey } from "../../state/registry/model.ts";
 import { parseForeignJson, parseWith } from "../../serving/input/json.ts";
 import { filterInSteps } from "../../base/lib/steps.ts";
@@ -69,7 +69,7 @@ function addressIn(parameters: Parameters): Pick<GivenInstance, "ip" | "port"> {
   return { ip: parameters.required("ip"), port: parameters.number("port") ?? 0 };
 }
 
-export async function register(call: HttpCall): Promise<Answer> {
+export async function register(call: HttpCall): Promise<HttpResponse> {
   const { parameters, caller } = call;
   const given = instanceIn(parameters);
   const key = keyAt(placeIn(call), given);
@@ -84,14 +84,14 @@ export async function register(call: HttpCall): Promise<Answer> {
   return success(call, "ok");
 }
 
-export async function deregister(call: HttpCall): Promise<Answer> {
+export async function deregister(call: HttpCall): Promise<HttpResponse> {
   const key = keyAt(placeIn(call), addressIn(call.parameters));
   await registrations.deregisterUnlessConnected(call.caller, key);
   return success(call, "ok");
 }
 
 /** PUT replaces the whole update. As in Nacos, a missing weight is 1, and a missing `enabled` is true. */
-export async function replaceUpdate(call: HttpCall): Promise<Answer> {
+export async function replaceUpdate(call: HttpCall): Promise<HttpResponse> {
   const [place, given] = [placeIn(call), instanceIn(call.parameters)];
   // Validates the address and the metadata.
   declarationOf(given, 30_000);
@@ -102,7 +102,7 @@ export async function replaceUpdate(call: HttpCall): Promise<Answer> {
   };
   const key = keyAt(place, given);
   if (!(await registrations.update(call.caller, key, () => update, { endsDrain: given.enabled === true }))) {
-    if (!serviceExists(call.caller.registry, place))
+    if (!serviceExists(call.caller.view, place))
       return failure(call, "noService", `service not found: ${groupedName(place.service)}`);
     await registrations.parkUpdate(call.caller, key, update);
   }
@@ -110,7 +110,7 @@ export async function replaceUpdate(call: HttpCall): Promise<Answer> {
 }
 
 /** PATCH changes only the values that it names. */
-export async function patchUpdate(call: HttpCall): Promise<Answer> {
+export async function patchUpdate(call: HttpCall): Promise<HttpResponse> {
   const { parameters } = call;
   const key = keyAt(placeIn(call), addressIn(parameters));
   const { weight } = parseWith(z.object({ weight: givenWeight.optional() }), {
@@ -131,12 +131,12 @@ export async function patchUpdate(call: HttpCall): Promise<Answer> {
   return isFound ? success({ api: 1 }, "ok") : failure(call, "notFound", "no matched ip found!");
 }
 
-export function addMetadata(call: HttpCall): Promise<Answer> {
+export function addMetadata(call: HttpCall): Promise<HttpResponse> {
   return updateMetadata(call, (earlier, given) => ({ ...earlier, ...given }));
 }
 
 /** As in Nacos, this removes only keys that an update has set. */
-export function removeMetadata(call: HttpCall): Promise<Answer> {
+export function removeMetadata(call: HttpCall): Promise<HttpResponse> {
   return updateMetadata(call, (earlier, given) =>
     Object.fromEntries(Object.entries(earlier).filter(([key]) => !Object.hasOwn(given, key))),
   );
@@ -148,7 +148,7 @@ const addresses = z.object({ instances: z.array(givenInstance.pick({ ip: true, p
 async function updateMetadata(
   call: HttpCall,
   change: (earlier: Update["metadata"], given: Update["metadata"]) => Update["metadata"],
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const { parameters, caller } = call;
   const place = placeIn(call);
   parameters.required("metadata");
@@ -162,9 +162,7 @@ async function updateMetadata(
   const updated: string[] = [];
   const isNamed = (instance: Instance): boolean =>
     ids.size === 0 || ids.has(idOf(hostOf(instance, place.service)));
-  for (const instance of await inTurns(
-    filterInSteps(caller.registry.instances(namespace, service), isNamed),
-  )) {
+  for (const instance of await inTurns(filterInSteps(caller.view.instances(namespace, service), isNamed))) {
     const host = hostOf(instance, place.service);
     const key = { namespace, service, id: instance.id };
     if (
@@ -185,7 +183,7 @@ const beatInfo = z.object({ ...givenInstance.shape, cluster: givenInstance.shape
 /** After `notFound`, the client registers again. */
 const beatCodes = { ok: 10_200, notFound: 20_404 } as const;
 
-export async function beat(call: HttpCall): Promise<Answer> {
+export async function beat(call: HttpCall): Promise<HttpResponse> {
   const { parameters, caller } = call;
   const info = parameters.text("beat");
   const given = info === "" ? null : parseWith(beatInfo, parseForeignJson(info, numberAsWritten));
@@ -195,7 +193,7 @@ export async function beat(call: HttpCall): Promise<Answer> {
   if (instance === null && given !== null) {
     const clusterName = given.cluster || given.clusterName || parameters.text("clusterName");
     await registrations.registerWithHeartbeats(call.caller, key, { ...given, clusterName, healthy: true });
-    instance = caller.registry.instance(key);
+    instance = caller.view.instance(key);
   }
   const times = heartbeatTimes(instance === null ? {} : metadataOf(effective(instance)));
   return json(200, {
@@ -207,20 +205,20 @@ export async function beat(call: HttpCall): Promise<Answer> {
 
 /** A heartbeat makes an instance healthy, and never enables it. Resolves with null if it is not registered. */
 async function keepAlive(call: HttpCall, key: InstanceKey): Promise<Instance | null> {
-  const { registry } = call.caller;
-  const declared = registry.instance(key)?.declared;
+  const { view } = call.caller;
+  const declared = view.instance(key)?.declared;
   if (declared !== undefined && isCopy(declared.metadata)) return null;
   const status = declared?.status === "down" ? statusOf(isEnabled(declared), true) : null;
   try {
     await call.caller.renew({ key, incarnation: null, status });
-    return registry.instance(key);
+    return view.instance(key);
   } catch (error) {
     if (error instanceof RollcallError && error.code === "not_registered") return null;
     throw error;
   }
 }
 
-export async function list(call: HttpCall): Promise<Answer> {
+export async function list(call: HttpCall): Promise<HttpResponse> {
   const { parameters, caller, api } = call;
   const healthyOnly = parameters.flag("healthyOnly") === true;
   const wanted = {
@@ -236,10 +234,10 @@ export async function list(call: HttpCall): Promise<Answer> {
 }
 
 /** Also finds a disabled instance. */
-export function read(call: HttpCall): Answer {
+export function read(call: HttpCall): HttpResponse {
   const { parameters, caller } = call;
   const place = placeIn(call);
-  const instance = registrations.instanceAt(caller.registry, keyAt(place, addressIn(parameters)));
+  const instance = registrations.instanceAt(caller.view, keyAt(place, addressIn(parameters)));
   const host = instance === null ? null : hostOf(instance, place.service);
   if (host === null || !["", host.clusterName].includes(parameters.text("clusterName", "cluster")))
     return absent(call, "notFound", "no matched ip found!");

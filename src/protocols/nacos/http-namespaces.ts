@@ -12,7 +12,7 @@ import {
   namesInKey,
 } from "../../state/keyspace/configuration-keys.ts";
 import { compareText } from "../../base/lib/names.ts";
-import type { Answer } from "../../serving/listeners/http/response.ts";
+import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { text } from "../../serving/input/schema-parts.ts";
 import { changeKeys, type Decision } from "./change-keys.ts";
@@ -35,8 +35,8 @@ function isVisible({ caller: { rights } }: HttpCall, namespace: string): boolean
 function changeRecord(
   call: HttpCall,
   namespace: string,
-  decide: (keyName: string) => Decision<Answer>,
-): Promise<Answer> {
+  decide: (keyName: string) => Decision<HttpResponse>,
+): Promise<HttpResponse> {
   const { caller } = call;
   caller.must("write", { kind: "configurations", namespace, name: "" });
   const keyName = nacosKeyName(folder, namespace);
@@ -45,14 +45,14 @@ function changeRecord(
 
 function recordOf(call: HttpCall, namespace: string) {
   if (!isVisible(call, namespace)) return null;
-  return recordIn(namespaceRecord, call.caller.unrestricted.registry.key(nacosKeyName(folder, namespace)));
+  return recordIn(namespaceRecord, call.caller.unrestricted.view.key(nacosKeyName(folder, namespace)));
 }
 
 function exists(call: HttpCall, namespace: string): boolean {
-  const { registry } = call.caller;
+  const { view } = call.caller;
   if (!isVisible(call, namespace)) return false;
   if (namespace === "default" || recordOf(call, namespace) !== null) return true;
-  return registry.serviceCount(namespace) > 0 || countConfigurations(registry, namespace) > 0;
+  return view.serviceCount(namespace) > 0 || countConfigurations(view, namespace) > 0;
 }
 
 function describe(call: HttpCall, namespace: string, configCount: number): object {
@@ -70,7 +70,7 @@ function describe(call: HttpCall, namespace: string, configCount: number): objec
 }
 
 /** Version 1 has three reads at one path. */
-export function readAny(call: HttpCall): Answer {
+export function readAny(call: HttpCall): HttpResponse {
   const { parameters } = call;
   if (parameters.text("show") === "all") return read(call);
   if (parameters.flag("checkNamespaceIdExist") !== true) return list(call);
@@ -82,13 +82,13 @@ export function readAny(call: HttpCall): Answer {
   );
 }
 
-export function list(call: HttpCall): Answer {
-  const { registry } = call.caller;
-  const counts = configurationCounts(call.caller.unrestricted.registry, registry);
-  const created = (call.caller.unrestricted.registry.keys(nacosKeysBelow(folder))?.keys ?? []).map(
+export function list(call: HttpCall): HttpResponse {
+  const { view } = call.caller;
+  const counts = configurationCounts(call.caller.unrestricted.view, view);
+  const created = (call.caller.unrestricted.view.keys(nacosKeysBelow(folder))?.keys ?? []).map(
     ({ name }) => namesInKey(name).at(-1) ?? "",
   );
-  const withServices = registry.namespaces().map(({ name }) => name);
+  const withServices = view.namespaces().map(({ name }) => name);
   // Rollcall keeps its own records in namespaces such as `rollcall.consul`.
   const others = [...counts.keys(), ...created, ...withServices].filter(
     (name) => !name.startsWith("rollcall."),
@@ -102,10 +102,10 @@ export function list(call: HttpCall): Answer {
   );
 }
 
-export function read(call: HttpCall): Answer {
+export function read(call: HttpCall): HttpResponse {
   const namespace = namespaceOf(call.caller, call.parameters.text("namespaceId"));
   if (!exists(call, namespace)) return absent(call, "noNamespace", `namespaceId [ ${namespace} ] not exist`);
-  return success(call, describe(call, namespace, countConfigurations(call.caller.registry, namespace)));
+  return success(call, describe(call, namespace, countConfigurations(call.caller.view, namespace)));
 }
 
 function recordFrom({ parameters }: HttpCall): object {
@@ -115,7 +115,7 @@ function recordFrom({ parameters }: HttpCall): object {
   });
 }
 
-export function create(call: HttpCall): Promise<Answer> {
+export function create(call: HttpCall): Promise<HttpResponse> {
   const namespace = readNamespace(
     call.caller,
     call.parameters.text("customNamespaceId", "namespaceId").trim() || randomUUID(),
@@ -129,7 +129,7 @@ export function create(call: HttpCall): Promise<Answer> {
   });
 }
 
-export function update(call: HttpCall): Promise<Answer> {
+export function update(call: HttpCall): Promise<HttpResponse> {
   const namespace = readNamespace(
     call.caller,
     call.parameters.required(call.api === 1 ? "namespace" : "namespaceId"),
@@ -143,7 +143,7 @@ export function update(call: HttpCall): Promise<Answer> {
 }
 
 /** As in Nacos, its services and configurations stay. */
-export function remove(call: HttpCall): Promise<Answer> {
+export function remove(call: HttpCall): Promise<HttpResponse> {
   const namespace = readNamespace(call.caller, call.parameters.required("namespaceId"));
   return changeRecord(call, namespace, (name) => ({
     operations: [{ kind: "delete", name }],

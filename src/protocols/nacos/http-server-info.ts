@@ -1,6 +1,6 @@
 /** What clients ask before anything else, and what load balancers probe: the login and the health paths. */
 
-import { json, text, type Answer } from "../../serving/listeners/http/response.ts";
+import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { Route } from "../../serving/listeners/http/endpoint.ts";
 import { arrivalOf, type Exchange } from "../../serving/listeners/http/exchange.ts";
 import type { ServerState } from "../../serving/listeners/http/server-state.ts";
@@ -13,7 +13,7 @@ import { Parameters } from "./parameters.ts";
 const tokenTtl = 18_000;
 
 /** The password is one of our tokens, and the client gets it back as its access token. The user name is ignored. */
-async function logIn(server: ServerState, exchange: Exchange): Promise<Answer> {
+async function logIn(server: ServerState, exchange: Exchange): Promise<HttpResponse> {
   const parameters = new Parameters(exchange.request.url ?? "");
   await readForm(server, exchange, parameters, { policy: policies.logIn, isAdmitted: false });
   const accessToken = parameters.text("password");
@@ -24,20 +24,20 @@ async function logIn(server: ServerState, exchange: Exchange): Promise<Answer> {
 const alive = { v1: text(200, "OK"), v2: success({ api: 2 }, "ok") };
 const up = json(200, { status: "UP" });
 
-function probe(path: string, answer: (server: ServerState) => Answer): Route {
+function probe(path: string, answer: (server: ServerState) => HttpResponse): Route {
   return gatewayRoute("GET", `/nacos/${path}`, policies.probe, async (server) => answer(server));
 }
 
 /** Ready means the same as at `/readyz`. */
-function readiness(path: string, ready: Answer, notReady: (reason: string) => Answer): Route {
+function readiness(path: string, ready: HttpResponse, notReady: (reason: string) => HttpResponse): Route {
   return probe(path, (server) => {
     const failed = server.core.readiness().find(({ ok }) => !ok);
     return failed === undefined ? ready : notReady(`${failed.name}: ${failed.detail}`);
   });
 }
 
-const down = (message: string): Answer => json(503, { status: "DOWN", message });
-const wrappedDown = (message: string): Answer => json(503, { code: 30_000, message, data: null });
+const down = (message: string): HttpResponse => json(503, { status: "DOWN", message });
+const wrappedDown = (message: string): HttpResponse => json(503, { code: 30_000, message, data: null });
 
 export const serverInfoRoutes: readonly Route[] = [
   ...["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"].map((path) =>

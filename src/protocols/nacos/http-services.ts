@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import type { MachineView } from "../../state/machine/view.ts";
-import type { Answer } from "../../serving/listeners/http/response.ts";
+import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { groupInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { changeKeys, type Decision } from "./change-keys.ts";
@@ -48,15 +48,15 @@ function recordFrom({ parameters, api }: HttpCall): ServiceRecord {
   return { protectThreshold, metadata: metadataIn(parameters) ?? {}, ephemeral };
 }
 
-function notFound(call: HttpCall, { service }: Place, status?: number): Answer {
+function notFound(call: HttpCall, { service }: Place, status?: number): HttpResponse {
   return absent(call, "noService", `service not found: ${groupedName(service)}`, status);
 }
 
 /** Whether a service has instances is not in its key, so this member must be up to date first. */
 async function change(
   call: HttpCall,
-  decide: (place: Place, keyName: string) => Decision<Answer>,
-): Promise<Answer> {
+  decide: (place: Place, keyName: string) => Decision<HttpResponse>,
+): Promise<HttpResponse> {
   const place = placeIn(call);
   checkPlace(place);
   await call.caller.read({ consistency: "linearizable" });
@@ -64,31 +64,31 @@ async function change(
   return changeKeys(call, [keyName], () => decide(place, keyName));
 }
 
-export function create(call: HttpCall): Promise<Answer> {
+export function create(call: HttpCall): Promise<HttpResponse> {
   const record = recordFrom(call);
   return change(call, (place, keyName) => {
-    if (!serviceExists(call.caller.registry, place))
+    if (!serviceExists(call.caller.view, place))
       return { operations: [putRecord(keyName, record)], result: success(call, "ok") };
     const detail = `specified service ${groupedName(place.service)} already exists!`;
     return { operations: [], result: failure(call, "serviceExists", detail) };
   });
 }
 
-export function update(call: HttpCall): Promise<Answer> {
-  const { registry } = call.caller;
+export function update(call: HttpCall): Promise<HttpResponse> {
+  const { view } = call.caller;
   const record = recordFrom(call);
   return change(call, (place, keyName) => {
-    if (!serviceExists(registry, place)) return { operations: [], result: notFound(call, place) };
-    const ephemeral = isEphemeral(findServiceRecord(registry, place), registry, place);
+    if (!serviceExists(view, place)) return { operations: [], result: notFound(call, place) };
+    const ephemeral = isEphemeral(findServiceRecord(view, place), view, place);
     return { operations: [putRecord(keyName, { ...record, ephemeral })], result: success(call, "ok") };
   });
 }
 
-export function remove(call: HttpCall): Promise<Answer> {
-  const { registry } = call.caller;
+export function remove(call: HttpCall): Promise<HttpResponse> {
+  const { view } = call.caller;
   return change(call, (place, name) => {
-    if (!serviceExists(registry, place)) return { operations: [], result: notFound(call, place) };
-    if (!hasInstances(registry, place))
+    if (!serviceExists(view, place)) return { operations: [], result: notFound(call, place) };
+    if (!hasInstances(view, place))
       return { operations: [{ kind: "delete", name }], result: success(call, "ok") };
     const detail = `The service ${groupedName(place.service)} has instances. Deregister them first.`;
     return { operations: [], result: failure(call, "serviceNotEmpty", detail) };
@@ -100,10 +100,10 @@ function isEphemeral(record: ServiceRecord | null, registry: MachineView, place:
   return first === undefined ? (record?.ephemeral ?? true) : !isPersistent(first);
 }
 
-function* describe({ caller: { registry } }: HttpCall, place: Place) {
-  const record = findServiceRecord(registry, place);
-  const ephemeral = isEphemeral(record, registry, place);
-  const hosts = yield* allHosts(registry, place);
+function* describe({ caller: { view } }: HttpCall, place: Place) {
+  const record = findServiceRecord(view, place);
+  const ephemeral = isEphemeral(record, view, place);
+  const hosts = yield* allHosts(view, place);
   const { name, group: groupName } = place.service;
   const { protectThreshold = 0, metadata = {} } = record ?? {};
   return {
@@ -118,9 +118,9 @@ function* describe({ caller: { registry } }: HttpCall, place: Place) {
 
 const clusterSettings = { healthChecker: { type: "TCP" }, metadata: {} };
 
-export async function read(call: HttpCall): Promise<Answer> {
+export async function read(call: HttpCall): Promise<HttpResponse> {
   const place = placeIn(call);
-  if (!serviceExists(call.caller.registry, place)) return notFound(call, place);
+  if (!serviceExists(call.caller.view, place)) return notFound(call, place);
   const { name, groupName, clusters, ephemeral, settings } = await inTurns(describe(call, place));
   const namespace = tenantOf(call.caller, place.namespace) || "public";
   if (call.api === 1) {
@@ -136,7 +136,7 @@ export async function read(call: HttpCall): Promise<Answer> {
 /** The services that the token may read. */
 function placesIn({ parameters, caller }: HttpCall, group: string | null): readonly Place[] {
   const namespace = namespaceOf(caller, parameters.text("namespaceId"));
-  const services = servicesOf(caller.registry, namespace, group);
+  const services = servicesOf(caller.view, namespace, group);
   if (services.length === 0) caller.confirmAbsence();
   return services.map((service) => ({ namespace, service }));
 }
@@ -146,19 +146,19 @@ function pageIn<Item>(parameters: Parameters, items: readonly Item[]): readonly 
 }
 
 /** Nacos 2 ignores the parameter `selector` too. */
-export function list(call: HttpCall): Answer {
+export function list(call: HttpCall): HttpResponse {
   const places = placesIn(call, call.parameters.text("groupName") || defaultGroup);
   const names = pageIn(call.parameters, places).map(({ service }) => service.name);
   return success(call, { count: places.length, [call.api === 1 ? "doms" : "services"]: names });
 }
 
-export async function catalogServices(call: HttpCall): Promise<Answer> {
+export async function catalogServices(call: HttpCall): Promise<HttpResponse> {
   const { parameters, caller } = call;
   const [name, group] = [parameters.text("serviceNameParam"), parameters.text("groupNameParam")];
   const needsInstances = parameters.flag("hasIpCount") === true;
   const places = placesIn(call, null)
     .filter(({ service }) => service.name.includes(name) && service.group.includes(group))
-    .filter((place) => !needsInstances || hasInstances(caller.registry, place));
+    .filter((place) => !needsInstances || hasInstances(caller.view, place));
   // The catalog reports no revision, so each service may be of another moment.
   const page = await inTurns(describeAll(call, pageIn(parameters, places)));
   if (parameters.flag("withInstances") === true) return longSuccess(call, page.map(serviceWithInstances));
@@ -204,9 +204,9 @@ function serviceWithInstances({ name: serviceName, groupName, clusters, settings
   return { serviceName, groupName, clusterMap, metadata: settings.metadata };
 }
 
-export async function catalogService(call: HttpCall): Promise<Answer> {
+export async function catalogService(call: HttpCall): Promise<HttpResponse> {
   const place = placeIn(call);
-  if (!serviceExists(call.caller.registry, place)) return notFound(call, place, 404);
+  if (!serviceExists(call.caller.view, place)) return notFound(call, place, 404);
   const { name, groupName, clusters, settings } = await inTurns(describe(call, place));
   const common = {
     serviceName: groupedName(place.service),
@@ -220,12 +220,12 @@ export async function catalogService(call: HttpCall): Promise<Answer> {
 }
 
 /** Includes disabled instances. */
-export async function catalogInstances(call: HttpCall): Promise<Answer> {
+export async function catalogInstances(call: HttpCall): Promise<HttpResponse> {
   const { parameters, caller } = call;
   const place = placeIn(call);
-  if (!serviceExists(caller.registry, place)) return notFound(call, place, 404);
+  if (!serviceExists(caller.view, place)) return notFound(call, place, 404);
   const cluster = parameters.text("clusterName");
-  const hosts = (await inTurns(allHosts(caller.registry, place))).filter(({ clusterName }) =>
+  const hosts = (await inTurns(allHosts(caller.view, place))).filter(({ clusterName }) =>
     ["", clusterName].includes(cluster),
   );
   return longSuccess(call, { list: pageIn(parameters, hosts).values(), count: hosts.length });

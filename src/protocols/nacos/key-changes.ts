@@ -7,7 +7,7 @@ import { KeyWatch } from "../common/keys/key-watch.ts";
 export function onKeyChange(core: Core, name: string, listener: () => void): () => void {
   let watch: KeyWatch;
   const start = (): void => {
-    watch = new KeyWatch(core.own, { name }, core.own.registry.revision + 1, {
+    watch = new KeyWatch(core.own, { name }, core.own.view.revision + 1, {
       changed: listener,
       lost,
     });

@@ -57,7 +57,7 @@ class ListClock {
   }
 
   get #offsetMs(): number {
-    return readListClock(this.#own.registry.key(listClockKey)).offsetMs;
+    return readListClock(this.#own.view.key(listClockKey)).offsetMs;
   }
 
   #raise(): Promise<null> {

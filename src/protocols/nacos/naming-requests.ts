@@ -83,7 +83,7 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
         const wanted = { ...placeIn(asked, "read", given), clusters, healthyOnly: false };
         const { client, caller } = asked;
         if (subscribe) {
-          if (!hasInstances(caller.registry, wanted)) caller.confirmAbsence();
+          if (!hasInstances(caller.view, wanted)) caller.confirmAbsence();
           const list = await client.subscribe(caller, wanted);
           return answerOf("SubscribeServiceResponse", {}, list.encodeWith);
         }
@@ -117,7 +117,7 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
       }),
       ({ caller }, { pageNo, pageSize, ...given }) => {
         const namespace = namespaceOf(caller, given.namespace);
-        const services = servicesOf(caller.registry, namespace, given.groupName || defaultGroup);
+        const services = servicesOf(caller.view, namespace, given.groupName || defaultGroup);
         if (services.length === 0) caller.confirmAbsence();
         const serviceNames = pageOf(services, pageNo, pageSize).map(({ name }) => name);
         return answerOf("ServiceListResponse", { count: services.length, serviceNames });

@@ -82,7 +82,7 @@ export class ProvidedAddress {
   }
 
   get #present(): Instance | null {
-    return this.#all.own.registry.instance(this.key);
+    return this.#all.own.view.instance(this.key);
   }
 
   /** Calls of `provide` and `withdraw` must not overlap. */

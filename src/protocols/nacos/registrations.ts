@@ -44,21 +44,19 @@ export function register(
   key: InstanceKey,
   make: (present: Instance | null, updated: (declared: Declaration) => Declaration) => Registration | null,
 ): Promise<void> {
-  const { registry } = caller;
+  const { view } = caller;
   return untilUncontested(async () => {
-    const found = registry.instance(key);
+    const found = view.instance(key);
     // Nothing is taken over from the copy that a link keeps.
     const present = found === null || isCopy(found.declared.metadata) ? null : found;
     const update =
-      present === null
-        ? recordIn(instanceUpdate, registry.key(parkedKeyName(key)))
-        : updateOf(present.declared);
+      present === null ? recordIn(instanceUpdate, view.key(parkedKeyName(key))) : updateOf(present.declared);
     const registration = make(present, (declared) =>
       update === null ? declared : withUpdate(declared, update),
     );
     if (registration === null) return;
     const condition = { ifAbsent: found === null, ifRevision: found?.revision ?? null };
-    const command = inVersionInForce(registry, { kind: "register", ...key, ...registration, ...condition });
+    const command = inVersionInForce(view, { kind: "register", ...key, ...registration, ...condition });
     await caller.write(command);
   });
 }
@@ -114,8 +112,8 @@ export function update(
   { endsDrain = false } = {},
 ): Promise<boolean> {
   return untilUncontested(async () => {
-    if (caller.registry.instance(key) === null) await caller.read({ consistency: "linearizable" });
-    const instance = instanceAt(caller.registry, key);
+    if (caller.view.instance(key) === null) await caller.read({ consistency: "linearizable" });
+    const instance = instanceAt(caller.view, key);
     if (instance === null) return false;
     const before = instance.declared;
     const after = withUpdate(before, change(updateOf(before) ?? noUpdate));
@@ -153,12 +151,12 @@ export async function deregister(
   which: Pick<Deregister, "incarnation" | "isDisconnect">,
 ): Promise<void> {
   const { incarnation } = which;
-  const instance = caller.registry.instance(key);
+  const instance = caller.view.instance(key);
   const isMeant = instance !== null && (incarnation === null || incarnation === instance.incarnation);
   const kept = isMeant ? updateOf(instance.declared) : null;
   // A full keyspace must not keep a dead instance listed.
   if (kept !== null) await parkUpdate(caller, key, kept).catch(() => {});
-  const condition = isInForce("lastingDrains", caller.registry) ? which : { incarnation };
+  const condition = isInForce("lastingDrains", caller.view) ? which : { incarnation };
   const result = await caller.attempt({ kind: "deregister", ...key, ...condition });
   if (!result.ok && result.code !== "not_registered" && result.code !== "superseded")
     throw new RollcallError(result.code, result.detail);
@@ -167,7 +165,7 @@ export async function deregister(
 /** As in Nacos, only its own connection can remove an instance that a gRPC connection provides. */
 export async function deregisterUnlessConnected(caller: Caller, key: InstanceKey): Promise<void> {
   const isConnected = (): boolean => {
-    const instance = caller.registry.instance(key);
+    const instance = caller.view.instance(key);
     return instance !== null && isOfConnection(instance);
   };
   if (isConnected()) await caller.read({ consistency: "linearizable" });

@@ -38,7 +38,7 @@ export class UdpPushes {
 
   /** Only the address that has polled gets packets. */
   subscribe(caller: Caller, wanted: Wanted, port: number): void {
-    const { address, protocol } = caller.arrival;
+    const { address, protocol } = caller.request;
     if (!isIPv4(address) || !Number.isInteger(port) || port < 1 || port > 65_535) return;
     const { namespace, service, clusters } = wanted;
     const key = JSON.stringify([address, port, namespace, service.group, service.name, clusters]);
@@ -48,7 +48,7 @@ export class UdpPushes {
     if (this.#timers.size >= this.#core.limits.watch.streamsMax / 2) return;
 
     // The subscription outlives the request, so it arrives once more, with an output of its own.
-    const credentials = caller.arrival.credentials();
+    const credentials = caller.request.credentials();
     const output = new Writable();
     const end = (): void => void output.destroy();
     let subscription;

@@ -1,7 +1,7 @@
 /** Instances as targets for Prometheus' `http_sd_configs`. */
 
 import { onDemand } from "../common/on-demand.ts";
-import type { Answer } from "../../serving/listeners/http/response.ts";
+import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { encodedOnce, type Piece } from "../../serving/listeners/http/response-cache.ts";
 import { read, type Endpoint, type EndpointCall } from "../../serving/listeners/http/endpoint.ts";
 import { joinNames } from "../../base/lib/names.ts";
@@ -64,21 +64,21 @@ async function listTargets(
   call: EndpointCall,
   asked: Parameters<typeof query>,
   only: string | null,
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const { targetOf } = await loadTargets();
-  const { registry } = call.caller;
+  const { view } = call.caller;
   const { namespace = call.caller.namespace } = asked;
   const filter = toFilter({ status: ["any"], ...asked });
   const name = joinNames("prometheus", namespace, filterKey(filter));
-  const revision = (): number => (only === null ? registry : registry.service(namespace, only)).revision;
+  const revision = (): number => (only === null ? view : view.service(namespace, only)).revision;
   const textOf = (instances: readonly Instance[]): LongText =>
     jsonItems(instances.values().map((one) => (matches(one, filter) ? targetOf(one) : undefined)));
   const texts = (piece: Piece): LongText[] =>
     only === null
-      ? listedServices(registry, namespace).map((one) =>
+      ? listedServices(view, namespace).map((one) =>
           piece(joinNames(name, one.name), one.revision, () => textOf(one.instances)),
         )
-      : [textOf(registry.instances(namespace, only))];
+      : [textOf(view.instances(namespace, only))];
   const { body, headers } = await encodedOnce(call, {
     query: JSON.stringify([name, only]),
     revision,

@@ -28,7 +28,7 @@ export const textEndpoints: readonly Endpoint[] = [
       const { linesOf } = await loadLines();
       const { namespace = caller.namespace } = query;
       caller.core.clients.reads(caller, { namespace, service });
-      const instances = caller.registry.instances(namespace, service, toFilter(query));
+      const instances = caller.view.instances(namespace, service, toFilter(query));
       if (instances.length === 0) caller.confirmAbsence();
       return longText(
         { caller },

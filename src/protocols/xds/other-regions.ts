@@ -36,7 +36,7 @@ export class OtherRegions {
     const { namespace, service, filter } = this.#wanted;
     const regions = regionsOf(this.#core, namespace);
     this.instances = regions.flatMap((region) =>
-      this.#core.own.registry.instances(region.namespace, service, filter).flatMap((instance) => {
+      this.#core.own.view.instances(region.namespace, service, filter).flatMap((instance) => {
         const rank = Number(instance.declared.metadata.find(([key]) => key === linkMarks.failover)?.[1]);
         return rank > 0 ? [{ instance, region: region.name, rank }] : [];
       }),

@@ -21,8 +21,8 @@ export class Answers {
 
   /** The version of a response. All members count revisions alike. */
   get version(): string {
-    const { member, registry } = this.#core.own;
-    return `${member.clusterId}:${registry.revision}`;
+    const { member, view } = this.#core.own;
+    return `${member.clusterId}:${view.revision}`;
   }
 
   encode(type: ResourceType, resources: readonly Uint8Array[]): Answer {

@@ -123,10 +123,10 @@ export class Connection implements Watcher {
   }
 
   sees(node: Key): boolean {
-    const { registry } = this.#core.own;
+    const { view } = this.#core.own;
     return (
       seesNode(this.#caller, node) &&
-      hasPermission(registry, pathOf(node.name), permissions.read, this.#login.identities)
+      hasPermission(view, pathOf(node.name), permissions.read, this.#login.identities)
     );
   }
 
@@ -141,10 +141,10 @@ export class Connection implements Watcher {
 
   #answerCommand(command: string): Promise<string> {
     const { figures, sessions } = this.#port;
-    const { member, registry } = this.#core.own;
+    const { member, view } = this.#core.own;
     const [connections, watches] = [sessions.size, this.#watches.count];
     const clientPort = this.#socket.localPort ?? 0;
-    return answerCommand(command, { member, registry, figures, connections, watches, clientPort });
+    return answerCommand(command, { member, registry: view, figures, connections, watches, clientPort });
   }
 
   /** Everything that is sent before the event loop goes on leaves in one write. */
@@ -231,7 +231,7 @@ export class Connection implements Watcher {
     if (code === zooKeeperErrors.sessionExpired || code === zooKeeperErrors.authFailed) this.#isEnding = true;
     // ZooKeeper promises that a client is notified of a change before it can read it.
     await allWatchesTold(this.#core);
-    const answer = new JuteWriter().int(number).long(this.#core.own.registry.revision).int(code);
+    const answer = new JuteWriter().int(number).long(this.#core.own.view.revision).int(code);
     this.#send(code === 0 ? answer.append(body) : answer);
   }
 
@@ -287,7 +287,7 @@ export class Connection implements Watcher {
   }
 
   #clientOf(caller: Caller, session: Session): Client {
-    return { caller, registry: this.#core.own.registry, session, identities: this.#login.identities };
+    return { caller, registry: this.#core.own.view, session, identities: this.#login.identities };
   }
 
   async #read(
@@ -319,7 +319,7 @@ export class Connection implements Watcher {
         if (operation === operations.multi) return await writeTogether(client, request, answer);
         const write = readWrite(operation, request, client);
         const [results = []] = await carryOut(client, [write]);
-        return write.answer(answer, results, this.#core.own.registry);
+        return write.answer(answer, results, this.#core.own.view);
       } catch (error) {
         if (!(error instanceof AclChanged) || attempt === attemptsMax) throw error;
       }

@@ -13,11 +13,11 @@ const containers: KeyRange = { name: containerName("/"), end: containerName("0")
  * Removes containers that have had children, and have none left. Several members may do this at the same time.
  */
 export async function removeEmptyContainers(own: Caller): Promise<void> {
-  const { registry } = own;
-  for (const { name } of registry.keys(containers)?.keys ?? []) {
+  const { view } = own;
+  for (const { name } of view.keys(containers)?.keys ?? []) {
     const path = pathOf(name);
-    const hadChildren = registry.key(createdName(path)) !== null;
-    if (!hadChildren || registry.keys(childrenOf(path), { limit: 0 })?.count !== 0) continue;
+    const hadChildren = view.key(createdName(path)) !== null;
+    if (!hadChildren || view.keys(childrenOf(path), { limit: 0 })?.count !== 0) continue;
     const compare: readonly Comparison[] = [
       { name: createdName(path), target: "version", is: ">", value: 0 },
       { ...childrenOf(path), target: "version", is: "=", value: 0 },

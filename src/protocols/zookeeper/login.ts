@@ -5,7 +5,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { remoteIp } from "../../base/net/ip-address.ts";
 import { credentialsOf } from "../../serving/listeners/http/credentials.ts";
 import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
-import type { Arrival } from "../../serving/request.ts";
+import type { IncomingRequest } from "../../serving/request.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { isKeysOperator } from "../../serving/lease-owners.ts";
 import { policies as shared, type Policy } from "../../serving/policy.ts";
@@ -26,7 +26,7 @@ const identitiesMax = 100;
 export class Login {
   identities: Identities;
   readonly #core: Core;
-  readonly #arrival: Arrival;
+  readonly #arrival: IncomingRequest;
   #token: string | null = null;
 
   constructor({ core, protocol }: SharedServer, socket: Socket) {

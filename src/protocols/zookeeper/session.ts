@@ -71,7 +71,7 @@ export class Session {
       const newId = BigInt.asUintN(63, randomBytes(8).readBigUInt64BE());
       return new Session(core, { id: newId, password: randomBytes(16), timeoutMs }, false);
     }
-    const lease = own.registry.lease(sessionName(id));
+    const lease = own.view.lease(sessionName(id));
     if (lease === null || !password.equals(lease.data)) return null;
     const session = new Session(core, { id, password: Buffer.from(password), timeoutMs: lease.ttlMs }, true);
     return (await session.#continue()) ? session : null;
@@ -81,7 +81,7 @@ export class Session {
   async claim(caller: Caller): Promise<void> {
     const { name, timeoutMs: ttlMs, password: data } = this;
     if (!this.#hasLease) await caller.write({ kind: "grantLease", id: name, ttlMs, atEnd: "delete", data });
-    else if (!mayUseLease(caller, caller.registry.lease(name)?.owner ?? null))
+    else if (!mayUseLease(caller, caller.view.lease(name)?.owner ?? null))
       throw new ZooKeeperError("authFailed");
     else if (!this.#isRenewed) await this.#renew(caller);
     this.#hasLease = true;
@@ -101,7 +101,7 @@ export class Session {
 
   /** Clients send no pings while they send other requests. Throws `sessionExpired` if it has ended. */
   mustBeAlive(): void {
-    if (this.#hasLease && this.#core.own.registry.lease(this.name) === null)
+    if (this.#hasLease && this.#core.own.view.lease(this.name) === null)
       throw new ZooKeeperError("sessionExpired");
     if (this.#owner === null || performance.now() - this.#renewedAtMs < this.timeoutMs / 6) return;
     // The next request finds out about a failure by itself.
@@ -125,7 +125,7 @@ export class Session {
       // Without space for another key, the client must still keep its session.
       if (!(error instanceof RollcallError && ["storage_full", "too_large"].includes(error.code)))
         throw error;
-      this.resumed = own.registry.key(resumedName(this.name))?.version ?? 0;
+      this.resumed = own.view.key(resumedName(this.name))?.version ?? 0;
     }
     unclaimed?.set(this.name, true);
     return true;

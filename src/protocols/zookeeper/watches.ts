@@ -54,7 +54,7 @@ export class Watches {
   }
 
   #follow(): void {
-    const next = this.#own.registry.revision + 1;
+    const next = this.#own.view.revision + 1;
     const watcher = {
       changed: (revision: number, changes: readonly ListChange[]) =>
         this.#byPath.size === 0 ? undefined : this.#nodesChanged(changes, revision),
@@ -162,7 +162,7 @@ export class Watches {
   #followInstances(path: string): void {
     const range = rpcxRange(path);
     if (range === null) return;
-    const watch = new KeyWatch(this.#own, range, this.#own.registry.revision + 1, {
+    const watch = new KeyWatch(this.#own, range, this.#own.view.revision + 1, {
       changed: (revision) => this.#tell(watchEvents.childrenChanged, path, revision),
       lost: (_, bug) => {
         if (bug !== undefined) this.#report(bug);

@@ -114,7 +114,7 @@ export async function carryOut(
     limits: writerLimitsOf(caller),
   });
   if (!done.succeeded && done.failedCheck === null) {
-    if ((caller.core.own.registry.key(resumed)?.version ?? 0) === session.resumed) throw new AclChanged();
+    if ((caller.core.own.view.key(resumed)?.version ?? 0) === session.resumed) throw new AclChanged();
     // Like ZooKeeper, which ends the connection without an answer.
     throw new RollcallError("conflict", "The client has continued its session on another connection.");
   }

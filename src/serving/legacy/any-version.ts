@@ -99,7 +99,7 @@ async function reportUntyped(
   if (status !== "critical" || instance.health?.keepDownMs === registryLimits.ttlMsMax)
     await caller.renew({ key, incarnation: null, status: null });
   // This member may have known an older state, or the instance has got typed checks meanwhile.
-  const present = caller.registry.instance(key);
+  const present = caller.view.instance(key);
   if (present !== null && (present.declared.status !== wanted.status || !isUntyped(present)))
     throw new RollcallError("precondition_failed", "The instance was modified concurrently. Try again.");
 }

@@ -31,7 +31,7 @@ export interface RateUsage {
 
 interface Client {
   readonly address: string;
-  tellRate?(usage: RateUsage): void;
+  reportRate?(usage: RateUsage): void;
 }
 
 export class RateLimits {
@@ -62,7 +62,7 @@ export class RateLimits {
     const clients = token === null ? [address] : [address, `token ${token}`];
     const left = quota - Math.max(...clients.map((one) => this.#add(`${kind} ${one}`)));
     const leftMs = this.#windowEndsMs - nowMs;
-    client.tellRate?.({ kind, quota, windowSeconds, left: Math.max(0, left), leftMs });
+    client.reportRate?.({ kind, quota, windowSeconds, left: Math.max(0, left), leftMs });
     if (left >= 0) return;
     throw new RollcallError(
       "rate_limited",

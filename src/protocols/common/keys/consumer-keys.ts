@@ -88,8 +88,8 @@ export function consumedBy(caller: Caller, range: KeyRange): Consumed | null {
   if (range.end === undefined) return null;
   const { own } = caller.core;
   const listing = listingOf(range);
-  const [first] = own.registry.keys(range, { limit: 1 })?.keys ?? [];
-  const instance = first === undefined ? null : own.registry.instanceOf(first);
+  const [first] = own.view.keys(range, { limit: 1 })?.keys ?? [];
+  const instance = first === undefined ? null : own.view.instanceOf(first);
   const announced = instance !== null && seesService(caller.rights, instance.service) ? instance : null;
   // A range that does not name the service is a dump, such as a backup.
   if (announced !== null && Buffer.from(range.name, "latin1").includes(announced.service))

@@ -88,7 +88,7 @@ class AllWatches {
 
   constructor(core: Core) {
     this.#own = core.own;
-    this.#told = core.own.registry.revision;
+    this.#told = core.own.view.revision;
     core.onEvents(() => this.tell());
     core.addPublisher({ hasTold: (revision) => this.#told >= revision });
   }
@@ -112,7 +112,7 @@ class AllWatches {
   }
 
   get #isTold(): boolean {
-    return this.#telling === null && this.#started.size === 0 && this.#told === this.#own.registry.revision;
+    return this.#telling === null && this.#started.size === 0 && this.#told === this.#own.view.revision;
   }
 
   async #tellAll(): Promise<void> {
@@ -120,14 +120,14 @@ class AllWatches {
     do {
       await this.#tellNews();
       await this.#tellPast();
-    } while (this.#started.size > 0 || this.#told !== this.#own.registry.revision);
+    } while (this.#started.size > 0 || this.#told !== this.#own.view.revision);
     this.#telling = null;
   }
 
   async #tellNews(): Promise<void> {
-    const { registry } = this.#own;
-    const { revision } = registry;
-    const events = this.#following.isEmpty ? [] : registry.eventsSince(this.#told);
+    const { view } = this.#own;
+    const { revision } = view;
+    const events = this.#following.isEmpty ? [] : view.eventsSince(this.#told);
     // After this member has installed a snapshot.
     if (events === null) this.#endLost([...this.#following.all()]);
     else await this.#tellEvents(this.#following, events);
@@ -140,7 +140,7 @@ class AllWatches {
     const started = this.#endLost([...this.#started]);
     this.#started = new Set();
     const from = started.reduce((first, watch) => Math.min(first, watch.from), this.#told + 1);
-    const events = this.#own.registry.eventsSince(from - 1) ?? [];
+    const events = this.#own.view.eventsSince(from - 1) ?? [];
     const index = new WatchIndex<KeyWatch>();
     for (const watch of started) index.add(watch);
     await this.#tellEvents(
@@ -161,7 +161,7 @@ class AllWatches {
 
   /** Ends watches whose next changes are no longer known. Returns the others. */
   #endLost(watches: readonly KeyWatch[]): readonly KeyWatch[] {
-    const known = this.#own.registry.compactedRevision + 1;
+    const known = this.#own.view.compactedRevision + 1;
     return watches.filter((watch) => {
       if (watch.from >= known) return true;
       endLost(watch, known);
@@ -170,12 +170,12 @@ class AllWatches {
   }
 
   async #tellEvents(index: WatchIndex<KeyWatch>, events: readonly RegistryEvent[]): Promise<void> {
-    const { registry } = this.#own;
+    const { view } = this.#own;
     const deleted = new DeletedKeys(events);
     for (const event of events) {
-      for (const { range, watches } of index.near(event, registry)) {
+      for (const { range, watches } of index.near(event, view)) {
         try {
-          const changes = changesWithin(range, event, registry, deleted);
+          const changes = changesWithin(range, event, view, deleted);
           if (changes.length > 0) await this.#tellChanges(watches, event.revision, changes);
           else if (this.#isTurnOver) await this.#pause();
         } catch (bug) {

@@ -22,10 +22,10 @@ export class ResponseCache {
 
   /** `request`: the protocol, and everything but the state and the token that the response depends on. */
   find(caller: Caller, request: string): Uint8Array | null {
-    const { registry, core } = caller;
-    if (registry.revision !== this.#revision) {
+    const { view, core } = caller;
+    if (view.revision !== this.#revision) {
       if (this.#bytes > 0) this.#responses = new Map();
-      [this.#revision, this.#bytes] = [registry.revision, 0];
+      [this.#revision, this.#bytes] = [view.revision, 0];
     }
     const known = this.#responses.get(keyOf(caller, request));
     if (known?.consumed) core.clients.reads(caller, known.consumed);

@@ -179,7 +179,7 @@ class Draft {
         "too_large",
         `The trees of this transaction take more than ${treeBytesMax} bytes. Read them in several requests.`,
       );
-    const keys = keysIn(this.#caller.registry, treeOf(prefix));
+    const keys = keysIn(this.#caller.view, treeOf(prefix));
     for (const { name, value } of keys) this.#treeBytes += bytesPerKey + name.length + value.length;
     return keys;
   }
@@ -200,8 +200,8 @@ export function revisionOf(index: number): number {
   return index === 1 ? -2 : fromIndex(index);
 }
 
-function find({ registry }: Caller, name: string): Entry | null {
-  const key = registry.key(keyRoots.consul + name);
+function find({ view }: Caller, name: string): Entry | null {
+  const key = view.key(keyRoots.consul + name);
   return key === null ? null : entryOf(key);
 }
 
@@ -217,7 +217,7 @@ function decide(caller: Caller, change: Change, present: Entry | null): Decision
         : refusal(change, "has changed");
     case "lock": {
       if (session === "") return new RollcallError("unavailable", "missing session");
-      const lease = caller.registry.lease(keyRoots.consul + session);
+      const lease = caller.view.lease(keyRoots.consul + session);
       if (lease === null) return new RollcallError("unavailable", `invalid session "${session}"`);
       const { lockDelayMs } = sessionDataOf(lease);
       if (present?.session === session) return write(caller, change, present, { lockDelayMs });
@@ -259,7 +259,7 @@ function refusal({ name }: Change, why: string): RollcallError {
 }
 
 function write(
-  { registry }: Caller,
+  { view }: Caller,
   { name, value, flags }: Change,
   present: Entry | null,
   changes: Partial<Content & Pick<Entry, "session">> = {},
@@ -272,7 +272,7 @@ function write(
     return { operations: [], after: present };
   const lease = session === "" ? "" : keyRoots.consul + session;
   const key = keyRoots.consul + name;
-  const instance = stillDrained(registry, key, describedInstance(name, value, session !== ""));
+  const instance = stillDrained(view, key, describedInstance(name, value, session !== ""));
   return {
     operations: [{ kind: "put", name: key, value: packed, lease, instance }],
     after: { ...after, createRevision: present?.createRevision ?? pending, modRevision: pending },

@@ -61,7 +61,7 @@ export function endFailedSessions(core: Core): void {
     await core.shared(Directory).catchUp();
     const { failures } = core.shared(Directory);
     if (failures === seenFailures) return;
-    const failed = own.registry
+    const failed = own.view
       .leases(keyRoots.consul)
       .filter((lease) => failingCheck(own, sessionDataOf(lease)) !== null);
     await Promise.all(failed.map(({ id }) => own.attempt({ kind: "revokeLease", id })));

@@ -8,7 +8,7 @@ import type { LeaseState } from "../../../state/keyspace/view.ts";
 import { compareText } from "../../../base/lib/names.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { sortInSteps } from "../../../base/lib/steps.ts";
-import { json, type Answer } from "../../../serving/listeners/http/response.ts";
+import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { optionalBody } from "../../../serving/listeners/http/body.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import { preview } from "../../../serving/input/invalid.ts";
@@ -41,8 +41,8 @@ const sessionBody = optionalBody(
   lenientBody,
 );
 
-export async function createSession(call: ConsulCall): Promise<Answer> {
-  const given = await sessionBody.read(call.exchange, call.arrival);
+export async function createSession(call: ConsulCall): Promise<HttpResponse> {
+  const given = await sessionBody.read(call.exchange, call.bodyLimits);
   const { LockDelay: delay, Checks, NodeChecks, ServiceChecks } = given;
   const nodeChecks = Checks || NodeChecks ? [...(NodeChecks ?? []), ...(Checks ?? [])] : undefined;
   const serviceChecks = ServiceChecks?.map(({ ID }) => ID);
@@ -89,33 +89,33 @@ function leaseMs(ttl: string): number {
   return Math.min(Math.max(2 * (durationMs(ttl, "/TTL") || ttlMsMax), ttlMsMin), ttlMsMax);
 }
 
-export async function renewSession(call: ConsulCall): Promise<Answer> {
+export async function renewSession(call: ConsulCall): Promise<HttpResponse> {
   const { caller, names } = call;
   const renewed = await caller.renewLease(leaseIdIn(call));
   if (!renewed.ok && renewed.code !== "not_found")
     throw new RollcallError(renewed.code, renewed.detail, { outcome: renewed.outcome });
-  const lease = caller.registry.lease(leaseIdIn(call));
+  const lease = caller.view.lease(leaseIdIn(call));
   if (!renewed.ok || lease === null)
     throw new RollcallError("not_found", `Session id '${names["id"]}' not found`);
   return json(200, [sessionJson(lease)]);
 }
 
-export async function destroySession(call: ConsulCall): Promise<Answer> {
+export async function destroySession(call: ConsulCall): Promise<HttpResponse> {
   await call.caller.write({ kind: "revokeLease", id: leaseIdIn(call) }).catch((error: unknown) => {
     if (!(error instanceof RollcallError && error.code === "not_found")) throw error;
   });
   return json(200, true);
 }
 
-export function sessionInfo(call: ConsulCall): Promise<Answer> {
-  return answerSessions(call, () => [call.caller.registry.lease(leaseIdIn(call)) ?? []].flat());
+export function sessionInfo(call: ConsulCall): Promise<HttpResponse> {
+  return answerSessions(call, () => [call.caller.view.lease(leaseIdIn(call)) ?? []].flat());
 }
 
-export function listSessions(call: ConsulCall): Promise<Answer> {
+export function listSessions(call: ConsulCall): Promise<HttpResponse> {
   return answerSessions(call, () => sessionsFor(call));
 }
 
-export function sessionsOnNode(call: ConsulCall): Promise<Answer> {
+export function sessionsOnNode(call: ConsulCall): Promise<HttpResponse> {
   const { node = "" } = call.names;
   return answerSessions(call, () =>
     sessionsFor(call).filter((lease) => isSameName(sessionJson(lease).Node, node)),
@@ -124,7 +124,7 @@ export function sessionsOnNode(call: ConsulCall): Promise<Answer> {
 
 /** A token that may not read all keys sees only its own sessions. */
 function sessionsFor({ caller }: ConsulCall): readonly LeaseState[] {
-  const all = caller.registry.leases(keyRoots.consul);
+  const all = caller.view.leases(keyRoots.consul);
   const seesAll = caller.rights.sees({ kind: "keys", namespace: null, name: "" });
   return seesAll ? all : all.filter(({ owner }) => owner === caller.name);
 }
@@ -137,14 +137,14 @@ function indexOf(sessions: readonly Lease[]): string {
   return String(sessions.reduce((sum, { id }) => sum + crc32(id), 1));
 }
 
-async function answerSessions(call: ConsulCall, listed: () => readonly Lease[]): Promise<Answer> {
+async function answerSessions(call: ConsulCall, listed: () => readonly Lease[]): Promise<HttpResponse> {
   const seen = call.query.get("index") ?? "";
   if (!["", "0"].includes(seen)) await waitUntil(call, [], () => indexOf(listed()) !== seen, lookEveryMs);
   const sessions = listed();
   if (sessions.length === 0) call.caller.confirmAbsence();
   const headers = { ...queryHeaders(call, 0), "X-Consul-Index": indexOf(sessions) };
   const sorting = sortInSteps(sessions, (left, right) => compareText(left.id, right.id));
-  const sorted = await inTurns(sorting, call.caller.arrival.output);
+  const sorted = await inTurns(sorting, call.caller.request.output);
   return longJson(call, 200, sorted.values().map(sessionJson), headers);
 }
 

@@ -1,6 +1,6 @@
 /** Consul's key-value store: https://developer.hashicorp.com/consul/api-docs/kv */
 
-import { json, type Answer } from "../../../serving/listeners/http/response.ts";
+import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { readBytes } from "../../../serving/listeners/http/body.ts";
 import { invalidArgument } from "../../../serving/input/invalid.ts";
 import type { RegistryEvent } from "../../../state/machine/commands.ts";
@@ -18,14 +18,14 @@ import { entriesOf, entryJson, entryOf, keysIn, nameText } from "./entry.ts";
 /** As in Consul. */
 const valueBytesMax = 512 * 1024;
 
-export async function readKeys(call: ConsulCall): Promise<Answer> {
+export async function readKeys(call: ConsulCall): Promise<HttpResponse> {
   const isList = hasFlag(call, "keys");
   const name = nameIn(call);
   if (name === "" && !isList && !hasFlag(call, "recurse")) throw wrong("key", "is missing from the path");
   const range: KeyRange =
     isList || hasFlag(call, "recurse") ? treeOf(name) : { name: keyRoots.consul + name };
   const headers = queryHeaders(call, await revisionAfter(call, range));
-  const keys = keysIn(call.caller.registry, range);
+  const keys = keysIn(call.caller.view, range);
   recordConsumer(call.caller, range);
   if (keys.length === 0) call.caller.confirmAbsence();
   if (keys.length === 0 && isList && name === "") return json(200, [], headers);
@@ -48,17 +48,16 @@ export async function readKeys(call: ConsulCall): Promise<Answer> {
 async function revisionAfter(call: ConsulCall, range: KeyRange): Promise<number> {
   const { caller } = call;
   const keyRevision = (): number | null =>
-    range.end === undefined ? (caller.registry.key(range.name)?.modRevision ?? null) : null;
+    range.end === undefined ? (caller.view.key(range.name)?.modRevision ?? null) : null;
   const seen = seenRevision(call);
-  const isWaiting =
-    seen !== null && (await reaches(call, ["others"], () => caller.registry.revision >= seen));
+  const isWaiting = seen !== null && (await reaches(call, ["others"], () => caller.view.revision >= seen));
   const revision = keyRevision();
-  if (!isWaiting) return revision ?? caller.registry.revision;
-  const after = Math.max(seen, caller.registry.revision);
+  if (!isWaiting) return revision ?? caller.view.revision;
+  const after = Math.max(seen, caller.view.revision);
   const hasChanged =
-    (revision === null ? hasChangedSince(caller.registry, range, seen) : revision > seen) ||
+    (revision === null ? hasChangedSince(caller.view, range, seen) : revision > seen) ||
     (await holdForKeys(call, [range], { after, waitMs: waitMsOf(call) })) === "met";
-  return keyRevision() ?? (hasChanged ? caller.registry.revision : seen);
+  return keyRevision() ?? (hasChanged ? caller.view.revision : seen);
 }
 
 /** Without the events, the client may have missed a deletion. */
@@ -85,9 +84,9 @@ function folders(keys: readonly Key[], prefix: string, separator: string): Itera
   });
 }
 
-export async function putKey(call: ConsulCall): Promise<Answer> {
-  const { exchange, query, arrival } = call;
-  const value = await readBytes(exchange, { bytesMax: valueBytesMax, ...arrival });
+export async function putKey(call: ConsulCall): Promise<HttpResponse> {
+  const { exchange, query, bodyLimits } = call;
+  const value = await readBytes(exchange, { bytesMax: valueBytesMax, ...bodyLimits });
   refuseTogether(call, ["cas", "acquire", "release"]);
   const session = query.get("acquire") ?? query.get("release") ?? "";
   const verb = query.has("acquire")
@@ -100,7 +99,7 @@ export async function putKey(call: ConsulCall): Promise<Answer> {
   return change(call, { verb, value, session });
 }
 
-export function deleteKey(call: ConsulCall): Promise<Answer> {
+export function deleteKey(call: ConsulCall): Promise<HttpResponse> {
   refuseTogether(call, ["recurse", "cas"]);
   const isTree = hasFlag(call, "recurse");
   return change(call, { verb: isTree ? "delete-tree" : call.query.has("cas") ? "delete-cas" : "delete" });
@@ -111,7 +110,10 @@ function refuseTogether({ query }: ConsulCall, parameters: readonly string[]): v
   if (second !== undefined) throw wrong(second, `cannot be used with ${first}: Conflicting flags`);
 }
 
-async function change(call: ConsulCall, given: Pick<Change, "verb"> & Partial<Change>): Promise<Answer> {
+async function change(
+  call: ConsulCall,
+  given: Pick<Change, "verb"> & Partial<Change>,
+): Promise<HttpResponse> {
   const { query } = call;
   const name = nameIn(call);
   if (name === "" && given.verb !== "delete-tree") throw wrong("key", "is missing from the path");

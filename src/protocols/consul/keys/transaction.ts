@@ -1,8 +1,8 @@
 /** Consul's transactions of keys: https://developer.hashicorp.com/consul/api-docs/txn */
 
 import { z } from "zod";
-import { json, type Answer } from "../../../serving/listeners/http/response.ts";
-import { bodyLimits, readBytes } from "../../../serving/listeners/http/body.ts";
+import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
+import { bodySizes, readBytes } from "../../../serving/listeners/http/body.ts";
 import { parseForeignJson, parseWith } from "../../../serving/input/json.ts";
 import type { ConsulCall } from "../call.ts";
 import { fields, textField } from "../fields.ts";
@@ -32,8 +32,8 @@ const operations = z
   )
   .max(operationsMax);
 
-export async function transact(call: ConsulCall): Promise<Answer> {
-  const limits = { bytesMax: bodyLimits.bulkBytesMax, ...call.arrival };
+export async function transact(call: ConsulCall): Promise<HttpResponse> {
+  const limits = { bytesMax: bodySizes.bulkBytesMax, ...call.bodyLimits };
   const body = parseForeignJson((await readBytes(call.exchange, limits)).toString(), keepFlags);
   const changes = parseWith(operations, body).map(({ KV }): Change => ({
     verb: KV.Verb,

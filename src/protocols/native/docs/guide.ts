@@ -9,7 +9,7 @@ import { registryLimits } from "../../../state/registry/limits.ts";
 import { unknownStaleMs } from "../../../serving/member.ts";
 import { priorities } from "../../../serving/policy.ts";
 import { defaultPresenceLimits, defaultWatchLimits } from "../../../serving/limits.ts";
-import { bodyLimits } from "../../../serving/listeners/http/body.ts";
+import { bodySizes } from "../../../serving/listeners/http/body.ts";
 import { timeouts } from "../../../serving/timeouts.ts";
 import { problemKinds, statusOf } from "../../../serving/listeners/http/problem.ts";
 import { loadsMax } from "../watch/loads.ts";
@@ -59,7 +59,7 @@ export const guide: readonly GuideSection[] = [
       `Names of services and ids of instances (${serviceNameRule}) are percent-encoded in a path: "team/pay" is team%2Fpay. Names of namespaces have ${nameRule}.`,
       "`/v1/services/...` is the namespace `default`. The same paths exist under `/v1/namespaces/{namespace}/services/...`.",
       "Unknown fields and parameters are refused. The error suggests the closest known name.",
-      `A body may be up to ${kib(bodyLimits.bytesMax)}, and up to ${mib(bodyLimits.bulkBytesMax)} for \`/v1/batch\` and \`/v1/renewals\`. It may be nested up to ${bodyLimits.depthMax} levels deep.`,
+      `A body may be up to ${kib(bodySizes.bytesMax)}, and up to ${mib(bodySizes.bulkBytesMax)} for \`/v1/batch\` and \`/v1/renewals\`. It may be nested up to ${bodySizes.depthMax} levels deep.`,
       "If the cluster has tokens, send `Authorization: Bearer TOKEN`, or the token as the password of Basic authentication.",
     ],
   },

@@ -47,7 +47,7 @@ export const listAudit: Endpoint = read({
     if (cursor !== undefined && !/^\d{1,15}$/.test(cursor)) throw badCursor(cursor);
     const before = cursor === undefined ? undefined : Number(cursor);
     // One more than asked for tells whether there is a next page.
-    const found = caller.registry.administration.audit({ ...filter, before, limit: limit + 1 });
+    const found = caller.view.administration.audit({ ...filter, before, limit: limit + 1 });
     const entries = found
       .slice(0, limit)
       .map((entry) => ({ ...entry, at: new Date(entry.at).toISOString() }));

@@ -5,7 +5,7 @@ import { json } from "../../../serving/listeners/http/response.ts";
 import { write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
 import * as answers from "../schema/response-schemas.ts";
-import { body, bodyLimits } from "../../../serving/listeners/http/body.ts";
+import { body, bodySizes } from "../../../serving/listeners/http/body.ts";
 import { failureJson, successJson } from "../schema/render.ts";
 import { batch, inNamespace, toChanges, type BatchOperation } from "../schema/request-schemas.ts";
 import { toDeclaration } from "../../../serving/input/registration.ts";
@@ -20,7 +20,7 @@ export const applyBatch: Endpoint = write({
   path: "/v1/batch",
   summary:
     "Register, patch, deregister and renew many instances. An operation that fails does not stop the others.",
-  body: body(batch, { bytesMax: bodyLimits.bulkBytesMax }),
+  body: body(batch, { bytesMax: bodySizes.bulkBytesMax }),
   answers: [
     { status: 200, description: "The result of each operation, in order.", schema: answers.batchResults },
   ],

@@ -8,7 +8,7 @@ import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import type { ClusterPicture, MemberFacts } from "../../../serving/member.ts";
 import { takesGzip } from "../../../serving/listeners/http/accept.ts";
-import { json, type Answer } from "../../../serving/listeners/http/response.ts";
+import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
 import * as answers from "../schema/response-schemas.ts";
@@ -37,12 +37,12 @@ export const getHash: Endpoint = read({
     const { member } = caller;
     const { raft } = await member.cluster();
     // Nothing is applied between these lines, so the hash belongs to the index.
-    const { registry } = caller;
+    const { view } = caller;
     return json(200, {
       member: member.id,
       appliedIndex: raft.appliedIndex,
-      revision: registry.revision,
-      hash: registry.stateHash(),
+      revision: view.revision,
+      hash: view.stateHash(),
     });
   },
 });
@@ -196,7 +196,7 @@ async function mustBeMember(member: MemberFacts, id: string): Promise<void> {
   throw new RollcallError("not_found", `"${id}" is not a member of this cluster. Its members are ${known}.`);
 }
 
-async function clusterAnswer({ caller }: { readonly caller: Caller }): Promise<Answer> {
+async function clusterAnswer({ caller }: { readonly caller: Caller }): Promise<HttpResponse> {
   return json(200, await clusterFacts(caller));
 }
 

@@ -4,7 +4,7 @@ import { joinNames } from "../../../base/lib/names.ts";
 import { matches } from "../../../state/registry/query.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import type { InstanceFilter, ServiceSummary } from "../../../state/registry/view.ts";
-import type { Answer } from "../../../serving/listeners/http/response.ts";
+import type { HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { read, type EndpointCall, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
 import * as answers from "../schema/response-schemas.ts";
@@ -76,7 +76,7 @@ export const discover: Endpoint = read({
     };
     caller.core.clients.reads(caller, list);
     const afterRevision = revisionIn(caller.member.clusterId, query.afterRevision);
-    const summary = (): ServiceSummary => caller.registry.service(namespace, params.service);
+    const summary = (): ServiceSummary => caller.view.service(namespace, params.service);
     if (afterRevision !== null)
       await caller.waitFor(
         { awaited: [list], waitMs: level.waitMs },
@@ -98,7 +98,7 @@ export const explain: Endpoint = read({
   query: filterParameters,
   answers: [{ status: 200, description: "Every instance, with reasons.", schema: answers.explanation }],
   handle: ({ caller, namespace, params, query }) => {
-    const explained = caller.registry.explain(namespace, params.service, toFilter(query));
+    const explained = caller.view.explain(namespace, params.service, toFilter(query));
     return longJson({ caller }, 200, { instances: withLimit(explained, query.limit ?? null) });
   },
 });
@@ -121,23 +121,23 @@ function checkOrder({ order, nearZone }: OrderQuery): void {
 }
 
 /** The list in order of id is encoded once for each revision of the service. */
-function encodedList(call: EndpointCall, list: List): Promise<Answer> {
+function encodedList(call: EndpointCall, list: List): Promise<HttpResponse> {
   return answerEncoded(call, {
     query: listKey(list),
-    revision: () => call.caller.registry.service(list.namespace, list.service).revision,
+    revision: () => call.caller.view.service(list.namespace, list.service).revision,
     encode: () => listText(call, list, { order: "id" }),
   });
 }
 
 function* listText(
-  { caller: { registry, core } }: EndpointCall,
+  { caller: { view, core } }: EndpointCall,
   list: List,
   { order, nearZone = "" }: OrderQuery,
 ): LongText {
   const { namespace, service, filter, limit } = list;
-  const { revision, protected: isProtected } = registry.service(namespace, service);
-  const split = splitField(registry.settings(namespace, service).trafficSplit);
-  const found = yield* filterInSteps(registry.instances(namespace, service), (one) => matches(one, filter));
+  const { revision, protected: isProtected } = view.service(namespace, service);
+  const split = splitField(view.settings(namespace, service).trafficSplit);
+  const found = yield* filterInSteps(view.instances(namespace, service), (one) => matches(one, filter));
   const instances = yield* ordered(found, {
     order,
     nearZone,

@@ -40,7 +40,7 @@ export const listHistory: Endpoint = read({
   handle: ({ caller, namespace, params, query }) => {
     const { id = null, type: types = historyTypes, limit, cursor } = query;
     // One more than asked for tells whether there is a next page.
-    const events = caller.registry.history(namespace, params.service, {
+    const events = caller.view.history(namespace, params.service, {
       id,
       types,
       beforeRevision: revisionIn(cursor),
@@ -79,11 +79,11 @@ export const listRecentEvents: Endpoint = read({
   },
   answers: [{ status: 200, description: "One page, newest first.", schema: answers.recentEvents }],
   handle: async ({ caller, query }) => {
-    const { registry } = caller;
+    const { view } = caller;
     const { namespace = caller.namespace, prefix, type: types = historyTypes, limit, cursor } = query;
     // Events that come during the reading are left out: the services that have been read would lack theirs.
-    const beforeRevision = revisionIn(cursor) ?? registry.revision + 1;
-    const events = await recentEvents(registry, {
+    const beforeRevision = revisionIn(cursor) ?? view.revision + 1;
+    const events = await recentEvents(view, {
       namespace,
       prefix,
       types,

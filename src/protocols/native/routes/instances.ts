@@ -121,7 +121,7 @@ export const get: Endpoint = read({
   errors: ["not_registered"],
   handle: (call) => {
     const key = keyOf(call);
-    const instance = call.caller.registry.instance(key);
+    const instance = call.caller.view.instance(key);
     if (instance === null) call.caller.confirmAbsence();
     if (instance === null)
       throw new RollcallError(

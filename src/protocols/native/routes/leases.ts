@@ -24,7 +24,7 @@ export const getLeases: Endpoint = read({
   handle: ({ caller, namespace, params: { service }, query }) => {
     const now = caller.member.clusterNow();
     const leases = query.id.flatMap((id) => {
-      const deadline = caller.registry.deadline({ namespace, service, id });
+      const deadline = caller.view.deadline({ namespace, service, id });
       return deadline === null ? [] : [[id, Math.max(0, Math.round(deadline - now))] as const];
     });
     return json(200, { leases: Object.fromEntries(leases) });

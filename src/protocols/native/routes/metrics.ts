@@ -28,19 +28,19 @@ export const metrics: Endpoint = server({
   ],
   handle: async ({ core }, _, __, caller) => {
     const { metrics: ofMember, member, memberId } = core;
-    const services = member === null ? [] : await measured(core.own.registry);
+    const services = member === null ? [] : await measured(core.own.view);
     const problems = [
       ...(await problemsOfMembers(core)),
       ...services.flatMap((one) => one.problems),
-      ...(member === null ? [] : problemsOfTeams(core.own.registry)),
+      ...(member === null ? [] : problemsOfTeams(core.own.view)),
     ];
     const parts = [await ofMember.render(problems)];
     if (caller.rights.sees(allServices)) parts.push(await renderServices(memberId, services));
     if (member !== null && caller.rights.sees(clusterResource)) {
-      const { registry } = caller;
-      const namespace = await largest(registry.usage.accounts("namespace"));
-      const token = await largest(registry.usage.accounts("token"));
-      parts.push(await renderUsage(memberId, { namespace, token }, registry.quotas()));
+      const { view } = caller;
+      const namespace = await largest(view.usage.accounts("namespace"));
+      const token = await largest(view.usage.accounts("token"));
+      parts.push(await renderUsage(memberId, { namespace, token }, view.quotas()));
     }
     return text(200, parts.join("\n"), ofMember.contentType);
   },

@@ -9,8 +9,8 @@ import type { Caller } from "../../../serving/contract.ts";
 import { serviceResource } from "../../../serving/rights.ts";
 import { isInForce } from "../../../state/common/versions.ts";
 
-function isOperators({ registry }: Caller, { incarnation }: Pick<Patch, "incarnation">): boolean {
-  return incarnation === null && isInForce("lastingDrains", registry);
+function isOperators({ view }: Caller, { incarnation }: Pick<Patch, "incarnation">): boolean {
+  return incarnation === null && isInForce("lastingDrains", view);
 }
 
 export function drainPatch(caller: Caller, target: Omit<Patch, "changes">): Patch {
@@ -20,7 +20,7 @@ export function drainPatch(caller: Caller, target: Omit<Patch, "changes">): Patc
 /** Setting another status ends a drain. Throws `forbidden` if the patch moves probes without the right to. */
 export function completePatch(caller: Caller, patch: Patch): Patch {
   const { status, host, port } = patch.changes;
-  const present = caller.unrestricted.registry.instance(patch);
+  const present = caller.unrestricted.view.instance(patch);
   const isProbed = present?.checks.some(
     ({ definition }) => isProbe(definition) && definition.id !== serviceCheckId,
   );

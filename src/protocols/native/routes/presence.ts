@@ -10,7 +10,7 @@ import { policies } from "../../../serving/policy.ts";
 import { PresenceSession } from "../presence/session.ts";
 import { firstOf, linesOf } from "../presence/lines.ts";
 import * as answers from "../schema/response-schemas.ts";
-import { bodyLimits, streamedBody } from "../../../serving/listeners/http/body.ts";
+import { bodySizes, streamedBody } from "../../../serving/listeners/http/body.ts";
 import { parseJson, parseWith } from "../../../serving/input/json.ts";
 import { preview } from "../../../serving/input/invalid.ts";
 import { inNamespace, presence } from "../schema/request-schemas.ts";
@@ -39,12 +39,12 @@ export const attachPresence: Endpoint = write({
     },
   ],
   errors: ["unsupported_media_type", "too_large"],
-  handle: async ({ caller, exchange, options, arrival }) => {
+  handle: async ({ caller, exchange, options, bodyLimits }) => {
     checkMediaType(exchange);
     const subscription = caller.subscribe({ kind: "presence" });
-    const lines = linesOf(exchange, bodyLimits.bulkBytesMax, arrival.memory);
+    const lines = linesOf(exchange, bodySizes.bulkBytesMax, bodyLimits.memory);
     exchange.response.once("finish", () => void dropRest(exchange, lines));
-    const first = parseWith(presence, parseJson(await firstOf(lines, arrival.timeoutMs)));
+    const first = parseWith(presence, parseJson(await firstOf(lines, bodyLimits.timeoutMs)));
     const { lingerMs, renewedBy } = first;
     const instances = first.instances.map((key) => inNamespace(caller, key));
     const { connection, attached } = await caller.write(

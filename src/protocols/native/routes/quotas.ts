@@ -41,9 +41,9 @@ export const listQuotas: Endpoint = read({
   summary:
     "The quotas, with what is used of them. A token without a right on the cluster gets its own, and those of the namespaces in which it may write.",
   answers: [{ status: 200, description: "The quotas.", schema: z.strictObject({ quotas: z.array(quota) }) }],
-  handle: ({ caller: { registry } }) =>
+  handle: ({ caller: { view } }) =>
     json(200, {
-      quotas: registry
+      quotas: view
         .quotas()
         .toSorted(
           (left, right) => compareText(left.scope, right.scope) || compareText(left.name, right.name),
@@ -65,7 +65,7 @@ export const putQuota: Endpoint = write({
     const { instances = null, bytes = null } = call.body;
     const set = { ...call.params, instances, bytes };
     await call.write({ kind: "setQuota", ...set });
-    const used = call.caller.registry.usage.of(set.scope, set.name);
+    const used = call.caller.view.usage.of(set.scope, set.name);
     return json(200, { ...set, used: { instances: used.instances, bytes: used.bytes } });
   },
 });

@@ -7,7 +7,7 @@ import { json } from "../../../serving/listeners/http/response.ts";
 import { keyOf, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
 import * as answers from "../schema/response-schemas.ts";
-import { body, bodyLimits, optionalBody } from "../../../serving/listeners/http/body.ts";
+import { body, bodySizes, optionalBody } from "../../../serving/listeners/http/body.ts";
 import { leftAfterRenewalMs, renewAfterMs, renewedJson } from "../schema/render.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";
 import { renewal, renewals } from "../schema/request-schemas.ts";
@@ -38,7 +38,7 @@ export const renewMany: Endpoint = write({
   path: "/v1/renewals",
   summary: "Renew many leases. There is one result for each, in order.",
   keepsResult: false,
-  body: body(renewals, { bytesMax: bodyLimits.bulkBytesMax }),
+  body: body(renewals, { bytesMax: bodySizes.bulkBytesMax }),
   answers: [{ status: 200, description: "The result of each renewal.", schema: answers.renewalResults }],
   handle: async (call) => {
     const renewals = call.body.renewals.map(

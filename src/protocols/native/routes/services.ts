@@ -35,17 +35,17 @@ export const listServices: Endpoint = read({
   ],
   handle: (call) => {
     const { prefix, limit, cursor } = call.query;
-    const { registry } = call.caller;
+    const { view } = call.caller;
     const after = nameIn(cursor);
     // Forgetting a service is no change that watches tell, so it has no revision.
-    const count = registry.serviceCount(call.namespace);
+    const count = view.serviceCount(call.namespace);
     return answerEncoded(call, {
       query: JSON.stringify(["services", call.namespace, prefix, limit, after, count]),
-      revision: () => registry.revision,
+      revision: () => view.revision,
       encode: () => {
         // One more than asked for tells whether there is a next page.
-        const rows = registry.services(call.namespace, { prefix, after, limit: limit + 1 }).map(serviceJson);
-        return [JSON.stringify({ revision: registry.revision, ...pageOf("services", rows, limit) })];
+        const rows = view.services(call.namespace, { prefix, after, limit: limit + 1 }).map(serviceJson);
+        return [JSON.stringify({ revision: view.revision, ...pageOf("services", rows, limit) })];
       },
     });
   },
@@ -76,8 +76,8 @@ export const listNamespaces: Endpoint = read({
   answers: [{ status: 200, description: "One page.", schema: answers.namespaces }],
   handle: ({ caller, query: { limit, cursor } }) => {
     const after = nameIn(cursor);
-    const withServices = caller.registry.namespaces();
-    const others = new Set(configurationCounts(caller.unrestricted.registry, caller.registry).keys());
+    const withServices = caller.view.namespaces();
+    const others = new Set(configurationCounts(caller.unrestricted.view, caller.view).keys());
     for (const { name } of withServices) others.delete(name);
     const rows = [...withServices, ...[...others].map((name) => ({ name, services: 0, instances: 0 }))]
       .filter(({ name }) => after === null || name > after)

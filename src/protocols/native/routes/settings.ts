@@ -20,10 +20,10 @@ export const getSettings: Endpoint = read({
   summary: "The settings of a service.",
   params: { service: serviceName },
   answers: [{ status: 200, description: "All settings.", schema: answers.serviceSettings }],
-  handle: ({ caller: { registry }, namespace, params }) =>
+  handle: ({ caller: { view }, namespace, params }) =>
     json(200, {
-      settings: settingsJson(registry.settings(namespace, params.service)),
-      revision: registry.revision,
+      settings: settingsJson(view.settings(namespace, params.service)),
+      revision: view.revision,
     }),
 });
 

@@ -98,7 +98,7 @@ export const listTokens: Endpoint = read({
   query: pageParameters,
   answers: [{ status: 200, description: "One page.", schema: tokens }],
   handle: ({ caller, query: { limit, cursor = "" } }) => {
-    const rows = [...caller.core.fileTokens, ...caller.registry.administration.tokens.all()]
+    const rows = [...caller.core.fileTokens, ...caller.view.administration.tokens.all()]
       .filter((one) => one.name > cursor)
       .sort((left, right) => compareText(left.name, right.name));
     const page = rows.slice(0, limit).map((one) => ("secret" in one ? storedJson(one) : fileJson(one)));
@@ -219,11 +219,11 @@ function mustNotBeInFile({ core }: Caller, tokenName: string): void {
 
 /** The file may have got the name of a stored token afterwards. */
 function mustNotBeOnlyInFile(caller: Caller, tokenName: string): void {
-  if (caller.registry.administration.tokens.named(tokenName) === null) mustNotBeInFile(caller, tokenName);
+  if (caller.view.administration.tokens.named(tokenName) === null) mustNotBeInFile(caller, tokenName);
 }
 
-function stored({ registry }: Caller, tokenName: string): TokenJson {
-  const found = registry.administration.tokens.named(tokenName);
+function stored({ view }: Caller, tokenName: string): TokenJson {
+  const found = view.administration.tokens.named(tokenName);
   if (found === null)
     throw new RollcallError("not_found", `The token ${tokenName} has been removed meanwhile.`);
   return storedJson(found);

@@ -44,15 +44,15 @@ export const getUsage: Endpoint = read({
   path: "/v1/usage",
   summary: `Storage use: the ${listedMax} largest namespaces, tokens, services and prefixes of keys.`,
   answers: [{ status: 200, description: "Each list has the largest first.", schema: usage }],
-  handle: async ({ caller: { registry } }) =>
+  handle: async ({ caller: { view } }) =>
     json(200, {
-      instanceBytes: registry.usage.instanceBytes,
-      keyBytes: registry.keyBytes,
-      historyBytes: registry.usage.historyBytes,
-      namespaces: await largest(registry.usage.accounts("namespace")),
-      tokens: await largest(registry.usage.accounts("token")),
-      services: await largest(registry.serviceSizes()),
-      keys: await largest(await keyPrefixes(registry)),
+      instanceBytes: view.usage.instanceBytes,
+      keyBytes: view.keyBytes,
+      historyBytes: view.usage.historyBytes,
+      namespaces: await largest(view.usage.accounts("namespace")),
+      tokens: await largest(view.usage.accounts("token")),
+      services: await largest(view.serviceSizes()),
+      keys: await largest(await keyPrefixes(view)),
     } satisfies LargestUsers),
 });
 

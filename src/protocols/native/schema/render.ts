@@ -66,11 +66,11 @@ function overridden(
 }
 
 /** An instance in an answer of its own. It also has the times that are left, as this member sees them. */
-export function singleInstanceJson({ member, registry }: Caller, instance: Instance): Json {
+export function singleInstanceJson({ member, view }: Caller, instance: Instance): Json {
   const shown = instanceJson(instance);
   const endsAt = instance.override?.endsAt ?? null;
-  const expiresAt = registry.deadline(instance);
-  const load = registry.load(instance);
+  const expiresAt = view.deadline(instance);
+  const load = view.load(instance);
   return {
     ...shown,
     ...(endsAt !== null && {

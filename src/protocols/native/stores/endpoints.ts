@@ -112,7 +112,7 @@ export const keyEndpoints: readonly Endpoint[] = [
     errors: ["not_found"],
     handle: ({ caller, params, query }) => {
       const [store, key] = [stores[params.store], keyFromText(query.key)];
-      const stored = caller.registry.key(store.nameOf(key));
+      const stored = caller.view.key(store.nameOf(key));
       if (stored === null) {
         caller.confirmAbsence();
         throw noSuchKey(key);

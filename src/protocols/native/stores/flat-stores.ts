@@ -14,7 +14,7 @@ export function putKeepingLease(
   present: Key | null,
 ): Put {
   const described = describedInstance(key, value, Boolean(present?.lease));
-  return { kind: "put", name, value, instance: stillDrained(caller.registry, name, described) };
+  return { kind: "put", name, value, instance: stillDrained(caller.view, name, described) };
 }
 
 function flatStore(

@@ -53,7 +53,7 @@ export function listKeys(
   const found: Key[] = [];
   for (const whole of store.ranges(caller, prefix, after)) {
     for (let range = whole; found.length < limit;) {
-      const page = caller.registry.keys(range, { limit })?.keys ?? [];
+      const page = caller.view.keys(range, { limit })?.keys ?? [];
       found.push(...page.filter(({ name }) => store.isListed?.(caller, store.keyOf(name)) ?? true));
       if (page.length < limit) break;
       range = rangeAfter(whole, page.at(-1)!.name);
@@ -85,7 +85,7 @@ export async function changeKey(
 ): Promise<number> {
   await caller.read({ consistency: "linearizable", waitMs: timeoutMs });
   for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
-    const present = caller.registry.key(name);
+    const present = caller.view.key(name);
     const currentRevision = present?.modRevision ?? 0;
     if (ifRevision !== undefined && ifRevision !== currentRevision) {
       const why =

@@ -62,7 +62,7 @@ function* ranges(caller: Caller, given: string, after: string | null): Generator
 }
 
 function hasKeys(caller: Caller, range: KeyRange): boolean {
-  return (caller.unrestricted.registry.keys(range, { limit: 0 })?.count ?? 0) > 0;
+  return (caller.unrestricted.view.keys(range, { limit: 0 })?.count ?? 0) > 0;
 }
 
 function creation(caller: Caller, path: string, value: Uint8Array): Change {
@@ -71,7 +71,7 @@ function creation(caller: Caller, path: string, value: Uint8Array): Change {
   const announced = describedInstance(path.slice(1), value, false);
   if (announced !== undefined) caller.must("write", serviceResource(announced));
   const parentPath = parentOf(path);
-  const parent = caller.unrestricted.registry.key(nodeName(parentPath));
+  const parent = caller.unrestricted.view.key(nodeName(parentPath));
   if (parent === null && parentPath !== "/")
     throw new RollcallError("conflict", `The node ${parentPath} does not exist. Create it first.`);
   if (parent?.lease)
@@ -92,9 +92,9 @@ function creation(caller: Caller, path: string, value: Uint8Array): Change {
 
 /** The caller has the identities of its token and its address. Without tokens, everyone is an operator. */
 function isPermitted(caller: Caller, path: string, wanted: keyof typeof permissions): boolean {
-  const all = [{ scheme: "ip", id: caller.arrival.address }, tokenIdentity(caller.name ?? "")];
+  const all = [{ scheme: "ip", id: caller.request.address }, tokenIdentity(caller.name ?? "")];
   const identities = { all, creator: [], isSuper: caller.rights.may("operate", allKeysResource) };
-  return hasPermission(caller.unrestricted.registry, path, permissions[wanted], identities);
+  return hasPermission(caller.unrestricted.view, path, permissions[wanted], identities);
 }
 
 function mustBePermitted(caller: Caller, path: string, wanted: keyof typeof permissions): void {

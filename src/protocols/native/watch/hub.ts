@@ -64,7 +64,7 @@ export class WatchHub {
     this.#core = core;
     this.#own = core.own;
     this.#limits = core.limits.watch;
-    this.#revision = core.own.registry.revision;
+    this.#revision = core.own.view.revision;
     core.onEvents((events) => this.#collect(events));
     core.addPublisher({ hasTold: (revision) => this.#revision >= revision });
     this.#syncTimer = setTimeout(() => void this.#sync(), this.#limits.syncEveryMs).unref();
@@ -95,7 +95,7 @@ export class WatchHub {
     audience.streams.add(stream);
     this.#core.metrics.watchOpened();
     stream.start(afterRevision);
-    const { revision } = this.#own.registry;
+    const { revision } = this.#own.view;
     if (afterRevision !== null)
       stream.sync(syncFrame(format, revision, this.#own.member.staleMs()), revision);
     subscription.waitInDrains(stream);
@@ -120,7 +120,7 @@ export class WatchHub {
     }
     // If deliveries are slower than writes, no more waits here than the window of events has. Watches get a snapshot then.
     const [oldest] = this.#collected;
-    if (oldest !== undefined && oldest.revision <= this.#own.registry.compactedRevision)
+    if (oldest !== undefined && oldest.revision <= this.#own.view.compactedRevision)
       this.#collected.length = 0;
     for (const event of events) this.#collected.push(event);
   }
@@ -129,7 +129,7 @@ export class WatchHub {
     if (this.#isStopped) return;
     // Nobody waits for a change. A watch that opens later begins with the registry as it is then.
     if (this.#audiences.size === 0) {
-      this.#revision = this.#own.registry.revision;
+      this.#revision = this.#own.view.revision;
       return;
     }
     try {
@@ -138,7 +138,7 @@ export class WatchHub {
       // Their clients connect again, and resume where they were.
       this.#core.reportBug("changes could not be sent to watches", error);
       for (const stream of this.#watches()) stream.disconnect();
-      this.#revision = this.#own.registry.revision;
+      this.#revision = this.#own.view.revision;
     }
   }
 
@@ -166,15 +166,15 @@ export class WatchHub {
    * one turn. Changes are missing from `events` after the member has installed a snapshot from the leader.
    */
   #contiguous(events: readonly RegistryEvent[]): readonly RegistryEvent[] | null {
-    const { registry } = this.#own;
-    const missed = registry.revision - this.#revision;
+    const { view } = this.#own;
+    const missed = view.revision - this.#revision;
     const fresh = events.filter(({ revision }) => revision > this.#revision);
     if (fresh.length === missed) return fresh;
-    return missed > this.#limits.missedChangesMax ? null : registry.eventsSince(this.#revision);
+    return missed > this.#limits.missedChangesMax ? null : view.eventsSince(this.#revision);
   }
 
   #resetAll(): void {
-    this.#revision = this.#own.registry.revision;
+    this.#revision = this.#own.view.revision;
     for (const { streams } of this.#audiences.values()) for (const stream of streams) stream.reset();
   }
 
@@ -209,7 +209,7 @@ export class WatchHub {
     let written = 0;
     for (const audience of this.#audiences.values()) {
       audience.snapshot = null;
-      const loads = loadsFor(this.#own.registry, audience.filter);
+      const loads = loadsFor(this.#own.view, audience.filter);
       const frame = syncFrame(audience.format, revision, staleMs, loads);
       for (const stream of audience.streams) {
         if (this.#isStopped) return;
@@ -238,16 +238,16 @@ export class WatchHub {
     const { filter, format } = audience;
     return {
       snapshot: () => this.#snapshotOf(audience),
-      eventsSince: (revision) => this.#own.registry.eventsSince(revision),
+      eventsSince: (revision) => this.#own.view.eventsSince(revision),
       encode: (event) =>
         isOfService(event) && matches(filter, event) ? this.#frames.of(event).in(format) : null,
     };
   }
 
   #snapshotOf(audience: Audience): Snapshot {
-    const { registry } = this.#own;
-    if (audience.snapshot?.revision !== registry.revision)
-      audience.snapshot = new Snapshot(audience.format, registry, audience.filter, this.#snapshotPieces);
+    const { view } = this.#own;
+    if (audience.snapshot?.revision !== view.revision)
+      audience.snapshot = new Snapshot(audience.format, view, audience.filter, this.#snapshotPieces);
     return audience.snapshot;
   }
 

@@ -4,7 +4,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import type { SharedServer } from "../http/http-server.ts";
-import type { Arrival } from "../../request.ts";
+import type { IncomingRequest } from "../../request.ts";
 import type { Caller, Core, Subscription } from "../../contract.ts";
 import type { Policy, Priority } from "../../policy.ts";
 import { toGrpcError, type GrpcError } from "./errors.ts";
@@ -17,7 +17,7 @@ export interface IncomingCall {
   readonly socket: Socket;
   readonly output: Writable;
   /** `token`: null for the one in `authorization`. */
-  arrival(token: string | null): Arrival;
+  arrival(token: string | null): IncomingRequest;
   /** Resolves when it is the call's turn. Throws `overloaded` if requests of this priority are refused. */
   enter(priority: Priority): Promise<void> | undefined;
   /** Ends the call before its response. */

@@ -6,7 +6,7 @@ import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Deadlines } from "../../../base/net/deadlines.ts";
 import { credentialsOf } from "../http/credentials.ts";
 import type { SharedServer } from "../http/http-server.ts";
-import type { Arrival } from "../../request.ts";
+import type { IncomingRequest } from "../../request.ts";
 import type { BodyMemory } from "../../overload/body-memory.ts";
 import type { Priority } from "../../policy.ts";
 import { inTurns } from "../../long-work.ts";
@@ -91,7 +91,7 @@ export class Http2Call implements IncomingCall {
     });
   }
 
-  arrival(token: string | null): Arrival {
+  arrival(token: string | null): IncomingRequest {
     return {
       protocol: this.#connection.shared.protocol,
       address: this.#connection.address,

@@ -4,12 +4,12 @@
  */
 
 import type { ServerResponse } from "node:http";
-import { json, type Answer } from "../http/response.ts";
+import { json, type HttpResponse } from "../http/response.ts";
 import type { Route } from "../http/endpoint.ts";
 import { arrivalOf, ClientGone, type Exchange } from "../http/exchange.ts";
 import { parseForeignJson } from "../../input/json.ts";
 import { readText } from "../http/body.ts";
-import { arrivalLimits, type ServerState } from "../http/server-state.ts";
+import { bodyLimitsOf, type ServerState } from "../http/server-state.ts";
 import { longJson } from "../http/long-response.ts";
 import type { Calls, IncomingCall } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
@@ -43,7 +43,12 @@ export function jsonRoute(calls: Calls, path: string, method: Method): Route {
   };
 }
 
-async function answer(calls: Calls, method: Method, state: ServerState, exchange: Exchange): Promise<Answer> {
+async function answer(
+  calls: Calls,
+  method: Method,
+  state: ServerState,
+  exchange: Exchange,
+): Promise<HttpResponse> {
   const { request, response } = exchange;
   const ended = Promise.withResolvers<never>();
   let end = (error: GrpcError): void => ended.reject(error);
@@ -59,7 +64,7 @@ async function answer(calls: Calls, method: Method, state: ServerState, exchange
     measureAs: (route) => void (exchange.route = route),
   };
   const call = await calls.admit(incoming, method);
-  const body = await readText(exchange, { bytesMax: bodyBytesMax, ...arrivalLimits(state, method.policy) });
+  const body = await readText(exchange, { bytesMax: bodyBytesMax, ...bodyLimitsOf(state, method.policy) });
   const texts = method.kind === "unary" ? [body] : jsonValuesIn(body);
   const messages = texts.map((text) => decode(method.request, text));
   if (method.kind === "unary") {

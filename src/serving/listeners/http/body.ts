@@ -14,7 +14,7 @@ import { invalidArgument, preview } from "../../input/invalid.ts";
 import { jsonDepthMax, parseJson, parseWith } from "../../input/json.ts";
 import { strict } from "../../input/schema-parts.ts";
 
-export const bodyLimits = {
+export const bodySizes = {
   /** For one instance. */
   bytesMax: 256 * 1024,
   /** For `/v1/batch`, `/v1/renewals` and a line of `/v1/presence`. */
@@ -22,7 +22,7 @@ export const bodyLimits = {
   depthMax: jsonDepthMax,
 } as const;
 
-export interface ArrivalLimits {
+export interface BodyLimits {
   readonly timeoutMs: number;
   readonly memory: BodyMemory;
 }
@@ -35,7 +35,7 @@ export interface BodyRule<Body> {
    * Throws a RollcallError when the body breaks a rule, does not arrive in time, or finds no memory, and
    * ClientGone when the client disconnects.
    */
-  readonly read: (exchange: Exchange, limits: ArrivalLimits) => Promise<Body>;
+  readonly read: (exchange: Exchange, limits: BodyLimits) => Promise<Body>;
 }
 
 interface JsonOptions {
@@ -48,7 +48,7 @@ interface JsonOptions {
 /** A JSON body that must be there. */
 export function body<Schema extends z.ZodType>(
   schema: Schema,
-  { bytesMax = bodyLimits.bytesMax, mediaTypes = ["application/json"], parse = parseJson }: JsonOptions = {},
+  { bytesMax = bodySizes.bytesMax, mediaTypes = ["application/json"], parse = parseJson }: JsonOptions = {},
 ): BodyRule<z.output<Schema>> {
   return {
     schema,
@@ -66,7 +66,7 @@ export function body<Schema extends z.ZodType>(
 /** A JSON body that may be left out, which means `{}`. */
 export function optionalBody<Schema extends z.ZodType>(
   schema: Schema,
-  { bytesMax = bodyLimits.bytesMax, mediaTypes = ["application/json"], parse = parseJson }: JsonOptions = {},
+  { bytesMax = bodySizes.bytesMax, mediaTypes = ["application/json"], parse = parseJson }: JsonOptions = {},
 ): BodyRule<z.output<Schema>> {
   return {
     schema,
@@ -91,7 +91,7 @@ export function streamedBody(schema: z.ZodType, mediaTypes: readonly string[]): 
   return { schema, mediaTypes, isRequired: true, read: () => Promise.resolve(null) };
 }
 
-type BytesOptions = ArrivalLimits & { readonly bytesMax: number };
+type BytesOptions = BodyLimits & { readonly bytesMax: number };
 type ReadOptions = Required<JsonOptions> & BytesOptions;
 
 /**

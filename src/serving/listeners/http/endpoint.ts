@@ -12,10 +12,10 @@ import { memoize } from "../../../base/lib/memoize.ts";
 import type { InstanceKey } from "../../../state/registry/model.ts";
 import type { Caller, SuccessOf, WriteLimits } from "../../contract.ts";
 import type { Command } from "../../../state/machine/commands.ts";
-import type { Answer } from "./response.ts";
+import type { HttpResponse } from "./response.ts";
 import { arrivalOf, type Exchange } from "./exchange.ts";
 import type { Policy } from "../../policy.ts";
-import type { ArrivalLimits, BodyRule } from "./body.ts";
+import type { BodyLimits, BodyRule } from "./body.ts";
 import { invalidArgument } from "../../input/invalid.ts";
 import {
   parseNamed,
@@ -29,12 +29,12 @@ import {
 } from "./parameters.ts";
 import { idempotencyKey, type RequestHeader } from "./preconditions.ts";
 import { name } from "../../input/schema-parts.ts";
-import { arrivalLimits, type ServerState } from "./server-state.ts";
+import { bodyLimitsOf, type ServerState } from "./server-state.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE" | "OPTIONS";
 
 /** One answer that an endpoint may give, for /openapi.json. */
-export interface PossibleAnswer {
+export interface PossibleResponse {
   readonly status: number;
   readonly description: string;
   /** Null: no body, or text. */
@@ -53,7 +53,7 @@ interface Description {
   readonly policy: Policy;
   /** Those that only some endpoints take. */
   readonly headers?: readonly RequestHeader[];
-  readonly answers: readonly PossibleAnswer[];
+  readonly answers: readonly PossibleResponse[];
   /**
    * Error codes that only some endpoints give. `docs/openapi.ts` adds those of every endpoint of the kind.
    */
@@ -70,7 +70,7 @@ export interface Route {
   /** `diagnostic`: a read that also works while the member cannot say how fresh it is. */
   readonly kind: "read" | "diagnostic" | "watch" | "write" | "server";
   /** Checks the request, and does what it asks for. Throws a RollcallError for every refusal. */
-  readonly answer: (server: ServerState, exchange: Exchange, names: PathNames) => Promise<Answer>;
+  readonly answer: (server: ServerState, exchange: Exchange, names: PathNames) => Promise<HttpResponse>;
 }
 
 export interface Endpoint extends Description, Route {
@@ -117,14 +117,14 @@ export interface WriteCall<
   /** From the request. */
   readonly options: Required<WriteLimits>;
   /** For an endpoint that reads its body itself. */
-  readonly arrival: ArrivalLimits;
+  readonly bodyLimits: BodyLimits;
   /** `caller.write` with these options. */
   readonly write: <Kind extends Command["kind"]>(
     command: Extract<Command, { readonly kind: Kind }>,
   ) => Promise<SuccessOf<Kind>>;
 }
 
-type Handler<Called> = (call: Called) => Promise<Answer> | Answer;
+type Handler<Called> = (call: Called) => Promise<HttpResponse> | HttpResponse;
 
 /** The schemas of the names in the path, and of the query parameters. */
 interface Takes<Params extends ParameterShape, Query extends ParameterShape> extends Description {
@@ -200,8 +200,8 @@ export function write<Body, Params extends ParameterShape = None, Query extends 
     answer: async (server, exchange, names) => {
       const [checked, { timeoutMs }] = check(server, exchange, names);
       server.core.mustBeRunning();
-      const arrival = arrivalLimits(server, endpoint.policy);
-      const body = await endpoint.body.read(exchange, arrival);
+      const bodyLimits = bodyLimitsOf(server, endpoint.policy);
+      const body = await endpoint.body.read(exchange, bodyLimits);
       const key = idempotencyKey(exchange.request);
       const options = { timeoutMs, idempotencyKey: key };
       return endpoint.handle({
@@ -209,7 +209,7 @@ export function write<Body, Params extends ParameterShape = None, Query extends 
         exchange,
         body,
         options,
-        arrival,
+        bodyLimits,
         write: (command) => checked.caller.write(command, options),
       });
     },
@@ -226,7 +226,7 @@ export function server<Params extends ParameterShape = None>(
       params: Parameters<Params>,
       exchange: Exchange,
       caller: Caller,
-    ) => Promise<Answer> | Answer;
+    ) => Promise<HttpResponse> | HttpResponse;
   },
 ): Endpoint {
   const check = checkerOf(endpoint, {});
@@ -297,7 +297,7 @@ function awaitLevel(caller: Caller, level: ReadLevel): Promise<void> {
   const { consistency, waitMs, maxStaleMs = null } = level;
   const minRevision = revisionIn(caller.member.clusterId, level.minRevision);
   const options = { consistency, minRevision, waitMs, maxStaleMs };
-  if (minRevision === null || minRevision <= caller.registry.revision) return caller.read(options);
+  if (minRevision === null || minRevision <= caller.view.revision) return caller.read(options);
   return caller.readLater(options);
 }
 

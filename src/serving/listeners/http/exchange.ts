@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { isCallerGone } from "../../../base/net/caller-gone.ts";
 import { remoteIp } from "../../../base/net/ip-address.ts";
-import type { Arrival } from "../../request.ts";
+import type { IncomingRequest } from "../../request.ts";
 import { credentialsOf } from "./credentials.ts";
 import type { Priority } from "../../policy.ts";
 
@@ -75,7 +75,7 @@ export function openExchange(
 }
 
 /** `token`: for protocols that have it elsewhere than in `Authorization`. */
-export function arrivalOf(exchange: Exchange, token: string | null = null): Arrival {
+export function arrivalOf(exchange: Exchange, token: string | null = null): IncomingRequest {
   const { request, response, protocol, park } = exchange;
   return {
     protocol,
@@ -85,7 +85,7 @@ export function arrivalOf(exchange: Exchange, token: string | null = null): Arri
     park,
     isGone: () => isCallerGone(exchange),
     // https://datatracker.ietf.org/doc/draft-ietf-httpapi-ratelimit-headers/ (version 10)
-    tellRate: ({ kind, quota, windowSeconds, left, leftMs }) => {
+    reportRate: ({ kind, quota, windowSeconds, left, leftMs }) => {
       response.setHeader("RateLimit-Policy", `"${kind}";q=${quota};w=${windowSeconds}`);
       response.setHeader("RateLimit", `"${kind}";r=${left};t=${Math.ceil(leftMs / 1_000)}`);
     },

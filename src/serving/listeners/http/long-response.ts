@@ -5,11 +5,11 @@ import { jsonText, type LongText } from "../../../base/lib/long-text.ts";
 import type { Steps } from "../../../base/lib/steps.ts";
 import type { Caller } from "../../contract.ts";
 import { inTurns, restOfWriteInTurns } from "../../long-work.ts";
-import type { Answer, AnswerHeaders, Body } from "./response.ts";
+import type { HttpResponse, ResponseHeaders, Body } from "./response.ts";
 
 /** The work ends when this request's client has gone. */
 interface Request {
-  readonly caller: Pick<Caller, "arrival">;
+  readonly caller: Pick<Caller, "request">;
 }
 
 /** `json` for a value with long lists. `jsonText` says how to write them. */
@@ -17,20 +17,24 @@ export async function longJson(
   { caller }: Request,
   status: number,
   value: unknown,
-  headers: AnswerHeaders = {},
-): Promise<Answer> {
-  const { body } = await inTurns(bodyOf(jsonText(value), false), caller.arrival.output);
+  headers: ResponseHeaders = {},
+): Promise<HttpResponse> {
+  const { body } = await inTurns(bodyOf(jsonText(value), false), caller.request.output);
   return { kind: "whole", status, headers, content: { mediaType: "application/json", body } };
 }
 
 /** `longJson` that is never refused. */
-export async function longJsonAfterWrite({ caller }: Request, value: unknown): Promise<Answer> {
-  const { body } = await restOfWriteInTurns(bodyOf(jsonText(value), false), caller.arrival.output);
+export async function longJsonAfterWrite({ caller }: Request, value: unknown): Promise<HttpResponse> {
+  const { body } = await restOfWriteInTurns(bodyOf(jsonText(value), false), caller.request.output);
   return { kind: "whole", status: 200, headers: {}, content: { mediaType: "application/json", body } };
 }
 
-export async function longText({ caller }: Request, text: LongText, mediaType: string): Promise<Answer> {
-  const { body } = await inTurns(bodyOf(text, false), caller.arrival.output);
+export async function longText(
+  { caller }: Request,
+  text: LongText,
+  mediaType: string,
+): Promise<HttpResponse> {
+  const { body } = await inTurns(bodyOf(text, false), caller.request.output);
   return { kind: "whole", status: 200, headers: {}, content: { mediaType, body } };
 }
 

@@ -6,13 +6,13 @@ import type { Exchange } from "./exchange.ts";
 import { describeProblem, type ReportedError } from "./problem.ts";
 import type { ServerState } from "./server-state.ts";
 
-export type AnswerHeaders = Readonly<Record<string, string>>;
+export type ResponseHeaders = Readonly<Record<string, string>>;
 
-export type Answer =
+export type HttpResponse =
   | {
       readonly kind: "whole";
       readonly status: number;
-      readonly headers: AnswerHeaders;
+      readonly headers: ResponseHeaders;
       /** Null: no body. */
       readonly content: Content | null;
     }
@@ -20,7 +20,7 @@ export type Answer =
   | {
       readonly kind: "stream";
       readonly mediaType: string;
-      readonly headers: AnswerHeaders;
+      readonly headers: ResponseHeaders;
       readonly open: (response: ServerResponse) => void;
     };
 
@@ -36,12 +36,12 @@ export function lengthOf(body: Body): number {
   return Array.isArray(body) ? body.reduce((sum, { length }) => sum + length, 0) : Buffer.byteLength(body);
 }
 
-export function json(status: number, body: unknown, headers: AnswerHeaders = {}): Answer {
+export function json(status: number, body: unknown, headers: ResponseHeaders = {}): HttpResponse {
   const content = { mediaType: "application/json", body: JSON.stringify(body) };
   return { kind: "whole", status, headers, content };
 }
 
-export function text(status: number, body: string, mediaType = "text/plain; charset=utf-8"): Answer {
+export function text(status: number, body: string, mediaType = "text/plain; charset=utf-8"): HttpResponse {
   return { kind: "whole", status, headers: {}, content: { mediaType, body } };
 }
 
@@ -53,7 +53,7 @@ const answerTakenWithinMs = 60_000;
 /** The kernel's socket buffer takes this much at once, so that nothing waits in this process. */
 const smallAnswerBytes = 64 * 1024;
 
-export function respond(server: ServerState, exchange: Exchange, answer: Answer): void {
+export function respond(server: ServerState, exchange: Exchange, answer: HttpResponse): void {
   if (answer.kind === "whole")
     return respondWhole(server, exchange, answer.status, answer.headers, answer.content);
   const { request, response } = exchange;
@@ -80,7 +80,7 @@ function respondWhole(
   server: ServerState,
   { requestId, response }: Exchange,
   status: number,
-  headers: AnswerHeaders,
+  headers: ResponseHeaders,
   content: Content | null,
 ): void {
   if (response.destroyed) return;
@@ -132,7 +132,7 @@ export function commonHeaders({ core }: ServerState, requestId: string): Outgoin
     "Rollcall-Cluster": member?.clusterId ?? "",
     "Rollcall-Leader": member?.leader() ?? "",
     "Rollcall-Term": member?.term() ?? 0,
-    "Rollcall-Revision": member === null ? 0 : core.own.registry.revision,
+    "Rollcall-Revision": member === null ? 0 : core.own.view.revision,
     "Rollcall-Stale-Ms": member?.staleMs() ?? unknownStaleMs,
     "Cache-Control": "no-store",
     ...(core.isStopping ? { Connection: "close" } : {}),

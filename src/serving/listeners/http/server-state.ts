@@ -2,7 +2,7 @@
 
 import type { Core } from "../../contract.ts";
 import type { Policy } from "../../policy.ts";
-import type { ArrivalLimits } from "./body.ts";
+import type { BodyLimits } from "./body.ts";
 
 export interface ServerState {
   readonly core: Core;
@@ -17,9 +17,9 @@ export interface ServerState {
 }
 
 /** How long the body of a request may take to arrive, and what memory it may use. */
-export function arrivalLimits(
+export function bodyLimitsOf(
   server: Pick<ServerState, "core" | "bodyMs">,
   { priority }: Pick<Policy, "priority">,
-): ArrivalLimits {
+): BodyLimits {
   return { timeoutMs: server.bodyMs, memory: server.core.overload.bodyMemory(priority) };
 }
