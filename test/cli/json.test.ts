@@ -10,7 +10,7 @@ import { commandNames } from "../../src/cli/program.ts";
 import { clientList } from "../../src/protocols/native/routes/clients.ts";
 import { usage } from "../../src/protocols/native/routes/usage.ts";
 import { storeEndpoints } from "../../src/protocols/native/own-endpoints.ts";
-import * as answers from "../../src/protocols/native/schema/response-schemas.ts";
+import * as answers from "../../src/api/schemas.ts";
 import { must } from "../../src/cluster/raft/assert.ts";
 import { backupBytes, backupFormat } from "../../src/cluster/replica/snapshots/backup.ts";
 import type { SnapshotSource } from "../../src/cluster/replica/ports.ts";

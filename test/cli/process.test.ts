@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { earlyOptimization } from "../../src/cli/member-process.ts";
-import { watchEvent } from "../../src/protocols/native/schema/response-schemas.ts";
+import { watchEvent } from "../../src/api/schemas.ts";
 import { register } from "../support/commands.ts";
 import { freePorts } from "../support/free-ports.ts";
 import type { LocalMember } from "../support/local-member.ts";

@@ -7,7 +7,7 @@ import { request, type IncomingHttpHeaders, type IncomingMessage, type RequestOp
 import { connect } from "node:net";
 import { onTestFinished } from "vitest";
 import { storeEndpoints } from "../../src/protocols/native/own-endpoints.ts";
-import { problem as problemSchema } from "../../src/protocols/native/schema/response-schemas.ts";
+import { problem as problemSchema } from "../../src/api/schemas.ts";
 import { endpoints, nativeRoutes, pathsOf } from "../../src/protocols/native/endpoints.ts";
 import {
   createHttpServer,

@@ -2,7 +2,7 @@ import { request, type ClientRequest, type IncomingMessage } from "node:http";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { silentLogger, type Logger } from "../../src/base/observability/logger.ts";
-import { presenceLine } from "../../src/protocols/native/schema/response-schemas.ts";
+import { presenceLine } from "../../src/api/schemas.ts";
 import { pauseProcess } from "./dial.ts";
 import { serve, until, type Served } from "./harness.ts";
 

@@ -2,7 +2,7 @@ import { declarationDefaults } from "../../src/state/registry/declaration.ts";
 import { request, type IncomingMessage } from "node:http";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { watchEvent } from "../../src/protocols/native/schema/response-schemas.ts";
+import { watchEvent } from "../../src/api/schemas.ts";
 import { Machine } from "../../src/state/machine/machine.ts";
 import type { Command } from "../../src/state/machine/commands.ts";
 import { open, serve, until, type Served } from "./harness.ts";

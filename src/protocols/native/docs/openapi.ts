@@ -6,7 +6,7 @@
 import { z } from "zod";
 import type { ErrorCode } from "../../../base/lib/errors.ts";
 import type { Steps } from "../../../base/lib/steps.ts";
-import { problem } from "../schema/response-schemas.ts";
+import { problem } from "../../../api/schemas.ts";
 import { noBody, type BodyRule } from "../../../serving/listeners/http/body.ts";
 import { isRepeatable, metaParameter } from "../../../serving/listeners/http/parameters.ts";
 import type { RequestHeader } from "../../../serving/listeners/http/preconditions.ts";

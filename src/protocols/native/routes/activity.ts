@@ -4,7 +4,7 @@ import { accessRights, grantsJson } from "../../../base/lib/access-token.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 
 export const whoAmI: Endpoint = read({
   id: "whoAmI",

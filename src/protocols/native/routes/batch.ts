@@ -4,7 +4,7 @@ import type { Batch } from "../../../state/machine/commands.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 import { body, bodySizes } from "../../../serving/listeners/http/body.ts";
 import { failureJson, successJson } from "../schema/render.ts";
 import { batch, inNamespace, toChanges, type BatchOperation } from "../schema/request-schemas.ts";

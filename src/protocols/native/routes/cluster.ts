@@ -11,7 +11,7 @@ import { takesGzip } from "../../../serving/listeners/http/accept.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 import { body, noBody, optionalBody } from "../../../serving/listeners/http/body.ts";
 import { name } from "../../../serving/input/schema-parts.ts";
 import { leadership, newMember } from "../schema/request-schemas.ts";

@@ -7,7 +7,7 @@ import type { InstanceFilter, ServiceSummary } from "../../../state/registry/vie
 import type { HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { read, type EndpointCall, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 import { invalidArgument } from "../../../serving/input/invalid.ts";
 import {
   filterKey,

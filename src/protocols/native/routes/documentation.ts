@@ -6,7 +6,7 @@ import { docsPage, pageHeaders, pageStyle } from "../docs/docs-page.ts";
 import { server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { linkedFrom } from "../page-links.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 import { problemKinds } from "../../../serving/listeners/http/problem.ts";
 import { oneOf } from "../../../serving/input/schema-parts.ts";
 

@@ -7,7 +7,7 @@ import { historyTypes, type HistoryEvent, type RegistryView } from "../../../sta
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 import {
   badCursor,
   integerParameter,

@@ -4,7 +4,7 @@ import { RollcallError } from "../../../base/lib/errors.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { keyOf, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 import { body, noBody, optionalBody } from "../../../serving/listeners/http/body.ts";
 import { integerParameter } from "../../../serving/listeners/http/parameters.ts";
 import {

@@ -3,7 +3,7 @@
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 import { repeatable } from "../../../serving/listeners/http/parameters.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";
 

@@ -9,7 +9,7 @@ import { ClientGone, type Exchange } from "../../../serving/listeners/http/excha
 import { policies } from "../../../serving/policy.ts";
 import { PresenceSession } from "../presence/session.ts";
 import { firstOf, linesOf } from "../presence/lines.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 import { bodySizes, streamedBody } from "../../../serving/listeners/http/body.ts";
 import { parseJson, parseWith } from "../../../serving/input/json.ts";
 import { preview } from "../../../serving/input/invalid.ts";

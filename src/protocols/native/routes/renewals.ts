@@ -6,7 +6,7 @@ import type { Renewal, RenewalResult } from "../../../serving/member.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { keyOf, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 import { body, bodySizes, optionalBody } from "../../../serving/listeners/http/body.ts";
 import { leftAfterRenewalMs, renewAfterMs, renewedJson } from "../schema/render.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";

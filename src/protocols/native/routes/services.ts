@@ -5,7 +5,7 @@ import { compareText, isServiceName, serviceNameChars } from "../../../base/lib/
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 import { noBody } from "../../../serving/listeners/http/body.ts";
 import { badCursor, pageParameters } from "../../../serving/listeners/http/parameters.ts";
 import { serviceJson } from "../schema/render.ts";

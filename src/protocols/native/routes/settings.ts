@@ -3,7 +3,7 @@
 import { json } from "../../../serving/listeners/http/response.ts";
 import { keyOf, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 import { body, noBody } from "../../../serving/listeners/http/body.ts";
 import { settingsJson } from "../schema/render.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";

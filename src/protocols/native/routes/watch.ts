@@ -5,7 +5,7 @@ import { preferred } from "../../../serving/listeners/http/accept.ts";
 import { watch, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import type { Exchange } from "../../../serving/listeners/http/exchange.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../schema/response-schemas.ts";
+import * as answers from "../../../api/schemas.ts";
 import { invalidArgument, preview } from "../../../serving/input/invalid.ts";
 import {
   namespaceParameter,

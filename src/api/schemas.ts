@@ -4,11 +4,11 @@
  */
 
 import { z } from "zod";
-import { accessRights } from "../../../base/lib/access-token.ts";
-import { errorCodes } from "../../../base/lib/errors.ts";
-import { instanceStatuses } from "../../../state/registry/model.ts";
-import { load } from "../../../serving/input/schema-parts.ts";
-import { checkState, shownServiceCheck } from "./checks.ts";
+import { accessRights } from "../base/lib/access-token.ts";
+import { errorCodes } from "../base/lib/errors.ts";
+import { instanceStatuses } from "../state/registry/model.ts";
+import { load } from "../serving/input/schema-parts.ts";
+import { checkState, shownServiceCheck } from "../protocols/native/schema/checks.ts";
 
 const revision = z
   .int()
