@@ -12,6 +12,8 @@ export type Layer = {
 };
 
 const anything = "node and packages";
+/** Without `api/schemas.ts`, so that programs other than the server do not load zod. */
+const apiWithoutSchemas = ["api/types.ts", "api/configurations.ts", "api/key-stores.ts", "api/diagnosis"];
 
 /** From the top to the bottom. */
 export const layers: Readonly<Record<string, Layer>> = {
@@ -72,6 +74,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       "state/administration",
       "state/registry",
       "state/common",
+      "api/types.ts",
       "api/diagnosis",
       "base/observability",
       "base/lib",
@@ -90,15 +93,19 @@ export const layers: Readonly<Record<string, Layer>> = {
   // For crc32, which is a pure function.
   "state/common": { imports: ["base/lib"], outside: ["node:zlib"] },
 
-  "api/diagnosis": { imports: ["base/lib"], outside: "nothing" },
+  "api/schemas.ts": { imports: ["api/diagnosis", "base/lib"], outside: ["zod"] },
+  "api/types.ts": { imports: ["api/schemas.ts"], outside: ["zod"] },
+  "api/configurations.ts": { imports: [], outside: "nothing" },
+  "api/key-stores.ts": { imports: [], outside: "nothing" },
+  "api/diagnosis": { imports: ["api/types.ts", "base/lib"], outside: "nothing" },
 
-  "base/observability": { imports: ["api/diagnosis", "base/lib"], outside: anything },
+  "base/observability": { imports: ["api/types.ts", "api/diagnosis", "base/lib"], outside: anything },
   "base/config": { imports: ["base/lib"], outside: anything },
   "base/net": { imports: ["base/lib"], outside: anything },
   "base/lib": { imports: [], outside: ["msgpackr"] },
 
   client: { imports: ["base/lib"], outside: "node only" },
-  links: { imports: ["client", "api", "base/observability", "base/lib"], outside: anything },
+  links: { imports: ["client", ...apiWithoutSchemas, "base/observability", "base/lib"], outside: anything },
   cli: {
     imports: [
       "main.ts",
@@ -106,7 +113,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       "links",
       "cluster/runtime",
       "cluster/storage",
-      "api",
+      ...apiWithoutSchemas,
       "base/config",
       "base/observability",
       "base/lib",
@@ -114,7 +121,7 @@ export const layers: Readonly<Record<string, Layer>> = {
     outside: anything,
   },
   console: {
-    imports: ["client", "api", "base/lib"],
+    imports: ["client", ...apiWithoutSchemas, "base/lib"],
     outside: ["preact", "preact/hooks", "diff", "virtual:manual"],
   },
 };

@@ -1,14 +1,13 @@
 /**
- * The schemas of all answers, for /openapi.json. Answers are made by render.ts and not checked while serving;
- * instead the tests check every answer that they get.
+ * The schemas of the responses of our own API. /openapi.json and `types.ts` derive from them. The server does not
+ * validate its responses: the compiler checks them, and so do the tests.
  */
 
 import { z } from "zod";
 import { accessRights } from "../base/lib/access-token.ts";
+import { auditActions } from "../base/lib/audit.ts";
 import { errorCodes } from "../base/lib/errors.ts";
-import { instanceStatuses } from "../state/registry/model.ts";
-import { load } from "../serving/input/schema-parts.ts";
-import { checkState, shownServiceCheck } from "../protocols/native/schema/checks.ts";
+import type { Code } from "./diagnosis/verdict.ts";
 
 const revision = z
   .int()
@@ -16,8 +15,50 @@ const revision = z
   .describe("The number of the last change to the registry. In an instance, of the last change to it.");
 const ms = z.int().min(0);
 const time = z.iso.datetime().describe("RFC 3339, UTC.");
-const statusName = z.enum(instanceStatuses);
+const statusName = z.enum(["up", "starting", "draining", "down"]);
 const memberId = z.string();
+
+const load = z.number().min(0).max(1).describe("The share of its capacity that the instance uses.");
+const probeKinds = ["http", "tcp", "grpc"] as const;
+
+export const checkState = z
+  .strictObject({
+    id: z.string().describe("`_service` for the check that the settings of the service give it."),
+    name: z.string().optional(),
+    kind: z.enum([...probeKinds, "ttl", "external"]),
+    target: z.string().optional().describe("What the members connect to, without the query."),
+    intervalMs: z.int().optional(),
+    ttlMs: z.int().optional(),
+    status: z.enum(["passing", "warning", "critical"]),
+    output: z.string().describe("The reason for the status."),
+    since: z.iso.datetime().describe("When the check got this status."),
+    member: z.string().optional().describe("The member that saw the result. Absent until the first result."),
+    silentFor: z.array(z.string()).optional().describe("Members whose probes get no response."),
+    held: z
+      .literal(true)
+      .optional()
+      .describe("The check is silent, and mass-expiry protection keeps it from failing."),
+  })
+  .meta({ id: "CheckState" });
+
+const shownServiceCheck = z
+  .strictObject({
+    kind: z.enum(probeKinds),
+    port: z.int().optional(),
+    path: z.string().optional().describe("Without the query."),
+    headerNames: z.array(z.string()).optional(),
+    grpcService: z.string().optional(),
+    tls: z.boolean(),
+    serverName: z.string().optional(),
+    skipVerify: z.boolean().optional(),
+    intervalMs: z.int(),
+    timeoutMs: z.int(),
+    successesBeforePassing: z.int(),
+    failuresBeforeWarning: z.int(),
+    failuresBeforeCritical: z.int(),
+    deregisterAfterMs: z.int().optional(),
+  })
+  .meta({ id: "ShownServiceCheck" });
 
 const overridable = {
   weight: z.int().optional(),
@@ -345,7 +386,9 @@ export const cluster = z
           name: z.string(),
           ok: z.boolean(),
           detail: z.string(),
-          code: z.string().optional().describe("What is wrong, as in `rollcall doctor -o json`."),
+          code: (z.string() as z.ZodType<Code>)
+            .optional()
+            .describe("What is wrong, as in `rollcall doctor -o json`."),
           member: memberId.optional().describe("The member that has the problem, if the check itself is ok."),
         }),
       )
@@ -433,3 +476,131 @@ export const errorPage = z
     meaning: z.string(),
   })
   .meta({ id: "ErrorPage" });
+
+export const clientList = z
+  .strictObject({
+    clients: z.array(
+      z.strictObject({
+        protocol: z.string().describe("`native`, or the name of a gateway."),
+        address: z
+          .string()
+          .describe(
+            "The IP address that the members see. Programs that share it and a token are one client.",
+          ),
+        token: z.string().nullable().describe("The name of its token."),
+        members: z.array(z.string()).describe("The members that it has used."),
+        lastSeenAt: z.iso
+          .datetime()
+          .describe("Its last request; for a consumer, its last read of the service."),
+        subscribed: z
+          .boolean()
+          .describe(
+            "Whether it has a watch or a long poll open on a service; for a consumer, on this service.",
+          ),
+        reads: z
+          .enum(["service", "list"])
+          .optional()
+          .describe(
+            "For a consumer. `list`: it has only fetched many services at once, so it may not call this one.",
+          ),
+      }),
+    ),
+    total: z.int().describe("How many there are without the limit."),
+    silentMembers: z
+      .array(z.string())
+      .describe("The members that did not respond. Their clients are missing."),
+  })
+  .meta({ id: "ClientList" });
+
+export const auditEntry = z
+  .strictObject({
+    sequence: z.int().describe("Rises by one with each entry."),
+    at: z.iso.datetime(),
+    action: z.enum(auditActions),
+    subject: z.string().describe("What was changed. For many keys at once: how their names begin, and `*`."),
+    detail: z.string(),
+    by: z.string().nullable().describe("The name of the token; null without one."),
+    protocol: z
+      .string()
+      .describe("`native`, the name of a gateway, or `member` for what a member did by itself."),
+    address: z.string().describe("The IP address of the client, as the member saw it."),
+    member: z.string().describe("The member that took the request."),
+  })
+  .meta({ id: "AuditEntry" });
+
+export const auditPage = z.strictObject({ entries: z.array(auditEntry), next: z.string().optional() });
+
+export const quota = z
+  .strictObject({
+    scope: z.enum(["namespace", "token"]),
+    name: z.string(),
+    instances: z.int().nullable(),
+    bytes: z.int().nullable(),
+    used: z.strictObject({ instances: z.int(), bytes: z.int() }),
+  })
+  .meta({ id: "Quota" });
+export const quotas = z.strictObject({ quotas: z.array(quota) });
+
+const bytes = z.int().min(0).describe("The approximate memory that it takes.");
+const instances = z.int().min(0);
+const account = z.strictObject({ name: z.string(), instances, bytes });
+
+export const usage = z
+  .strictObject({
+    instanceBytes: bytes,
+    keyBytes: bytes,
+    historyBytes: bytes.describe("The approximate memory that the histories of all services take."),
+    namespaces: z.array(account).describe("With their instances and configurations."),
+    tokens: z.array(account).describe("With the instances, keys and configurations that they have stored."),
+    services: z.array(z.strictObject({ namespace: z.string(), name: z.string(), instances, bytes })),
+    keys: z.array(
+      z.strictObject({
+        store: z.string().describe("`etcd`, `consul`, `zookeeper` or `nacos`."),
+        prefix: z.string().describe("The first part of their paths; empty for keys without a slash."),
+        keys: z.int(),
+        bytes,
+      }),
+    ),
+  })
+  .meta({ id: "Usage" });
+
+const timeOrNull = z.iso.datetime().nullable();
+const tokenFields = {
+  name: z.string(),
+  source: z
+    .enum(["cluster", "file"])
+    .describe("`file`: from `--auth-tokens-file` of this member. The API cannot change it."),
+  grants: z.partialRecord(z.enum(accessRights), z.array(z.string())),
+  createdAt: timeOrNull,
+  lifetimeMs: z.int().nullable(),
+  expiresAt: timeOrNull,
+  expired: z.boolean(),
+  previousExpiresAt: timeOrNull.describe(
+    "Until when the secret from before the last rotation works; null if it has ended.",
+  ),
+};
+export const token = z.strictObject(tokenFields).meta({ id: "Token" });
+export const tokenWithSecret = z
+  .strictObject({
+    ...tokenFields,
+    token: z.string().optional().describe("The secret, if the member made it. It is shown only now."),
+  })
+  .meta({ id: "TokenWithSecret" });
+export const tokens = z
+  .strictObject({ tokens: z.array(token), next: z.string().optional() })
+  .meta({ id: "Tokens" });
+
+const listedKey = z.strictObject({
+  key: z.string(),
+  bytes: z.int().describe("The size of the value."),
+  revision: z.int().describe("The revision of the key's last change."),
+  modifiedAt: z.iso.datetime(),
+  hasLease: z.boolean().describe("Whether a lease or a session holds the key."),
+});
+export const keyWithValue = listedKey
+  .extend({ value: z.string().optional(), valueBase64: z.string().optional() })
+  .meta({ id: "Key" });
+export const keyPage = z
+  .strictObject({ keys: z.array(listedKey), next: z.string().optional() })
+  .meta({ id: "Keys" });
+export const keyChanged = z.strictObject({ revision: z.int() }).meta({ id: "KeyChanged" });

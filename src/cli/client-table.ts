@@ -1,8 +1,9 @@
 /** What `clients` and `consumers` have in common. */
 
 import { Option, type Command } from "commander";
+import type { ClientList, ClusterClient } from "../api/types.ts";
 import { queryString } from "../client/paths.ts";
-import { gapsIn, lastSeenInWords, type ClientList, type ClusterClient } from "../api/diagnosis/clients.ts";
+import { gapsIn, lastSeenInWords } from "../api/diagnosis/clients.ts";
 import { wholeNumber } from "./arguments.ts";
 import { contextOf } from "./context.ts";
 import { note, type Column } from "./output.ts";

@@ -1,7 +1,7 @@
 /** The conditions of `wait` and `check`: ready: a member is ready. leader: it knows a leader. */
 
-import type { Cluster } from "../api/diagnosis/cluster.ts";
 import { Argument } from "commander";
+import type { Cluster } from "../api/types.ts";
 import { TransportError } from "../client/transport.ts";
 import { reasonOf, type Connection } from "./http.ts";
 

@@ -1,9 +1,10 @@
 /** Asks the cluster for the facts that `diagnosis/` judges, for `status` and `doctor`. */
 
-import { problemsOf, type Cluster } from "../api/diagnosis/cluster.ts";
-import { problemsOfInstance, problemsOfService, type Service } from "../api/diagnosis/service.ts";
+import type { Cluster, Json, LargestUsers, ServiceJson } from "../api/types.ts";
+import { problemsOf } from "../api/diagnosis/cluster.ts";
+import { problemsOfInstance, problemsOfService } from "../api/diagnosis/service.ts";
 import { problemsOfSplit } from "../api/diagnosis/split.ts";
-import { isAboutRoom, withLargestUsers, type LargestUsers } from "../api/diagnosis/usage.ts";
+import { isAboutRoom, withLargestUsers } from "../api/diagnosis/usage.ts";
 import type { Verdict } from "../api/diagnosis/verdict.ts";
 import type { Api } from "./api.ts";
 import { CommandFailure, exitCodeOf, exitCodes } from "./exit-codes.ts";
@@ -48,7 +49,7 @@ export async function nameLargestUsers(api: Api, problems: readonly Verdict[]): 
 /** Quotas that fill up, and tokens that expire. */
 export async function examineTeams(api: Api): Promise<readonly Verdict[]> {
   // Asked first, because a refusal would be logged as one.
-  const caller = await ifOffered(api.get<{ readonly rights: readonly string[] }>("/v1/whoami"));
+  const caller = await ifOffered(api.get<Json<"caller">>("/v1/whoami"));
   const [quotas, tokens] = await Promise.all([
     ifOffered(allQuotas(api)),
     caller?.rights.includes("admin") === true ? ifOffered(allTokens(api)) : null,
@@ -66,7 +67,7 @@ export async function examineTeams(api: Api): Promise<readonly Verdict[]> {
 export async function examineServices(
   api: Api,
   namespace: string,
-): Promise<{ readonly services: readonly Service[]; readonly problems: readonly Verdict[] }> {
+): Promise<{ readonly services: readonly ServiceJson[]; readonly problems: readonly Verdict[] }> {
   const services = await servicesIn(api, await namespaceNames(api, namespace));
   return { services, problems: services.flatMap((service) => problemsOfService(service, Date.now())) };
 }
@@ -76,8 +77,11 @@ export async function examineServices(
  */
 const lookedAtMax = 100;
 
-export async function examineInstances(api: Api, services: readonly Service[]): Promise<readonly Verdict[]> {
-  const outOfUse = ({ instances: { total, up } }: Service): number => Math.sign(total - up);
+export async function examineInstances(
+  api: Api,
+  services: readonly ServiceJson[],
+): Promise<readonly Verdict[]> {
+  const outOfUse = ({ instances: { total, up } }: ServiceJson): number => Math.sign(total - up);
   const ordered = services.toSorted((left, right) => outOfUse(right) - outOfUse(left));
   const problems = ordered.slice(0, lookedAtMax).map(async (service) => {
     const { instances, trafficSplit } = await instancesOf(api, service.namespace, service.name);

@@ -4,7 +4,7 @@
  * others do. The command to start it again is printed.
  */
 
-import type { Cluster } from "../api/diagnosis/cluster.ts";
+import type { Cluster } from "../api/types.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 import { spawn, type ChildProcess } from "node:child_process";

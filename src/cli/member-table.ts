@@ -1,6 +1,6 @@
 /** The table of the members, as `status` and `members` print it. */
 
-import type { Cluster, ClusterMember } from "../api/diagnosis/cluster.ts";
+import type { Cluster, ClusterMember } from "../api/types.ts";
 import type { Verdict } from "../api/diagnosis/verdict.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
 import type { Column, Table } from "./output.ts";

@@ -1,9 +1,6 @@
-/**
- * The answers of the HTTP API about services and instances, as far as commands use them, and the queries that
- * several commands share.
- */
+/** The queries about services and instances that several commands share. */
 
-import type { Instance, Service } from "../api/diagnosis/service.ts";
+import type { InstanceJson, Json, QuotaJson, ServiceJson } from "../api/types.ts";
 import type { Api } from "./api.ts";
 import { instancePath, queryString, servicesPath, servicePath } from "../client/paths.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
@@ -11,45 +8,17 @@ import { inParallel } from "./many.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
 import { nearestName } from "../base/lib/nearest-name.ts";
 import { rollcall } from "../base/lib/own-command.ts";
-import type { TrafficSplitJson } from "../base/lib/traffic-split.ts";
 import { writeInstance, writeName } from "../base/lib/written-names.ts";
-import type { QuotaFacts } from "../api/diagnosis/teams.ts";
-
-export interface ServiceList {
-  readonly service: string;
-  readonly protected: boolean;
-  /** Absent if there is none. */
-  readonly trafficSplit?: TrafficSplitJson;
-  readonly instances: readonly Instance[];
-}
-
-export interface Event {
-  readonly revision: number;
-  readonly at: string;
-  readonly type: string;
-  /** Only where the events of several services are listed. */
-  readonly service?: string;
-  readonly id?: string;
-  readonly reason?: string;
-  readonly by?: string;
-  readonly member?: string;
-}
-
-/** The newest event first. */
-export interface History {
-  readonly events: readonly Event[];
-  /** Where the next page begins. */
-  readonly next?: string;
-}
 
 /** All that the token covers. */
-export async function allServices(api: Api, namespace: string): Promise<readonly Service[]> {
-  return withinToken(api, ({ servicePrefix: prefix }) =>
-    allPages<Service>(api, servicesPath(namespace), "services", { prefix }),
+export async function allServices(api: Api, namespace: string): Promise<readonly ServiceJson[]> {
+  const pages = await withinToken(api, ({ servicePrefix: prefix }) =>
+    allPages<Json<"services">>(api, servicesPath(namespace), { prefix }),
   );
+  return pages.flatMap(({ services }) => services);
 }
 
-export async function servicesIn(api: Api, namespaces: readonly string[]): Promise<readonly Service[]> {
+export async function servicesIn(api: Api, namespaces: readonly string[]): Promise<readonly ServiceJson[]> {
   return (await inParallel(namespaces, (name) => allServices(api, name))).flat();
 }
 
@@ -68,9 +37,7 @@ export async function withinToken<Answer>(
     return await ask({});
   } catch (error) {
     if (!(error instanceof CommandFailure) || error.exitCode !== exitCodes.unauthorized) throw error;
-    const access = await api
-      .get<Readonly<Record<keyof Limits, string | null>>>("/v1/whoami")
-      .catch(() => null);
+    const access = await api.get<Json<"caller">>("/v1/whoami").catch(() => null);
     const limits = {
       ...(access?.namespace != null && { namespace: access.namespace }),
       ...(access?.servicePrefix != null && { servicePrefix: access.servicePrefix }),
@@ -81,7 +48,7 @@ export async function withinToken<Answer>(
 }
 
 /** Which instance left an empty service last; empty for one that has instances. */
-export function lastInstanceInWords({ lastInstance }: Service): string {
+export function lastInstanceInWords({ lastInstance }: ServiceJson): string {
   if (lastInstance === undefined) return "";
   const { id, reason, at } = lastInstance;
   const agoMs = Math.max(0, Date.now() - new Date(at).getTime());
@@ -89,18 +56,12 @@ export function lastInstanceInWords({ lastInstance }: Service): string {
 }
 
 /** Those that the token may see. */
-export async function allQuotas(api: Api): Promise<readonly QuotaFacts[]> {
-  return (await api.get<{ readonly quotas: readonly QuotaFacts[] }>("/v1/quotas")).quotas;
+export async function allQuotas(api: Api): Promise<readonly QuotaJson[]> {
+  return (await api.get<Json<"quotas">>("/v1/quotas")).quotas;
 }
 
-export interface Namespace {
-  readonly name: string;
-  readonly services: number;
-  readonly instances: number;
-}
-
-export async function allNamespaces(api: Api): Promise<readonly Namespace[]> {
-  return allPages<Namespace>(api, "/v1/namespaces", "namespaces");
+export async function allNamespaces(api: Api): Promise<Json<"namespaces">["namespaces"]> {
+  return (await allPages<Json<"namespaces">>(api, "/v1/namespaces")).flatMap(({ namespaces }) => namespaces);
 }
 
 /** The namespaces that the token covers. `own`: the one that the command was given. */
@@ -112,22 +73,15 @@ export async function namespaceNames(api: Api, own: string): Promise<readonly st
   );
 }
 
-export async function allPages<Row>(
+export async function allPages<Page extends { readonly next?: string | undefined }>(
   api: Api,
   path: string,
-  field: string,
   query: Readonly<Record<string, string | undefined>> = {},
-): Promise<readonly Row[]> {
-  const rows: Row[] = [];
-  let cursor: string | undefined;
-  do {
-    const page = await api.get<Readonly<Record<string, unknown>>>(
-      `${path}${queryString({ ...query, cursor })}`,
-    );
-    rows.push(...(page[field] as readonly Row[]));
-    cursor = page["next"] as string | undefined;
-  } while (cursor !== undefined);
-  return rows;
+): Promise<readonly Page[]> {
+  const pages: Page[] = [];
+  do pages.push(await api.get<Page>(path + queryString({ ...query, cursor: pages.at(-1)?.next })));
+  while (pages.at(-1)?.next !== undefined);
+  return pages;
 }
 
 /**
@@ -142,7 +96,7 @@ export async function mustKnowService(
 ): Promise<void> {
   // The list is sorted. A token that is limited to some services may ask for this part of it.
   const path = `${servicesPath(namespace)}${queryString({ prefix: service, limit: 1 })}`;
-  const [first] = (await api.get<{ readonly services: readonly Service[] }>(path)).services;
+  const [first] = (await api.get<Json<"services">>(path)).services;
   if (first?.name === service) return;
   const meant = nearestName(
     service,
@@ -158,25 +112,20 @@ export async function mustKnowService(
   );
 }
 
-/** HOST:PORT, as in a URL: an IPv6 host is in brackets. */
-export function addressOf({ host, port }: { readonly host: string; readonly port: number }): string {
-  return host.includes(":") && !host.startsWith("[") ? `[${host}]:${port}` : `${host}:${port}`;
-}
-
 /** The instances of a service; of every status, if no filter is given. */
 export function instancesOf(
   api: Api,
   namespace: string,
   service: string,
   filter: { readonly status: string; readonly tag?: readonly string[] | undefined } = { status: "any" },
-): Promise<ServiceList> {
-  return api.get<ServiceList>(`${servicePath(namespace, service)}/instances${queryString(filter)}`);
+): Promise<Json<"discovered">> {
+  return api.get<Json<"discovered">>(`${servicePath(namespace, service)}/instances${queryString(filter)}`);
 }
 
 /** For a change of status that has no effect, because an operator's override decides. */
 export function overrideWins(
   service: string,
-  { id, status, override }: Pick<Instance, "id" | "status" | "override">,
+  { id, status, override }: Pick<InstanceJson, "id" | "status" | "override">,
 ): CommandFailure {
   const written = writeInstance({ service, id });
   return new CommandFailure(
@@ -189,10 +138,10 @@ export function overrideWins(
 export async function existingInstance(
   api: Api,
   { namespace, service, id }: { readonly namespace: string; readonly service: string; readonly id: string },
-): Promise<Instance> {
+): Promise<InstanceJson> {
   try {
     const path = instancePath({ namespace, service, id });
-    return (await api.get<{ readonly instance: Instance }>(path)).instance;
+    return (await api.get<Json<"singleInstance">>(path)).instance;
   } catch (error) {
     if (!(error instanceof CommandFailure) || error.exitCode !== exitCodes.notFound) throw error;
     await mustKnowService(api, namespace, service);

@@ -4,17 +4,18 @@
  */
 
 import type { Command } from "commander";
+import type { InstanceJson, ServiceJson } from "../api/types.ts";
 import { servicePath } from "../client/paths.ts";
-import { withoutBrackets } from "../base/lib/host-and-port.ts";
+import { hostAndPort, withoutBrackets } from "../base/lib/host-and-port.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { compareText } from "../base/lib/names.ts";
-import { remarkOn, type Instance, type Service } from "../api/diagnosis/service.ts";
+import { remarkOn } from "../api/diagnosis/service.ts";
 import { readName, writeInstance, writeName } from "../base/lib/written-names.ts";
 import type { Context } from "./context.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { changeEach, inParallel, mustAgree, mustHaveWorked } from "./many.ts";
 import { asText, forPeople, note, type Column } from "./output.ts";
-import { addressOf, instancesOf, namespaceNames, servicesIn } from "./registry.ts";
+import { instancesOf, namespaceNames, servicesIn } from "./registry.ts";
 
 export interface SelectionOptions {
   readonly host?: string;
@@ -31,14 +32,14 @@ export interface Target {
   readonly namespace: string;
   readonly service: string;
   readonly id: string;
-  readonly instance: Instance;
+  readonly instance: InstanceJson;
 }
 
 export interface Change<Answer extends object> {
   /** What happens to them, as in "3 instances will be drained". */
   readonly done: string;
   /** Whether it changes anything for this instance. */
-  readonly concerns: (instance: Instance) => boolean;
+  readonly concerns: (instance: InstanceJson) => boolean;
   /** Whether clients stop using the instances. */
   readonly takesOut: boolean;
   /** Rejects with a CommandFailure. */
@@ -117,7 +118,7 @@ export async function instancesIn(
   filter?: Parameters<typeof instancesOf>[3],
 ): Promise<readonly Target[]> {
   const namespaces = isEverywhere ? await namespaceNames(api, namespace) : [namespace];
-  const services: readonly Pick<Service, "namespace" | "name">[] =
+  const services: readonly Pick<ServiceJson, "namespace" | "name">[] =
     onlyService === undefined
       ? await servicesIn(api, namespaces)
       : namespaces.map((one) => ({ namespace: one, name: readName(onlyService) }));
@@ -128,7 +129,7 @@ export async function instancesIn(
   return found.flat();
 }
 
-function isSelected(instance: Instance, { host, zone, withTag }: SelectionOptions): boolean {
+function isSelected(instance: InstanceJson, { host, zone, withTag }: SelectionOptions): boolean {
   const bare = (text: string): string => withoutBrackets(text.toLowerCase());
   return (
     (host === undefined || bare(instance.host) === bare(host)) &&
@@ -190,7 +191,7 @@ function columnsFor(
   return [
     { title: "INSTANCE", of: writeInstance },
     ...(isEverywhere === true ? [{ title: "NAMESPACE", of: ({ namespace }: Target) => namespace }] : []),
-    { title: "ADDRESS", of: ({ instance }) => addressOf(instance) },
+    { title: "ADDRESS", of: ({ instance }) => hostAndPort(instance) },
     { title: "STATUS", of: ({ instance }) => instance.status },
     {
       title: "REMARK",

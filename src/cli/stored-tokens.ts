@@ -1,5 +1,6 @@
 /** What `rollcall tokens` does without a file: it manages the tokens that the cluster stores. */
 
+import type { Json, TokenJson } from "../api/types.ts";
 import { grantsJson, grantsOf, type AccessToken, type GrantsJson } from "../base/lib/access-token.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 import type { Api } from "./api.ts";
@@ -7,17 +8,6 @@ import type { Context } from "./context.ts";
 import { note } from "./output.ts";
 import { allPages } from "./registry.ts";
 import { newToken } from "./token-file.ts";
-
-/** A row of `GET /v1/tokens`. */
-export interface ListedToken {
-  readonly name: string;
-  readonly source: "cluster" | "file";
-  readonly grants: GrantsJson;
-  readonly lifetimeMs: number | null;
-  readonly expiresAt: string | null;
-  readonly expired: boolean;
-  readonly previousExpiresAt: string | null;
-}
 
 export type Allowed = Omit<AccessToken, "name" | "sha256">;
 
@@ -29,8 +19,8 @@ function newSecret(): { readonly token: string; readonly sha256: string } {
   return { token, sha256: Buffer.from(sha256).toString("hex") };
 }
 
-export function allTokens(api: Api): Promise<readonly ListedToken[]> {
-  return allPages<ListedToken>(api, "/v1/tokens", "tokens");
+export async function allTokens(api: Api): Promise<readonly TokenJson[]> {
+  return (await allPages<Json<"tokens">>(api, "/v1/tokens")).flatMap(({ tokens }) => tokens);
 }
 
 export async function addStored(
@@ -41,14 +31,14 @@ export async function addStored(
 ): Promise<void> {
   const { token, sha256 } = newSecret();
   const body = { name, grants: grantsJson(grantsOf(allowed)), lifetimeMs, sha256 };
-  const added = await context.api.write<ListedToken>("POST", "/v1/tokens", body);
+  const added = await context.api.write<TokenJson>("POST", "/v1/tokens", body);
   context.printDone(token, { name, token });
   note(`This is the token of ${name}. It is shown only now, and works at every member. ${inWords(added)}`);
 }
 
 export async function rotateStored(context: Context, name: string, overlapMs?: number): Promise<void> {
   const { token, sha256 } = newSecret();
-  const rotated = await context.api.write<ListedToken>("POST", `${pathOf(name)}/rotate`, {
+  const rotated = await context.api.write<TokenJson>("POST", `${pathOf(name)}/rotate`, {
     overlapMs,
     sha256,
   });
@@ -73,7 +63,7 @@ export async function changeStored(
   },
 ): Promise<void> {
   const body = { grants: allowed && grantsJson(grantsOf(allowed)), ...others };
-  const changed = await context.api.write<ListedToken>("PATCH", pathOf(name), body);
+  const changed = await context.api.write<TokenJson>("PATCH", pathOf(name), body);
   context.printDone(`The token ${name} was changed. ${inWords(changed)}`, changed, [name]);
 }
 
@@ -97,7 +87,7 @@ export async function listStored({ api, printTable }: Context): Promise<void> {
   });
 }
 
-function inWords({ grants, expiresAt }: ListedToken): string {
+function inWords({ grants, expiresAt }: TokenJson): string {
   return `It may ${grantsText(grants)}.${expiresAt === null ? "" : ` It expires at ${expiresAt}.`}`;
 }
 

@@ -3,7 +3,8 @@
  * the result.
  */
 
-import type { Cluster, View, Survey } from "../api/diagnosis/cluster.ts";
+import type { Cluster } from "../api/types.ts";
+import type { View, Survey } from "../api/diagnosis/cluster.ts";
 import { strangerIn } from "../client/errors.ts";
 import { TransportError, type Reply } from "../client/transport.ts";
 import { kindOf, reasonOf, staleMsOf, type Connection } from "./http.ts";

@@ -36,7 +36,7 @@ import type {
 import { watch } from "./watch.ts";
 
 export { RegistryError } from "./errors.ts";
-export type { CheckState } from "../base/lib/check-state.ts";
+export type { CheckState } from "./types.ts";
 export type { RegistryErrorCode } from "./errors.ts";
 export type { Clock } from "./clock.ts";
 export type { Answer, Call } from "./cluster-client.ts";

@@ -2,7 +2,6 @@
  * The shapes that travel between a service and the registry, with the names that they have in the HTTP API.
  */
 
-import type { CheckState } from "../base/lib/check-state.ts";
 import type { TrafficSplitJson } from "../base/lib/traffic-split.ts";
 
 export type InstanceStatus = "up" | "starting" | "draining" | "down";
@@ -36,6 +35,26 @@ export interface Instance {
   /** False if it has no lease. */
   readonly heartbeats?: boolean;
   readonly checks?: readonly CheckState[];
+}
+
+/** A health check and its last result, as the HTTP API shows them. */
+export interface CheckState {
+  readonly id: string;
+  readonly name?: string;
+  readonly kind: string;
+  readonly target?: string;
+  readonly intervalMs?: number;
+  readonly ttlMs?: number;
+  readonly status: "passing" | "warning" | "critical";
+  readonly output: string;
+  /** RFC 3339. */
+  readonly since: string;
+  /** The member that saw the result. Absent until the first one. */
+  readonly member?: string;
+  /** Members whose probes get no response. */
+  readonly silentFor?: readonly string[];
+  /** Mass-expiry protection keeps the silent check from failing. */
+  readonly held?: true;
 }
 
 /** A health check that the members run against the instance's own host. Durations in milliseconds. */

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import type { Json } from "../api/types.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
 import { asCommand, asCurl, type Action, type Input } from "./actions.ts";
 import { ApiError, ask, memberUrl, token } from "./api.ts";
@@ -90,19 +91,15 @@ export function ActionDialog(props: {
   );
 }
 
-interface Answer {
-  /** Absent after a leadership transfer, which ends when the new leader leads. */
-  readonly revision?: number;
-  /** Only for a drain. */
-  readonly propagated?: boolean;
-  readonly waitingFor?: readonly string[];
-}
-
 async function runAction({ live }: App, action: Action, input: Input): Promise<Progress> {
   const startedMs = performance.now();
   const { method, path, body } = action.call(input);
   try {
-    const { revision, propagated, waitingFor = [] } = await ask<Answer>(path, { method, body });
+    const {
+      revision,
+      propagated,
+      waitingFor = [],
+    } = await ask<Partial<Json<"drained">>>(path, { method, body });
     if (revision !== undefined) await live.reached(revision);
     if (propagated === false) {
       const text = `It is draining, but not every client knows yet: ${waitingFor.join(", ")} could not notify all its subscribers. Repeat it to wait longer.`;

@@ -3,12 +3,12 @@
  * click is made from the request that the click sends.
  */
 
+import type { InstanceJson } from "../api/types.ts";
 import { instancePath, servicePath } from "../client/paths.ts";
 import type { AccessRight } from "../base/lib/access-token.ts";
 import { registersAgain } from "../api/diagnosis/service.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 import { writeName } from "../base/lib/written-names.ts";
-import type { Instance } from "./registry.ts";
 
 export interface Input {
   readonly reason: string;
@@ -40,7 +40,7 @@ export interface Action {
  * The actions that make sense for this instance, the most common first. `leftMs`: the time left on its lease; null
  * while unknown.
  */
-export function actionsFor(instance: Instance, leftMs: number | null): readonly Action[] {
+export function actionsFor(instance: InstanceJson, leftMs: number | null): readonly Action[] {
   const { status, statusReason, override } = instance;
   // An override decides, so draining would change nothing.
   if (override?.status !== undefined)
@@ -56,7 +56,7 @@ export function actionsFor(instance: Instance, leftMs: number | null): readonly 
   ];
 }
 
-function drain(instance: Instance): Action {
+function drain(instance: InstanceJson): Action {
   return {
     title: "Drain",
     meaning:
@@ -72,7 +72,7 @@ function drain(instance: Instance): Action {
   };
 }
 
-function undrain(instance: Instance): Action {
+function undrain(instance: InstanceJson): Action {
   return {
     title: "Use again",
     meaning: "Its status becomes up, and clients find it again.",
@@ -83,7 +83,7 @@ function undrain(instance: Instance): Action {
   };
 }
 
-function takeOut(instance: Instance): Action {
+function takeOut(instance: InstanceJson): Action {
   return {
     title: "Take out of service",
     meaning:
@@ -95,7 +95,7 @@ function takeOut(instance: Instance): Action {
   };
 }
 
-function changeWeight(instance: Instance): Action {
+function changeWeight(instance: InstanceJson): Action {
   return {
     title: "Change weight",
     meaning: `The weight is its share of the calls, compared with the other instances. It is ${instance.weight} now; with 0 it gets none.`,
@@ -112,7 +112,7 @@ function changeWeight(instance: Instance): Action {
   };
 }
 
-function endOverride(instance: Instance): Action {
+function endOverride(instance: InstanceJson): Action {
   const { status } = instance.declared ?? {};
   return {
     title: "End the override",
@@ -124,7 +124,7 @@ function endOverride(instance: Instance): Action {
   };
 }
 
-function deregister(instance: Instance, leftMs: number | null): Action {
+function deregister(instance: InstanceJson, leftMs: number | null): Action {
   const known = { ...instance, ...(leftMs !== null && { expiresInMs: leftMs }) };
   const again = registersAgain(known);
   const outlook =
@@ -189,12 +189,12 @@ export function transferTo(member: string): Action {
   };
 }
 
-function override(instance: Instance, change: object, { reason, forMs }: Input): ApiRequest {
+function override(instance: InstanceJson, change: object, { reason, forMs }: Input): ApiRequest {
   const body = { ...change, reason, ...(forMs !== null && { endsInMs: forMs }) };
   return { method: "PUT", path: `${instancePath(instance)}/override`, body };
 }
 
-function nameOf({ namespace, service, id }: Instance): readonly string[] {
+function nameOf({ namespace, service, id }: InstanceJson): readonly string[] {
   return [service, id, ...(namespace === "default" ? [] : ["-n", namespace])];
 }
 

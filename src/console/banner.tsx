@@ -1,6 +1,6 @@
 /** Shows problems between this page and the registry, and what to do about them. Empty when there are none. */
 
-import type { Cluster } from "../api/diagnosis/cluster.ts";
+import type { Cluster } from "../api/types.ts";
 import type { App } from "./app.ts";
 import { isForBanner, isLasting, problemsOfCluster } from "./cluster-state.ts";
 import { Mark } from "./marks.tsx";

@@ -1,7 +1,7 @@
 /** The health checks of one instance: what each tests, its result, since when, and which member saw it. */
 
+import type { CheckState } from "../api/types.ts";
 import { checkInWords, checkName } from "../api/diagnosis/checks.ts";
-import type { CheckState } from "../base/lib/check-state.ts";
 import { counted, timeInWords } from "../base/lib/in-words.ts";
 import { Mark, type Sign } from "./marks.tsx";
 

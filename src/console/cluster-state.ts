@@ -1,6 +1,7 @@
 /** The state of the cluster as the page knows it: the answer of its member, and whether the member still answers. */
 
-import { memberLost, problemsSeenByOne, type Cluster } from "../api/diagnosis/cluster.ts";
+import type { Cluster } from "../api/types.ts";
+import { memberLost, problemsSeenByOne } from "../api/diagnosis/cluster.ts";
 import type { Verdict } from "../api/diagnosis/verdict.ts";
 
 /** Shorter problems are not shown, milliseconds. */

@@ -8,7 +8,7 @@ import {
   type ConfigurationName,
   type ConfigurationVersion,
   type ImportResult,
-} from "../base/lib/configurations.ts";
+} from "../api/configurations.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { ApiError, ask } from "./api.ts";
 import type { App } from "./app.ts";

@@ -1,7 +1,8 @@
 /** Who discovers a service. */
 
 import { useEffect, useState } from "preact/hooks";
-import { gapsIn, lastSeenInWords, type ClientList } from "../api/diagnosis/clients.ts";
+import type { ClientList } from "../api/types.ts";
+import { gapsIn, lastSeenInWords } from "../api/diagnosis/clients.ts";
 import { useAnswer } from "./use-answer.ts";
 
 /** Reads change no revision, and each request goes to every member. */

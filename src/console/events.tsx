@@ -1,13 +1,13 @@
 /** One event of a service or an instance, in a line. */
 
 import type { ComponentChildren } from "preact";
+import type { HistoryEventJson } from "../api/types.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
-import type { HistoryEvent } from "./history-parts.ts";
 import { Mark, type Sign } from "./marks.tsx";
 
 /** `children`: the name of what it happened to. */
 export function EventRow(props: {
-  readonly event: HistoryEvent;
+  readonly event: HistoryEventJson;
   readonly time: string;
   readonly children: ComponentChildren;
 }) {
@@ -28,7 +28,7 @@ export function EventRow(props: {
 }
 
 /** The reason of a check's event begins with the change of status, if there is one. */
-function signOf({ type, reason = "" }: HistoryEvent): Sign {
+function signOf({ type, reason = "" }: HistoryEventJson): Sign {
   if (type !== "check") return signs[type] ?? "starting";
   const [, status] = /^\w+ -> (\w+):/.exec(reason) ?? [];
   return status === "down" ? "gone" : status === "up" ? "up" : "starting";
@@ -58,10 +58,10 @@ const words: Readonly<Record<string, string>> = {
   check: "Was checked",
 };
 
-export function wordOf({ type }: HistoryEvent): string {
+export function wordOf({ type }: HistoryEventJson): string {
   return words[type] ?? type;
 }
 
-export function ageOf({ at }: HistoryEvent): string {
+export function ageOf({ at }: HistoryEventJson): string {
   return timeInWords(Math.max(0, Date.now() - Date.parse(at)));
 }

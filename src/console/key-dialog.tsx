@@ -1,7 +1,8 @@
 /** Dialogs for keys: an existing one, and a new one. */
 
 import { useEffect, useState } from "preact/hooks";
-import { keyPath, keyStoreTitles, type KeyStoreName, type KeyWithValue } from "../base/lib/key-stores.ts";
+import type { Json } from "../api/types.ts";
+import { keyPath, keyStoreTitles, type KeyStoreName } from "../api/key-stores.ts";
 import { ask } from "./api.ts";
 import type { App } from "./app.ts";
 import { FormDialog, TextField, useRequests } from "./form-dialog.tsx";
@@ -20,14 +21,14 @@ export function KeyDialog({
 }: Props & { readonly app: App; readonly name: string }) {
   const path = keyPath(store, name);
   const requests = useRequests();
-  const [known, setKnown] = useState<KeyWithValue | null>(null);
+  const [known, setKnown] = useState<Json<"keyWithValue"> | null>(null);
   const [draft, setDraft] = useState("");
   const mayWrite = app.may("write", "keys") && known !== null;
   const isText = known !== null && "value" in known;
   const stored = known === null ? "" : textOf(known);
 
   const load = async (): Promise<void> => {
-    const found = await ask<KeyWithValue>(path);
+    const found = await ask<Json<"keyWithValue">>(path);
     setKnown(found);
     setDraft(textOf(found));
   };
@@ -79,8 +80,8 @@ export function KeyDialog({
   );
 }
 
-function textOf(key: KeyWithValue): string {
-  return "value" in key ? key.value : key.valueBase64;
+function textOf(key: Json<"keyWithValue">): string {
+  return key.value ?? key.valueBase64!;
 }
 
 export function NewKeyDialog({ store, prefix, onClose }: Props & { readonly prefix: string }) {

@@ -1,5 +1,6 @@
 /** The time left on the leases that are on the screen. Lists and watches do not have it, because it always changes. */
 
+import type { Json } from "../api/types.ts";
 import { ask } from "./api.ts";
 import { servicesPath } from "../client/paths.ts";
 
@@ -37,7 +38,7 @@ export class Leases {
     this.#wanted = new Set();
     const query = new URLSearchParams(ids.map((id) => ["id", id]));
     try {
-      const { leases } = await ask<{ leases: Readonly<Record<string, number>> }>(`${this.#path}?${query}`);
+      const { leases } = await ask<Json<"leases">>(`${this.#path}?${query}`);
       this.#ends = new Map(Object.entries(leases).map(([id, leftMs]) => [id, Date.now() + leftMs]));
     } catch {
       // The banner says that the member does not answer.

@@ -7,13 +7,11 @@
  * ```
  */
 
+import type { Cluster, Json, RecentEvent } from "../api/types.ts";
 import { servicesPath } from "../client/paths.ts";
-import { parseGrants, type Grant, type GrantsJson } from "../base/lib/access-token.ts";
-import type { Cluster } from "../api/diagnosis/cluster.ts";
-import type { Service } from "../api/diagnosis/service.ts";
+import { parseGrants, type Grant } from "../base/lib/access-token.ts";
 import { ApiError, ask, send } from "./api.ts";
-import type { HistoryEvent } from "./history-parts.ts";
-import { WatchedRegistry, type Departure, type WatchEvent } from "./registry.ts";
+import { WatchedRegistry, type Departure } from "./registry.ts";
 
 /**
  * The member sends something at least every 2 s. After this much silence, milliseconds, the page takes it for gone.
@@ -22,15 +20,7 @@ const silentMsMax = 7_000;
 const clusterEveryMs = 2_000;
 const reconnectMs = { first: 300, max: 3_000 };
 
-export interface Access {
-  /** The name of the token; null without tokens. */
-  readonly name: string | null;
-  readonly grants: readonly Grant[];
-  /** The only namespace; null for all. */
-  readonly namespace: string | null;
-  /** The prefix of the services; null for all. */
-  readonly servicePrefix: string | null;
-}
+export type Access = Omit<Json<"caller">, "grants" | "rights"> & { readonly grants: readonly Grant[] };
 
 export interface Trouble {
   /** Since when, by this browser's clock. */
@@ -113,7 +103,7 @@ export class Live {
       this.#clusterId = response.headers.get("rollcall-cluster") ?? "";
       for await (const line of linesOf(response, onData)) {
         onLine();
-        this.#received(JSON.parse(line) as WatchEvent);
+        this.#received(JSON.parse(line) as Json<"watchEvent">);
       }
     } finally {
       document.removeEventListener("visibilitychange", hide);
@@ -132,7 +122,7 @@ export class Live {
     return `${this.#clusterId}:${this.registry.revision}`;
   }
 
-  #received(event: WatchEvent): void {
+  #received(event: Json<"watchEvent">): void {
     this.registry.apply(event, Date.now());
     this.#heard();
     if (event.type === "sync") this.staleMs = event.staleMs;
@@ -142,15 +132,15 @@ export class Live {
 
   /** Requests what the watch leaves out: protected and empty services, and instances that left earlier. */
   async #complete(): Promise<void> {
-    const { events } = await ask<{ events: readonly HistoryEvent[] }>(
+    const { events } = await ask<Json<"recentEvents">>(
       `/v1/history?${this.place}&type=expired&type=deregistered&limit=200`,
     );
     this.registry.addDepartures(events.map(departureOf));
     for (let next: string | undefined = ""; next !== undefined;) {
       const query = new URLSearchParams({ limit: "1000", prefix: this.access?.servicePrefix ?? "" });
       if (next !== "") query.set("cursor", next);
-      const page: ServicePage = await ask<ServicePage>(`${servicesPath(this.namespace)}?${query}`);
-      for (const { name, protected: isProtected, lastInstance = null } of page.services) {
+      const page: Json<"services"> = await ask<Json<"services">>(`${servicesPath(this.namespace)}?${query}`);
+      for (const { name, protected: isProtected, lastInstance } of page.services) {
         const service = this.registry.service(name);
         service.isProtected = isProtected;
         service.lastInstance = lastInstance;
@@ -188,16 +178,11 @@ export class Live {
 }
 
 async function whoAmI(): Promise<Access> {
-  const access = await ask<Omit<Access, "grants"> & { readonly grants: GrantsJson }>("/v1/whoami");
+  const access = await ask<Json<"caller">>("/v1/whoami");
   return { ...access, grants: parseGrants(access.grants) ?? [] };
 }
 
-interface ServicePage {
-  readonly services: readonly Service[];
-  readonly next?: string;
-}
-
-function departureOf({ revision, at, type, service, id = "" }: HistoryEvent): Departure {
+function departureOf({ revision, at, type, service, id = "" }: RecentEvent): Departure {
   return { revision, service, id, atMs: Date.parse(at), isExpired: type === "expired" };
 }
 

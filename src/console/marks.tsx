@@ -1,6 +1,7 @@
 /** The signs for the state of services, instances and members: a shape and a colour, always beside the word. */
 
-import type { Instance, Service } from "./registry.ts";
+import type { InstanceJson } from "../api/types.ts";
+import type { Service } from "./registry.ts";
 
 const shapes = {
   up: <circle cx="6" cy="6" r="4.5" />,
@@ -37,7 +38,7 @@ export interface State {
   readonly word: string;
 }
 
-export function stateOfInstance({ status, suspect, override }: Instance): State {
+export function stateOfInstance({ status, suspect, override }: InstanceJson): State {
   if (suspect === true) return { sign: "suspect", word: "suspect" };
   if (override?.status === "down") return { sign: "paused", word: "out of service" };
   if (status === "down") return { sign: "gone", word: "down" };

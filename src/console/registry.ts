@@ -3,21 +3,9 @@
  * changes it, and the pages read it.
  */
 
-import type { Instance as ListedInstance, WatchEvent as ListedEvent } from "../client/types.ts";
-import {
-  healthOf,
-  isStopped,
-  problemsOfService,
-  type Health,
-  type Instance as RemarkedInstance,
-  type LastInstance,
-  type Service as ServiceFacts,
-} from "../api/diagnosis/service.ts";
+import type { InstanceJson, Json, ServiceJson } from "../api/types.ts";
+import { healthOf, isStopped, problemsOfService, type Health } from "../api/diagnosis/service.ts";
 import { isTrouble, type Verdict } from "../api/diagnosis/verdict.ts";
-
-/** An instance as lists and watches show it. */
-export type Instance = ListedInstance & Pick<RemarkedInstance, "override" | "declared">;
-export type WatchEvent = ListedEvent | { readonly type: "goaway"; readonly revision: number };
 
 /** An instance that has left. */
 export interface Departure {
@@ -32,13 +20,13 @@ export interface Departure {
 export class Service {
   readonly namespace: string;
   readonly name: string;
-  readonly instances = new Map<string, Instance>();
+  readonly instances = new Map<string, InstanceJson>();
   /** The revision of the last change. */
   revision = 0;
   /** Whether mass-expiry protection holds instances that have stopped renewing. */
   isProtected = false;
-  /** The one that left last; null if this page does not know of any. */
-  lastInstance: LastInstance | null = null;
+  /** The instance that left last, if this page knows of one. */
+  lastInstance: ServiceJson["lastInstance"];
   #counts: Counts | null = null;
 
   constructor(namespace: string, name: string) {
@@ -73,36 +61,28 @@ export class Service {
     return this.problems.some(isTrouble);
   }
 
-  get #facts(): ServiceFacts {
+  get #facts(): ServiceJson {
     const { namespace, name, revision, isProtected, counts: instances, lastInstance } = this;
-    const isEmpty = instances.total === 0 && lastInstance !== null;
     return {
       namespace,
       name,
       revision,
       protected: isProtected,
       instances,
-      ...(isEmpty && { lastInstance }),
+      lastInstance: instances.total === 0 ? lastInstance : undefined,
     };
   }
 }
 
-export interface Counts {
-  readonly total: number;
-  /** Includes those that are suspect. */
-  readonly up: number;
-  readonly starting: number;
-  readonly draining: number;
-  readonly down: number;
-  readonly suspect: number;
+export type Counts = ServiceJson["instances"] & {
   /** Instances that are down because an operator has taken them out of service. */
   readonly paused: number;
   readonly overridden: number;
   readonly versions: readonly string[];
   readonly zones: readonly string[];
-}
+};
 
-function count(instances: Iterable<Instance>): Counts {
+function count(instances: Iterable<InstanceJson>): Counts {
   const counts = { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0, paused: 0, overridden: 0 };
   const versions = new Set<string>();
   const zones = new Set<string>();
@@ -139,7 +119,7 @@ export class WatchedRegistry {
     this.#namespace = namespace;
   }
 
-  apply(event: WatchEvent, nowMs: number): void {
+  apply(event: Json<"watchEvent">, nowMs: number): void {
     this.revision = event.revision;
     switch (event.type) {
       case "snapshot":
@@ -153,7 +133,7 @@ export class WatchedRegistry {
         const { revision, id, reason } = event;
         const service = this.service(event.service);
         service.instances.delete(id);
-        service.lastInstance = { id, reason, at: nowMs };
+        service.lastInstance = { id, reason, at: new Date(nowMs).toISOString() };
         service.changed(revision);
         if (service.instances.size === 0) this.#keepEmpty(service.name);
         const left = { revision, service: service.name, id, atMs: nowMs, isExpired: reason === "expired" };
@@ -185,7 +165,7 @@ export class WatchedRegistry {
       .slice(0, departuresMax);
   }
 
-  #replace(services: Readonly<Record<string, readonly Instance[]>>, revision: number): void {
+  #replace(services: Readonly<Record<string, readonly InstanceJson[]>>, revision: number): void {
     this.isLoaded = true;
     this.services.clear();
     for (const [name, instances] of Object.entries(services)) {

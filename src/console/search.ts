@@ -3,15 +3,16 @@
  * `owner=payments` for metadata.
  */
 
+import type { InstanceJson } from "../api/types.ts";
 import { shownMetadata } from "../base/lib/shown-metadata.ts";
-import type { Departure, Instance, Service } from "./registry.ts";
+import type { Departure, Service } from "./registry.ts";
 
 export interface Query {
   readonly text: string;
   /** In lower case. Each is found in the name of the service, or in an instance. */
   readonly words: readonly string[];
   /** One instance must meet all of them. */
-  readonly conditions: readonly ((instance: Instance) => boolean)[];
+  readonly conditions: readonly ((instance: InstanceJson) => boolean)[];
 }
 
 export function parseQuery(text: string): Query {
@@ -72,16 +73,16 @@ export function findsDeparture({ words, conditions }: Query, { id }: Departure):
 
 export function findsInstance(
   { words, conditions }: Pick<Query, "words" | "conditions">,
-  instance: Instance,
+  instance: InstanceJson,
 ): boolean {
   const text = words.length === 0 ? "" : textOf(instance);
   return words.every((word) => text.includes(word)) && conditions.every((holds) => holds(instance));
 }
 
 /** Made once for each instance, because each key that is typed searches all of them. */
-const texts = new WeakMap<Instance, string>();
+const texts = new WeakMap<InstanceJson, string>();
 
-function textOf(instance: Instance): string {
+function textOf(instance: InstanceJson): string {
   const known = texts.get(instance);
   if (known !== undefined) return known;
   const { id, host, port, version, zone, tags, metadata } = instance;

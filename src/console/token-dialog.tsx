@@ -1,26 +1,18 @@
 /** Dialogs for stored tokens: a new one, and changing, rotating and revoking one. */
 
 import { useState } from "preact/hooks";
+import type { Json, TokenJson } from "../api/types.ts";
 import { accessRights, type AccessRight, type GrantsJson } from "../base/lib/access-token.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
 import { ask } from "./api.ts";
 import { Code } from "./code.tsx";
 import { FormDialog, TextField, useRequests } from "./form-dialog.tsx";
 
-export interface Token {
-  readonly name: string;
-  readonly source: "cluster" | "file";
-  readonly grants: GrantsJson;
-  readonly expiresAt: string | null;
-  readonly expired: boolean;
-  readonly previousExpiresAt: string | null;
-}
-
 export function grantLines(grants: GrantsJson): readonly string[] {
   return Object.entries(grants).map(([right, selectors]) => `${right} ${selectors.join(", ")}`);
 }
 
-export function expiryInWords({ expiresAt, expired, previousExpiresAt }: Token): string {
+export function expiryInWords({ expiresAt, expired, previousExpiresAt }: TokenJson): string {
   const left = (at: string): string => timeInWords(Math.max(0, Date.parse(at) - Date.now()));
   const own = expired
     ? "expired"
@@ -49,7 +41,7 @@ export function NewTokenDialog({ onClose }: { readonly onClose: () => void }) {
   const [secret, setSecret] = useState<string | null>(null);
   const create = async (): Promise<void> => {
     const body = { name, grants: grantsOf(typed), lifetimeMs: lifetimes[lifetime] };
-    setSecret((await ask<{ readonly token: string }>("/v1/tokens", { method: "POST", body })).token);
+    setSecret((await ask<Json<"tokenWithSecret">>("/v1/tokens", { method: "POST", body })).token!);
   };
   return (
     <FormDialog
@@ -73,7 +65,7 @@ export function NewTokenDialog({ onClose }: { readonly onClose: () => void }) {
 }
 
 export function TokenDialog(props: {
-  readonly token: Token;
+  readonly token: TokenJson;
   readonly onChange: () => void;
   readonly onClose: () => void;
 }) {
@@ -85,14 +77,14 @@ export function TokenDialog(props: {
   const [secret, setSecret] = useState<string | null>(null);
 
   const save = async (): Promise<string> => {
-    const saved = await ask<Token>(path, { method: "PATCH", body: { grants: grantsOf(typed) } });
+    const saved = await ask<TokenJson>(path, { method: "PATCH", body: { grants: grantsOf(typed) } });
     setTyped(typedOf(saved.grants));
     onChange();
     return "Saved. Its clients reconnect with the new grants.";
   };
   const rotate = async (): Promise<void> => {
     const body = { overlapMs: overlaps[overlap] };
-    setSecret((await ask<{ readonly token: string }>(`${path}/rotate`, { method: "POST", body })).token);
+    setSecret((await ask<Json<"tokenWithSecret">>(`${path}/rotate`, { method: "POST", body })).token!);
   };
   const revoke = async (): Promise<void> => {
     if (!confirm(`Revoke ${token.name}? Its watches and connections end at once.`)) return;

@@ -1,10 +1,10 @@
 /** How the calls of a service are shared among its versions, and the dialog that changes it. */
 
 import { useState } from "preact/hooks";
+import type { ServiceSettings } from "../api/types.ts";
 import { servicePath } from "../client/paths.ts";
 import { percentInWords, problemsOfSplit, sharesOf } from "../api/diagnosis/split.ts";
 import { counted } from "../base/lib/in-words.ts";
-import type { TrafficSplitJson } from "../base/lib/traffic-split.ts";
 import { ActionDialog } from "./action-dialog.tsx";
 import { splitActions } from "./actions.ts";
 import type { App } from "./app.ts";
@@ -12,15 +12,10 @@ import { Problems } from "./problems.tsx";
 import type { Service } from "./registry.ts";
 import { useAnswer } from "./use-answer.ts";
 
-interface Settings {
-  /** Missing at a member of an older release. */
-  readonly settings: { readonly trafficSplit?: TrafficSplitJson };
-}
-
 /** Shows nothing while no instance has a version. */
 export function TrafficSplit({ app, service }: { readonly app: App; readonly service: Service }) {
   const { namespace, name, revision } = service;
-  const answer = useAnswer<Settings>(`${servicePath(namespace, name)}/settings`, revision);
+  const answer = useAnswer<ServiceSettings>(`${servicePath(namespace, name)}/settings`, revision);
   const [isOpen, setOpen] = useState(false);
   const split = answer?.settings.trafficSplit;
   const instances = [...service.instances.values()];

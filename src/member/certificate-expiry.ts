@@ -1,13 +1,9 @@
 /** Warns in time before a certificate of this member expires: in the log, in `/metrics`, and in its checks. */
 
 import { X509Certificate } from "node:crypto";
+import type { ReadinessCheck } from "../api/types.ts";
 import type { Config } from "../base/config/options.ts";
-import {
-  certificateChecks,
-  expiresSoon,
-  type CertificateFacts,
-  type ReadinessCheck,
-} from "../api/diagnosis/member.ts";
+import { certificateChecks, expiresSoon, type CertificateFacts } from "../api/diagnosis/member.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
 import type { Credentials } from "./credentials.ts";

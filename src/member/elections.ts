@@ -36,7 +36,7 @@ export class Elections {
 
   #leads(leader: NodeId, term: number): void {
     if (leader !== this.#leader)
-      this.#activity.elected({ at: new Date(), term, leader, reason: this.#reason });
+      this.#activity.elected({ at: new Date().toISOString(), term, leader, reason: this.#reason });
     this.#leader = leader;
     this.#reason = null;
   }

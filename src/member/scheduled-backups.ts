@@ -5,9 +5,9 @@
 
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { ReadinessCheck } from "../api/types.ts";
 import { backupChecks } from "../api/diagnosis/backups.ts";
 import { isCutOff } from "../api/diagnosis/cluster.ts";
-import type { ReadinessCheck } from "../api/diagnosis/member.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";

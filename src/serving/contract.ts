@@ -1,6 +1,6 @@
 /** The contract between a protocol and its member. Protocols need no other part of the member. */
 
-import type { ReadinessCheck } from "../api/diagnosis/member.ts";
+import type { ReadinessCheck } from "../api/types.ts";
 import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
 import type { RollcallError } from "../base/lib/errors.ts";
 import type { Command, CommandResult, RegistryEvent } from "../state/machine/commands.ts";

@@ -1,6 +1,7 @@
 /** The `Core` of contract.ts, and the calls by which the member starts and stops it. */
 
-import { startChecks, type ReadinessCheck } from "../api/diagnosis/member.ts";
+import type { ReadinessCheck } from "../api/types.ts";
+import { startChecks } from "../api/diagnosis/member.ts";
 import type { AccessToken } from "../base/lib/access-token.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { RegistryEvent } from "../state/machine/commands.ts";

@@ -2,7 +2,7 @@
 
 import type { Page } from "playwright-core";
 import { expect, test, type TestContext } from "vitest";
-import { keyPath } from "../../src/base/lib/key-stores.ts";
+import { keyPath } from "../../src/api/key-stores.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
 

@@ -7,10 +7,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { z } from "zod";
 import { commandNames } from "../../src/cli/program.ts";
-import { clientList } from "../../src/protocols/native/routes/clients.ts";
-import { usage } from "../../src/protocols/native/routes/usage.ts";
 import { storeEndpoints } from "../../src/protocols/native/own-endpoints.ts";
-import * as answers from "../../src/api/schemas.ts";
+import * as schemas from "../../src/api/schemas.ts";
 import { must } from "../../src/cluster/raft/assert.ts";
 import { backupBytes, backupFormat } from "../../src/cluster/replica/snapshots/backup.ts";
 import type { SnapshotSource } from "../../src/cluster/replica/ports.ts";
@@ -18,8 +16,6 @@ import { createCluster } from "../../src/cluster/storage/disaster/new-cluster.ts
 import { openMemberStorage } from "../../src/cluster/storage/open-member.ts";
 import { rollcall } from "./commands.ts";
 import { servedMember } from "./served-member.ts";
-import { quota } from "../../src/protocols/native/routes/quotas.ts";
-import { auditEntry } from "../../src/protocols/native/routes/audit.ts";
 import { restoration } from "../support/records.ts";
 
 const problem = z.strictObject({
@@ -28,7 +24,7 @@ const problem = z.strictObject({
   member: z.string().optional(),
   state: z.string().optional(),
 });
-const members = answers.cluster.shape.members;
+const members = schemas.cluster.shape.members;
 const newCluster = z.strictObject({
   clusterId: z.string(),
   revisionBefore: z.int(),
@@ -48,7 +44,7 @@ const survivor = z.strictObject({
   knowsMost: z.boolean(),
 });
 const splitJson = z.strictObject({
-  ...answers.serviceSettings.shape.settings.pick({ trafficSplit: true }).shape,
+  ...schemas.serviceSettings.shape.settings.pick({ trafficSplit: true }).shape,
   versions: z.array(
     z.strictObject({
       version: z.string().nullable(),
@@ -82,21 +78,21 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 /** By command: how it is called, in this order, and what it prints. */
 const cases: Readonly<Record<string, readonly (readonly [args: readonly string[], schema: z.ZodType])[]>> = {
   register: [
-    [["web", "a1", ...address], answers.registered],
-    [["-f", at("instances.json")], answers.batchResults.pick({ results: true })],
+    [["web", "a1", ...address], schemas.registered],
+    [["-f", at("instances.json")], schemas.batchResults.pick({ results: true })],
   ],
-  status: [[[], answers.cluster.extend({ problems: z.array(problem) })]],
+  status: [[[], schemas.cluster.extend({ problems: z.array(problem) })]],
   doctor: [[[], z.strictObject({ members: z.int(), services: z.int(), problems: z.array(problem) })]],
-  explain: [[["web"], answers.explanation]],
-  clients: [[[], clientList]],
-  consumers: [[["web"], clientList]],
-  history: [[["web"], answers.history]],
-  services: [[[], answers.services.shape.services]],
+  explain: [[["web"], schemas.explanation]],
+  clients: [[[], schemas.clientList]],
+  consumers: [[["web"], schemas.clientList]],
+  history: [[["web"], schemas.history]],
+  services: [[[], schemas.services.shape.services]],
   instances: [
-    [["web"], answers.discovered],
-    [[], answers.discovered.pick({ instances: true })],
+    [["web"], schemas.discovered],
+    [[], schemas.discovered.pick({ instances: true })],
   ],
-  namespaces: [[[], answers.namespaces.shape.namespaces]],
+  namespaces: [[[], schemas.namespaces.shape.namespaces]],
   link: [[["status"], z.strictObject({ links: z.array(z.looseObject({})) })]],
   bootstrap: [
     [["10.0.0.1:7443"], z.strictObject({ xds_servers: z.array(z.looseObject({})), node: z.looseObject({}) })],
@@ -109,11 +105,11 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
       }),
     ],
   ],
-  drain: [[["web", "a1"], answers.drained]],
-  undrain: [[["web", "a1"], answers.changedInstance]],
+  drain: [[["web", "a1"], schemas.drained]],
+  undrain: [[["web", "a1"], schemas.changedInstance]],
   override: [
-    [["web", "a1", "--weight", "0", "--reason", "why"], answers.changedInstance],
-    [["web", "a1", "--clear"], answers.changedInstance],
+    [["web", "a1", "--weight", "0", "--reason", "why"], schemas.changedInstance],
+    [["web", "a1", "--clear"], schemas.changedInstance],
   ],
   split: [
     [["web"], splitJson],
@@ -121,12 +117,12 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     [["web", "--clear"], splitJson],
   ],
   settings: [
-    [["web"], answers.serviceSettings],
-    [["web", "--hold", "1m"], answers.serviceSettings],
+    [["web"], schemas.serviceSettings],
+    [["web", "--hold", "1m"], schemas.serviceSettings],
   ],
   deregister: [
-    [["web", "a1"], answers.deregistered],
-    [["web", "a2"], answers.deregistered],
+    [["web", "a1"], schemas.deregistered],
+    [["web", "a2"], schemas.deregistered],
   ],
   forget: [[["web"], z.strictObject({ forgotten: z.array(z.string()) })]],
   members: [[[], members]],
@@ -138,7 +134,7 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     ],
     [["promote", "n1"], z.strictObject({ id: z.string() })],
   ],
-  transfer: [[[], answers.leader]],
+  transfer: [[[], schemas.leader]],
   wait: [[["ready"], ok]],
   check: [[["leader"], ok]],
   backup: [
@@ -203,12 +199,12 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     [["remove", "ci-old", "--file", at("tokens.json")], z.strictObject({ name: z.string() })],
   ],
   quotas: [
-    [["set", "token", "ci", "--instances", "5"], quota],
-    [["list"], z.array(quota).length(1)],
-    [["remove", "token", "ci"], quota.pick({ scope: true, name: true })],
+    [["set", "token", "ci", "--instances", "5"], schemas.quota],
+    [["list"], z.array(schemas.quota).length(1)],
+    [["remove", "token", "ci"], schemas.quota.pick({ scope: true, name: true })],
   ],
-  audit: [[[], z.array(auditEntry).min(1)]],
-  usage: [[[], usage]],
+  audit: [[[], z.array(schemas.auditEntry).min(1)]],
+  usage: [[[], schemas.usage]],
   keys: [
     [["put", "etcd", "a", "1"], written],
     [["get", "etcd", "a"], listedKey.extend({ value: z.string() })],

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { ClientList } from "../../src/api/diagnosis/clients.ts";
+import type { ClientList } from "../../src/api/types.ts";
 import { runPage } from "../support/manual-page.ts";
 
 test("every command of the page about clients works, and finds the clients of other members", async () => {

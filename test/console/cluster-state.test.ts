@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
+import type { Cluster, ClusterMember } from "../../src/api/types.ts";
 import { problemsOfCluster } from "../../src/console/cluster-state.ts";
-import { headline, ifStopped, type Cluster, type ClusterMember } from "../../src/api/diagnosis/cluster.ts";
+import { headline, ifStopped } from "../../src/api/diagnosis/cluster.ts";
 
 function member(id: string, changes: Partial<ClusterMember> = {}): ClusterMember {
   const urls = { clientUrl: `http://${id}:7401`, peerUrl: `http://${id}:7501` };

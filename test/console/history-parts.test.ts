@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
-import { joined, type HistoryPart } from "../../src/console/history-parts.ts";
+import type { Json } from "../../src/api/types.ts";
+import { joined } from "../../src/console/history-parts.ts";
 
-const part = (revisions: readonly number[], next?: string): HistoryPart => ({
+const part = (revisions: readonly number[], next?: string): Json<"recentEvents"> => ({
   events: revisions.map((revision) => ({ revision, at: "", type: "expired", service: "web", id: "a1" })),
   ...(next !== undefined && { next }),
 });

@@ -1,7 +1,7 @@
-import type { Instance } from "../../src/console/registry.ts";
+import type { InstanceJson } from "../../src/api/types.ts";
 
 /** An instance as a watch shows it. */
-export function instance(service: string, id: string, changes: Partial<Instance> = {}): Instance {
+export function instance(service: string, id: string, changes: Partial<InstanceJson> = {}): InstanceJson {
   return {
     namespace: "default",
     service,

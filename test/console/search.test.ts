@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { WatchedRegistry, type Instance } from "../../src/console/registry.ts";
+import type { InstanceJson } from "../../src/api/types.ts";
+import { WatchedRegistry } from "../../src/console/registry.ts";
 import { findsInstance, findsService, parseQuery } from "../../src/console/search.ts";
 import { instance } from "./instances.ts";
 
@@ -38,7 +39,7 @@ test.each([
 });
 
 test("instances are found by the same search", () => {
-  const all: readonly Instance[] = [...registry.service("pay").instances.values()];
+  const all: readonly InstanceJson[] = [...registry.service("pay").instances.values()];
   expect(all.filter((one) => findsInstance(parseQuery("tag:green money"), one)).map(({ id }) => id)).toEqual([
     "a2",
   ]);

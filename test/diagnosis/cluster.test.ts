@@ -1,13 +1,8 @@
 // What an operator reads in an incident: from what members say, or do not say, to a sentence that names the
 // cause.
 
-import {
-  problemsOf,
-  type Cluster,
-  type ClusterMember,
-  type View,
-  type Survey,
-} from "../../src/api/diagnosis/cluster.ts";
+import type { Cluster, ClusterMember } from "../../src/api/types.ts";
+import { problemsOf, type View, type Survey } from "../../src/api/diagnosis/cluster.ts";
 import { stateChecks } from "../../src/api/diagnosis/states.ts";
 import { expect, test } from "vitest";
 

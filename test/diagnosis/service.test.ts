@@ -1,30 +1,25 @@
 // What is wrong with a service, from the numbers of its instances.
 
 import { expect, test } from "vitest";
-import {
-  healthOf,
-  problemsOfInstance,
-  problemsOfService,
-  type Instance,
-  type Service,
-} from "../../src/api/diagnosis/service.ts";
+import type { InstanceJson, ServiceJson } from "../../src/api/types.ts";
+import { healthOf, problemsOfInstance, problemsOfService } from "../../src/api/diagnosis/service.ts";
 
 const nowMs = Date.parse("2026-12-23T03:00:00Z");
 
 function service(
-  counts: Partial<Service["instances"]>,
-  { isProtected = false, ...more }: Partial<Service> & { readonly isProtected?: boolean } = {},
-): Service {
+  counts: Partial<ServiceJson["instances"]>,
+  { isProtected = false, ...more }: Partial<ServiceJson> & { readonly isProtected?: boolean } = {},
+): ServiceJson {
   const none = { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0 };
   const instances = { ...none, ...counts };
   return { namespace: "default", name: "payments", revision: 7, protected: isProtected, instances, ...more };
 }
 
-const left = (reason: "expired" | "deregistered"): Partial<Service> => ({
+const left = (reason: "expired" | "deregistered"): Partial<ServiceJson> => ({
   lastInstance: { id: "a1", reason, at: "2026-12-23T02:48:00Z" },
 });
 
-test.each<[string, Service, string, readonly string[]]>([
+test.each<[string, ServiceJson, string, readonly string[]]>([
   ["all are up", service({ total: 2, up: 2 }), "up", []],
   ["one is being replaced", service({ total: 2, up: 1, draining: 1 }), "partial", []],
   ["the last one deregistered, so it was stopped on purpose", service({}, left("deregistered")), "empty", []],
@@ -67,8 +62,11 @@ test("the next command names the service and its namespace", () => {
 });
 
 test("an operator's override is told with its reason, and how to end it", () => {
-  const instance: Instance = {
+  const instance: InstanceJson = {
+    namespace: "default",
+    service: "payments",
     id: "a1",
+    incarnation: 3,
     host: "h",
     port: 1,
     status: "down",

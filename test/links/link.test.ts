@@ -191,7 +191,7 @@ test("in a pattern, only the star is special", () => {
 test("a link is diagnosed from the counts of its service, and its election is no empty service", () => {
   const codes = (name: string, total: number, down = 0): readonly string[] => {
     const instances = { total, up: total - down, down, starting: 0, draining: 0, suspect: 0 };
-    const lastInstance = { id: "leader", reason: "expired", at: 0 } as const;
+    const lastInstance = { id: "leader", reason: "expired", at: new Date(0).toISOString() } as const;
     const service = {
       namespace: "rollcall.links",
       name,

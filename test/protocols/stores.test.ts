@@ -6,7 +6,7 @@ import { defaultConfig } from "../../src/base/config/options.ts";
 import { storeEndpoints } from "../../src/protocols/native/own-endpoints.ts";
 import { keyAsText, keyFromText } from "../../src/protocols/native/stores/key-text.ts";
 import { digestIdentity, permissions, writeAccessList } from "../../src/protocols/zookeeper/access-lists.ts";
-import { keyPath, keyStoreNames, type KeyStoreName } from "../../src/base/lib/key-stores.ts";
+import { keyPath, keyStoreNames, type KeyStoreName } from "../../src/api/key-stores.ts";
 import { startGateways } from "../../src/member/gateways.ts";
 import { admin, aToken } from "../guarantees/world.ts";
 import { serve, type Reply } from "../native/harness.ts";

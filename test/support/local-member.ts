@@ -3,7 +3,7 @@
  * only moves when the test says so. A test can order every error that a cluster may return.
  */
 
-import type { ReadinessCheck } from "../../src/api/diagnosis/member.ts";
+import type { ReadinessCheck } from "../../src/api/types.ts";
 import { RollcallError } from "../../src/base/lib/errors.ts";
 import { decodeCommands, encodeCommands } from "../../src/state/machine/command-codec.ts";
 import type { Command, CommandResult, RegistryEvent } from "../../src/state/machine/commands.ts";

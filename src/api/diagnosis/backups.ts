@@ -1,7 +1,7 @@
 /** Whether a member's scheduled backups work. */
 
+import type { ReadinessCheck } from "../types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
-import type { ReadinessCheck } from "./member.ts";
 
 export interface BackupFacts {
   readonly intervalMs: number;

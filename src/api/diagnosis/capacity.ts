@@ -1,7 +1,7 @@
 /** How full memory and the keyspace are. A member that reports one of these checks is still ready. */
 
+import type { ReadinessCheck } from "../types.ts";
 import { bytesInWords } from "../../base/lib/in-words.ts";
-import type { ReadinessCheck } from "./member.ts";
 
 /** `low`: little room is left. `full`: growth is refused. */
 export type Level = "ok" | "low" | "full";

@@ -1,6 +1,6 @@
 /** The health checks of an instance in words, for the command line and the console. */
 
-import type { CheckState } from "../../base/lib/check-state.ts";
+import type { CheckState } from "../types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 
 export function checkName({ id, name }: CheckState): string {

@@ -3,44 +3,11 @@
  * know what one member says (`problemsSeenByOne`).
  */
 
+import type { Cluster, ClusterMember, ReadinessCheck } from "../types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
-import type { ReadinessCheck } from "./member.ts";
 import { adviceOnDifference } from "./states.ts";
 import { verdict, isTrouble, type Code, type Verdict } from "./verdict.ts";
-
-/** The answer of `GET /v1/cluster`, as far as commands use it. */
-export interface Cluster {
-  readonly clusterId: string;
-  /** The member that answered. */
-  readonly member: string;
-  readonly leader: string | null;
-  readonly term: number;
-  readonly commitIndex: number;
-  readonly appliedIndex: number;
-  readonly revision: number;
-  readonly quorum: number;
-  readonly failuresTolerated: number;
-  readonly members: readonly ClusterMember[];
-  /** Missing in answers of older releases. */
-  readonly checks?: readonly ReadinessCheck[];
-}
-
-export interface ClusterMember {
-  readonly id: string;
-  readonly role: string;
-  readonly voter: boolean;
-  readonly clientUrl: string;
-  readonly peerUrl: string;
-  readonly reachable: boolean;
-  readonly lastContactMs: number | null;
-  readonly matchIndex: number | null;
-  readonly appliedIndex: number | null;
-  readonly version: string | null;
-  /** Missing in answers of older releases, and null while unknown. */
-  readonly diskWriteMs?: number | null;
-  readonly eventLoopLagMs?: number | null;
-}
 
 /** One address, and the answer from there. */
 export type View =

@@ -4,19 +4,9 @@
  * make all members unready.
  */
 
+import type { ReadinessCheck } from "../types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import type { Code } from "./verdict.ts";
-
-export interface ReadinessCheck {
-  readonly name: string;
-  readonly ok: boolean;
-  /** What is wrong and what to do. May also hold a warning when the check is ok. */
-  readonly detail: string;
-  /** Only with a detail. */
-  readonly code?: Code;
-  /** The member that has the problem, if the check itself is ok. */
-  readonly member?: string;
-}
 
 /** Before the member has read its disk, or while it waits for its cluster. */
 export function startChecks(reasons: readonly string[]): readonly ReadinessCheck[] {

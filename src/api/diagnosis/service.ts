@@ -1,6 +1,6 @@
 /** What is wrong with a service, and what is unusual about its instances. */
 
-import type { CheckState } from "../../base/lib/check-state.ts";
+import type { InstanceJson, ServiceJson } from "../types.ts";
 import { remarksOnChecks } from "./checks.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
@@ -9,53 +9,6 @@ import { permanentMark } from "../../base/lib/permanent.ts";
 import { writeInstance, writeName } from "../../base/lib/written-names.ts";
 import { problemsOfLink } from "./links.ts";
 import { verdict, type Verdict } from "./verdict.ts";
-
-export interface Service {
-  readonly namespace: string;
-  readonly name: string;
-  readonly revision: number;
-  readonly protected: boolean;
-  readonly instances: Readonly<Record<"total" | "up" | "starting" | "draining" | "down" | "suspect", number>>;
-  /** Only while it has no instance: the one that left last. Missing in answers of older releases. */
-  readonly lastInstance?: LastInstance;
-}
-
-export interface LastInstance {
-  readonly id: string;
-  readonly reason: "expired" | "deregistered";
-  /** RFC 3339, or milliseconds since 1970. */
-  readonly at: string | number;
-}
-
-interface Layer {
-  readonly weight?: number;
-  readonly tags?: readonly string[];
-  readonly status?: string;
-}
-
-export interface Instance {
-  readonly id: string;
-  readonly host: string;
-  readonly port: number;
-  readonly status: string;
-  readonly version?: string | null;
-  readonly zone?: string | null;
-  readonly weight: number;
-  readonly tags: readonly string[];
-  readonly metadata: Readonly<Record<string, string>>;
-  readonly ttlMs: number;
-  readonly revision: number;
-  readonly registeredAt: string;
-  readonly suspect?: boolean;
-  readonly statusReason?: string;
-  readonly heartbeats?: boolean;
-  readonly checks?: readonly CheckState[];
-  /** The operator's override, and the values that it replaces. */
-  readonly override?: Layer & { readonly reason: string; readonly endsInMs?: number };
-  readonly declared?: Layer;
-  /** Only in the answer about a single instance. */
-  readonly expiresInMs?: number;
-}
 
 /**
  * From bad to good: no instance can be called; some have stopped renewing; some are out of use; all are up. `empty`: it
@@ -68,7 +21,7 @@ export function healthOf({
   instances: { total, up, suspect },
   protected: isProtected,
   lastInstance,
-}: Service): Health {
+}: ServiceJson): Health {
   if (total === 0) return lastInstance?.reason === "expired" ? "none" : "empty";
   if (up === 0) return "none";
   if (isProtected || suspect > 0) return "suspect";
@@ -76,12 +29,15 @@ export function healthOf({
 }
 
 /** Whether it has no instance on purpose. One whose last instance expired is a fault, which must be seen. */
-export function isStopped({ instances, lastInstance }: Pick<Service, "instances" | "lastInstance">): boolean {
+export function isStopped({
+  instances,
+  lastInstance,
+}: Pick<ServiceJson, "instances" | "lastInstance">): boolean {
   return instances.total === 0 && lastInstance?.reason === "deregistered";
 }
 
 /** `nowMs`: milliseconds since 1970. */
-export function problemsOfService(service: Service, nowMs: number): readonly Verdict[] {
+export function problemsOfService(service: ServiceJson, nowMs: number): readonly Verdict[] {
   if (service.namespace === linksNamespace) return problemsOfLink(service);
   const { namespace, name, protected: isProtected, instances, lastInstance } = service;
   const { total, starting, draining, down, suspect } = instances;
@@ -123,7 +79,7 @@ export function problemsOfService(service: Service, nowMs: number): readonly Ver
 }
 
 /** An operator's override that is still in force; empty if there is none. */
-export function problemsOfInstance(service: Service, instance: Instance): readonly Verdict[] {
+export function problemsOfInstance(service: ServiceJson, instance: InstanceJson): readonly Verdict[] {
   const { namespace, name } = service;
   const { id, status, weight, override } = instance;
   if (override === undefined) return [];
@@ -141,7 +97,7 @@ export function problemsOfInstance(service: Service, instance: Instance): readon
  * A warning before somebody deregisters an instance whose process seems to run; null if it does not. Clients renew
  * after a third of the TTL.
  */
-export function registersAgain(instance: Instance): string | null {
+export function registersAgain(instance: InstanceJson): string | null {
   const { ttlMs, expiresInMs = 0, suspect } = instance;
   const sinceRenewalMs = ttlMs - expiresInMs;
   if (
@@ -155,13 +111,13 @@ export function registersAgain(instance: Instance): string | null {
 }
 
 /** Whether the members renew the lease themselves. */
-export function isPermanent({ metadata }: Pick<Instance, "metadata">): boolean {
+export function isPermanent({ metadata }: Pick<InstanceJson, "metadata">): boolean {
   const [key, value] = permanentMark;
   return metadata[key] === value;
 }
 
 /** Anything unusual about an instance, in a few words; empty for nothing. */
-export function remarkOn(instance: Instance): string {
+export function remarkOn(instance: InstanceJson): string {
   const { suspect, override, declared, statusReason, checks = [] } = instance;
   const remarks = remarksOnChecks(checks, Date.now());
   if (statusReason !== undefined && !isCausedByChecks(instance)) remarks.unshift(statusReason);
@@ -172,11 +128,14 @@ export function remarkOn(instance: Instance): string {
 }
 
 /** Whether `statusReason` names the instance's own checks, and not a drain or its node. */
-export function isCausedByChecks({ statusReason = "" }: Instance): boolean {
+export function isCausedByChecks({ statusReason = "" }: InstanceJson): boolean {
   return /^\w+ check "/.test(statusReason);
 }
 
-function overrideInWords(override: NonNullable<Instance["override"]>, declared: Layer = {}): string {
+function overrideInWords(
+  override: NonNullable<InstanceJson["override"]>,
+  declared: InstanceJson["declared"] = {},
+): string {
   const { reason, endsInMs } = override;
   const changes = (["status", "weight", "tags"] as const)
     .filter((field) => override[field] !== undefined)
@@ -185,7 +144,7 @@ function overrideInWords(override: NonNullable<Instance["override"]>, declared: 
   return `overridden by an operator${end}: ${reason} (${changes.join(", ")})`;
 }
 
-export function titleOf({ namespace, name }: Pick<Service, "namespace" | "name">): string {
+export function titleOf({ namespace, name }: Pick<ServiceJson, "namespace" | "name">): string {
   return namespace === "default" ? name : `${name} (namespace ${namespace})`;
 }
 

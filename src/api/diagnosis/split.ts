@@ -1,10 +1,11 @@
 /** How the calls of a service are shared among its versions now, and which versions get none by mistake. */
 
+import type { InstanceJson, ServiceJson } from "../types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { partsOf, sumOf, writeSplit, type TrafficSplitJson } from "../../base/lib/traffic-split.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { writeName } from "../../base/lib/written-names.ts";
-import { flagFor, titleOf, type Instance, type Service } from "./service.ts";
+import { flagFor, titleOf } from "./service.ts";
 import { verdict, type Verdict } from "./verdict.ts";
 
 export interface VersionShare {
@@ -18,7 +19,7 @@ export interface VersionShare {
   readonly callsPercent: number;
 }
 
-type Facts = Pick<Instance, "version" | "status" | "weight">;
+type Facts = Pick<InstanceJson, "version" | "status" | "weight">;
 
 /** All versions that have an instance or a share, sorted. */
 export function sharesOf(
@@ -59,7 +60,7 @@ export function percentInWords(percent: number): string {
 
 /** A version that was deployed after the split was set gets no calls if the split leaves nothing for it. */
 export function problemsOfSplit(
-  service: Pick<Service, "namespace" | "name">,
+  service: Pick<ServiceJson, "namespace" | "name">,
   given: TrafficSplitJson | undefined,
   instances: readonly Facts[],
 ): readonly Verdict[] {

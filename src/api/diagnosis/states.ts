@@ -1,7 +1,7 @@
 /** What it means when the state hashes of members differ. */
 
+import type { ReadinessCheck } from "../types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
-import type { ReadinessCheck } from "./member.ts";
 
 export interface StateFacts {
   readonly id: string;

@@ -1,38 +1,29 @@
 /** What will stop one team: a quota that fills up, or a token that expires. */
 
+import type { QuotaJson } from "../types.ts";
 import { bytesInWords, timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { levelOf } from "./capacity.ts";
 import { expiresSoon } from "./member.ts";
 import { verdict, type Verdict } from "./verdict.ts";
 
-/** A row of `GET /v1/quotas`. */
-export interface QuotaFacts {
-  readonly scope: "namespace" | "token";
-  readonly name: string;
-  /** Null for no limit. */
-  readonly instances: number | null;
-  readonly bytes: number | null;
-  readonly used: { readonly instances: number; readonly bytes: number };
-}
-
 /** The least that an instance takes. With less room than this, a quota of bytes counts as used up. */
 const smallestBytes = 1024;
 
 /** How much of the nearer limit is used: 1 or more when nothing fits any more. */
-export function shareOfQuota(quota: QuotaFacts): number {
+export function shareOfQuota(quota: QuotaJson): number {
   return Math.max(shareOf(quota, "instances"), shareOf(quota, "bytes"));
 }
 
 /** A quota of 0 with nothing stored is a ban, and no problem. */
-function shareOf(quota: QuotaFacts, unit: "instances" | "bytes"): number {
+function shareOf(quota: QuotaJson, unit: "instances" | "bytes"): number {
   const [limit, used] = [quota[unit], quota.used[unit]];
   if (limit === null || used === 0) return 0;
   const share = used / Math.max(1, limit);
   return unit === "bytes" && used + smallestBytes > limit ? Math.max(1, share) : share;
 }
 
-export function problemsOfQuota(quota: QuotaFacts): readonly Verdict[] {
+export function problemsOfQuota(quota: QuotaJson): readonly Verdict[] {
   const level = levelOf(shareOfQuota(quota));
   if (level === "ok") return [];
   const { scope, name, used, instances, bytes } = quota;

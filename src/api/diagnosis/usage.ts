@@ -1,30 +1,8 @@
 /** Names the largest users in the verdicts about memory and keys. `/readyz` needs no token, so its checks cannot. */
 
+import type { LargestUsers } from "../types.ts";
 import { bytesInWords, counted } from "../../base/lib/in-words.ts";
 import type { Code, Verdict } from "./verdict.ts";
-
-interface User {
-  readonly name: string;
-  readonly instances: number;
-  readonly bytes: number;
-}
-
-/** The answer of `GET /v1/usage`. Each list has the largest first. */
-export interface LargestUsers {
-  readonly instanceBytes: number;
-  readonly keyBytes: number;
-  /** Members of earlier releases leave it out. */
-  readonly historyBytes?: number;
-  readonly namespaces: readonly User[];
-  readonly tokens: readonly User[];
-  readonly services: readonly (User & { readonly namespace: string })[];
-  readonly keys: readonly {
-    readonly store: string;
-    readonly prefix: string;
-    readonly keys: number;
-    readonly bytes: number;
-  }[];
-}
 
 const ofKeys: readonly Code[] = ["keys_low", "keys_full"];
 const ofMemory: readonly Code[] = ["memory_low", "memory_full"];

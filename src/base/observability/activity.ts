@@ -4,6 +4,7 @@
  */
 
 import { createHistogram, performance, type RecordableHistogram } from "node:perf_hooks";
+import type { Election, Json } from "../../api/types.ts";
 
 const stepMs = 5_000;
 const stepsKept = 180;
@@ -16,22 +17,6 @@ type Counts = Record<"registrations" | "renewals" | "expiries" | "requests", num
 type Times = Record<"requestMs" | "commitMs", RecordableHistogram>;
 /** 99 % were faster; null if there was none. */
 type Slowest = Record<keyof Times, number | null>;
-
-export interface Election {
-  readonly at: Date;
-  readonly term: number;
-  readonly leader: string;
-  /** What happened to the leader before; null if this member does not know. */
-  readonly reason: string | null;
-}
-
-export interface RecentActivity {
-  readonly stepMs: number;
-  /** The oldest step first. */
-  readonly steps: readonly (Counts & Slowest)[];
-  /** The newest first. */
-  readonly elections: readonly Election[];
-}
 
 export class Activity {
   readonly #nowMs: () => number;
@@ -60,7 +45,7 @@ export class Activity {
     this.#elections = [election, ...this.#elections].slice(0, electionsKept);
   }
 
-  recent(): RecentActivity {
+  recent(): Json<"activity"> {
     this.#advance();
     return { stepMs, steps: this.#steps, elections: this.#elections };
   }

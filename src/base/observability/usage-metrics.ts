@@ -1,7 +1,8 @@
 /** The metrics of the largest users and of quotas. Their labels have names, so only some tokens get them. */
 
 import { Gauge, Registry } from "@prometheus-io/client";
-import { shareOfQuota, type QuotaFacts } from "../../api/diagnosis/teams.ts";
+import type { QuotaJson } from "../../api/types.ts";
+import { shareOfQuota } from "../../api/diagnosis/teams.ts";
 
 interface User {
   readonly name: string;
@@ -12,8 +13,8 @@ const quotasMax = 500;
 
 export function renderUsage(
   member: string,
-  largest: Readonly<Record<QuotaFacts["scope"], readonly User[]>>,
-  quotas: readonly QuotaFacts[],
+  largest: Readonly<Record<QuotaJson["scope"], readonly User[]>>,
+  quotas: readonly QuotaJson[],
 ): Promise<string> {
   const registry = new Registry();
   registry.setDefaultLabels({ member });

@@ -1,4 +1,5 @@
 import { Option, type Command } from "commander";
+import type { AuditEntry, Json } from "../../api/types.ts";
 import { queryString } from "../../client/paths.ts";
 import { auditKinds } from "../../base/lib/audit.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
@@ -14,12 +15,6 @@ interface Options {
   readonly since?: number;
   readonly limit: number;
 }
-
-type Entry = Readonly<
-  Record<"at" | "action" | "subject" | "detail" | "protocol" | "address" | "member", string>
-> & {
-  readonly by: string | null;
-};
 
 /** A member gives at most this many at a time. */
 const pageMax = 1_000;
@@ -52,9 +47,9 @@ export function define(command: Command): void {
     });
 }
 
-async function read(api: Api, subject: string | undefined, options: Options): Promise<readonly Entry[]> {
+async function read(api: Api, subject: string | undefined, options: Options): Promise<readonly AuditEntry[]> {
   const { kind, by, since: sinceMs = Number.NEGATIVE_INFINITY, limit } = options;
-  const entries: Entry[] = [];
+  const entries: AuditEntry[] = [];
   let cursor: string | undefined;
   do {
     const query = queryString({
@@ -64,9 +59,7 @@ async function read(api: Api, subject: string | undefined, options: Options): Pr
       cursor,
       limit: Math.min(limit - entries.length, pageMax),
     });
-    const page = await api.get<{ readonly entries: readonly Entry[]; readonly next?: string }>(
-      `/v1/audit${query}`,
-    );
+    const page = await api.get<Json<"auditPage">>(`/v1/audit${query}`);
     const recent = page.entries.filter(({ at }) => Date.parse(at) >= sinceMs);
     entries.push(...recent);
     cursor = recent.length < page.entries.length ? undefined : page.next;

@@ -1,6 +1,6 @@
 /** Shell completion: the scripts, and the hidden command that they call when the tab key is pressed. */
 
-import type { Cluster } from "../../api/diagnosis/cluster.ts";
+import type { Cluster } from "../../api/types.ts";
 import { readName, writeName } from "../../base/lib/written-names.ts";
 import { Argument, type Command, type Option } from "commander";
 import { Api } from "../api.ts";

@@ -7,10 +7,10 @@ import {
   configurationPath,
   typeOfName,
   type Configuration,
+  type ConfigurationList,
   type ConfigurationName,
   type ImportResult,
-  type ListedConfiguration,
-} from "../../base/lib/configurations.ts";
+} from "../../api/configurations.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { bytesOfFile, fileOption, givenValue, printValue } from "../contents.ts";
@@ -130,9 +130,7 @@ function pathOf(context: Context, name: ConfigurationName, query?: Query): strin
 
 async function list(context: Context, search: string | undefined, { deleted }: Options): Promise<void> {
   const query = queryOf(context, { search, limit: listedMax, deleted: deleted && "true" });
-  const { configurations: rows } = await context.api.get<{
-    readonly configurations: readonly ListedConfiguration[];
-  }>(`/v1/configurations${query}`);
+  const { configurations: rows } = await context.api.get<ConfigurationList>(`/v1/configurations${query}`);
   context.printTable({
     rows,
     columns: [

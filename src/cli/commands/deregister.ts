@@ -1,3 +1,4 @@
+import type { Json } from "../../api/types.ts";
 import { registersAgain } from "../../api/diagnosis/service.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
@@ -21,11 +22,11 @@ export function define(command: Command): void {
           done: "deregistered",
           takesOut: true,
           concerns: () => true,
-          make: (target) => api.write<{ readonly revision: number }>("DELETE", instancePath(target)),
+          make: (target) => api.write<Json<"deregistered">>("DELETE", instancePath(target)),
         });
       const name = { namespace, ...namedInstance(command, first, second) };
       const instance = await existingInstance(api, name);
-      const answer = await api.write<{ readonly revision: number }>("DELETE", instancePath(name));
+      const answer = await api.write<Json<"deregistered">>("DELETE", instancePath(name));
       const written = writeInstance(name);
       context.printDone(`${written} deregistered (revision ${answer.revision}).`, answer, [written]);
       const again = registersAgain(instance);

@@ -1,3 +1,4 @@
+import type { Json } from "../../api/types.ts";
 import { problemsOf, type Survey } from "../../api/diagnosis/cluster.ts";
 import { connectionRefused } from "../../base/lib/connection-failure.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
@@ -20,12 +21,6 @@ const surveyMs = 500;
 interface Options extends SelectionOptions {
   readonly reason?: string;
   readonly wait: number;
-}
-
-interface DrainAnswer {
-  readonly revision: number;
-  readonly propagated: boolean;
-  readonly waitingFor?: readonly string[];
 }
 
 export function define(command: Command): void {
@@ -70,11 +65,11 @@ async function drain(
   { api }: Context,
   name: InstanceName,
   { reason, wait: waitMs }: Options,
-): Promise<DrainAnswer> {
+): Promise<Json<"drained">> {
   const instance = await existingInstance(api, name);
   // Clients would go on calling it, so nobody may be told that its process can be stopped.
   if (instance.override?.status === "up") throw overrideWins(name.service, instance);
-  return api.write<DrainAnswer>("POST", `${instancePath(name)}/drain`, { reason, waitMs }, waitMs);
+  return api.write<Json<"drained">>("POST", `${instancePath(name)}/drain`, { reason, waitMs }, waitMs);
 }
 
 /**
@@ -83,7 +78,7 @@ async function drain(
  */
 async function lateMembers(
   { connection }: Context,
-  answers: readonly DrainAnswer[],
+  answers: readonly Json<"drained">[],
   { wait: waitMs }: Options,
 ): Promise<readonly string[]> {
   const waitingFor = new Set(answers.flatMap(({ waitingFor: ids = [] }) => ids));

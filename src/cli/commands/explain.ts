@@ -1,5 +1,6 @@
+import type { Explanation, HistoryEventJson, InstanceJson, Json } from "../../api/types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
-import { isCausedByChecks, remarkOn, type Instance } from "../../api/diagnosis/service.ts";
+import { isCausedByChecks, remarkOn } from "../../api/diagnosis/service.ts";
 import { remarksOnChecks } from "../../api/diagnosis/checks.ts";
 import { percentInWords, sharesOf, type VersionShare } from "../../api/diagnosis/split.ts";
 import type { Command } from "commander";
@@ -10,7 +11,7 @@ import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { serviceAndId } from "../instance-arguments.ts";
 import type { Column } from "../output.ts";
-import { instancesOf, mustKnowService, type Event, type History } from "../registry.ts";
+import { instancesOf, mustKnowService } from "../registry.ts";
 import { show, watchOption, type WatchOptions } from "../show.ts";
 
 interface Options extends WatchOptions {
@@ -19,20 +20,6 @@ interface Options extends WatchOptions {
   readonly release?: string;
   readonly zone?: string;
   readonly meta?: Readonly<Record<string, string>>;
-}
-
-interface Explanation {
-  readonly instances: readonly {
-    readonly id: string;
-    readonly returned: boolean;
-    readonly reasons: readonly string[];
-  }[];
-}
-
-interface Row {
-  readonly id: string;
-  readonly returned: boolean;
-  readonly reasons: readonly string[];
 }
 
 export function define(command: Command): void {
@@ -55,14 +42,14 @@ export function define(command: Command): void {
       const filter = queryString({ status, tag, version, zone, ...metadata });
       await show(context, options, async () => {
         const [explanation, list, history] = await Promise.all([
-          api.get<Explanation>(`${path}/explain${filter}`),
+          api.get<Json<"explanation">>(`${path}/explain${filter}`),
           instancesOf(api, namespace, service),
-          api.get<History>(`${path}/history${queryString({ id, limit: historyMax })}`),
+          api.get<Json<"history">>(`${path}/history${queryString({ id, limit: historyMax })}`),
         ]);
         const shares = list.trafficSplit === undefined ? [] : sharesOf(list.trafficSplit, list.instances);
         const remarks = new Map(list.instances.map((instance) => [instance.id, remarksOn(instance, shares)]));
         const listed = new Map(list.instances.map((instance) => [instance.id, instance]));
-        const rows: readonly Row[] = [
+        const rows: readonly Explanation[] = [
           ...explanation.instances.map((row) =>
             row.returned
               ? { ...row, reasons: remarks.get(row.id) ?? [] }
@@ -83,7 +70,7 @@ export function define(command: Command): void {
 }
 
 /** The remarks on checks also tell since when, so they replace the reason for a status that checks have caused. */
-function withChecks(row: Row, instance: Instance | undefined): Row {
+function withChecks(row: Explanation, instance: InstanceJson | undefined): Explanation {
   const remarks = remarksOnChecks(instance?.checks ?? [], Date.now());
   if (instance === undefined || remarks.length === 0) return row;
   const cause = isCausedByChecks(instance) ? ` (${instance.statusReason})` : "";
@@ -91,7 +78,7 @@ function withChecks(row: Row, instance: Instance | undefined): Row {
 }
 
 /** `shares`: those of the traffic split; empty if there is none. */
-function remarksOn(instance: Instance, shares: readonly VersionShare[]): readonly string[] {
+function remarksOn(instance: InstanceJson, shares: readonly VersionShare[]): readonly string[] {
   const remark = remarkOn(instance);
   const share = shares.find(({ version }) => version === (instance.version ?? null));
   if (share === undefined) return remark === "" ? [] : [remark];
@@ -106,15 +93,15 @@ function remarksOn(instance: Instance, shares: readonly VersionShare[]): readonl
 /** A service keeps this many events. */
 const historyMax = 200;
 
-const columns: readonly Column<Row>[] = [
+const columns: readonly Column<Explanation>[] = [
   { title: "INSTANCE", of: ({ id }) => writeName(id) },
   { title: "RETURNED", of: ({ returned }) => returned },
   { title: "WHY", of: ({ reasons }) => reasons.join("; ") },
 ];
 
 /** Instances that are no longer registered, each with its last event. */
-function gone(events: readonly Event[], present: ReadonlySet<string>): readonly Row[] {
-  const rows = new Map<string, Row>();
+function gone(events: readonly HistoryEventJson[], present: ReadonlySet<string>): readonly Explanation[] {
+  const rows = new Map<string, Explanation>();
   for (const { id, type, at, reason, by } of events) {
     if (id === undefined || present.has(id) || rows.has(id)) continue;
     const why = [reason, by === undefined ? undefined : `by ${by}`].filter((part) => part !== undefined);

@@ -1,4 +1,4 @@
-import type { Service } from "../../api/diagnosis/service.ts";
+import type { ServiceJson } from "../../api/types.ts";
 import { servicePath } from "../../client/paths.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { readName, writeName } from "../../base/lib/written-names.ts";
@@ -44,7 +44,7 @@ export function define(command: Command): void {
 }
 
 const columns = [
-  { title: "SERVICE", of: ({ name }: Service) => writeName(name) },
+  { title: "SERVICE", of: ({ name }: ServiceJson) => writeName(name) },
   { title: "REMARK", of: lastInstanceInWords },
 ];
 

@@ -1,3 +1,4 @@
+import type { HistoryEventJson, Json, RecentEvent } from "../../api/types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { writeInstance, writeName } from "../../base/lib/written-names.ts";
@@ -8,7 +9,7 @@ import { collect, pointInTime, wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { serviceAndId } from "../instance-arguments.ts";
 import { note, type Column } from "../output.ts";
-import { mustKnowService, withinToken, type Event, type History } from "../registry.ts";
+import { mustKnowService, withinToken } from "../registry.ts";
 import { show, watchOption, type WatchOptions } from "../show.ts";
 
 interface Options extends WatchOptions {
@@ -60,13 +61,15 @@ async function read(
   path: string,
   query: Readonly<Record<string, string | undefined>>,
   { since: sinceMs = Number.NEGATIVE_INFINITY, type, limit: wanted }: Options,
-): Promise<History> {
+): Promise<Json<"history">> {
   const limit = wanted ?? (Number.isFinite(sinceMs) ? limits.since : limits.newest);
-  const events: Event[] = [];
+  const events: HistoryEventJson[] = [];
   let cursor: string | undefined;
   for (;;) {
     const size = Math.min(limit - events.length, pageMax);
-    const page = await api.get<History>(`${path}${queryString({ ...query, type, limit: size, cursor })}`);
+    const page = await api.get<Json<"history">>(
+      `${path}${queryString({ ...query, type, limit: size, cursor })}`,
+    );
     const recent = page.events.filter(({ at }) => Date.parse(at) >= sinceMs);
     events.push(...recent);
     cursor = page.next;
@@ -78,7 +81,7 @@ async function read(
   }
 }
 
-const columns: readonly Column<Event>[] = [
+const columns: readonly Column<HistoryEventJson>[] = [
   { title: "TIME", of: ({ at }) => at.replace(/\.\d+Z$/, "Z") },
   { title: "AGE", of: ({ at }) => timeInWords(Date.now() - Date.parse(at)) },
   { title: "EVENT", of: ({ type }) => type },
@@ -90,7 +93,7 @@ const columns: readonly Column<Event>[] = [
 ];
 
 /** With its service, if the events of all services are listed. */
-function instanceIn({ service, id }: Event): string | undefined {
+function instanceIn({ service, id }: HistoryEventJson & Partial<RecentEvent>): string | undefined {
   if (service === undefined) return id === undefined ? undefined : writeName(id);
   return id === undefined ? writeName(service) : writeInstance({ service, id });
 }

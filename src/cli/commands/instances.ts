@@ -1,13 +1,15 @@
+import { hostAndPort } from "../../base/lib/host-and-port.ts";
+import type { InstanceJson, Json } from "../../api/types.ts";
 import { shownMetadata } from "../../base/lib/shown-metadata.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
-import { isPermanent, remarkOn, type Instance } from "../../api/diagnosis/service.ts";
+import { isPermanent, remarkOn } from "../../api/diagnosis/service.ts";
 import type { Command } from "commander";
 import { readName, writeInstance, writeName } from "../../base/lib/written-names.ts";
 import { collect } from "../arguments.ts";
 import { contextOf, type Context } from "../context.ts";
 import type { Column } from "../output.ts";
 import { writeSplit } from "../../base/lib/traffic-split.ts";
-import { addressOf, instancesOf, mustKnowService, type ServiceList } from "../registry.ts";
+import { instancesOf, mustKnowService } from "../registry.ts";
 import type { Target } from "../selection.ts";
 import { show, watchOption, type WatchOptions } from "../show.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
@@ -59,9 +61,9 @@ async function showAll(context: Context, options: Options): Promise<void> {
   });
 }
 
-const columns: readonly Column<Instance>[] = [
+const columns: readonly Column<InstanceJson>[] = [
   { title: "INSTANCE", of: ({ id }) => writeName(id) },
-  { title: "ADDRESS", of: addressOf },
+  { title: "ADDRESS", of: hostAndPort },
   { title: "STATUS", of: ({ status, suspect }) => (suspect === true ? `${status}, suspect` : status) },
   { title: "WEIGHT", of: ({ weight }) => weight },
   { title: "VERSION", of: ({ version }) => version },
@@ -108,7 +110,7 @@ const columnsOfAll: readonly Column<Target>[] = [
 const namespaceColumn: Column<Target> = { title: "NAMESPACE", of: ({ namespace }) => namespace };
 
 /** Only for people: a program would take this line for an instance. */
-function remark({ service, protected: isProtected, trafficSplit, instances }: ServiceList): string {
+function remark({ service, protected: isProtected, trafficSplit, instances }: Json<"discovered">): string {
   if (!process.stdout.isTTY) return "";
   if (instances.length === 0)
     return `${writeName(service)} has no such instance now. What happened to them: ${rollcall} history ${writeName(service)}`;

@@ -1,14 +1,8 @@
 import { Argument, type Command } from "commander";
+import type { Json, ListedKey } from "../../api/types.ts";
 import { queryString } from "../../client/paths.ts";
 import { counted } from "../../base/lib/in-words.ts";
-import {
-  keyPath,
-  keyStoreNames,
-  type KeyPage,
-  type KeyStoreName,
-  type KeyWithValue,
-  type ListedKey,
-} from "../../base/lib/key-stores.ts";
+import { keyPath, keyStoreNames, type KeyStoreName } from "../../api/key-stores.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import type { Api } from "../api.ts";
 import { wholeNumber } from "../arguments.ts";
@@ -23,10 +17,6 @@ interface Options {
   readonly ifRevision?: number;
   readonly prefix?: true;
   readonly yes?: true;
-}
-
-interface Written {
-  readonly revision: number;
 }
 
 export function define(keys: Command): void {
@@ -59,9 +49,12 @@ export function define(keys: Command): void {
     .argument("<key>")
     .action(async (store: KeyStoreName, key: string, _options: unknown, command: Command) => {
       const { api, isJson, printDone } = contextOf(command);
-      const found = await api.get<KeyWithValue>(`${keyPath(store, key)}&consistency=linearizable`);
+      const found = await api.get<Json<"keyWithValue">>(`${keyPath(store, key)}&consistency=linearizable`);
       if (isJson) printDone("", found);
-      else printValue("value" in found ? Buffer.from(found.value) : Buffer.from(found.valueBase64, "base64"));
+      else
+        printValue(
+          found.value === undefined ? Buffer.from(found.valueBase64!, "base64") : Buffer.from(found.value),
+        );
     });
 
   subcommand("put", "creates or changes a key")
@@ -83,7 +76,10 @@ export function define(keys: Command): void {
       ) => {
         const { api, printDone } = contextOf(command);
         const valueBase64 = (await givenValue(command, text, file)).toString("base64");
-        const written = await api.writeOnce<Written>("PUT", keyPath(store, key), { valueBase64, ifRevision });
+        const written = await api.writeOnce<Json<"keyChanged">>("PUT", keyPath(store, key), {
+          valueBase64,
+          ifRevision,
+        });
         printDone(`${key} was written (revision ${written.revision}).`, written, [key]);
       },
     );
@@ -113,7 +109,9 @@ async function keysWith(
   const keys: ListedKey[] = [];
   let cursor: string | undefined;
   do {
-    const page: KeyPage = await api.get<KeyPage>(`/v1/keys/${store}${queryString({ prefix, cursor })}`);
+    const page: Json<"keyPage"> = await api.get<Json<"keyPage">>(
+      `/v1/keys/${store}${queryString({ prefix, cursor })}`,
+    );
     keys.push(...page.keys);
     cursor = page.next;
   } while (cursor !== undefined);
@@ -125,7 +123,7 @@ function remove(
   store: KeyStoreName,
   key: string,
   ifRevision: number | undefined,
-): Promise<Written> {
+): Promise<Json<"keyChanged">> {
   const condition = ifRevision === undefined ? "" : `&ifRevision=${ifRevision}`;
   return api.writeOnce("DELETE", keyPath(store, key) + condition);
 }
@@ -154,7 +152,7 @@ async function deleteAll(
   const levels = Map.groupBy(keys.toReversed(), ({ key }) =>
     store === "zookeeper" ? key.split("/").length : 0,
   );
-  let outcomes: readonly Outcome<ListedKey, Written>[] = [];
+  let outcomes: readonly Outcome<ListedKey, Json<"keyChanged">>[] = [];
   for (const level of levels.values())
     outcomes = outcomes.concat(
       await changeEach(level, ({ key, revision }) => remove(api, store, key, revision)),

@@ -1,4 +1,4 @@
-import type { Cluster } from "../../api/diagnosis/cluster.ts";
+import type { Cluster } from "../../api/types.ts";
 import { readStart } from "../../api/diagnosis/member.ts";
 import type { Command } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-import type { Instance } from "../../api/diagnosis/service.ts";
+import type { Json } from "../../api/types.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import { Option, type Command } from "commander";
 import { instancePath, type InstanceName } from "../../client/paths.ts";
@@ -56,15 +56,11 @@ export function define(command: Command): void {
     });
 }
 
-interface Answer {
-  readonly instance: Instance;
-}
-
-function change({ api }: Context, name: InstanceName, options: Options): Promise<Answer> {
+function change({ api }: Context, name: InstanceName, options: Options): Promise<Json<"changedInstance">> {
   const path = `${instancePath(name)}/override`;
   const { status, weight, tag: tags, reason, for: endsInMs, clear } = options;
-  if (clear === true) return api.write<Answer>("DELETE", path);
-  return api.write<Answer>("PUT", path, { status, weight, tags, reason, endsInMs });
+  if (clear === true) return api.write<Json<"changedInstance">>("DELETE", path);
+  return api.write<Json<"changedInstance">>("PUT", path, { status, weight, tags, reason, endsInMs });
 }
 
 const help = `

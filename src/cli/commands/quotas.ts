@@ -1,5 +1,5 @@
 import { Argument, type Command } from "commander";
-import type { QuotaFacts } from "../../api/diagnosis/teams.ts";
+import type { QuotaJson } from "../../api/types.ts";
 import { bytesInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { size, wholeNumber } from "../arguments.ts";
@@ -54,7 +54,7 @@ export function define(quotas: Command): void {
       const limit = (unit: keyof Limits): number | null =>
         given[unit] === "none" ? null : (given[unit] ?? before?.[unit] ?? null);
       const limits = { instances: limit("instances"), bytes: limit("bytes") };
-      const quota = await api.write<QuotaFacts>("PUT", pathOf(scope, name), limits);
+      const quota = await api.write<QuotaJson>("PUT", pathOf(scope, name), limits);
       printDone(
         `The ${scope} ${name} has ${instancesInWords(quota)} instances, and uses ${sizeInWords(quota)}.`,
         quota,
@@ -78,11 +78,11 @@ function orNone(parse: (text: string) => number): (text: string) => number | "no
   return (text) => (text === "none" ? text : parse(text));
 }
 
-function instancesInWords({ used, instances }: QuotaFacts): string {
+function instancesInWords({ used, instances }: QuotaJson): string {
   return `${used.instances}${instances === null ? "" : ` of ${instances}`}`;
 }
 
-function sizeInWords({ used, bytes }: QuotaFacts): string {
+function sizeInWords({ used, bytes }: QuotaJson): string {
   return `${bytesInWords(used.bytes)}${bytes === null ? "" : ` of ${bytesInWords(bytes)}`}`;
 }
 

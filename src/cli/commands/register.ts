@@ -1,3 +1,4 @@
+import type { Json } from "../../api/types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { Option, type Command } from "commander";
 import { instancePath, namedNamespace } from "../../client/paths.ts";
@@ -56,12 +57,6 @@ Examples:
   ${rollcall} register --file instances.json
     with [{"service": "web", "id": "a1", "host": "10.0.0.7", "port": 8080, "ttlMs": 600000}]`;
 
-interface Registered {
-  readonly revision: number;
-  readonly created: boolean;
-  readonly instance: { readonly ttlMs: number };
-}
-
 async function register(context: Context, service: string, id: string, options: Options): Promise<void> {
   const path = instancePath({ namespace: context.namespace, service, id });
   const isPermanent = options.permanent === true;
@@ -70,7 +65,7 @@ async function register(context: Context, service: string, id: string, options: 
   const livesByChecks = options.check !== undefined && options.ttl === undefined;
   const leased = isPermanent ? permanently(declaration) : declaration;
   const body = livesByChecks ? { ...declaration, heartbeats: false } : leased;
-  const answer = await context.api.write<Registered>("PUT", path, body);
+  const answer = await context.api.write<Json<"registered">>("PUT", path, body);
   const what = answer.created ? "registered" : "was already registered, and is updated";
   const written = writeInstance({ service, id });
   context.printDone(`${written} ${what} (revision ${answer.revision}).`, answer, [written]);
@@ -89,25 +84,20 @@ function permanently(declaration: ReturnType<typeof declarationOf>): unknown {
 /** The server takes at most this many operations in one request. */
 const batchMax = 1_000;
 
-interface Result {
-  readonly status: number;
-  readonly detail?: string;
-}
-
 async function registerFile(context: Context, file: string): Promise<void> {
   const instances = readInstances(file);
-  const results: Result[] = [];
+  const results: Json<"batchResults">["results"][number][] = [];
   for (let from = 0; from < instances.length; from += batchMax) {
     const operations = instances
       .slice(from, from + batchMax)
       .map((instance) => ({ namespace: namedNamespace(context.namespace), ...instance, op: "register" }));
-    const answer = await context.api.write<{ results: readonly Result[] }>("POST", "/v1/batch", {
+    const answer = await context.api.write<Json<"batchResults">>("POST", "/v1/batch", {
       operations,
     });
     results.push(...answer.results);
   }
-  const refusals = results.flatMap(({ status, detail }, index) =>
-    status < 300 ? [] : [`${nameIn(instances[index])}: ${detail}`],
+  const refusals = results.flatMap((result, index) =>
+    "detail" in result ? [`${nameIn(instances[index])}: ${result.detail}`] : [],
   );
   const names = instances.filter((_, index) => (results[index]?.status ?? 0) < 300).map(nameIn);
   const count = `${results.length - refusals.length} of ${instances.length}`;

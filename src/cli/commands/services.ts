@@ -1,4 +1,5 @@
-import { isStopped, problemsOfService, type Service } from "../../api/diagnosis/service.ts";
+import type { ServiceJson } from "../../api/types.ts";
+import { isStopped, problemsOfService } from "../../api/diagnosis/service.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { writeName } from "../../base/lib/written-names.ts";
@@ -44,11 +45,11 @@ export function define(command: Command): void {
     });
 }
 
-function hasProblem(service: Service): boolean {
+function hasProblem(service: ServiceJson): boolean {
   return problemsOfService(service, Date.now()).length > 0;
 }
 
-const columns: readonly Column<Service>[] = [
+const columns: readonly Column<ServiceJson>[] = [
   { title: "SERVICE", of: ({ name }) => writeName(name) },
   { title: "INSTANCES", of: ({ instances }) => instances.total },
   { title: "UP", of: ({ instances }) => instances.up },
@@ -61,7 +62,7 @@ const columns: readonly Column<Service>[] = [
   { title: "REVISION", of: ({ revision }) => revision, isWide: true },
 ];
 
-const namespaceColumn: Column<Service> = { title: "NAMESPACE", of: ({ namespace }) => namespace };
+const namespaceColumn: Column<ServiceJson> = { title: "NAMESPACE", of: ({ namespace }) => namespace };
 
 const help = `
 A service without instances is listed if its last instance expired, because that is a fault. To forget it: ${rollcall} forget`;

@@ -1,10 +1,10 @@
+import type { Json, SettingsJson } from "../../api/types.ts";
 import { servicePath } from "../../client/paths.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { Option, type Command } from "commander";
 import { readName } from "../../base/lib/written-names.ts";
 import { duration, wholeNumber } from "../arguments.ts";
 import { addCheckOptions, checksOf, writeCheck, type CheckOptions } from "../check-options.ts";
-import type { CheckDeclaration } from "../../client/types.ts";
 import { contextOf } from "../context.ts";
 import { mustKnowService } from "../registry.ts";
 
@@ -15,14 +15,6 @@ interface Options extends CheckOptions {
   readonly window?: number;
   readonly hold?: number;
   readonly create?: true;
-}
-
-interface Settings {
-  readonly protectionMinInstances: number;
-  readonly protectionMaxExpiredPercent: number;
-  readonly protectionWindowMs: number;
-  readonly protectionHoldMs: number;
-  readonly check?: CheckDeclaration & { readonly intervalMs: number; readonly timeoutMs: number };
 }
 
 export function define(command: Command): void {
@@ -58,8 +50,8 @@ export function define(command: Command): void {
       };
       const isChange = Object.values(changes).some((value) => value !== undefined);
       const answer = isChange
-        ? await context.api.write<{ settings: Settings }>("PUT", path, changes)
-        : await context.api.get<{ settings: Settings }>(path);
+        ? await context.api.write<Json<"serviceSettings">>("PUT", path, changes)
+        : await context.api.get<Json<"serviceSettings">>(path);
       const { settings } = answer;
       context.printTable({
         rows: [
@@ -78,7 +70,7 @@ export function define(command: Command): void {
     });
 }
 
-function checkRows({ check }: Settings): (readonly [string, string])[] {
+function checkRows({ check }: SettingsJson): (readonly [string, string])[] {
   if (check === undefined) return [];
   return [
     ["--check", writeCheck(check)],

@@ -1,22 +1,19 @@
+import type { Json, ServiceSettings } from "../../api/types.ts";
 import { percentInWords, sharesOf } from "../../api/diagnosis/split.ts";
 import { printableLine } from "../../base/lib/printable.ts";
 import { nearestName } from "../../base/lib/nearest-name.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
-import { sumOf, type TrafficSplit, type TrafficSplitJson } from "../../base/lib/traffic-split.ts";
+import { sumOf, type TrafficSplit } from "../../base/lib/traffic-split.ts";
 import { readName, writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { servicePath } from "../../client/paths.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { instancesOf, mustKnowService, type ServiceList } from "../registry.ts";
+import { instancesOf, mustKnowService } from "../registry.ts";
 
 interface Options {
   readonly clear?: true;
   readonly create?: true;
-}
-
-interface Answer {
-  readonly settings: { readonly trafficSplit?: TrafficSplitJson };
 }
 
 export function define(command: Command): void {
@@ -44,7 +41,7 @@ export function define(command: Command): void {
       const isChange = clear === true || split.length > 0;
       const { trafficSplit } = isChange
         ? (
-            await api.write<Answer>("PUT", `${servicePath(namespace, service)}/settings`, {
+            await api.write<ServiceSettings>("PUT", `${servicePath(namespace, service)}/settings`, {
               trafficSplit: Object.fromEntries(split),
             })
           ).settings
@@ -73,7 +70,7 @@ function readShare(command: Command, text: string): TrafficSplit[number] {
 const createAdvice = "To set shares before the first instance registers, add --create.";
 
 /** A typing error would give the calls to nobody, or to the wrong version. */
-function mustHaveVersions({ service, instances }: ServiceList, split: TrafficSplit): void {
+function mustHaveVersions({ service, instances }: Json<"discovered">, split: TrafficSplit): void {
   const known = [...new Set(instances.flatMap(({ version }) => version ?? []))].toSorted();
   const unknown = split.find(([version]) => !known.includes(version))?.[0];
   if (unknown === undefined) return;

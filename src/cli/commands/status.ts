@@ -1,4 +1,5 @@
-import { toleranceInWords, type Cluster } from "../../api/diagnosis/cluster.ts";
+import type { Cluster } from "../../api/types.ts";
+import { toleranceInWords } from "../../api/diagnosis/cluster.ts";
 import { worstFirst, type Verdict } from "../../api/diagnosis/verdict.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import type { Command } from "commander";

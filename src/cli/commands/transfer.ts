@@ -1,5 +1,5 @@
-import type { Cluster } from "../../api/diagnosis/cluster.ts";
 import type { Command } from "commander";
+import type { Cluster } from "../../api/types.ts";
 import { contextOf } from "../context.ts";
 
 export function define(command: Command): void {

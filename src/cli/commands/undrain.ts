@@ -1,4 +1,4 @@
-import type { Instance } from "../../api/diagnosis/service.ts";
+import type { Json } from "../../api/types.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { instancePath, type InstanceName } from "../../client/paths.ts";
@@ -7,11 +7,6 @@ import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
 import { overrideWins } from "../registry.ts";
 import { addSelectionOptions, changeSelected, selects, type SelectionOptions } from "../selection.ts";
-
-interface Answer {
-  readonly instance: Instance;
-  readonly revision: number;
-}
 
 export function define(command: Command): void {
   addSelectionOptions(addInstanceArguments(command)).action(
@@ -34,8 +29,8 @@ export function define(command: Command): void {
   );
 }
 
-async function undrain({ api }: Context, name: InstanceName): Promise<Answer> {
-  const answer = await api.write<Answer>("PATCH", instancePath(name), { status: "up" });
+async function undrain({ api }: Context, name: InstanceName): Promise<Json<"changedInstance">> {
+  const answer = await api.write<Json<"changedInstance">>("PATCH", instancePath(name), { status: "up" });
   const { status, override } = answer.instance;
   if (status !== "up" && override?.status !== undefined) throw overrideWins(name.service, answer.instance);
   // Its node is in maintenance.

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { LargestUsers } from "../../api/diagnosis/usage.ts";
+import type { LargestUsers } from "../../api/types.ts";
 import { bytesInWords } from "../../base/lib/in-words.ts";
 import { writeName } from "../../base/lib/written-names.ts";
 import { contextOf } from "../context.ts";

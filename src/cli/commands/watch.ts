@@ -1,12 +1,13 @@
-import { remarkOn, type Instance } from "../../api/diagnosis/service.ts";
+import type { InstanceJson } from "../../api/types.ts";
+import { hostAndPort } from "../../base/lib/host-and-port.ts";
+import { remarkOn } from "../../api/diagnosis/service.ts";
 import type { Command } from "commander";
 import { readName, writeInstance, writeName } from "../../base/lib/written-names.ts";
-import type { WatchEvent } from "../../client/registry.ts";
+import type { Instance, WatchEvent } from "../../client/registry.ts";
 import { collect, wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
 import { openRegistry } from "../keep-registered.ts";
 import { asJson, asText, print, type Column } from "../output.ts";
-import { addressOf } from "../registry.ts";
 
 interface Options {
   readonly prefix?: readonly string[];
@@ -65,7 +66,7 @@ function changesIn(event: Exclude<WatchEvent, { type: "sync" }>): readonly Chang
   }
 }
 
-function changeOf(what: string, instance: Instance & { readonly service: string }): Change {
+function changeOf(what: string, instance: Instance): Change {
   return { what, name: writeInstance(instance), instance };
 }
 
@@ -74,7 +75,8 @@ const columns: readonly Column<Change>[] = [
   { title: "TIME", of: () => new Date().toISOString().replace(/\.\d+Z$/, "Z") },
   { title: "EVENT", of: ({ what }) => what.padEnd("deregistered".length) },
   { title: "INSTANCE", of: ({ name }) => name },
-  { title: "ADDRESS", of: ({ instance }) => instance && addressOf(instance) },
+  { title: "ADDRESS", of: ({ instance }) => instance && hostAndPort(instance) },
   { title: "STATUS", of: ({ instance }) => instance?.status },
-  { title: "REMARK", of: ({ instance }) => instance && remarkOn(instance) },
+  // The client passes on every field that the member sent, but its types leave out the override.
+  { title: "REMARK", of: ({ instance }) => instance && remarkOn(instance as InstanceJson) },
 ];

@@ -1,6 +1,6 @@
 /** A running member, as the HTTP API and the other protocols see it. `Replica` implements it. */
 
-import type { ReadinessCheck } from "../../api/diagnosis/member.ts";
+import type { ReadinessCheck } from "../../api/types.ts";
 import type { RaftStatus } from "../raft/io.ts";
 import { stalenessUnknownMs } from "../raft/staleness.ts";
 import type { Member, NodeId } from "../raft/types.ts";

@@ -7,7 +7,8 @@
  * of a part.
  */
 
-import { readinessChecks, type ReadinessCheck } from "../../api/diagnosis/member.ts";
+import type { ReadinessCheck } from "../../api/types.ts";
+import { readinessChecks } from "../../api/diagnosis/member.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Effect, MembershipChange, RaftEvent, RaftStatus } from "../raft/io.ts";
 import type { Message } from "../raft/messages.ts";

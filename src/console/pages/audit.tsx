@@ -1,23 +1,13 @@
 /** The audit trail. The search and the kind are in the address, so that a finding can be shared. */
 
 import { useState } from "preact/hooks";
+import type { Json } from "../../api/types.ts";
 import { queryString } from "../../client/paths.ts";
 import { auditKinds } from "../../base/lib/audit.ts";
 import { manualAddress } from "../../base/lib/manual.ts";
 import type { App } from "../app.ts";
 import { useList } from "../use-answer.ts";
 import { Search } from "./search.tsx";
-
-interface Entry {
-  readonly sequence: number;
-  readonly at: string;
-  readonly action: string;
-  readonly subject: string;
-  readonly detail: string;
-  readonly by: string | null;
-  readonly protocol: string;
-  readonly address: string;
-}
 
 export function AuditPage({ app }: { readonly app: App }) {
   const { search, item } = app.route;
@@ -54,7 +44,7 @@ function Entries({ filter }: { readonly filter: Readonly<Record<string, string |
   const [turned, setTurned] = useState({ of: "", cursors: [] as readonly string[] });
   const of = queryString(filter);
   const cursors = turned.of === of ? turned.cursors : [];
-  const { answer, error } = useList<{ readonly entries: readonly Entry[]; readonly next?: string }>(
+  const { answer, error } = useList<Json<"auditPage">>(
     `/v1/audit${queryString({ ...filter, cursor: cursors.at(-1) })}`,
   );
   if (answer === null) return <p class="progress failed">{error?.message}</p>;

@@ -1,41 +1,22 @@
 /** The members: who leads, what is wrong, what happens if one of them stops, and what this one did lately. */
 
 import { useState } from "preact/hooks";
+import type { Cluster, ClusterMember, Election, Json } from "../../api/types.ts";
 import { ActionDialog } from "../action-dialog.tsx";
 import { transferTo } from "../actions.ts";
 import type { App } from "../app.ts";
 import { isForBanner, problemsOfCluster } from "../cluster-state.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
-import { headline, ifStopped, type Cluster, type ClusterMember } from "../../api/diagnosis/cluster.ts";
+import { headline, ifStopped } from "../../api/diagnosis/cluster.ts";
 import type { Verdict } from "../../api/diagnosis/verdict.ts";
 import { Graph } from "../graph.tsx";
 import { Mark, type Sign } from "../marks.tsx";
 import { Problems } from "../problems.tsx";
 import { useAnswer } from "../use-answer.ts";
 
-interface Activity {
-  readonly stepMs: number;
-  readonly steps: readonly {
-    readonly registrations: number;
-    readonly renewals: number;
-    readonly expiries: number;
-    readonly requests: number;
-    readonly requestMs: number | null;
-    readonly commitMs: number | null;
-  }[];
-  readonly elections: readonly Election[];
-}
-
-interface Election {
-  readonly at: string;
-  readonly term: number;
-  readonly leader: string;
-  readonly reason: string | null;
-}
-
 export function ClusterPage({ app }: { readonly app: App }) {
   const { cluster } = app.live;
-  const activity = useAnswer<Activity>("/v1/activity", Math.floor(Date.now() / 5_000));
+  const activity = useAnswer<Json<"activity">>("/v1/activity", Math.floor(Date.now() / 5_000));
   const [next, setNext] = useState<string | null>(null);
   if (cluster === null) return <p class="quiet">Loading the cluster …</p>;
   const problems = problemsOfCluster(app.live);
@@ -151,14 +132,14 @@ function Graphs({
   activity: { steps, stepMs },
   member,
 }: {
-  readonly activity: Activity;
+  readonly activity: Json<"activity">;
   readonly member: string;
 }) {
   const perSecond = (value: number): string => `${Number((value / (stepMs / 1_000)).toPrecision(2))}/s`;
   const ms = (value: number): string => `${Number(value.toPrecision(2))} ms`;
   const graph = (
     title: string,
-    field: keyof Activity["steps"][number],
+    field: keyof Json<"activity">["steps"][number],
     inWords: (value: number) => string,
   ) => (
     <Graph

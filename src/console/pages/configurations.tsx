@@ -1,7 +1,7 @@
 /** The configurations that Nacos clients read. */
 
 import { useState } from "preact/hooks";
-import type { ListedConfiguration } from "../../base/lib/configurations.ts";
+import type { ConfigurationList, ListedConfiguration } from "../../api/configurations.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { send } from "../api.ts";
 import type { App } from "../app.ts";
@@ -21,7 +21,7 @@ export function ConfigurationsPage({ app }: { readonly app: App }) {
   const [opened, open] = useState<"new" | "import" | null>(null);
   const requests = useRequests();
   const query = new URLSearchParams({ namespace, search });
-  const { answer, error, refresh } = useList<{ readonly configurations: readonly ListedConfiguration[] }>(
+  const { answer, error, refresh } = useList<ConfigurationList>(
     `/v1/configurations?${query}&limit=${shownMax}&deleted=${areDeleted}`,
   );
   const rows = answer?.configurations;

@@ -1,10 +1,11 @@
 /** Who left last night: the events of all services of a namespace, the newest first. */
 
 import { useState } from "preact/hooks";
+import type { Json, RecentEvent } from "../../api/types.ts";
 import { ask } from "../api.ts";
 import type { App } from "../app.ts";
 import { EventRow } from "../events.tsx";
-import { joined, keyOf, type HistoryEvent, type HistoryPart } from "../history-parts.ts";
+import { joined, keyOf } from "../history-parts.ts";
 import { writeRoute } from "../route.ts";
 import { useAnswer } from "../use-answer.ts";
 import { NamespaceChoice } from "./namespace-choice.tsx";
@@ -79,13 +80,16 @@ export function HistoryPage({ app }: { readonly app: App }) {
 function useHistory(
   path: string,
   version: number,
-): { readonly known: HistoryPart | null; readonly showOlder: () => void } {
-  const newest = useAnswer<HistoryPart>(path, version);
-  const [older, setOlder] = useState<HistoryPart & { readonly path: string }>({ path: "", events: [] });
+): { readonly known: Json<"recentEvents"> | null; readonly showOlder: () => void } {
+  const newest = useAnswer<Json<"recentEvents">>(path, version);
+  const [older, setOlder] = useState<Json<"recentEvents"> & { readonly path: string }>({
+    path: "",
+    events: [],
+  });
   const known = newest === null || older.path !== path ? newest : joined(newest, older);
   const showOlder = (): void => {
     if (known?.next === undefined) return;
-    void ask<HistoryPart>(`${path}&cursor=${encodeURIComponent(known.next)}`).then(
+    void ask<Json<"recentEvents">>(`${path}&cursor=${encodeURIComponent(known.next)}`).then(
       (part) => setOlder({ path, ...part, events: [...known.events, ...part.events] }),
       // The banner says that the member does not answer.
       () => {},
@@ -94,10 +98,10 @@ function useHistory(
   return { known, showOlder };
 }
 
-function dayOf({ at }: HistoryEvent): string {
+function dayOf({ at }: RecentEvent): string {
   return new Date(at).toLocaleDateString(undefined, { weekday: "long", day: "numeric", month: "long" });
 }
 
-function placeOf({ service, id }: HistoryEvent, namespace: string): string {
+function placeOf({ service, id }: RecentEvent, namespace: string): string {
   return writeRoute({ page: "service", namespace, service, ...(id !== undefined && { search: id }) });
 }

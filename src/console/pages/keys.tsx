@@ -1,8 +1,9 @@
 /** The keys of etcd, ZooKeeper and Consul clients. */
 
 import { useState } from "preact/hooks";
+import type { Json, ListedKey } from "../../api/types.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
-import { keyStoreNames, keyStoreTitles, type KeyPage, type ListedKey } from "../../base/lib/key-stores.ts";
+import { keyStoreNames, keyStoreTitles } from "../../api/key-stores.ts";
 import type { App } from "../app.ts";
 import { KeyDialog, NewKeyDialog } from "../key-dialog.tsx";
 import { writeRoute } from "../route.ts";
@@ -17,7 +18,7 @@ export function KeysPage({ app }: { readonly app: App }) {
   const store = keyStoreNames.find((name) => name === given) ?? "etcd";
   const [isNew, setNew] = useState(false);
   const query = new URLSearchParams({ prefix: search, limit: String(shownMax) });
-  const { answer, error, refresh } = useList<KeyPage>(`/v1/keys/${store}?${query}`);
+  const { answer, error, refresh } = useList<Json<"keyPage">>(`/v1/keys/${store}?${query}`);
   const close = (): void => {
     setNew(false);
     app.replaceRoute({ item: [store] });

@@ -1,5 +1,6 @@
 /** The links to other registries and regions, and what is left at an old registry: `rollcall link status`. */
 
+import type { Json } from "../../api/types.ts";
 import {
   linkOf,
   nothingRemains,
@@ -23,9 +24,7 @@ const signs = { "in sync": "up", copying: "starting", stale: "suspect", stopped:
 export function useLinkNames(app: App, everyMs = askEveryMs): readonly string[] | null {
   const { access } = app.live;
   const mayRead = access !== null && access.namespace === null && app.may("read");
-  const answer = useAnswer<{
-    readonly services: readonly { readonly name: string; readonly instances: { readonly total: number } }[];
-  }>(mayRead ? servicesPath : null, Math.floor(Date.now() / everyMs));
+  const answer = useAnswer<Json<"services">>(mayRead ? servicesPath : null, Math.floor(Date.now() / everyMs));
   const links = answer?.services.filter(({ name, instances }) => !name.includes(":") && instances.total > 0);
   return links?.map(({ name }) => name) ?? null;
 }
@@ -49,7 +48,7 @@ export function LinksPage({ app }: { readonly app: App }) {
 }
 
 function LinkSection({ name }: { readonly name: string }) {
-  const answer = useAnswer<{ readonly instances: Parameters<typeof linkOf>[1] }>(
+  const answer = useAnswer<Json<"discovered">>(
     `${servicesPath}/${encodeURIComponent(name)}/instances?status=any`,
     Math.floor(Date.now() / askEveryMs),
   );

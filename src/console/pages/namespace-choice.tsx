@@ -1,17 +1,14 @@
+import type { Json } from "../../api/types.ts";
 import type { App } from "../app.ts";
 import { writeRoute } from "../route.ts";
 import { useAnswer } from "../use-answer.ts";
-
-interface Namespaces {
-  readonly namespaces: readonly { readonly name: string }[];
-}
 
 const askEveryMs = 30_000;
 
 /** Leads to the same page of another namespace. Not there while there is only one. */
 export function NamespaceChoice({ app }: { readonly app: App }) {
   const { page, namespace } = app.route;
-  const answer = useAnswer<Namespaces>("/v1/namespaces", Math.floor(Date.now() / askEveryMs));
+  const answer = useAnswer<Json<"namespaces">>("/v1/namespaces", Math.floor(Date.now() / askEveryMs));
   // Gateways keep their own records in namespaces such as rollcall.consul.
   const listed =
     answer?.namespaces.map(({ name }) => name).filter((name) => !name.startsWith("rollcall.")) ?? [];

@@ -1,6 +1,7 @@
 /** One service: its instances, why some of them are not found, and what has happened to it. */
 
 import { useMemo, useState } from "preact/hooks";
+import type { InstanceJson, Json, HistoryEventJson } from "../../api/types.ts";
 import { shownMetadata } from "../../base/lib/shown-metadata.ts";
 import { instancePath, servicePath } from "../../client/paths.ts";
 import { actionsFor } from "../actions.ts";
@@ -12,10 +13,8 @@ import { remarkOn } from "../../api/diagnosis/service.ts";
 import { Consumers } from "../consumers.tsx";
 import { ageOf, EventRow, wordOf } from "../events.tsx";
 import { Leases } from "../leases.ts";
-import type { HistoryEvent } from "../history-parts.ts";
 import { Mark, stateOfInstance, stateOfService } from "../marks.tsx";
 import { Problems } from "../problems.tsx";
-import type { Instance } from "../registry.ts";
 import { writeRoute } from "../route.ts";
 import { findsInstance, parseQuery } from "../search.ts";
 import { useAnswer, useAsked } from "../use-answer.ts";
@@ -23,27 +22,16 @@ import { VirtualList } from "../virtual-list.tsx";
 import { TrafficSplit } from "../traffic-split.tsx";
 import { Search } from "./search.tsx";
 
-interface Explanation {
-  readonly instances: readonly {
-    readonly id: string;
-    readonly returned: boolean;
-    readonly reasons: readonly string[];
-  }[];
-}
-
 export function ServicePage({ app }: { readonly app: App }) {
   const { namespace, service: name, search } = app.route;
   const service = app.live.registry.services.get(name);
   const path = servicePath(namespace, name);
   const leases = useMemo(() => new Leases(namespace, name, () => app.draw()), [namespace, name]);
   const version = service?.revision ?? 0;
-  const { answer: history, error } = useAsked<{ events: readonly HistoryEvent[] }>(
-    `${path}/history?limit=200`,
-    version,
-  );
+  const { answer: history, error } = useAsked<Json<"history">>(`${path}/history?limit=200`, version);
   const isAllUp = service === undefined || service.counts.up === service.counts.total;
-  const explanation = useAnswer<Explanation>(isAllUp ? null : `${path}/explain`, version);
-  const [opened, setOpened] = useState<Instance | null>(null);
+  const explanation = useAnswer<Json<"explanation">>(isAllUp ? null : `${path}/explain`, version);
+  const [opened, setOpened] = useState<InstanceJson | null>(null);
   if (error?.code === "forbidden")
     return (
       <>
@@ -120,8 +108,8 @@ export function ServicePage({ app }: { readonly app: App }) {
   );
 }
 
-function worstFirst(left: Instance, right: Instance): number {
-  const rank = ({ suspect, status, override }: Instance): number =>
+function worstFirst(left: InstanceJson, right: InstanceJson): number {
+  const rank = ({ suspect, status, override }: InstanceJson): number =>
     suspect === true ? 0 : status !== "up" ? 1 : override !== undefined ? 2 : 3;
   return rank(left) - rank(right) || (left.id < right.id ? -1 : 1);
 }
@@ -132,7 +120,7 @@ function WhereIsIt({
   events,
 }: {
   readonly search: string;
-  readonly events: readonly HistoryEvent[];
+  readonly events: readonly HistoryEventJson[];
 }) {
   const [last] = events;
   return (
@@ -150,9 +138,9 @@ function WhereIsIt({
   );
 }
 
-function Facts({ instance: listed }: { readonly instance: Instance }) {
+function Facts({ instance: listed }: { readonly instance: InstanceJson }) {
   // Only an answer of its own has the time until an override ends.
-  const single = useAnswer<{ instance: Instance }>(instancePath(listed), listed.revision);
+  const single = useAnswer<Json<"singleInstance">>(instancePath(listed), listed.revision);
   const instance = single?.instance ?? listed;
   const { host, port, tags, metadata, registeredAt, ttlMs, heartbeats, checks = [] } = instance;
   const { sign, word } = stateOfInstance(instance);
@@ -160,7 +148,7 @@ function Facts({ instance: listed }: { readonly instance: Instance }) {
   const remark = remarkOn({
     ...instance,
     checks: [],
-    suspect: instance.suspect === true && !checks.some(({ held }) => held),
+    suspect: checks.some(({ held }) => held) ? undefined : instance.suspect,
   });
   const lease = heartbeats === false ? "without a lease" : `lease of ${timeInWords(ttlMs)}`;
   const facts = {
@@ -188,7 +176,7 @@ function Facts({ instance: listed }: { readonly instance: Instance }) {
 }
 
 function Row(props: {
-  readonly instance: Instance;
+  readonly instance: InstanceJson;
   readonly leftMs: number | null;
   readonly reasons: readonly string[];
   readonly onOpen: () => void;
@@ -243,7 +231,7 @@ function Lease(props: { readonly leftMs: number | null; readonly ttlMs: number; 
 
 const eventsShown = 30;
 
-function History({ events }: { readonly events: readonly HistoryEvent[] }) {
+function History({ events }: { readonly events: readonly HistoryEventJson[] }) {
   const [isWhole, setWhole] = useState(false);
   if (events.length === 0) return null;
   return (

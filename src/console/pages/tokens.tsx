@@ -1,11 +1,12 @@
 /** The tokens, with what each may do. */
 
 import { useState } from "preact/hooks";
+import type { Json } from "../../api/types.ts";
 import { manualAddress } from "../../base/lib/manual.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
 import { writeRoute } from "../route.ts";
-import { expiryInWords, grantLines, NewTokenDialog, TokenDialog, type Token } from "../token-dialog.tsx";
+import { expiryInWords, grantLines, NewTokenDialog, TokenDialog } from "../token-dialog.tsx";
 import { useList } from "../use-answer.ts";
 import { Search } from "./search.tsx";
 
@@ -15,10 +16,7 @@ const loadedMax = 10_000;
 export function TokensPage({ app }: { readonly app: App }) {
   const { search, item } = app.route;
   const [isNew, setNew] = useState(false);
-  const { answer, error, refresh } = useList<{ readonly tokens: readonly Token[]; readonly next?: string }>(
-    `/v1/tokens?limit=${loadedMax}`,
-    60_000,
-  );
+  const { answer, error, refresh } = useList<Json<"tokens">>(`/v1/tokens?limit=${loadedMax}`, 60_000);
   const words = search.toLowerCase().split(/\s+/);
   const found = answer?.tokens.filter(({ name, grants }) => {
     const text = `${name} ${grantLines(grants).join(" ")}`.toLowerCase();

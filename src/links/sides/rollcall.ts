@@ -1,5 +1,6 @@
 /** The instances of one namespace in a Rollcall cluster: the link's own, or that of another region. */
 
+import type { Json } from "../../api/types.ts";
 import { clock, sleep } from "../../client/clock.ts";
 import { behindMsMax } from "../../client/cluster-client.ts";
 import { RegistryError } from "../../client/errors.ts";
@@ -34,10 +35,6 @@ const silenceMs = 5_000;
 const batchCharsMax = 500_000;
 const renewalsMax = 1_000;
 const timeouts = { timeoutMs: 15_000, attemptTimeoutMs: 10_000 };
-
-interface BatchResults {
-  readonly results: readonly { readonly status: number; readonly detail?: string }[];
-}
 
 export class RollcallSide implements Target<LinkedInstance> {
   readonly name: string;
@@ -188,10 +185,10 @@ export class RollcallSide implements Target<LinkedInstance> {
     if (operations.length > 1 && JSON.stringify(operations).length > batchCharsMax) return inHalves();
     try {
       const call = { method: "POST", path: "/v1/batch", body: { operations }, ...timeouts, signal } as const;
-      const { body } = await this.#settings.registry.call<BatchResults>(call);
-      const isSettled = (status: number): boolean => status < 300 || [404, 409, 412].includes(status);
-      return body.results.map(({ status, detail }) =>
-        isSettled(status) ? null : (detail ?? `status ${status}`),
+      const { body } = await this.#settings.registry.call<Json<"batchResults">>(call);
+      const isSettled = (status: number): boolean => [404, 409, 412].includes(status);
+      return body.results.map((result) =>
+        "detail" in result && !isSettled(result.status) ? result.detail : null,
       );
     } catch (error) {
       if (!(error instanceof RegistryError) || ![400, 413].includes(error.status ?? 0)) throw error;

@@ -1,6 +1,12 @@
 /** Configurations in our own API, for the console and the command line. They work without `--nacos-listen`. */
 
 import { z } from "zod";
+import type {
+  Configuration,
+  ConfigurationList,
+  ConfigurationName,
+  ImportResult,
+} from "../../api/configurations.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { body, noBody, readBytes, type BodyRule } from "../../serving/listeners/http/body.ts";
@@ -68,7 +74,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
       const found = [];
       for await (const { group, dataId, type, by, modifiedAt, deleted } of configurations.decoded(listed))
         found.push({ group, dataId, type, by, modifiedAt, deleted });
-      return json(200, { configurations: found });
+      return json<ConfigurationList>(200, { configurations: found });
     },
   }),
   read({
@@ -110,12 +116,12 @@ export const configurationEndpoints: readonly Endpoint[] = [
           );
       }
       const condition = ifPresent === "overwrite" ? configurations.always : configurations.ifAbsent;
-      const [imported, skipped]: [object[], object[]] = [[], []];
+      const [imported, skipped]: [ConfigurationName[], ConfigurationName[]] = [[], []];
       for (const one of given) {
         const isWritten = await configurations.publish(call, one.name, one.publication, condition);
         (isWritten ? imported : skipped).push({ group: one.name.group, dataId: one.name.dataId });
       }
-      return json(200, { imported, skipped, unrecognized });
+      return json<ImportResult>(200, { imported, skipped, unrecognized });
     },
   }),
   read({
@@ -130,7 +136,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     handle: ({ caller, params: { group, dataId }, query: { namespace = caller.namespace, deleted } }) => {
       const find = deleted ? configurations.findDeleted : configurations.findConfiguration;
       const found = find(caller.view, { namespace, group, dataId });
-      if (found !== null) return json(200, found);
+      if (found !== null) return json<Configuration>(200, found);
       caller.confirmAbsence();
       throw new RollcallError(
         "not_found",

@@ -6,6 +6,7 @@
  * how full the others are now, and a fast writer cannot fill a member between two reports.
  */
 
+import type { ReadinessCheck } from "../../../api/types.ts";
 import {
   keyspaceChecks,
   keyspaceLevel,
@@ -15,7 +16,6 @@ import {
   type Level,
   type MemoryOfMember,
 } from "../../../api/diagnosis/capacity.ts";
-import type { ReadinessCheck } from "../../../api/diagnosis/member.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { isInForce } from "../../../state/common/versions.ts";
 import type { Applier } from "../driver/applier.ts";

@@ -10,7 +10,7 @@
  * than encoding each change, because leases change often.
  */
 
-import type { ReadinessCheck } from "../../../api/diagnosis/member.ts";
+import type { ReadinessCheck } from "../../../api/types.ts";
 import { stateChecks } from "../../../api/diagnosis/states.ts";
 import { quorumSize } from "../../raft/quorum.ts";
 import type { Entry, Index, NodeId } from "../../raft/types.ts";

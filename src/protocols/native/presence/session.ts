@@ -7,6 +7,7 @@
  */
 
 import type { ServerResponse } from "node:http";
+import type { Json } from "../../../api/types.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import {
   isRegistered,
@@ -70,7 +71,7 @@ export class PresenceSession implements PresentClient {
     if (this.#attachment.renewedBy === "client") this.#sendAlive();
   }
 
-  lost(instance: PresentInstance, code: string): void {
+  lost(instance: PresentInstance, code: "not_registered" | "superseded"): void {
     const { namespace, service, id } = instance;
     this.#send({ type: "lost", namespace, service, id, code });
     this.#instances = this.#instances.filter((one) => one !== instance);
@@ -97,7 +98,7 @@ export class PresenceSession implements PresentClient {
     if (!this.#response.writableNeedDrain) this.#send({ type: "alive" });
   }
 
-  #send(line: object): void {
+  #send(line: Json<"presenceLine">): void {
     this.#response.write(`${JSON.stringify(line)}\n`);
   }
 }

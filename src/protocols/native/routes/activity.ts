@@ -4,7 +4,7 @@ import { accessRights, grantsJson } from "../../../base/lib/access-token.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 
 export const whoAmI: Endpoint = read({
   id: "whoAmI",
@@ -12,7 +12,7 @@ export const whoAmI: Endpoint = read({
   policy: policies.logIn,
   path: "/v1/whoami",
   summary: "What the token of this request may do. Without tokens, every client has full access.",
-  answers: [{ status: 200, description: "The rights.", schema: answers.caller }],
+  answers: [{ status: 200, description: "The rights.", schema: schemas.caller }],
   handle: ({ caller: { name, identity, rights } }) =>
     json(200, {
       name,
@@ -29,6 +29,6 @@ export const getActivity: Endpoint = server({
   path: "/v1/activity",
   summary:
     "What this member did in the last 15 minutes, in steps of 5 s. Registrations and expiries count the whole cluster. All other figures count this member.",
-  answers: [{ status: 200, description: "The steps, the oldest first.", schema: answers.activity }],
+  answers: [{ status: 200, description: "The steps, the oldest first.", schema: schemas.activity }],
   handle: ({ core }) => json(200, core.metrics.activity.recent()),
 });

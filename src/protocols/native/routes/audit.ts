@@ -1,28 +1,12 @@
 /** The audit trail: who changed what. */
 
-import { z } from "zod";
-import { auditActions, auditKinds } from "../../../base/lib/audit.ts";
+import { auditPage } from "../../../api/schemas.ts";
+import { auditKinds } from "../../../base/lib/audit.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { badCursor, integerParameter, pageParameters } from "../../../serving/listeners/http/parameters.ts";
 import { oneOf, text } from "../../../serving/input/schema-parts.ts";
 import { policies } from "../../../serving/policy.ts";
-
-export const auditEntry = z
-  .strictObject({
-    sequence: z.int().describe("Rises by one with each entry."),
-    at: z.iso.datetime(),
-    action: z.enum(auditActions),
-    subject: z.string().describe("What was changed. For many keys at once: how their names begin, and `*`."),
-    detail: z.string(),
-    by: z.string().nullable().describe("The name of the token; null without one."),
-    protocol: z
-      .string()
-      .describe("`native`, the name of a gateway, or `member` for what a member did by itself."),
-    address: z.string().describe("The IP address of the client, as the member saw it."),
-    member: z.string().describe("The member that took the request."),
-  })
-  .meta({ id: "AuditEntry" });
 
 export const listAudit: Endpoint = read({
   id: "listAudit",
@@ -40,7 +24,7 @@ export const listAudit: Endpoint = read({
     {
       status: 200,
       description: "One page.",
-      schema: z.strictObject({ entries: z.array(auditEntry), next: z.string().optional() }),
+      schema: auditPage,
     },
   ],
   handle: ({ caller, query: { limit, cursor, ...filter } }) => {
@@ -51,6 +35,6 @@ export const listAudit: Endpoint = read({
     const entries = found
       .slice(0, limit)
       .map((entry) => ({ ...entry, at: new Date(entry.at).toISOString() }));
-    return json(200, { entries, ...(found.length > limit && { next: String(entries.at(-1)!.sequence) }) });
+    return json(200, { entries, next: found.length > limit ? String(entries.at(-1)!.sequence) : undefined });
   },
 });

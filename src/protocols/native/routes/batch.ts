@@ -1,15 +1,17 @@
 /** Several writes in one request: applied in order, with nothing between them. */
 
+import { problemKinds } from "../../../serving/listeners/http/problem.ts";
+import type { Json } from "../../../api/types.ts";
 import type { Batch } from "../../../state/machine/commands.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 import { body, bodySizes } from "../../../serving/listeners/http/body.ts";
-import { failureJson, successJson } from "../schema/render.ts";
+import { changedJson, registeredJson, renewedJson, type RenderContext } from "../schema/render.ts";
 import { batch, inNamespace, toChanges, type BatchOperation } from "../schema/request-schemas.ts";
 import { toDeclaration } from "../../../serving/input/registration.ts";
-import type { Caller } from "../../../serving/contract.ts";
+import type { Caller, SuccessOf } from "../../../serving/contract.ts";
 import { toMonitoring } from "../schema/checks.ts";
 import { completePatch } from "./patches.ts";
 
@@ -22,16 +24,43 @@ export const applyBatch: Endpoint = write({
     "Register, patch, deregister and renew many instances. An operation that fails does not stop the others.",
   body: body(batch, { bytesMax: bodySizes.bulkBytesMax }),
   answers: [
-    { status: 200, description: "The result of each operation, in order.", schema: answers.batchResults },
+    { status: 200, description: "The result of each operation, in order.", schema: schemas.batchResults },
   ],
   errors: ["storage_full"],
   handle: async (call) => {
     const operations = call.body.operations.map((one) => toCommand(call.caller, inNamespace(call, one)));
     const { results, revision } = await call.write({ kind: "batch", operations });
-    const rendered = results.map((result) => (result.ok ? successJson(result, call) : failureJson(result)));
-    return json(200, { results: rendered.map(({ status, body }) => ({ status, ...body })), revision });
+    return json(200, { results: results.map((result) => resultJson(result, call)), revision });
   },
 });
+
+/** The status and the body that a request of its own would have got. */
+function resultJson(
+  result: SuccessOf<"batch">["results"][number],
+  context: RenderContext,
+): Json<"batchResults">["results"][number] {
+  if (!result.ok) {
+    const { code, detail, revision } = result;
+    const { status, title, retryable } = problemKinds[code];
+    const type = `/errors/${code}`;
+    return {
+      status,
+      type,
+      title,
+      code,
+      detail,
+      retryable,
+      outcome: "not_applied",
+      currentRevision: revision ?? undefined,
+    };
+  }
+  if (result.kind === "register")
+    return { status: result.created ? 201 : 200, ...registeredJson(result, context) };
+  if (result.kind === "patch") return { status: 200, ...changedJson(result, context) };
+  if (result.kind === "renewOne") return { status: 200, ...renewedJson(result, context) };
+  if (result.kind === "deregister") return { status: 200, revision: result.revision };
+  throw new Error(`a batch of our API has no operation of kind ${result.kind}`);
+}
 
 function toCommand(
   caller: Caller,

@@ -1,48 +1,13 @@
 /** Who uses the cluster, and who consumes a service, through any protocol and any member. */
 
-import { z } from "zod";
-import type { ClientList, ClusterClient } from "../../../api/diagnosis/clients.ts";
+import type { ClientList, ClusterClient } from "../../../api/types.ts";
+import { clientList } from "../../../api/schemas.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { integerParameter } from "../../../serving/listeners/http/parameters.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";
 import type { ClientsByMember, SeenClient } from "../../../serving/member.ts";
 import { policies } from "../../../serving/policy.ts";
-
-export const clientList = z
-  .strictObject({
-    clients: z.array(
-      z.strictObject({
-        protocol: z.string().describe("`native`, or the name of a gateway."),
-        address: z
-          .string()
-          .describe(
-            "The IP address that the members see. Programs that share it and a token are one client.",
-          ),
-        token: z.string().nullable().describe("The name of its token."),
-        members: z.array(z.string()).describe("The members that it has used."),
-        lastSeenAt: z.iso
-          .datetime()
-          .describe("Its last request; for a consumer, its last read of the service."),
-        subscribed: z
-          .boolean()
-          .describe(
-            "Whether it has a watch or a long poll open on a service; for a consumer, on this service.",
-          ),
-        reads: z
-          .enum(["service", "list"])
-          .optional()
-          .describe(
-            "For a consumer. `list`: it has only fetched many services at once, so it may not call this one.",
-          ),
-      }),
-    ),
-    total: z.int().describe("How many there are without the limit."),
-    silentMembers: z
-      .array(z.string())
-      .describe("The members that did not respond. Their clients are missing."),
-  })
-  .meta({ id: "ClientList" });
 
 const query = {
   limit: integerParameter(1, 100_000).default(1_000).describe("The most clients in the response."),
@@ -89,6 +54,7 @@ function listOf(byMember: ClientsByMember, limit: number, areConsumers: boolean)
     .slice(0, limit)
     .map(({ same, rank }): ClusterClient => {
       const { protocol, address, token } = same[0]!;
+      const reads = same.some(({ isByName }) => isByName) ? "service" : "list";
       return {
         protocol,
         address,
@@ -96,7 +62,7 @@ function listOf(byMember: ClientsByMember, limit: number, areConsumers: boolean)
         members: same.map(({ member }) => member),
         lastSeenAt: new Date(nowMs - idleMsOf(same)).toISOString(),
         subscribed: rank === -1,
-        ...(areConsumers && { reads: same.some(({ isByName }) => isByName) ? "service" : "list" }),
+        reads: areConsumers ? reads : undefined,
       };
     });
   return {

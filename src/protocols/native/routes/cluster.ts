@@ -3,7 +3,7 @@
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createGzip } from "node:zlib";
-import type { Cluster, ClusterMember } from "../../../api/diagnosis/cluster.ts";
+import type { ClusterMember, Json } from "../../../api/types.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import type { ClusterPicture, MemberFacts } from "../../../serving/member.ts";
@@ -11,7 +11,7 @@ import { takesGzip } from "../../../serving/listeners/http/accept.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 import { body, noBody, optionalBody } from "../../../serving/listeners/http/body.ts";
 import { name } from "../../../serving/input/schema-parts.ts";
 import { leadership, newMember } from "../schema/request-schemas.ts";
@@ -22,8 +22,8 @@ export const getCluster: Endpoint = read({
   kind: "diagnostic",
   path: "/v1/cluster",
   summary: "The cluster as this member sees it. What it says about the other members comes from the leader.",
-  answers: [{ status: 200, description: "The cluster.", schema: answers.cluster }],
-  handle: clusterAnswer,
+  answers: [{ status: 200, description: "The cluster.", schema: schemas.cluster }],
+  handle: clusterResponse,
 });
 
 export const getHash: Endpoint = read({
@@ -32,7 +32,7 @@ export const getHash: Endpoint = read({
   kind: "diagnostic",
   path: "/v1/cluster/hash",
   summary: "A hash of the replicated state. Members with the same `appliedIndex` have the same hash.",
-  answers: [{ status: 200, description: "The hash.", schema: answers.stateHash }],
+  answers: [{ status: 200, description: "The hash.", schema: schemas.stateHash }],
   handle: async ({ caller }) => {
     const { member } = caller;
     const { raft } = await member.cluster();
@@ -55,14 +55,14 @@ export const addMember: Endpoint = write({
   summary: "Add a running member, as a learner. It receives the log, but does not vote until it is promoted.",
   keepsResult: false,
   body: body(newMember),
-  answers: [{ status: 200, description: "The cluster with the new member.", schema: answers.cluster }],
+  answers: [{ status: 200, description: "The cluster with the new member.", schema: schemas.cluster }],
   errors: ["conflict"],
   handle: async ({ caller, body: { id, peerUrl, clientUrl }, options }) => {
     await caller
       .operateCluster()
       .changeMembership({ kind: "addLearner", id, peerUrl, clientUrl }, options.timeoutMs)
       .catch((error: unknown) => explainRefusal(error, caller.member, id, `${id} is a member already`));
-    return clusterAnswer({ caller });
+    return clusterResponse({ caller });
   },
 });
 
@@ -75,7 +75,7 @@ export const promoteMember: Endpoint = write({
   params: { id: name },
   keepsResult: false,
   body: noBody,
-  answers: [{ status: 200, description: "The cluster with the new voter.", schema: answers.cluster }],
+  answers: [{ status: 200, description: "The cluster with the new voter.", schema: schemas.cluster }],
   errors: ["conflict", "not_found"],
   handle: async ({ caller, params: { id }, options }) => {
     await mustBeMember(caller.member, id);
@@ -85,7 +85,7 @@ export const promoteMember: Endpoint = write({
       .catch((error: unknown) =>
         explainRefusal(error, caller.member, id, `${id} is a voter already`, isVoter),
       );
-    return clusterAnswer({ caller });
+    return clusterResponse({ caller });
   },
 });
 
@@ -98,12 +98,12 @@ export const removeMember: Endpoint = write({
   params: { id: name },
   keepsResult: false,
   body: noBody,
-  answers: [{ status: 200, description: "The cluster without the member.", schema: answers.cluster }],
+  answers: [{ status: 200, description: "The cluster without the member.", schema: schemas.cluster }],
   errors: ["conflict", "not_found"],
   handle: async ({ caller, params: { id }, options }) => {
     await mustBeMember(caller.member, id);
     await caller.operateCluster().changeMembership({ kind: "remove", id }, options.timeoutMs);
-    return clusterAnswer({ caller });
+    return clusterResponse({ caller });
   },
 });
 
@@ -116,7 +116,7 @@ export const transferLeadership: Endpoint = write({
     "Transfer leadership to the member `to`, or to the voter with the most complete log. Responds once that member leads.",
   keepsResult: false,
   body: optionalBody(leadership),
-  answers: [{ status: 200, description: "The new leader.", schema: answers.leader }],
+  answers: [{ status: 200, description: "The new leader.", schema: schemas.leader }],
   errors: ["conflict", "not_found"],
   handle: async ({ caller, body: { to }, options }) => {
     if (to !== undefined) await mustBeMember(caller.member, to);
@@ -134,7 +134,7 @@ export const compact: Endpoint = write({
   keepsResult: false,
   body: noBody,
   answers: [
-    { status: 200, description: "The last index that the snapshot covers.", schema: answers.compacted },
+    { status: 200, description: "The last index that the snapshot covers.", schema: schemas.compacted },
   ],
   handle: async ({ caller }) => json(200, { index: await caller.operateCluster().compact() }),
 });
@@ -196,12 +196,16 @@ async function mustBeMember(member: MemberFacts, id: string): Promise<void> {
   throw new RollcallError("not_found", `"${id}" is not a member of this cluster. Its members are ${known}.`);
 }
 
-async function clusterAnswer({ caller }: { readonly caller: Caller }): Promise<HttpResponse> {
+async function clusterResponse({
+  caller,
+}: {
+  readonly caller: Caller;
+}): Promise<HttpResponse<Json<"cluster">>> {
   return json(200, await clusterFacts(caller));
 }
 
 /** The cluster as this member sees it. What it says about the other members comes from the leader. */
-export async function clusterFacts({ member, core }: Caller): Promise<Cluster> {
+export async function clusterFacts({ member, core }: Caller): Promise<Json<"cluster">> {
   const picture = await member.cluster();
   const { raft } = picture;
   return {
@@ -232,7 +236,7 @@ function isVoter({ raft }: ClusterPicture, id: string): boolean {
   return raft.membership.voters.includes(id) || raft.membership.outgoing.includes(id);
 }
 
-function roleOf(picture: ClusterPicture, id: string): string {
+function roleOf(picture: ClusterPicture, id: string): ClusterMember["role"] {
   const { raft, peers } = picture;
   const isRecovering =
     id === picture.member ? raft.recovering : peers.find((peer) => peer.id === id)?.recovering === true;

@@ -1,5 +1,6 @@
 /** The instances of a service: filtered, ordered, and waited for. */
 
+import type { Explanation, Json } from "../../../api/types.ts";
 import { joinNames } from "../../../base/lib/names.ts";
 import { matches } from "../../../state/registry/query.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
@@ -7,7 +8,7 @@ import type { InstanceFilter, ServiceSummary } from "../../../state/registry/vie
 import type { HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { read, type EndpointCall, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 import { invalidArgument } from "../../../serving/input/invalid.ts";
 import {
   filterKey,
@@ -18,10 +19,10 @@ import {
   type Parameters,
 } from "../../../serving/listeners/http/parameters.ts";
 import { ifChangedHeader } from "../../../serving/listeners/http/preconditions.ts";
-import { instanceJson, splitField } from "../schema/render.ts";
+import { instanceJson, splitJson } from "../schema/render.ts";
 import { serviceName, text } from "../../../serving/input/schema-parts.ts";
 import { order } from "../schema/request-schemas.ts";
-import { answerEncoded } from "./encoded-list.ts";
+import { respondEncoded } from "./encoded-list.ts";
 import { ordered, Rotation } from "../../../serving/ordering.ts";
 import { jsonText, type LongText } from "../../../base/lib/long-text.ts";
 import { filterInSteps } from "../../../base/lib/steps.ts";
@@ -54,7 +55,7 @@ export const discover: Endpoint = read({
     {
       status: 200,
       description: "The list. With `order=id` it has an `ETag`.",
-      schema: answers.discovered,
+      schema: schemas.discovered,
       isTagged: true,
     },
     {
@@ -96,10 +97,12 @@ export const explain: Endpoint = read({
   summary: "Why discovery with these filters returns an instance, or does not.",
   params: { service: serviceName },
   query: filterParameters,
-  answers: [{ status: 200, description: "Every instance, with reasons.", schema: answers.explanation }],
+  answers: [{ status: 200, description: "Every instance, with reasons.", schema: schemas.explanation }],
   handle: ({ caller, namespace, params, query }) => {
     const explained = caller.view.explain(namespace, params.service, toFilter(query));
-    return longJson({ caller }, 200, { instances: withLimit(explained, query.limit ?? null) });
+    return longJson({ caller }, 200, {
+      instances: withLimit(explained, query.limit ?? null),
+    } satisfies Streamed<Json<"explanation">, "instances">);
   },
 });
 
@@ -121,8 +124,8 @@ function checkOrder({ order, nearZone }: OrderQuery): void {
 }
 
 /** The list in order of id is encoded once for each revision of the service. */
-function encodedList(call: EndpointCall, list: List): Promise<HttpResponse> {
-  return answerEncoded(call, {
+function encodedList(call: EndpointCall, list: List): Promise<HttpResponse<never>> {
+  return respondEncoded(call, {
     query: listKey(list),
     revision: () => call.caller.view.service(list.namespace, list.service).revision,
     encode: () => listText(call, list, { order: "id" }),
@@ -136,7 +139,7 @@ function* listText(
 ): LongText {
   const { namespace, service, filter, limit } = list;
   const { revision, protected: isProtected } = view.service(namespace, service);
-  const split = splitField(view.settings(namespace, service).trafficSplit);
+  const trafficSplit = splitJson(view.settings(namespace, service).trafficSplit);
   const found = yield* filterInSteps(view.instances(namespace, service), (one) => matches(one, filter));
   const instances = yield* ordered(found, {
     order,
@@ -150,20 +153,19 @@ function* listText(
     service,
     revision,
     protected: isProtected,
-    ...split,
+    trafficSplit,
     instances: shown.map(instanceJson),
-  });
+  } satisfies Streamed<Json<"discovered">, "instances">);
 }
 
 function listKey({ namespace, service, filter, limit }: List): string {
   return joinNames(namespace, service, String(limit ?? ""), filterKey(filter));
 }
 
-interface Explanation {
-  readonly id: string;
-  readonly returned: boolean;
-  readonly reasons: readonly string[];
-}
+/** A body whose list is encoded in steps. */
+type Streamed<Body, List extends keyof Body> = Omit<Body, List> & {
+  readonly [Field in List]: Body[Field] extends readonly (infer Item)[] ? Iterable<Item> : never;
+};
 
 function withLimit(explained: Iterable<Explanation>, limit: number | null): Iterable<Explanation> {
   let returned = 0;

@@ -6,7 +6,7 @@ import { docsPage, pageHeaders, pageStyle } from "../docs/docs-page.ts";
 import { server, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { linkedFrom } from "../page-links.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 import { problemKinds } from "../../../serving/listeners/http/problem.ts";
 import { oneOf } from "../../../serving/input/schema-parts.ts";
 
@@ -49,6 +49,6 @@ export const errorPage: Endpoint = server({
   path: "/errors/{code}",
   summary: "What an error code means, and what to do. The `type` of every error leads here.",
   params: { code: oneOf(errorCodes) },
-  answers: [{ status: 200, description: "The meaning.", schema: answers.errorPage }],
+  answers: [{ status: 200, description: "The meaning.", schema: schemas.errorPage }],
   handle: (_state, { code }) => json(200, { code, ...problemKinds[code] }),
 });

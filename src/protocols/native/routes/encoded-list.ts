@@ -1,12 +1,12 @@
-/** Answers with a list that is encoded once for each revision. */
+/** Responds with a list that is encoded once for each revision. */
 
 import type { HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { encodedOnce, type List } from "../../../serving/listeners/http/response-cache.ts";
 import type { EndpointCall } from "../../../serving/listeners/http/endpoint.ts";
 import { clientHas } from "../../../serving/listeners/http/preconditions.ts";
 
-/** Answers with 304 if the client has the list. */
-export async function answerEncoded(call: EndpointCall, list: List): Promise<HttpResponse> {
+/** Responds with 304 if the client has the list. */
+export async function respondEncoded(call: EndpointCall, list: List): Promise<HttpResponse<never>> {
   const { request } = call.exchange;
   const { body, etag, headers } = await encodedOnce(call, list);
   // Clients and caches may keep it, but must ask each time whether it has changed.

@@ -7,7 +7,7 @@ import { historyTypes, type HistoryEvent, type RegistryView } from "../../../sta
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 import {
   badCursor,
   integerParameter,
@@ -36,7 +36,7 @@ export const listHistory: Endpoint = read({
       .describe("The maximum number of events."),
     cursor: pageParameters.cursor,
   },
-  answers: [{ status: 200, description: "One page, newest first.", schema: answers.history }],
+  answers: [{ status: 200, description: "One page, newest first.", schema: schemas.history }],
   handle: ({ caller, namespace, params, query }) => {
     const { id = null, type: types = historyTypes, limit, cursor } = query;
     // One more than asked for tells whether there is a next page.
@@ -47,12 +47,12 @@ export const listHistory: Endpoint = read({
       limit: limit + 1,
     });
     const page = events.slice(0, limit);
-    return json(200, { events: page.map(historyJson), ...nextAfter(page.at(-1), events.length > limit) });
+    return json(200, { events: page.map(historyJson), next: nextAfter(page.at(-1), events.length > limit) });
   },
 });
 
-function nextAfter(last: HistoryEvent | undefined, hasMore: boolean): { readonly next?: string } {
-  return hasMore && last !== undefined ? { next: String(last.revision) } : {};
+function nextAfter(last: HistoryEvent | undefined, hasMore: boolean): string | undefined {
+  return hasMore && last !== undefined ? String(last.revision) : undefined;
 }
 
 /** A cursor is the revision of the last event in the previous page. */
@@ -77,7 +77,7 @@ export const listRecentEvents: Endpoint = read({
       .describe("The maximum number of events."),
     cursor: pageParameters.cursor,
   },
-  answers: [{ status: 200, description: "One page, newest first.", schema: answers.recentEvents }],
+  answers: [{ status: 200, description: "One page, newest first.", schema: schemas.recentEvents }],
   handle: async ({ caller, query }) => {
     const { view } = caller;
     const { namespace = caller.namespace, prefix, type: types = historyTypes, limit, cursor } = query;
@@ -93,7 +93,7 @@ export const listRecentEvents: Endpoint = read({
     const page = events.slice(0, limit);
     return json(200, {
       events: page.map(({ service, event }) => ({ service, ...historyJson(event) })),
-      ...nextAfter(page.at(-1)?.event, events.length > limit),
+      next: nextAfter(page.at(-1)?.event, events.length > limit),
     });
   },
 });

@@ -4,22 +4,20 @@ import { RollcallError } from "../../../base/lib/errors.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { keyOf, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 import { body, noBody, optionalBody } from "../../../serving/listeners/http/body.ts";
 import { integerParameter } from "../../../serving/listeners/http/parameters.ts";
 import {
   ifAbsentHeader,
   ifMatchHeader,
   preconditions,
-  revisionTag,
 } from "../../../serving/listeners/http/preconditions.ts";
-import { singleInstanceJson } from "../schema/render.ts";
+import { changedJson, registeredJson, singleInstanceJson, tagOf } from "../schema/render.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";
 import { drainRequest, instancePatch, instanceRegistration, toChanges } from "../schema/request-schemas.ts";
 import { toDeclaration } from "../../../serving/input/registration.ts";
 import { toMonitoring } from "../schema/checks.ts";
 import { completePatch, drainPatch } from "./patches.ts";
-import { answerWith } from "./write-result.ts";
 
 const path = "/v1/services/{service}/instances/{id}";
 const params = { service: serviceName, id: serviceName };
@@ -38,11 +36,11 @@ export const register: Endpoint = write({
   headers: [ifMatchHeader, ifAbsentHeader],
   body: body(instanceRegistration),
   answers: [
-    { status: 201, description: "The instance is new.", schema: answers.registered, isTagged: true },
+    { status: 201, description: "The instance is new.", schema: schemas.registered, isTagged: true },
     {
       status: 200,
       description: "The instance existed. `changed` says whether anything is different now.",
-      schema: answers.registered,
+      schema: schemas.registered,
       isTagged: true,
     },
   ],
@@ -56,7 +54,7 @@ export const register: Endpoint = write({
       ...preconditions(call.exchange.request),
       ...toMonitoring(call.body),
     });
-    return answerWith(call, registered);
+    return json(registered.created ? 201 : 200, registeredJson(registered, call), tagOf(registered));
   },
 });
 
@@ -74,7 +72,7 @@ export const patch: Endpoint = write({
     {
       status: 200,
       description: "The instance after the change.",
-      schema: answers.changedInstance,
+      schema: schemas.changedInstance,
       isTagged: true,
     },
   ],
@@ -90,7 +88,7 @@ export const patch: Endpoint = write({
         ifRevision,
       }),
     );
-    return answerWith(call, patched);
+    return json(200, changedJson(patched, call), tagOf(patched));
   },
 });
 
@@ -103,11 +101,12 @@ export const deregister: Endpoint = write({
   params,
   query: { incarnation },
   body: noBody,
-  answers: [{ status: 200, description: "The instance is gone.", schema: answers.deregistered }],
+  answers: [{ status: 200, description: "The instance is gone.", schema: schemas.deregistered }],
   errors: ["not_registered", "superseded"],
   handle: async (call) => {
     const { incarnation = null } = call.query;
-    return answerWith(call, await call.write({ kind: "deregister", ...keyOf(call), incarnation }));
+    const { revision } = await call.write({ kind: "deregister", ...keyOf(call), incarnation });
+    return json(200, { revision });
   },
 });
 
@@ -117,7 +116,7 @@ export const get: Endpoint = read({
   path,
   summary: "One instance, with the time that is left of its lease.",
   params,
-  answers: [{ status: 200, description: "The instance.", schema: answers.singleInstance, isTagged: true }],
+  answers: [{ status: 200, description: "The instance.", schema: schemas.singleInstance, isTagged: true }],
   errors: ["not_registered"],
   handle: (call) => {
     const key = keyOf(call);
@@ -129,8 +128,7 @@ export const get: Endpoint = read({
         `No instance "${key.id}" of service "${key.service}" is registered in namespace "${key.namespace}".`,
       );
     const { revision } = instance;
-    const body = { instance: singleInstanceJson(call.caller, instance), revision };
-    return json(200, body, { ETag: revisionTag(revision) });
+    return json(200, { instance: singleInstanceJson(call.caller, instance), revision }, tagOf({ instance }));
   },
 });
 
@@ -145,7 +143,7 @@ export const drain: Endpoint = write({
   query: { incarnation },
   body: optionalBody(drainRequest),
   answers: [
-    { status: 200, description: "Whether all watches have been sent the change.", schema: answers.drained },
+    { status: 200, description: "Whether all watches have been sent the change.", schema: schemas.drained },
   ],
   errors: ["not_registered", "superseded", "storage_full"],
   handle: async (call) => {

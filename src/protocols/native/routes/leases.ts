@@ -3,7 +3,7 @@
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 import { repeatable } from "../../../serving/listeners/http/parameters.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";
 
@@ -20,7 +20,7 @@ export const getLeases: Endpoint = read({
       .default([])
       .describe("An instance. Instances that are not registered are left out."),
   },
-  answers: [{ status: 200, description: "The leases, by id.", schema: answers.leases }],
+  answers: [{ status: 200, description: "The leases, by id.", schema: schemas.leases }],
   handle: ({ caller, namespace, params: { service }, query }) => {
     const now = caller.member.clusterNow();
     const leases = query.id.flatMap((id) => {

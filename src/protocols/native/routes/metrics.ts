@@ -1,6 +1,7 @@
 /** What Prometheus reads: figures, and what `diagnosis/` says is wrong. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { serviceJson } from "../schema/render.ts";
 import { onCheck, problemsSeenByOne } from "../../../api/diagnosis/cluster.ts";
 import { problemsOfService } from "../../../api/diagnosis/service.ts";
 import type { Verdict } from "../../../api/diagnosis/verdict.ts";
@@ -70,7 +71,7 @@ async function measured(registry: RegistryView): Promise<readonly MeasuredServic
       const page = registry.services(namespace, { prefix: "", after, limit: servicesPerTurn });
       for (const service of page) {
         const { name, instances } = service;
-        const problems = problemsOfService(service, Date.now());
+        const problems = problemsOfService(serviceJson(service), Date.now());
         // A service that was stopped on purpose has no metrics, or each short-lived job would leave one behind.
         if (instances.total > 0 || problems.length > 0)
           found.push({ namespace, name, up: instances.up, problems });

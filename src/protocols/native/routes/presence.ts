@@ -3,13 +3,14 @@
  * `presence/session.ts`.
  */
 
+import type { Json } from "../../../api/types.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { ClientGone, type Exchange } from "../../../serving/listeners/http/exchange.ts";
 import { policies } from "../../../serving/policy.ts";
 import { PresenceSession } from "../presence/session.ts";
 import { firstOf, linesOf } from "../presence/lines.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 import { bodySizes, streamedBody } from "../../../serving/listeners/http/body.ts";
 import { parseJson, parseWith } from "../../../serving/input/json.ts";
 import { preview } from "../../../serving/input/invalid.ts";
@@ -34,7 +35,7 @@ export const attachPresence: Endpoint = write({
     {
       status: 200,
       description: "A stream that stays open while the client lives.",
-      schema: answers.presenceLine,
+      schema: schemas.presenceLine,
       mediaTypes: [ndjson],
     },
   ],
@@ -67,7 +68,9 @@ export const attachPresence: Endpoint = write({
       mediaType: ndjson,
       headers: { "Cache-Control": "no-cache, no-transform", "X-Accel-Buffering": "no" },
       open: (response) => {
-        response.write(`${JSON.stringify({ type: "attached", connection, attached })}\n`);
+        response.write(
+          `${JSON.stringify({ type: "attached", connection, attached } satisfies Json<"presenceLine">)}\n`,
+        );
         if (present.length === 0) response.end();
         else follow();
       },

@@ -1,6 +1,7 @@
 /** Limits on what a namespace or a token may store. */
 
 import { z } from "zod";
+import { quota, quotas } from "../../../api/schemas.ts";
 import { compareText } from "../../../base/lib/names.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { body, noBody } from "../../../serving/listeners/http/body.ts";
@@ -21,16 +22,6 @@ const quotaLimits = strict({
   })
   .meta({ id: "QuotaLimits" });
 
-export const quota = z
-  .strictObject({
-    scope: z.enum(scopes),
-    name: z.string(),
-    instances: z.int().nullable(),
-    bytes: z.int().nullable(),
-    used: z.strictObject({ instances: z.int(), bytes: z.int() }),
-  })
-  .meta({ id: "Quota" });
-
 const path = "/v1/quotas/{scope}/{name}";
 const params = { scope: oneOf(scopes), name };
 
@@ -40,7 +31,7 @@ export const listQuotas: Endpoint = read({
   path: "/v1/quotas",
   summary:
     "The quotas, with what is used of them. A token without a right on the cluster gets its own, and those of the namespaces in which it may write.",
-  answers: [{ status: 200, description: "The quotas.", schema: z.strictObject({ quotas: z.array(quota) }) }],
+  answers: [{ status: 200, description: "The quotas.", schema: quotas }],
   handle: ({ caller: { view } }) =>
     json(200, {
       quotas: view

@@ -6,7 +6,7 @@ import type { Renewal, RenewalResult } from "../../../serving/member.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { keyOf, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 import { body, bodySizes, optionalBody } from "../../../serving/listeners/http/body.ts";
 import { leftAfterRenewalMs, renewAfterMs, renewedJson } from "../schema/render.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";
@@ -22,7 +22,7 @@ export const renewOne: Endpoint = write({
   params: { service: serviceName, id: serviceName },
   keepsResult: false,
   body: optionalBody(renewal),
-  answers: [{ status: 200, description: "Renewed.", schema: answers.renewed }],
+  answers: [{ status: 200, description: "Renewed.", schema: schemas.renewed }],
   errors: ["not_registered", "superseded"],
   handle: async (call) => {
     const { incarnation = null, status = null, load } = call.body;
@@ -39,7 +39,7 @@ export const renewMany: Endpoint = write({
   summary: "Renew many leases. There is one result for each, in order.",
   keepsResult: false,
   body: body(renewals, { bytesMax: bodySizes.bulkBytesMax }),
-  answers: [{ status: 200, description: "The result of each renewal.", schema: answers.renewalResults }],
+  answers: [{ status: 200, description: "The result of each renewal.", schema: schemas.renewalResults }],
   handle: async (call) => {
     const renewals = call.body.renewals.map(
       ({ namespace = call.namespace, service, id, incarnation = null, load }): Renewal => ({
@@ -56,8 +56,8 @@ export const renewMany: Endpoint = write({
     return json(200, {
       results: results.map((result) =>
         result.ok
-          ? { ok: true, expiresInMs: expiresInMs(result.ttlMs), incarnation: result.incarnation }
-          : { ok: false, code: result.code, detail: result.detail },
+          ? { ok: true as const, expiresInMs: expiresInMs(result.ttlMs), incarnation: result.incarnation }
+          : { ok: false as const, code: result.code, detail: result.detail },
       ),
       renewAfterMs: renewAfterMs(shortestTtlMs(results), call.caller.core),
     });

@@ -1,18 +1,18 @@
 /** Lists of services and namespaces, in pages; and the removal of a service. */
 
+import type { Json } from "../../../api/types.ts";
 import { configurationCounts } from "../../../state/keyspace/configuration-keys.ts";
 import { compareText, isServiceName, serviceNameChars } from "../../../base/lib/names.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 import { noBody } from "../../../serving/listeners/http/body.ts";
 import { badCursor, pageParameters } from "../../../serving/listeners/http/parameters.ts";
 import { serviceJson } from "../schema/render.ts";
 import { serviceName, text } from "../../../serving/input/schema-parts.ts";
 import { ifChangedHeader } from "../../../serving/listeners/http/preconditions.ts";
-import { answerWith } from "./write-result.ts";
-import { answerEncoded } from "./encoded-list.ts";
+import { respondEncoded } from "./encoded-list.ts";
 
 export const listServices: Endpoint = read({
   id: "listServices",
@@ -25,7 +25,7 @@ export const listServices: Endpoint = read({
   },
   headers: [ifChangedHeader],
   answers: [
-    { status: 200, description: "One page.", schema: answers.services, isTagged: true },
+    { status: 200, description: "One page.", schema: schemas.services, isTagged: true },
     {
       status: 304,
       description: "The client has this page already: `If-None-Match` names it.",
@@ -39,13 +39,18 @@ export const listServices: Endpoint = read({
     const after = nameIn(cursor);
     // Forgetting a service is no change that watches tell, so it has no revision.
     const count = view.serviceCount(call.namespace);
-    return answerEncoded(call, {
+    return respondEncoded(call, {
       query: JSON.stringify(["services", call.namespace, prefix, limit, after, count]),
       revision: () => view.revision,
       encode: () => {
         // One more than asked for tells whether there is a next page.
         const rows = view.services(call.namespace, { prefix, after, limit: limit + 1 }).map(serviceJson);
-        return [JSON.stringify({ revision: view.revision, ...pageOf("services", rows, limit) })];
+        const page: Json<"services"> = {
+          revision: view.revision,
+          services: rows.slice(0, limit),
+          next: nextOf(rows, limit),
+        };
+        return [JSON.stringify(page)];
       },
     });
   },
@@ -59,11 +64,12 @@ export const removeService: Endpoint = write({
   summary: "Forget a service that has no instances, with its settings and its history.",
   params: { service: serviceName },
   body: noBody,
-  answers: [{ status: 200, description: "The service is forgotten.", schema: answers.deregistered }],
+  answers: [{ status: 200, description: "The service is forgotten.", schema: schemas.deregistered }],
   errors: ["not_found", "conflict"],
   handle: async (call) => {
     const { namespace, params } = call;
-    return answerWith(call, await call.write({ kind: "removeService", namespace, service: params.service }));
+    const { revision } = await call.write({ kind: "removeService", namespace, service: params.service });
+    return json(200, { revision });
   },
 });
 
@@ -73,7 +79,7 @@ export const listNamespaces: Endpoint = read({
   path: "/v1/namespaces",
   summary: "The namespaces that have services or configurations, sorted by name.",
   query: pageParameters,
-  answers: [{ status: 200, description: "One page.", schema: answers.namespaces }],
+  answers: [{ status: 200, description: "One page.", schema: schemas.namespaces }],
   handle: ({ caller, query: { limit, cursor } }) => {
     const after = nameIn(cursor);
     const withServices = caller.view.namespaces();
@@ -82,7 +88,7 @@ export const listNamespaces: Endpoint = read({
     const rows = [...withServices, ...[...others].map((name) => ({ name, services: 0, instances: 0 }))]
       .filter(({ name }) => after === null || name > after)
       .sort((left, right) => compareText(left.name, right.name));
-    return json(200, pageOf("namespaces", rows, limit));
+    return json(200, { namespaces: rows.slice(0, limit), next: nextOf(rows, limit) });
   },
 });
 
@@ -93,8 +99,6 @@ function nameIn(cursor: string | undefined): string | null {
   return cursor;
 }
 
-function pageOf(field: string, rows: readonly { readonly name: string }[], limit: number): object {
-  const page = rows.slice(0, limit);
-  const last = page.at(-1);
-  return { [field]: page, ...(rows.length > limit && last !== undefined && { next: last.name }) };
+function nextOf(rows: readonly { readonly name: string }[], limit: number): string | undefined {
+  return rows.length > limit ? rows[limit - 1]?.name : undefined;
 }

@@ -3,12 +3,11 @@
 import { json } from "../../../serving/listeners/http/response.ts";
 import { keyOf, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 import { body, noBody } from "../../../serving/listeners/http/body.ts";
-import { settingsJson } from "../schema/render.ts";
+import { changedJson, settingsJson, tagOf } from "../schema/render.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";
 import { override, settingsChange, toSettings } from "../schema/request-schemas.ts";
-import { answerWith } from "./write-result.ts";
 
 const settingsPath = "/v1/services/{service}/settings";
 const overridePath = "/v1/services/{service}/instances/{id}/override";
@@ -19,7 +18,7 @@ export const getSettings: Endpoint = read({
   path: settingsPath,
   summary: "The settings of a service.",
   params: { service: serviceName },
-  answers: [{ status: 200, description: "All settings.", schema: answers.serviceSettings }],
+  answers: [{ status: 200, description: "All settings.", schema: schemas.serviceSettings }],
   handle: ({ caller: { view }, namespace, params }) =>
     json(200, {
       settings: settingsJson(view.settings(namespace, params.service)),
@@ -35,12 +34,13 @@ export const putSettings: Endpoint = write({
   summary: "Change settings of a service. Settings that the body does not name stay as they are.",
   params: { service: serviceName },
   body: body(settingsChange),
-  answers: [{ status: 200, description: "All settings, after the change.", schema: answers.serviceSettings }],
+  answers: [{ status: 200, description: "All settings, after the change.", schema: schemas.serviceSettings }],
   errors: ["storage_full"],
   handle: async (call) => {
     const { namespace, params, body } = call;
     const command = { namespace, service: params.service, changes: toSettings(body) };
-    return answerWith(call, await call.write({ kind: "setSettings", ...command }));
+    const { settings, revision } = await call.write({ kind: "setSettings", ...command });
+    return json(200, { settings: settingsJson(settings), revision });
   },
 });
 
@@ -57,7 +57,7 @@ export const putOverride: Endpoint = write({
     {
       status: 200,
       description: "The instance with the override.",
-      schema: answers.changedInstance,
+      schema: schemas.changedInstance,
       isTagged: true,
     },
   ],
@@ -65,7 +65,8 @@ export const putOverride: Endpoint = write({
   handle: async (call) => {
     const { weight = null, tags = null, status = null, reason, endsInMs = null } = call.body;
     const override = { weight, tags, status, reason, endsInMs };
-    return answerWith(call, await call.write({ kind: "setOverride", ...keyOf(call), override }));
+    const result = await call.write({ kind: "setOverride", ...keyOf(call), override });
+    return json(200, changedJson(result, call), tagOf(result));
   },
 });
 
@@ -81,11 +82,13 @@ export const deleteOverride: Endpoint = write({
     {
       status: 200,
       description: "The instance as the client declares it.",
-      schema: answers.changedInstance,
+      schema: schemas.changedInstance,
       isTagged: true,
     },
   ],
   errors: ["not_registered"],
-  handle: async (call) =>
-    answerWith(call, await call.write({ kind: "setOverride", ...keyOf(call), override: null })),
+  handle: async (call) => {
+    const result = await call.write({ kind: "setOverride", ...keyOf(call), override: null });
+    return json(200, changedJson(result, call), tagOf(result));
+  },
 });

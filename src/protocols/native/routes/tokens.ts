@@ -2,6 +2,8 @@
 
 import { hash, randomBytes } from "node:crypto";
 import { z } from "zod";
+import type { TokenJson } from "../../../api/types.ts";
+import { token, tokens, tokenWithSecret } from "../../../api/schemas.ts";
 import { administrationLimits } from "../../../state/administration/commands.ts";
 import { hasExpired, type Token } from "../../../state/administration/view.ts";
 import {
@@ -64,32 +66,6 @@ const tokenChange = strict({
     .describe("Ends the overlap of the last rotation."),
 }).meta({ id: "TokenChange" });
 
-const time = z.iso.datetime().nullable();
-const tokenFields = {
-  name: z.string(),
-  source: z
-    .enum(["cluster", "file"])
-    .describe("`file`: from `--auth-tokens-file` of this member. The API cannot change it."),
-  grants: z.partialRecord(z.enum(accessRights), z.array(z.string())),
-  createdAt: time,
-  lifetimeMs: z.int().nullable(),
-  expiresAt: time,
-  expired: z.boolean(),
-  previousExpiresAt: time.describe(
-    "Until when the secret from before the last rotation works; null if it has ended.",
-  ),
-};
-const token = z.strictObject(tokenFields).meta({ id: "Token" });
-const tokenWithSecret = z
-  .strictObject({
-    ...tokenFields,
-    token: z.string().optional().describe("The secret, if the member made it. It is shown only now."),
-  })
-  .meta({ id: "TokenWithSecret" });
-const tokens = z.strictObject({ tokens: z.array(token), next: z.string().optional() }).meta({ id: "Tokens" });
-
-type TokenJson = z.infer<typeof token>;
-
 export const listTokens: Endpoint = read({
   id: "listTokens",
   policy: policies.manageTokens,
@@ -102,7 +78,7 @@ export const listTokens: Endpoint = read({
       .filter((one) => one.name > cursor)
       .sort((left, right) => compareText(left.name, right.name));
     const page = rows.slice(0, limit).map((one) => ("secret" in one ? storedJson(one) : fileJson(one)));
-    return json(200, { tokens: page, ...(rows.length > limit && { next: page.at(-1)!.name }) });
+    return json(200, { tokens: page, next: rows.length > limit ? page.at(-1)!.name : undefined });
   },
 });
 
@@ -234,7 +210,7 @@ function storedJson({ secret, previous, ...facts }: Token): TokenJson {
   return {
     name: facts.name,
     source: "cluster",
-    grants: grantsJson(facts.grants) as TokenJson["grants"],
+    grants: grantsJson(facts.grants),
     createdAt: timeJson(facts.createdAt),
     lifetimeMs: facts.lifetimeMs,
     expiresAt: timeJson(secret.expiresAt),
@@ -247,7 +223,7 @@ function fileJson(inFile: AccessToken): TokenJson {
   return {
     name: inFile.name,
     source: "file",
-    grants: grantsJson(grantsOf(inFile)) as TokenJson["grants"],
+    grants: grantsJson(grantsOf(inFile)),
     createdAt: null,
     lifetimeMs: null,
     expiresAt: null,

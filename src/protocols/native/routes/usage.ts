@@ -1,8 +1,8 @@
 /** Who stores how much: the largest namespaces, tokens, services and prefixes of keys. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { z } from "zod";
-import type { LargestUsers } from "../../../api/diagnosis/usage.ts";
+import type { LargestUsers } from "../../../api/types.ts";
+import { usage } from "../../../api/schemas.ts";
 import { isUserKey, shownKey } from "../../../state/keyspace/user-keys.ts";
 import { compareText } from "../../../base/lib/names.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
@@ -14,29 +14,6 @@ const listedMax = 10;
 
 /** There may be a million keys, so other work gets its turn after so many. */
 const itemsPerTurn = 2_000;
-
-const bytes = z.int().min(0).describe("The approximate memory that it takes.");
-const instances = z.int().min(0);
-const account = z.strictObject({ name: z.string(), instances, bytes });
-
-export const usage = z
-  .strictObject({
-    instanceBytes: bytes,
-    keyBytes: bytes,
-    historyBytes: bytes.describe("The approximate memory that the histories of all services take."),
-    namespaces: z.array(account).describe("With their instances and configurations."),
-    tokens: z.array(account).describe("With the instances, keys and configurations that they have stored."),
-    services: z.array(z.strictObject({ namespace: z.string(), name: z.string(), instances, bytes })),
-    keys: z.array(
-      z.strictObject({
-        store: z.string().describe("`etcd`, `consul`, `zookeeper` or `nacos`."),
-        prefix: z.string().describe("The first part of their paths; empty for keys without a slash."),
-        keys: z.int(),
-        bytes,
-      }),
-    ),
-  })
-  .meta({ id: "Usage" });
 
 export const getUsage: Endpoint = read({
   id: "getUsage",
@@ -53,7 +30,7 @@ export const getUsage: Endpoint = read({
       tokens: await largest(view.usage.accounts("token")),
       services: await largest(view.serviceSizes()),
       keys: await largest(await keyPrefixes(view)),
-    } satisfies LargestUsers),
+    }),
 });
 
 interface Sized {

@@ -5,7 +5,7 @@ import { preferred } from "../../../serving/listeners/http/accept.ts";
 import { watch, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import type { Exchange } from "../../../serving/listeners/http/exchange.ts";
 import { policies } from "../../../serving/policy.ts";
-import * as answers from "../../../api/schemas.ts";
+import * as schemas from "../../../api/schemas.ts";
 import { invalidArgument, preview } from "../../../serving/input/invalid.ts";
 import {
   namespaceParameter,
@@ -46,7 +46,7 @@ export const watchServices: Endpoint = watch({
     {
       status: 200,
       description: "A stream that stays open.",
-      schema: answers.watchEvent,
+      schema: schemas.watchEvent,
       mediaTypes: Object.values(mediaTypes),
     },
   ],

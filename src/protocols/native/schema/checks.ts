@@ -1,9 +1,9 @@
 /** Health checks in requests and responses. Our API probes only the instance's own host, and follows no redirects. */
 
 import { z } from "zod";
+import type { CheckState, ServiceCheckJson } from "../../../api/types.ts";
 import { hostAndPort } from "../../../base/lib/host-and-port.ts";
 import {
-  checkStatuses,
   isProbe,
   probeDefaults,
   probeKinds,
@@ -137,41 +137,22 @@ export function toProbe(given: GivenProbe, id = serviceCheckId): ProbeCheck {
 
 // ------------------------------------------------------------------ responses
 
-export const checkState = z
-  .strictObject({
-    id: z.string().describe(`\`${serviceCheckId}\` for the check that the settings of the service give it.`),
-    name: z.string().optional(),
-    kind: z.enum([...probeKinds, "ttl", "external"]),
-    target: z.string().optional().describe("What the members connect to, without the query."),
-    intervalMs: z.int().optional(),
-    ttlMs: z.int().optional(),
-    status: z.enum(checkStatuses),
-    output: z.string().describe("The reason for the status."),
-    since: z.iso.datetime().describe("When the check got this status."),
-    member: z.string().optional().describe("The member that saw the result. Absent until the first result."),
-    silentFor: z.array(z.string()).optional().describe("Members whose probes get no response."),
-    held: z
-      .literal(true)
-      .optional()
-      .describe("The check is silent, and mass-expiry protection keeps it from failing."),
-  })
-  .meta({ id: "CheckState" });
-
-export function checkJson({ definition, result }: Check, declared: Declaration): z.output<typeof checkState> {
+export function checkJson({ definition, result }: Check, declared: Declaration): CheckState {
   const { id, name, kind } = definition;
   const { status, output, sinceAt, member, silentFor, isHeld } = result;
   return {
     id,
-    ...(name !== "" && { name }),
+    name: name === "" ? undefined : name,
     kind,
-    ...(isProbe(definition) && { target: targetOf(definition, declared), intervalMs: definition.intervalMs }),
-    ...(definition.kind === "ttl" && { ttlMs: definition.ttlMs }),
+    target: isProbe(definition) ? targetOf(definition, declared) : undefined,
+    intervalMs: isProbe(definition) ? definition.intervalMs : undefined,
+    ttlMs: definition.kind === "ttl" ? definition.ttlMs : undefined,
     status,
     output,
     since: new Date(sinceAt).toISOString(),
-    ...(member !== null && { member }),
-    ...(silentFor.length > 0 && { silentFor: [...silentFor] }),
-    ...(isHeld && { held: true }),
+    member: member ?? undefined,
+    silentFor: silentFor.length > 0 ? silentFor : undefined,
+    held: isHeld ? true : undefined,
   };
 }
 
@@ -189,46 +170,23 @@ function withoutQuery(path: string): string {
   return path.split("?", 1)[0]!;
 }
 
-export const shownServiceCheck = z
-  .strictObject({
-    kind: z.enum(probeKinds),
-    port: z.int().optional(),
-    path: z.string().optional().describe("Without the query."),
-    headerNames: z.array(z.string()).optional(),
-    grpcService: z.string().optional(),
-    tls: z.boolean(),
-    serverName: z.string().optional(),
-    skipVerify: z.boolean().optional(),
-    intervalMs: z.int(),
-    timeoutMs: z.int(),
-    successesBeforePassing: z.int(),
-    failuresBeforeWarning: z.int(),
-    failuresBeforeCritical: z.int(),
-    deregisterAfterMs: z.int().optional(),
-  })
-  .meta({ id: "ShownServiceCheck" });
-
-export function serviceCheckJson(probe: ProbeCheck): z.output<typeof shownServiceCheck> {
+export function serviceCheckJson(probe: ProbeCheck): ServiceCheckJson {
   const { kind, port, tls, intervalMs, timeoutMs, deregisterAfterMs } = probe;
   const { successesBeforePassing, failuresBeforeWarning, failuresBeforeCritical } = probe;
   return {
     kind,
-    ...(port !== null && { port }),
-    ...(probe.kind === "http" && {
-      path: withoutQuery(probe.path),
-      headerNames: probe.headers.map(([name]) => name),
-    }),
-    ...(probe.kind === "grpc" && probe.service !== "" && { grpcService: probe.service }),
+    port: port ?? undefined,
+    path: probe.kind === "http" ? withoutQuery(probe.path) : undefined,
+    headerNames: probe.kind === "http" ? probe.headers.map(([name]) => name) : undefined,
+    grpcService: probe.kind === "grpc" && probe.service !== "" ? probe.service : undefined,
     tls: tls !== null,
-    ...(tls !== null && {
-      skipVerify: !tls.verify,
-      ...(tls.serverName !== null && { serverName: tls.serverName }),
-    }),
+    skipVerify: tls === null ? undefined : !tls.verify,
+    serverName: tls?.serverName ?? undefined,
     intervalMs,
     timeoutMs,
     successesBeforePassing,
     failuresBeforeWarning,
     failuresBeforeCritical,
-    ...(deregisterAfterMs !== null && { deregisterAfterMs }),
+    deregisterAfterMs: deregisterAfterMs ?? undefined,
   };
 }

@@ -1,8 +1,12 @@
-/** Turns the registry's objects into the JSON that `answer-schemas.ts` describes. */
+/**
+ * Turns the registry's objects into the JSON that `api/schemas.ts` describes. An absent field is written as
+ * `undefined`, because the compiler does not check the names in a conditional spread.
+ */
 
-import type { TrafficSplit } from "../../../base/lib/traffic-split.ts";
-import type { Failure } from "../../../state/common/failure.ts";
-import type { RegistrySuccess } from "../../../state/registry/commands.ts";
+import type { ResponseHeaders } from "../../../serving/listeners/http/response.ts";
+import { revisionTag } from "../../../serving/listeners/http/preconditions.ts";
+import type { HistoryEventJson, InstanceJson, Json, ServiceJson, SettingsJson } from "../../../api/types.ts";
+import type { TrafficSplit, TrafficSplitJson } from "../../../base/lib/traffic-split.ts";
 import {
   effective,
   type Instance,
@@ -11,17 +15,14 @@ import {
 } from "../../../state/registry/model.ts";
 import { isSuspect, statusCause } from "../../../state/registry/status.ts";
 import type { HistoryEvent, ServiceSummary } from "../../../state/registry/view.ts";
-import type { Caller, Core } from "../../../serving/contract.ts";
-import { problemKinds } from "../../../serving/listeners/http/problem.ts";
+import type { Caller, Core, SuccessOf } from "../../../serving/contract.ts";
 import { checkJson, serviceCheckJson } from "./checks.ts";
-
-type Json = Readonly<Record<string, unknown>>;
 
 /**
  * An instance as lists and watches show it. It depends on the instance alone, so it can be encoded once for
  * all clients.
  */
-export function instanceJson(instance: Instance): Json {
+export function instanceJson(instance: Instance): InstanceJson {
   const { declared, override, checks } = instance;
   const shown = effective(instance);
   const statusReason = (override?.status ?? null) === null ? statusCause(instance) : null;
@@ -31,25 +32,23 @@ export function instanceJson(instance: Instance): Json {
     id: instance.id,
     host: shown.host,
     port: shown.port,
-    ...(shown.scheme !== null && { scheme: shown.scheme }),
-    ...(shown.version !== null && { version: shown.version }),
-    ...(shown.zone !== null && { zone: shown.zone }),
+    scheme: shown.scheme ?? undefined,
+    version: shown.version ?? undefined,
+    zone: shown.zone ?? undefined,
     weight: shown.weight,
     tags: shown.tags,
     metadata: Object.fromEntries(shown.metadata),
     status: shown.status,
-    ...(statusReason !== null && { statusReason }),
+    statusReason: statusReason ?? undefined,
     ttlMs: shown.ttlMs,
-    ...(!instance.hasLease && { heartbeats: false }),
-    ...(checks.length > 0 && { checks: checks.map((check) => checkJson(check, declared)) }),
+    heartbeats: instance.hasLease ? undefined : false,
+    checks: checks.length > 0 ? checks.map((check) => checkJson(check, declared)) : undefined,
     incarnation: instance.incarnation,
     revision: instance.revision,
     registeredAt: rfc3339(instance.registeredAt),
-    ...(isSuspect(instance) && { suspect: true }),
-    ...(override !== null && {
-      override: { ...overridden(override, override), reason: override.reason },
-      declared: overridden(override, declared),
-    }),
+    suspect: isSuspect(instance) ? true : undefined,
+    override: override === null ? undefined : { ...overridden(override, override), reason: override.reason },
+    declared: override === null ? undefined : overridden(override, declared),
   };
 }
 
@@ -57,61 +56,61 @@ export function instanceJson(instance: Instance): Json {
 function overridden(
   { weight, tags, status }: Override,
   source: Pick<Override | Instance["declared"], "weight" | "tags" | "status">,
-): Json {
+): InstanceJson["declared"] {
   return {
-    ...(weight !== null && { weight: source.weight }),
-    ...(tags !== null && { tags: source.tags }),
-    ...(status !== null && { status: source.status }),
+    weight: weight === null ? undefined : source.weight!,
+    tags: tags === null ? undefined : source.tags!,
+    status: status === null ? undefined : source.status!,
   };
 }
 
-/** An instance in an answer of its own. It also has the times that are left, as this member sees them. */
-export function singleInstanceJson({ member, view }: Caller, instance: Instance): Json {
+/** An instance in a response of its own. It also has the times that are left, as this member sees them. */
+export function singleInstanceJson({ member, view }: Caller, instance: Instance): InstanceJson {
   const shown = instanceJson(instance);
   const endsAt = instance.override?.endsAt ?? null;
   const expiresAt = view.deadline(instance);
   const load = view.load(instance);
   return {
     ...shown,
-    ...(endsAt !== null && {
-      override: { ...(shown["override"] as Json), endsInMs: Math.max(0, endsAt - member.clusterNow()) },
-    }),
-    ...(expiresAt !== null && { expiresInMs: Math.max(0, Math.round(expiresAt - member.clusterNow())) }),
-    ...(load !== null && { load }),
+    override: shown.override && {
+      ...shown.override,
+      endsInMs: endsAt === null ? undefined : Math.max(0, endsAt - member.clusterNow()),
+    },
+    expiresInMs: expiresAt === null ? undefined : Math.max(0, Math.round(expiresAt - member.clusterNow())),
+    load: load ?? undefined,
   };
 }
 
-export function settingsJson(settings: ServiceSettings): Json {
+export function settingsJson(settings: ServiceSettings): SettingsJson {
   const { check, ...rest } = settings;
   return {
     ...rest,
     trafficSplit: Object.fromEntries(settings.trafficSplit),
-    ...(check !== null && { check: serviceCheckJson(check) }),
+    check: check === null ? undefined : serviceCheckJson(check),
   };
 }
 
-/** As a field of a service that has one. */
-export function splitField(trafficSplit: TrafficSplit): Json {
-  return trafficSplit.length === 0 ? {} : { trafficSplit: Object.fromEntries(trafficSplit) };
+/** A service without a split has no such field. */
+export function splitJson(trafficSplit: TrafficSplit): TrafficSplitJson | undefined {
+  return trafficSplit.length === 0 ? undefined : Object.fromEntries(trafficSplit);
 }
 
-export function historyJson(event: HistoryEvent): Json {
+export function historyJson(event: HistoryEvent): HistoryEventJson {
   return {
     revision: event.revision,
     at: rfc3339(event.at),
     type: event.type,
-    ...(event.id !== null && { id: event.id }),
-    ...(event.incarnation !== null && { incarnation: event.incarnation }),
-    ...(event.reason !== null && { reason: event.reason }),
-    ...(event.by !== null && { by: event.by }),
-    ...(event.member !== null && { member: event.member }),
-    ...(event.lastRenewal !== null && { lastRenewal: rfc3339(event.lastRenewal) }),
+    id: event.id ?? undefined,
+    incarnation: event.incarnation ?? undefined,
+    reason: event.reason ?? undefined,
+    by: event.by ?? undefined,
+    member: event.member ?? undefined,
+    lastRenewal: event.lastRenewal === null ? undefined : rfc3339(event.lastRenewal),
   };
 }
 
-export function serviceJson({ lastInstance, ...summary }: ServiceSummary): Json & { readonly name: string } {
-  if (lastInstance === undefined) return summary;
-  return { ...summary, lastInstance: { ...lastInstance, at: rfc3339(lastInstance.at) } };
+export function serviceJson({ lastInstance, ...summary }: ServiceSummary): ServiceJson {
+  return { ...summary, lastInstance: lastInstance && { ...lastInstance, at: rfc3339(lastInstance.at) } };
 }
 
 /** Clients renew after a third of the TTL, so that three tries fit into one TTL. */
@@ -127,7 +126,7 @@ const renewalJitter = 1 / 5;
  */
 const renewalStretch = 1 / 2;
 
-/** What an answer to a write needs beside the result. */
+/** What the response to a write needs beside the result. */
 export interface RenderContext {
   readonly caller: Caller;
   readonly exchange: { readonly startedAtMs: number };
@@ -156,7 +155,7 @@ export function leftAfterRenewalMs(ttlMs: number, { exchange }: Pick<RenderConte
 export function renewedJson(
   { ttlMs, incarnation }: { readonly ttlMs: number; readonly incarnation: number },
   context: RenderContext,
-): Json {
+): Json<"renewed"> {
   return {
     ttlMs,
     expiresInMs: leftAfterRenewalMs(ttlMs, context),
@@ -165,47 +164,29 @@ export function renewedJson(
   };
 }
 
-export interface RenderedResult {
-  readonly status: number;
-  readonly body: Json;
+export function registeredJson(
+  { instance, revision, created, changed }: SuccessOf<"register">,
+  { caller }: RenderContext,
+): Json<"registered"> {
+  return {
+    instance: singleInstanceJson(caller, instance),
+    revision,
+    created,
+    changed,
+    renewAfterMs: renewAfterMs(instance.declared.ttlMs, caller.core),
+  };
 }
 
-/** The answer to a request for one write. `/v1/batch` gives a list of these. */
-export function successJson(result: RegistrySuccess, context: RenderContext): RenderedResult {
-  const { caller } = context;
-  switch (result.kind) {
-    case "register": {
-      const { instance, revision, created, changed } = result;
-      const body = { instance: singleInstanceJson(caller, instance), revision, created, changed };
-      return {
-        status: created ? 201 : 200,
-        body: { ...body, renewAfterMs: renewAfterMs(instance.declared.ttlMs, context.caller.core) },
-      };
-    }
-    case "renewOne":
-      return { status: 200, body: renewedJson(result, context) };
-    case "patch":
-    case "setOverride": {
-      const { instance, revision, changed } = result;
-      return { status: 200, body: { instance: singleInstanceJson(caller, instance), revision, changed } };
-    }
-    case "deregister":
-    case "removeService":
-      return { status: 200, body: { revision: result.revision } };
-    case "setSettings":
-      return { status: 200, body: { settings: settingsJson(result.settings), revision: result.revision } };
-    case "presence":
-    case "reportChecks":
-      throw new Error(`a result of kind ${result.kind} has no answer of its own`);
-  }
+export function changedJson(
+  { instance, revision, changed }: SuccessOf<"patch" | "setOverride">,
+  { caller }: RenderContext,
+): Json<"changedInstance"> {
+  return { instance: singleInstanceJson(caller, instance), revision, changed };
 }
 
-/** A failed operation of a batch, as the error that a request of its own would have got. */
-export function failureJson({ code, detail, revision }: Failure): RenderedResult {
-  const { status, title, retryable } = problemKinds[code];
-  const type = `/errors/${code}`;
-  const body = { type, title, code, detail, retryable, outcome: "not_applied" };
-  return { status, body: revision === null ? body : { ...body, currentRevision: revision } };
+/** The response to a write of one instance has the instance's revision as `ETag`, which `If-Match` takes. */
+export function tagOf({ instance }: { readonly instance: Instance }): ResponseHeaders {
+  return { ETag: revisionTag(instance.revision) };
 }
 
 function rfc3339(ms: number): string {

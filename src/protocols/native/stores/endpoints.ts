@@ -2,9 +2,11 @@
 
 import { isUtf8 } from "node:buffer";
 import { z } from "zod";
+import type { ListedKey } from "../../../api/types.ts";
+import { keyChanged, keyPage, keyWithValue } from "../../../api/schemas.ts";
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
 import type { Key } from "../../../state/keyspace/model.ts";
-import { keyStoreNames, type KeyStoreName, type ListedKey } from "../../../base/lib/key-stores.ts";
+import { keyStoreNames, type KeyStoreName } from "../../../api/key-stores.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { body, noBody } from "../../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
@@ -30,17 +32,10 @@ const params = { store: oneOf(keyStoreNames) };
 const key = text(keyChars).describe("The key, or the path of a ZooKeeper node. `\\xNN` stands for a byte.");
 const ifRevision = "Only if this is the `revision` of the key.";
 
-const listed = z.strictObject({
-  key: z.string(),
-  bytes: z.int().describe("The size of the value."),
-  revision: z.int().describe("The revision of the key's last change."),
-  modifiedAt: z.iso.datetime(),
-  hasLease: z.boolean().describe("Whether a lease or a session holds the key."),
-});
 const written = {
   status: 200,
   description: "The change is committed.",
-  schema: z.strictObject({ revision: z.int() }).meta({ id: "KeyChanged" }),
+  schema: keyChanged,
 };
 
 function listedKey(store: Store, stored: Key): ListedKey {
@@ -104,9 +99,7 @@ export const keyEndpoints: readonly Endpoint[] = [
       {
         status: 200,
         description: "The key.",
-        schema: listed
-          .extend({ value: z.string().optional(), valueBase64: z.string().optional() })
-          .meta({ id: "Key" }),
+        schema: keyWithValue,
       },
     ],
     errors: ["not_found"],
@@ -161,7 +154,7 @@ export const keyEndpoints: readonly Endpoint[] = [
       {
         status: 200,
         description: "One page.",
-        schema: z.strictObject({ keys: z.array(listed), next: z.string().optional() }).meta({ id: "Keys" }),
+        schema: keyPage,
       },
     ],
     handle: ({ caller, params, query: { prefix, limit, cursor } }) => {
@@ -171,7 +164,7 @@ export const keyEndpoints: readonly Endpoint[] = [
       const found = listKeys(caller, store, { prefix: keyFromText(prefix), after, limit: limit + 1 });
       if (found.length === 0) caller.confirmAbsence();
       const page = firstThatFit(found.slice(0, limit)).map((stored) => listedKey(store, stored));
-      return json(200, { keys: page, ...(found.length > page.length && { next: page.at(-1)?.key }) });
+      return json(200, { keys: page, next: found.length > page.length ? page.at(-1)?.key : undefined });
     },
   }),
 ];

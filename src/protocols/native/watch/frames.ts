@@ -6,7 +6,7 @@
 import { LRUCache } from "lru-cache";
 import type { ServiceEvent } from "../../../state/registry/commands.ts";
 import { bytesOf } from "../../../state/registry/data/service-change.ts";
-import { instanceJson, splitField } from "../schema/render.ts";
+import { instanceJson, splitJson } from "../schema/render.ts";
 import type { Loads } from "./loads.ts";
 
 export type WatchFormat = "sse" | "ndjson";
@@ -73,7 +73,7 @@ function encode(format: WatchFormat, event: ServiceEvent): string {
     }
     case "service": {
       const { namespace, service, trafficSplit = [] } = event;
-      const body = { namespace, service, protected: event.protected, ...splitField(trafficSplit) };
+      const body = { namespace, service, protected: event.protected, trafficSplit: splitJson(trafficSplit) };
       return frame(format, type, revision, body);
     }
   }

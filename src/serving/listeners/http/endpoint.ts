@@ -7,6 +7,7 @@
  */
 
 import { z } from "zod";
+import type { Frozen } from "../../../api/types.ts";
 import type { ErrorCode, FieldError } from "../../../base/lib/errors.ts";
 import { memoize } from "../../../base/lib/memoize.ts";
 import type { InstanceKey } from "../../../state/registry/model.ts";
@@ -34,17 +35,17 @@ import { bodyLimitsOf, type ServerState } from "./server-state.ts";
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE" | "OPTIONS";
 
 /** One answer that an endpoint may give, for /openapi.json. */
-export interface PossibleResponse {
+export interface PossibleResponse<Json = unknown> {
   readonly status: number;
   readonly description: string;
   /** Null: no body, or text. */
-  readonly schema: z.ZodType | null;
+  readonly schema: z.ZodType<Json> | null;
   readonly mediaTypes?: readonly string[];
   /** It carries an `ETag`. */
   readonly isTagged?: true;
 }
 
-interface Description {
+interface Description<Json = unknown> {
   /** Unique; the operationId in /openapi.json. */
   readonly id: string;
   /** With {names}. A path under /v1/services also exists under /v1/namespaces/{namespace}/services. */
@@ -53,7 +54,7 @@ interface Description {
   readonly policy: Policy;
   /** Those that only some endpoints take. */
   readonly headers?: readonly RequestHeader[];
-  readonly answers: readonly PossibleResponse[];
+  readonly answers: readonly PossibleResponse<Json>[];
   /**
    * Error codes that only some endpoints give. `docs/openapi.ts` adds those of every endpoint of the kind.
    */
@@ -124,20 +125,26 @@ export interface WriteCall<
   ) => Promise<SuccessOf<Kind>>;
 }
 
-type Handler<Called> = (call: Called) => Promise<HttpResponse> | HttpResponse;
+/** A JSON body must match the schemas of the endpoint, if it has any. */
+type Responded<Json> = HttpResponse<NoInfer<[Json] extends [never] ? unknown : Frozen<Json>>>;
+type Handler<Called, Json = unknown> = (call: Called) => Promise<Responded<Json>> | Responded<Json>;
 
 /** The schemas of the names in the path, and of the query parameters. */
-interface Takes<Params extends ParameterShape, Query extends ParameterShape> extends Description {
+interface Takes<
+  Params extends ParameterShape,
+  Query extends ParameterShape,
+  Json = unknown,
+> extends Description<Json> {
   readonly params?: Params;
   readonly query?: Query;
 }
 
 type None = Record<never, never>;
 
-export function read<Params extends ParameterShape = None, Query extends ParameterShape = None>(
-  endpoint: Takes<Params, Query> & {
+export function read<Json, Params extends ParameterShape = None, Query extends ParameterShape = None>(
+  endpoint: Takes<Params, Query, Json> & {
     readonly kind?: "diagnostic";
-    readonly handle: Handler<ReadCall<Params, Query>>;
+    readonly handle: Handler<ReadCall<Params, Query>, Json>;
   },
 ): Endpoint {
   const { kind = "read" } = endpoint;
@@ -180,15 +187,15 @@ export function watch<Query extends ParameterShape>(
   };
 }
 
-export function write<Body, Params extends ParameterShape = None, Query extends ParameterShape = None>(
-  endpoint: Takes<Params, Query> & {
+export function write<Body, Json, Params extends ParameterShape = None, Query extends ParameterShape = None>(
+  endpoint: Takes<Params, Query, Json> & {
     readonly method: Exclude<Method, "GET">;
     readonly body: BodyRule<Body>;
     /**
      * False where a write may be repeated as it is: an `Idempotency-Key` is accepted then, and has no effect.
      */
     readonly keepsResult?: false;
-    readonly handle: Handler<WriteCall<Params, Query, Body>>;
+    readonly handle: Handler<WriteCall<Params, Query, Body>, Json>;
   },
 ): Endpoint {
   const check = checkerOf(endpoint, writeParameters);
@@ -217,8 +224,8 @@ export function write<Body, Params extends ParameterShape = None, Query extends 
 }
 
 /** Answered by the process, whether or not a member runs in it yet. */
-export function server<Params extends ParameterShape = None>(
-  endpoint: Description & {
+export function server<Json, Params extends ParameterShape = None>(
+  endpoint: Description<Json> & {
     readonly method?: Method;
     readonly params?: Params;
     readonly handle: (
@@ -226,7 +233,7 @@ export function server<Params extends ParameterShape = None>(
       params: Parameters<Params>,
       exchange: Exchange,
       caller: Caller,
-    ) => Promise<HttpResponse> | HttpResponse;
+    ) => Promise<Responded<Json>> | Responded<Json>;
   },
 ): Endpoint {
   const check = checkerOf(endpoint, {});

@@ -18,7 +18,7 @@ export async function longJson(
   status: number,
   value: unknown,
   headers: ResponseHeaders = {},
-): Promise<HttpResponse> {
+): Promise<HttpResponse<never>> {
   const { body } = await inTurns(bodyOf(jsonText(value), false), caller.request.output);
   return { kind: "whole", status, headers, content: { mediaType: "application/json", body } };
 }
@@ -33,7 +33,7 @@ export async function longText(
   { caller }: Request,
   text: LongText,
   mediaType: string,
-): Promise<HttpResponse> {
+): Promise<HttpResponse<never>> {
   const { body } = await inTurns(bodyOf(text, false), caller.request.output);
   return { kind: "whole", status: 200, headers: {}, content: { mediaType, body } };
 }

@@ -5,7 +5,8 @@
  * code.
  */
 
-import { RollcallError, type ErrorCode, type FieldError, type Outcome } from "../../../base/lib/errors.ts";
+import type { Json } from "../../../api/types.ts";
+import { RollcallError, type ErrorCode } from "../../../base/lib/errors.ts";
 
 interface ProblemKind {
   readonly status: number;
@@ -152,16 +153,7 @@ export const problemKinds: Readonly<Record<ErrorCode, ProblemKind>> = {
 interface Problem {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
-  readonly body: Omit<ProblemKind, "meaning"> & {
-    readonly type: string;
-    readonly code: ErrorCode;
-    readonly detail: string;
-    readonly outcome: Outcome;
-    readonly requestId: string;
-    readonly errors?: readonly FieldError[];
-    readonly currentRevision?: number;
-    readonly retryAfterMs?: number;
-  };
+  readonly body: Json<"problem">;
 }
 
 /** How long a client is told to wait if the error does not say, milliseconds. */

@@ -8,13 +8,15 @@ import type { ServerState } from "./server-state.ts";
 
 export type ResponseHeaders = Readonly<Record<string, string>>;
 
-export type HttpResponse =
+/** `Json`: the type of a JSON body. It exists only for the compiler, which compares it with the endpoint's schemas. */
+export type HttpResponse<Json = unknown> =
   | {
       readonly kind: "whole";
       readonly status: number;
       readonly headers: ResponseHeaders;
       /** Null: no body. */
       readonly content: Content | null;
+      readonly json?: Json;
     }
   /** Takes over the connection once the headers have been sent. */
   | {
@@ -36,7 +38,11 @@ export function lengthOf(body: Body): number {
   return Array.isArray(body) ? body.reduce((sum, { length }) => sum + length, 0) : Buffer.byteLength(body);
 }
 
-export function json(status: number, body: unknown, headers: ResponseHeaders = {}): HttpResponse {
+export function json<Json>(
+  status: number,
+  body: NoInfer<Json>,
+  headers: ResponseHeaders = {},
+): HttpResponse<Json> {
   const content = { mediaType: "application/json", body: JSON.stringify(body) };
   return { kind: "whole", status, headers, content };
 }

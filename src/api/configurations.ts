@@ -1,4 +1,4 @@
-/** Configurations as `/v1/configurations` has them, for the command line and the console. */
+/** Configurations as `/v1/configurations` has them, for the server, the command line and the console. */
 
 export interface ConfigurationName {
   readonly group: string;
@@ -19,7 +19,11 @@ interface Deletion {
 }
 
 export interface ListedConfiguration extends ConfigurationName, Published {
-  readonly deleted?: Deletion;
+  readonly deleted?: Deletion | undefined;
+}
+
+export interface ConfigurationList {
+  readonly configurations: readonly ListedConfiguration[];
 }
 
 export interface ConfigurationVersion extends Published {
@@ -29,7 +33,7 @@ export interface ConfigurationVersion extends Published {
 
 export interface Configuration extends ConfigurationVersion {
   readonly md5: string;
-  readonly deleted?: Deletion;
+  readonly deleted?: Deletion | undefined;
   /** The newest first. */
   readonly earlier: readonly ConfigurationVersion[];
 }

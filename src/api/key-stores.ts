@@ -1,0 +1,14 @@
+/** The keys of etcd, ZooKeeper and Consul clients, as `/v1/keys` has them. */
+
+export const keyStoreNames = ["etcd", "zookeeper", "consul"] as const;
+export type KeyStoreName = (typeof keyStoreNames)[number];
+
+export const keyStoreTitles: Readonly<Record<KeyStoreName, string>> = {
+  etcd: "etcd",
+  zookeeper: "ZooKeeper",
+  consul: "Consul",
+};
+
+export function keyPath(store: KeyStoreName, key: string): string {
+  return `/v1/keys/${store}/value?key=${encodeURIComponent(key)}`;
+}

@@ -1,0 +1,41 @@
+/** The types of the responses of our own API, derived from `schemas.ts`. Importing this file loads nothing. */
+
+import type { z } from "zod";
+import type * as schemas from "./schemas.ts";
+
+/** Read-only at every depth. */
+export type Frozen<Value> = Value extends object
+  ? { readonly [Key in keyof Value]: Frozen<Value[Key]> }
+  : Value;
+
+/** An optional field may also be `undefined`, which `JSON.stringify` leaves out. */
+export type Json<Name extends keyof typeof schemas> = Frozen<z.output<(typeof schemas)[Name]>>;
+
+/** Members of earlier releases leave these fields out, so a client must work without them. */
+type MayLack<Value, Field extends keyof Value> = Omit<Value, Field> & Partial<Pick<Value, Field>>;
+
+export type InstanceJson = Json<"instance">;
+export type CheckState = Json<"checkState">;
+export type ServiceJson = Json<"services">["services"][number];
+export type HistoryEventJson = Json<"history">["events"][number];
+export type RecentEvent = Json<"recentEvents">["events"][number];
+export type SettingsJson = Json<"serviceSettings">["settings"];
+export type ServiceCheckJson = NonNullable<SettingsJson["check"]>;
+export type TokenJson = Json<"token">;
+export type QuotaJson = Json<"quota">;
+export type ListedKey = Json<"keyPage">["keys"][number];
+export type ClusterClient = Json<"clientList">["clients"][number];
+export type ClientList = Json<"clientList">;
+export type AuditEntry = Json<"auditEntry">;
+export type Election = Json<"activity">["elections"][number];
+export type Explanation = Json<"explanation">["instances"][number];
+export type ReadinessCheck = Json<"cluster">["checks"][number];
+
+export type ClusterMember = MayLack<Json<"cluster">["members"][number], "diskWriteMs" | "eventLoopLagMs">;
+export type Cluster = MayLack<Omit<Json<"cluster">, "members">, "checks"> & {
+  readonly members: readonly ClusterMember[];
+};
+export type LargestUsers = MayLack<Json<"usage">, "historyBytes">;
+export type ServiceSettings = Omit<Json<"serviceSettings">, "settings"> & {
+  readonly settings: MayLack<SettingsJson, "trafficSplit">;
+};
