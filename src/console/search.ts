@@ -3,8 +3,8 @@
  * `owner=payments` for metadata.
  */
 
+import { shownMetadata } from "../base/lib/reserved.ts";
 import type { InstanceJson } from "../api/types.ts";
-import { shownMetadata } from "../base/lib/shown-metadata.ts";
 import type { Departure, Service } from "./registry.ts";
 
 export interface Query {

@@ -1,5 +1,6 @@
 /** An instance between two registries, and the rules by which instances are copied. */
 
+import { isReserved } from "../base/lib/reserved.ts";
 import { hostAndPort } from "../base/lib/host-and-port.ts";
 import { linkMarks } from "../base/lib/link-marks.ts";
 import { compareText } from "../base/lib/names.ts";
@@ -55,7 +56,7 @@ export function takesCalls({ status, weight }: LinkedInstance): boolean {
 
 /** What the provider has written, sorted. Without the facts that Rollcall's gateways keep for themselves. */
 export function givenMetadata({ metadata }: LinkedInstance): Metadata {
-  return sorted(Object.entries(metadata).filter(([key]) => !key.startsWith("rollcall.")));
+  return sorted(Object.entries(metadata).filter(([key]) => !isReserved(key)));
 }
 
 export function sorted(pairs: readonly (readonly [string, string])[]): Metadata {

@@ -3,13 +3,13 @@
  * `settings` is the record, and each running process is another instance.
  */
 
+import { permanentMark } from "../base/lib/reserved.ts";
 import { RegistryError } from "../client/errors.ts";
 import { instancePath, servicesPath } from "../client/paths.ts";
 import type { Registry } from "../client/registry.ts";
 import type { DeclarationChange } from "../client/types.ts";
 import { recordId, type KeysDirection } from "../api/diagnosis/links.ts";
 import { linksNamespace } from "../base/lib/link-marks.ts";
-import { permanentMark } from "../base/lib/permanent.ts";
 import { parseAddress } from "./address.ts";
 import { LinkError } from "./link-error.ts";
 import { defaultSettings, isUnder, providerPrefixes, type LinkSettings } from "./settings.ts";

@@ -1,7 +1,7 @@
 /** Renews the leases of instances that cannot do so themselves, because they are marked as permanent. */
 
 import { setImmediate as turnOfTheLoop } from "node:timers/promises";
-import { permanentMark } from "../base/lib/permanent.ts";
+import { permanentMark } from "../base/lib/reserved.ts";
 import type { Caller } from "../serving/contract.ts";
 
 /**

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { permanentMark } from "../../src/base/lib/permanent.ts";
+import { permanentMark } from "../../src/base/lib/reserved.ts";
 import { renewPermanentInstances } from "../../src/member/permanent-instances.ts";
 import { aKey, register } from "../support/commands.ts";
 import { localCore } from "../support/local-core.ts";

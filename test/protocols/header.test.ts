@@ -2,9 +2,9 @@
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { permanentMark } from "../../src/base/lib/reserved.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { defaultConfig } from "../../src/base/config/options.ts";
-import { permanentMark } from "../../src/base/lib/permanent.ts";
 import { serve, type Served } from "../native/harness.ts";
 import { checkAsyncProperty } from "../support/property.ts";
 

@@ -1,11 +1,11 @@
 /** What is wrong with a service, and what is unusual about its instances. */
 
+import { permanentMark } from "../../base/lib/reserved.ts";
 import type { InstanceJson, ServiceJson } from "../types.ts";
 import { remarksOnChecks } from "./checks.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { linksNamespace } from "../../base/lib/link-marks.ts";
-import { permanentMark } from "../../base/lib/permanent.ts";
 import { writeInstance, writeName } from "../../base/lib/written-names.ts";
 import { problemsOfLink } from "./links.ts";
 import { verdict, type Verdict } from "./verdict.ts";

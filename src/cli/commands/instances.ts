@@ -1,6 +1,6 @@
+import { shownMetadata } from "../../base/lib/reserved.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import type { InstanceJson, Json } from "../../api/types.ts";
-import { shownMetadata } from "../../base/lib/shown-metadata.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { isPermanent, remarkOn } from "../../api/diagnosis/service.ts";
 import type { Command } from "commander";

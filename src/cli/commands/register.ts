@@ -1,10 +1,10 @@
+import { permanentMark } from "../../base/lib/reserved.ts";
 import type { Json } from "../../api/types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { Option, type Command } from "commander";
 import { instancePath, namedNamespace } from "../../client/paths.ts";
 import { readFileSync } from "node:fs";
 import { decodeFile, parseJsonFile } from "../../base/config/json-file.ts";
-import { permanentMark } from "../../base/lib/permanent.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import { contextOf, type Context } from "../context.ts";
 import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../declaration.ts";

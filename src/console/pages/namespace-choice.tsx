@@ -1,3 +1,4 @@
+import { isReserved } from "../../base/lib/reserved.ts";
 import type { Json } from "../../api/types.ts";
 import type { App } from "../app.ts";
 import { writeRoute } from "../route.ts";
@@ -9,9 +10,7 @@ const askEveryMs = 30_000;
 export function NamespaceChoice({ app }: { readonly app: App }) {
   const { page, namespace } = app.route;
   const answer = useAnswer<Json<"namespaces">>("/v1/namespaces", Math.floor(Date.now() / askEveryMs));
-  // Gateways keep their own records in namespaces such as rollcall.consul.
-  const listed =
-    answer?.namespaces.map(({ name }) => name).filter((name) => !name.startsWith("rollcall.")) ?? [];
+  const listed = answer?.namespaces.map(({ name }) => name).filter((name) => !isReserved(name)) ?? [];
   const names = [...new Set(["default", namespace, ...listed])];
   if (names.length === 1) return null;
   return (

@@ -1,8 +1,8 @@
 /** One service: its instances, why some of them are not found, and what has happened to it. */
 
 import { useMemo, useState } from "preact/hooks";
+import { shownMetadata } from "../../base/lib/reserved.ts";
 import type { InstanceJson, Json, HistoryEventJson } from "../../api/types.ts";
-import { shownMetadata } from "../../base/lib/shown-metadata.ts";
 import { instancePath, servicePath } from "../../client/paths.ts";
 import { actionsFor } from "../actions.ts";
 import { ActionDialog } from "../action-dialog.tsx";

@@ -1,5 +1,6 @@
 /** The instances of one namespace in a Rollcall cluster: the link's own, or that of another region. */
 
+import { isReserved } from "../../base/lib/reserved.ts";
 import type { Json } from "../../api/types.ts";
 import { clock, sleep } from "../../client/clock.ts";
 import { behindMsMax } from "../../client/cluster-client.ts";
@@ -201,7 +202,8 @@ export class RollcallSide implements Target<LinkedInstance> {
 
 /** Rollcall's own keys describe one registration in one cluster. Only Eureka's fields say something about the provider. */
 function travelling({ metadata }: Pick<LinkedInstance, "metadata">): LinkedInstance["metadata"] {
-  const isLocal = (key: string): boolean => /^rollcall[.-]/.test(key) && !key.startsWith("rollcall.eureka.");
+  const isLocal = (key: string): boolean =>
+    (isReserved(key) || key.startsWith("rollcall-")) && !key.startsWith("rollcall.eureka.");
   return sorted(Object.entries(metadata).filter(([key]) => !isLocal(key)));
 }
 

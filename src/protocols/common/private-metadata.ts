@@ -4,6 +4,7 @@
  * must not trust the values.
  */
 
+import { isReserved } from "../../base/lib/reserved.ts";
 import type { Declaration } from "../../state/registry/model.ts";
 
 type Pairs = Declaration["metadata"];
@@ -25,8 +26,5 @@ export function withPrefix(prefix: string, pairs: Pairs): Pairs {
  * they have no effect, and the client still reads them back.
  */
 export function withReservedKeysMoved(prefix: string, given: Pairs, taken: readonly string[] = []): Pairs {
-  return given.map(([key, value]) => [
-    key.startsWith("rollcall.") || taken.includes(key) ? prefix + key : key,
-    value,
-  ]);
+  return given.map(([key, value]) => [isReserved(key) || taken.includes(key) ? prefix + key : key, value]);
 }

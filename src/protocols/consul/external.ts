@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
+import { givenMetadata } from "../../base/lib/reserved.ts";
 import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
@@ -13,7 +14,6 @@ import { registryLimits } from "../../state/registry/limits.ts";
 import { nodesPlace, type Instance } from "../../state/registry/model.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 import { serviceResource } from "../../serving/rights.ts";
-import { givenMetadata } from "../common/given-metadata.ts";
 import { finish } from "../../base/lib/steps.ts";
 import { inTurns, restOfWriteInTurns } from "../../serving/long-work.ts";
 import { checkDatacenter, inNamespace, type ConsulCall } from "./call.ts";

@@ -2,13 +2,13 @@
 
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
+import { givenMetadata } from "../../base/lib/reserved.ts";
 import { checksOf } from "../../serving/legacy/any-version.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
 import { memoize } from "../../base/lib/memoize.ts";
 import { isProbe, serviceCheckId, type Check, type CheckStatus } from "../../state/registry/checks.ts";
 import { effective, isNode, statusOf, type Instance } from "../../state/registry/model.ts";
 import { statusCause } from "../../state/registry/status.ts";
-import { givenMetadata } from "../common/given-metadata.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf, isOfConsul, nodeAddressesOf, serviceAddressesOf } from "./facts.ts";
 import { durationText } from "./go-values.ts";

@@ -1,10 +1,10 @@
 /** Writes services and nodes with their checks, for the agent's API and for the catalog's. */
 
+import { permanentMark } from "../../base/lib/reserved.ts";
 import { checksOf, inVersionInForce } from "../../serving/legacy/any-version.ts";
 import { marks } from "../../serving/legacy/untyped-checks.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
-import { permanentMark } from "../../base/lib/permanent.ts";
 import { isProbe, serviceCheckId, type DeclaredCheck } from "../../state/registry/checks.ts";
 import { isNode, nodesPlace, type Instance, type InstanceKey } from "../../state/registry/model.ts";
 import { serviceResource } from "../../serving/rights.ts";

@@ -1,6 +1,7 @@
 /** Translates Consul's definitions of services and nodes to declarations, and to the facts that only Consul has. */
 
 import { z } from "zod";
+import { isReserved } from "../../base/lib/reserved.ts";
 import { marks } from "../../serving/legacy/untyped-checks.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { parseHostAndPort } from "../../base/lib/host-and-port.ts";
@@ -156,7 +157,7 @@ function hostIn(address: string): string | null {
 
 function declare(given: Labels & Pick<Declaration, "host" | "port" | "tags" | "weight">): Declaration {
   const { host, port, tags, weight, Meta, TaggedAddresses, Locality } = given;
-  const reserved = Object.keys(Meta).find((key) => key.startsWith("rollcall."));
+  const reserved = Object.keys(Meta).find(isReserved);
   if (reserved !== undefined)
     throw invalidArgument([{ pointer: `/Meta/${reserved}`, detail: "has the reserved prefix rollcall." }]);
   const metadata = { ...Meta, [marks.consul]: JSON.stringify(TaggedAddresses ?? {}) };

@@ -1,6 +1,7 @@
 /** Translates between an instance of the discovery protocol and one of the registry, in both directions. */
 
 import { z } from "zod";
+import { givenMetadata } from "../../base/lib/reserved.ts";
 import { withoutBrackets } from "../../base/lib/host-and-port.ts";
 import { effective, type Declaration, type Instance } from "../../state/registry/model.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
@@ -8,7 +9,6 @@ import { parseForeignJson, parseWith } from "../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { oneOf } from "../../serving/input/schema-parts.ts";
 import { endpointsOf, isEndpoint, storedEndpoints, usualEndpoint } from "../common/endpoints-of.ts";
-import { givenMetadata } from "../common/given-metadata.ts";
 import { pairsUnder, withReservedKeysMoved } from "../common/private-metadata.ts";
 
 /** Three missed renewals, as in the original server. */

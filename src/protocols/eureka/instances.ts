@@ -3,8 +3,8 @@
  * attribute of XML is a field that begins with @, and the text beside it is in `$`.
  */
 
+import { givenMetadata } from "../../base/lib/reserved.ts";
 import { effective, type Declaration, type Instance } from "../../state/registry/model.ts";
-import { givenMetadata } from "../common/given-metadata.ts";
 import { pairsUnder } from "../common/private-metadata.ts";
 import { dataCenterOf, fieldsOf, prefixes } from "./fields.ts";
 import { statusNames } from "./statuses.ts";

@@ -1,10 +1,10 @@
 /** A heartbeat renews the lease of an instance, and registers it when there is none. */
 
+import { permanentMark } from "../../base/lib/reserved.ts";
 import type { Caller, WriteLimits } from "../../serving/contract.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { permanentMark } from "../../base/lib/permanent.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import type { InstanceKey } from "../../state/registry/model.ts";
 import { readAddress } from "./addresses.ts";

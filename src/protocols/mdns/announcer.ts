@@ -8,13 +8,13 @@ import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { isIP, isIPv4 } from "node:net";
 import { AUTHORITATIVE_ANSWER, decode, encode, type Answer, type DecodedPacket } from "dns-packet";
+import { givenMetadata } from "../../base/lib/reserved.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { canonicalIp } from "../../base/net/ip-address.ts";
 import { effective, type Instance } from "../../state/registry/model.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
 import type { Core } from "../../serving/contract.ts";
-import { givenMetadata } from "../common/given-metadata.ts";
 import { labelOfIp } from "../dns/names.ts";
 
 /** The address for queries and responses (RFC 6762, 3). */

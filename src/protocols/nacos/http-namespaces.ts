@@ -5,6 +5,7 @@
 
 import { randomUUID } from "node:crypto";
 import { z } from "zod";
+import { isReserved } from "../../base/lib/reserved.ts";
 import {
   configurationCounts,
   nacosKeyName,
@@ -89,10 +90,7 @@ export function list(call: HttpCall): HttpResponse {
     ({ name }) => namesInKey(name).at(-1) ?? "",
   );
   const withServices = view.namespaces().map(({ name }) => name);
-  // Rollcall keeps its own records in namespaces such as `rollcall.consul`.
-  const others = [...counts.keys(), ...created, ...withServices].filter(
-    (name) => !name.startsWith("rollcall."),
-  );
+  const others = [...counts.keys(), ...created, ...withServices].filter((name) => !isReserved(name));
   const names = [...new Set(["default", ...others.sort(compareText)])].filter((name) =>
     isVisible(call, name),
   );

@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { isReserved } from "../../base/lib/reserved.ts";
 import { canonicalDeclaration } from "../../state/registry/declaration.ts";
 import type { Declaration } from "../../state/registry/model.ts";
 import {
@@ -63,7 +64,7 @@ export function withUpdate(declared: Declaration, update: Update): Declaration {
 
   const hidden = new Map(
     declared.metadata.filter(
-      ([key]) => key.startsWith("rollcall.") && !key.startsWith(added) && !key.startsWith(replaced),
+      ([key]) => isReserved(key) && !key.startsWith(added) && !key.startsWith(replaced),
     ),
   );
   const note = (key: string, value: string | null): void =>

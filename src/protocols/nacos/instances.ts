@@ -1,6 +1,7 @@
 /** Translates between Nacos' instances and declarations. A cluster is a zone, and `version` in the metadata a version. */
 
 import { z } from "zod";
+import { givenMetadata } from "../../base/lib/reserved.ts";
 import { hostAndPort, withoutBrackets } from "../../base/lib/host-and-port.ts";
 import { isFailing } from "../../state/registry/checks.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
@@ -12,7 +13,6 @@ import {
 } from "../../state/registry/model.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { registration, toDeclaration } from "../../serving/input/registration.ts";
-import { givenMetadata } from "../common/given-metadata.ts";
 import { groupedName, type NacosService } from "./names.ts";
 
 export const defaultCluster = "DEFAULT";

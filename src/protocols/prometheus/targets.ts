@@ -1,8 +1,8 @@
 /** One target group for each instance, because every instance has its own labels. */
 
+import { givenMetadata } from "../../base/lib/reserved.ts";
 import { effective, type Instance } from "../../state/registry/model.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
-import { givenMetadata } from "../common/given-metadata.ts";
 
 interface TargetGroup {
   readonly targets: readonly string[];

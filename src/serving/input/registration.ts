@@ -2,8 +2,8 @@
 
 import { isIPv4, isIPv6 } from "node:net";
 import { z } from "zod";
+import { permanentMark } from "../../base/lib/reserved.ts";
 import { withoutBrackets } from "../../base/lib/host-and-port.ts";
-import { permanentMark } from "../../base/lib/permanent.ts";
 import { declarationDefaults } from "../../state/registry/declaration.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import type { Declaration } from "../../state/registry/model.ts";

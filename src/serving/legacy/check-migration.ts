@@ -1,7 +1,7 @@
 /** On the leader, once the rule `typedChecks` is in force: registers each untyped instance again, with typed checks. */
 
 import { setImmediate as turnOfTheLoop } from "node:timers/promises";
-import { permanentMark } from "../../base/lib/permanent.ts";
+import { permanentMark } from "../../base/lib/reserved.ts";
 import type { Batch } from "../../state/machine/commands.ts";
 import { definitionFault } from "../../state/registry/check-faults.ts";
 import type { Check, DeclaredCheck } from "../../state/registry/checks.ts";

@@ -7,8 +7,8 @@
 
 import { unescape } from "node:querystring";
 import { z } from "zod";
+import { permanentMark } from "../../base/lib/reserved.ts";
 import { hostAndPort, hostOfUrl } from "../../base/lib/host-and-port.ts";
-import { permanentMark } from "../../base/lib/permanent.ts";
 import {
   checkStatuses,
   isProbe,

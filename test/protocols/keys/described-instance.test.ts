@@ -1,7 +1,7 @@
 /** Recorded keys are instances. Each framework in `frameworks.ts` has at least one. */
 
 import { expect, test } from "vitest";
-import { givenMetadata } from "../../../src/protocols/common/given-metadata.ts";
+import { givenMetadata } from "../../../src/base/lib/reserved.ts";
 import { describedInstance } from "../../../src/protocols/common/keys/described-instance.ts";
 import { frameworks } from "../../../src/protocols/common/keys/frameworks.ts";
 import { declarationFault } from "../../../src/state/registry/declaration.ts";

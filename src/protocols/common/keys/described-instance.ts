@@ -3,12 +3,12 @@
  * state machine: a key that cannot be parsed is an ordinary key.
  */
 
+import { givenMetadata } from "../../../base/lib/reserved.ts";
 import { withWholeCharacters } from "../../../base/lib/characters.ts";
 import { isServiceName } from "../../../base/lib/names.ts";
 import { declarationFault } from "../../../state/registry/declaration.ts";
 import { keyRoots, type DescribedInstance, type Key } from "../../../state/keyspace/model.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
-import { givenMetadata } from "../given-metadata.ts";
 import { environmentName, withEnvironment } from "./environments.ts";
 import { frameworks, type KeyNames } from "./frameworks.ts";
 

@@ -4,12 +4,12 @@
  */
 
 import { z } from "zod";
+import { givenMetadata } from "../../../base/lib/reserved.ts";
 import type { DescribedInstance } from "../../../state/keyspace/model.ts";
 import { hostAndPort, withoutBrackets } from "../../../base/lib/host-and-port.ts";
 import { declarationDefaults } from "../../../state/registry/declaration.ts";
 import type { Declaration } from "../../../state/registry/model.ts";
 import { endpointsMetadata, endpointsOf } from "../endpoints-of.ts";
-import { givenMetadata } from "../given-metadata.ts";
 
 /** The parts of a key that `{service}` and `{id}` stand for. */
 export interface KeyNames {

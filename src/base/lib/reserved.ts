@@ -1,0 +1,27 @@
+/**
+ * Names that begin with `rollcall.` are reserved for our own records: namespaces such as `rollcall.links`, and the
+ * metadata keys that gateways and links keep on an instance. This file decides what users see of them.
+ */
+
+/** For a namespace or a metadata key. */
+export function isReserved(name: string): boolean {
+  return name.startsWith("rollcall.");
+}
+
+/**
+ * The metadata that marks an instance that cannot renew its lease, such as a database. The members renew it. The
+ * state machine knows nothing of the mark, so members of different releases agree on the registry.
+ */
+export const permanentMark = ["rollcall.permanent", "true"] as const;
+
+type Pairs = readonly (readonly [key: string, value: string])[];
+
+/** The metadata that a program gave its instance. */
+export function givenMetadata({ metadata }: { readonly metadata: Pairs }): Pairs {
+  return metadata.filter(([key]) => !isReserved(key));
+}
+
+/** The metadata that the command line and the console show. It includes `permanentMark`, because users set that. */
+export function shownMetadata(metadata: Readonly<Record<string, string>>): Pairs {
+  return Object.entries(metadata).filter(([key]) => !isReserved(key) || key === permanentMark[0]);
+}
