@@ -10,16 +10,15 @@ const chunkLength = 512;
 export class SortedKeys {
   /** None is empty. */
   readonly #chunks: StoredKey[][] = [];
-  /** A ZooKeeper create looks up nine names on each member. Binary searches for them take 8 % of its time. */
-  readonly #byName = new Map<string, StoredKey>();
 
   get(name: string): StoredKey | null {
-    return this.#byName.get(name) ?? null;
+    const number = this.#chunkOf(name);
+    const key = this.#chunks[number]?.[this.#positionIn(number, name)];
+    return key?.name === name ? key : null;
   }
 
   /** Replaces the key of the same name. */
   set(key: StoredKey): void {
-    this.#byName.set(key.name, key);
     const number = this.#chunkOf(key.name);
     const chunk = this.#chunks[number];
     if (chunk === undefined) return void this.#chunks.push([key]);
@@ -33,7 +32,7 @@ export class SortedKeys {
   }
 
   delete(name: string): void {
-    if (!this.#byName.delete(name)) return;
+    if (this.get(name) === null) return;
     const number = this.#chunkOf(name);
     const chunk = this.#chunks[number]!;
     chunk.splice(this.#positionIn(number, name), 1);

@@ -22,24 +22,15 @@ export type FindPath = (request: Pick<IncomingMessage, "method" | "url">) => Pat
 
 export function routing(endpoints: readonly Route[]): FindPath {
   let found: PathMatch | null = null;
-  const paths = [...Map.groupBy(endpoints, (one) => one.path)];
-  // Express tries one path after the other, which takes 4 % of a Consul write. So each section has a router with only
-  // the paths that can be in it.
-  const routerFor = (section: string | null): Router => {
-    const router = Router({ caseSensitive: true });
-    for (const [path, those] of paths.filter(([one]) => [section, null].includes(sectionOf(one))))
-      router.all(expressPath(path), ({ params }) => {
-        found = { path, endpoints: those, names: namesIn(params) };
-      });
-    return router;
-  };
-  const sections = new Set([null, ...paths.map(([path]) => sectionOf(path))]);
-  const routers = new Map([...sections].map((section) => [section, routerFor(section)]));
+  const router = Router({ caseSensitive: true });
+  for (const [path, atPath] of Map.groupBy(endpoints, (one) => one.path))
+    router.all(expressPath(path), ({ params }) => {
+      found = { path, endpoints: atPath, names: namesIn(params) };
+    });
   const matchOf = (target: string): PathMatch | null => {
     found = null;
     // Express would take the path out of an absolute URL.
     if (!target.startsWith("/")) return null;
-    const router = routers.get(sectionOf(target)) ?? routers.get(null)!;
     // Finds it at once, because no handler waits. Express keeps notes in the request, so it gets one of its own.
     router({ method: "GET", url: target } as Request, {} as Response, () => {});
     return found;
@@ -52,11 +43,6 @@ export function routing(endpoints: readonly Route[]): FindPath {
 /** The endpoint for a method. HEAD asks for what GET would give. */
 export function endpointAt({ endpoints }: PathMatch, method: string | undefined): Route | undefined {
   return endpoints.find((one) => one.method === (method === "HEAD" ? "GET" : method));
-}
-
-/** The first two segments, such as `/v1/kv`. Null if there are fewer, or if one of them is a {name}. */
-function sectionOf(path: string): string | null {
-  return /^\/[^/?#{]+\/[^/?#{]+(?=$|[/?#])/.exec(path)?.[0] ?? null;
 }
 
 /** {name} is :name for Express, and {name*} is {*name}. */
