@@ -110,9 +110,7 @@ export class LogEvents implements ReplicaObserver {
     // A log line carries the time of writing, and a counter begins at 0 with the process. So both would report
     // the past as news.
     if (isReplay) return;
-    const counts = new Map<RegistryEvent["type"], number>();
-    for (const { type } of events) counts.set(type, (counts.get(type) ?? 0) + 1);
-    for (const [type, count] of counts) this.#metrics.registryChanged(type, count);
+    for (const event of events) this.#metrics.registryChanged(event.type);
     const expired = events.filter((event) => event.type === "delete" && event.reason === "expired");
     for (const _ of expired) this.#metrics.expired();
     this.#countActivity(events);

@@ -319,8 +319,8 @@ export class Metrics {
     this.#snapshotWrites.observe({ synced: String(synced) }, ms / 1000);
   }
 
-  registryChanged(kind: "put" | "delete" | "service" | "keys", number: number): void {
-    this.#changes.inc({ kind }, number);
+  registryChanged(kind: "put" | "delete" | "service" | "keys"): void {
+    this.#changes.inc({ kind });
   }
 
   listenerFailed(): void {

@@ -76,10 +76,10 @@ export async function timeToLive(
   await call.caller.read({ consistency: "linearizable" });
   const { caller } = call;
   const lease = caller.view.lease(nameOf(id));
-  const answer = { header: headerOf(caller), id };
-  if (lease === null) return { ...answer, ttl: -1 };
+  const response = { header: headerOf(caller), id };
+  if (lease === null) return { ...response, ttl: -1 };
   return {
-    ...answer,
+    ...response,
     ttl: Math.max(0, Math.floor((lease.dueAt - caller.member.clusterNow()) / 1_000)),
     grantedTtl: lease.ttlMs / 1_000,
     keys: keys ? lease.keys().map(bytesOf) : [],
@@ -104,20 +104,16 @@ type KeepAlives = Stream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
 
 /** Does not wait for one renewal before the next, so that many of them are committed together. */
 export async function keepAlive(call: GrpcCall, stream: KeepAlives): Promise<void> {
-  let answered: Promise<unknown> = Promise.resolve();
-  const answer = async (id: bigint, before: Promise<unknown>): Promise<void> => {
-    try {
-      stream.send(await renew(call, id));
-    } catch (error) {
-      stream.end(toEtcdError(error, call.headers));
-    }
-    await before;
-  };
+  const pending = new Set<Promise<unknown>>();
   for await (const { id } of stream.requests) {
-    answered = answer(id, answered);
+    const renewal = renew(call, id)
+      .then((response) => stream.send(response))
+      .catch((error: unknown) => stream.end(toEtcdError(error, call.headers)))
+      .finally(() => pending.delete(renewal));
+    pending.add(renewal);
     if (isBlocked(stream)) await drained(stream);
   }
-  await answered;
+  await Promise.all(pending);
 }
 
 async function renew({ caller }: GrpcCall, id: bigint): Promise<Sendable<LeaseKeepAliveResponse>> {

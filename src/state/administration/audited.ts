@@ -23,33 +23,24 @@ export function mayBeAudited(operation: Operation, keyspace: Pick<KeyspaceView, 
   return present?.lease === "" || (operation.lease ?? present?.lease ?? "") === "";
 }
 
-const keyActions = ["key.delete", "key.write"] as const;
-const configurationActions = ["configuration.delete", "configuration.write"] as const;
-
 /** `owner`: the owner of what the sender stores. */
 export function actionsOnKeys(changes: readonly KeyChange[], owner: string | null): readonly Action[] {
   const names = new Map<AuditAction, string[]>();
   for (const change of changes) {
     const { name } = (change.after ?? change.before)!;
     if (!isUserKey(name) || !isAudited(change, owner)) continue;
-    const [ofDelete, ofWrite] = namespaceOfKey(name) === null ? keyActions : configurationActions;
-    const action = change.after === null ? ofDelete : ofWrite;
+    const kind = namespaceOfKey(name) === null ? "key" : "configuration";
+    const action = `${kind}.${change.after === null ? "delete" : "write"}` as const;
     const alike = names.get(action) ?? [];
     names.set(action, alike);
     alike.push(name);
   }
-  const actions: Action[] = [];
-  for (const [action, alike] of names) {
+  return [...names].flatMap(([action, alike]) => {
     if (alike.length <= administrationLimits.auditedKeysPerCommand)
-      for (const name of alike) actions.push({ action, subject: subjectOf(name), detail: "" });
-    else
-      actions.push({
-        action,
-        subject: `${alike.map(subjectOf).reduce(sharedStart)}*`,
-        detail: `${alike.length} keys`,
-      });
-  }
-  return actions;
+      return alike.map((name) => ({ action, subject: subjectOf(name), detail: "" }));
+    const subject = `${alike.map(subjectOf).reduce(sharedStart)}*`;
+    return [{ action, subject, detail: `${alike.length} keys` }];
+  });
 }
 
 function isAudited({ before, after }: KeyChange, owner: string | null): boolean {
