@@ -8,7 +8,8 @@ import {
 } from "node:http2";
 import { onTestFinished } from "vitest";
 import * as of from "../../src/protocols/etcd/messages.ts";
-import { MessageReader, withPrefix } from "../../src/serving/listeners/grpc/framing.ts";
+import { MessageReader } from "../../src/serving/listeners/grpc/framing.ts";
+import { withPrefix } from "./grpc-frame.ts";
 import type { Decoded, Message, Sendable } from "../../src/serving/listeners/grpc/protobuf.ts";
 
 export class EtcdError extends Error {

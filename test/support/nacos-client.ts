@@ -2,7 +2,8 @@
 
 import { connect, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 import { onTestFinished } from "vitest";
-import { MessageReader, withPrefix } from "../../src/serving/listeners/grpc/framing.ts";
+import { MessageReader } from "../../src/serving/listeners/grpc/framing.ts";
+import { withPrefix } from "./grpc-frame.ts";
 import { fieldsOf, payload, typeOf } from "../../src/protocols/nacos/payload.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- a test looks into it freely

@@ -3,7 +3,8 @@
 
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { prefixBytes, withPrefix } from "../../../src/serving/listeners/grpc/framing.ts";
+import { prefixBytes } from "../../../src/serving/listeners/grpc/framing.ts";
+import { withPrefix } from "../../../test/support/grpc-frame.ts";
 import { discoveryRequest, discoveryResponse } from "../../../src/protocols/xds/messages.ts";
 import { typeUrls } from "../../../src/protocols/xds/resources.ts";
 import { streamPath } from "../../../src/protocols/xds/server.ts";

@@ -5,7 +5,7 @@
 
 import { constants, type ServerHttp2Stream } from "node:http2";
 import type { Readable } from "node:stream";
-import { FrameReader, StreamClosed } from "../../../base/net/frame-reader.ts";
+import { FrameReader } from "../../../base/net/frame-reader.ts";
 import { GrpcError } from "./errors.ts";
 
 /** Each message comes after a byte that tells whether it is compressed, and its length in four bytes. */
@@ -33,11 +33,6 @@ export function frameOf(message: Encoded): Frame {
   return length > copiedBytesMax ? [prefix, ...parts] : [Buffer.concat([prefix, ...parts])];
 }
 
-/** A frame in one buffer. */
-export function withPrefix(message: Uint8Array): Buffer {
-  return Buffer.concat(frameOf(message));
-}
-
 /** The messages of one direction, until its end. Rejects with a GrpcError for one with more than `bytesMax`. */
 export class MessageReader<Value> extends FrameReader<Value> {
   constructor(
@@ -59,45 +54,18 @@ export class MessageReader<Value> extends FrameReader<Value> {
  * The message of a direction that has only one, when that has ended. Rejects like a `MessageReader`, and for any other
  * number of messages.
  */
-export function onlyMessage(
+export async function onlyMessage(
   stream: Readable,
   bytesMax: number,
   received: (bytes: number) => void,
 ): Promise<Buffer> {
-  return new Promise((resolve, reject) => {
-    let parts: Buffer[] = [];
-    let bytes = 0;
-    /** Null until the prefix is there. */
-    let end: number | null = null;
-    const whole = (): Buffer => (parts.length === 1 ? parts[0]! : Buffer.concat(parts));
-    const take = (chunk: Buffer): void => {
-      received(chunk.length);
-      parts.push(chunk);
-      bytes += chunk.length;
-      try {
-        if (bytes >= prefixBytes) end ??= prefixBytes + lengthOf(whole(), bytesMax);
-        if (bytes > (end ?? bytes))
-          throw new GrpcError("invalidArgument", "grpc: there is more than one request");
-      } catch (error) {
-        // Otherwise a client could send more and more.
-        stream.off("data", take).pause();
-        parts = [];
-        reject(error as Error);
-      }
-    };
-    const closed = (): void => {
-      if (!stream.readableEnded) reject(new StreamClosed("the stream closed before its end"));
-    };
-    const ended = (): void => {
-      if (bytes === end) resolve(whole().subarray(prefixBytes));
-      else
-        reject(bytes === 0 ? new GrpcError("invalidArgument", "grpc: there is no request") : endedWithin());
-    };
-    stream.on("data", take).on("end", ended).on("close", closed);
-    // An empty stream ends without being read.
-    if (stream.readableEnded) ended();
-    else if (stream.destroyed) closed();
-  });
+  let only: Buffer | null = null;
+  for await (const message of new MessageReader(stream, bytesMax, (bytes) => bytes, received)) {
+    if (only !== null) throw new GrpcError("invalidArgument", "grpc: there is more than one request");
+    only = message;
+  }
+  if (only === null) throw new GrpcError("invalidArgument", "grpc: there is no request");
+  return only;
 }
 
 function endedWithin(): GrpcError {
