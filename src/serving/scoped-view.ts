@@ -158,6 +158,6 @@ export function scopedView(
       const lease = member.registry.lease(id);
       return lease === null ? null : leaseSeen(lease);
     },
-    leases: (prefix) => member.registry.leases(prefix).map(leaseSeen),
+    leases: (root) => member.registry.leases(root).map(leaseSeen),
   };
 }

@@ -87,11 +87,11 @@ test("a protocol lists its own leases, without those that have ended", () => {
   const harness = new Harness();
   for (const id of ["etcd/2", "consul/1", "etcd/1", "etcd/3"]) harness.ok(grant(id, 10_000));
   harness.ok({ kind: "revokeLease", id: "etcd/2" });
-  const idsIn = (prefix: string): string[] =>
+  const idsIn = (root: "etcd/" | "consul/"): string[] =>
     harness.registry
-      .leases(prefix)
+      .leases(root)
       .map(({ id }) => id)
       .sort();
   expect(idsIn("etcd/")).toEqual(["etcd/1", "etcd/3"]);
-  expect(idsIn("")).toEqual(["consul/1", "etcd/1", "etcd/3"]);
+  expect(idsIn("consul/")).toEqual(["consul/1"]);
 });

@@ -6,6 +6,7 @@ import { expect, test } from "vitest";
 import type { Command } from "../../src/state/machine/commands.ts";
 import { FingerprintSum, fingerprint } from "../../src/state/common/hash.ts";
 import { fieldsOf, totalsOf } from "../../src/state/common/record-format.ts";
+import { keyRoots } from "../../src/state/keyspace/model.ts";
 import type { Machine } from "../../src/state/machine/machine.ts";
 import type { HistoryEvent } from "../../src/state/registry/view.ts";
 import { effective } from "../../src/state/registry/model.ts";
@@ -82,7 +83,11 @@ function answers(registry: Machine): unknown {
     heapBytes: registry.heapBytes,
     unknown: registry.service("default", "unknown"),
     keys: registry.keys({ name: "", end: "~" }),
-    leases: new Map(registry.leases("").map((lease) => [lease.id, { ...lease, keys: lease.keys() }])),
+    leases: new Map(
+      Object.values(keyRoots)
+        .flatMap((root) => registry.leases(root))
+        .map((lease) => [lease.id, { ...lease, keys: lease.keys() }]),
+    ),
   };
 }
 

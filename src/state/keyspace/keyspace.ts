@@ -3,7 +3,7 @@
 import type { ChangedRecords } from "../common/records.ts";
 import type { Holder, Usage } from "../common/usage.ts";
 import type { KeyLease } from "./key-lease.ts";
-import { keyRoots, type Key, type KeyChange, type KeyRange } from "./model.ts";
+import { keyRoots, type Key, type KeyChange, type KeyRange, type KeyRoot } from "./model.ts";
 import { SortedKeys } from "./sorted-keys.ts";
 import type { StoredKey } from "./stored-key.ts";
 import type { KeyQuery, KeysFound } from "./view.ts";
@@ -14,7 +14,7 @@ export class Keyspace {
   readonly #usage: Usage;
   readonly keys = new SortedKeys();
   readonly #leases = new Map<string, KeyLease>();
-  /** The same by the root of their ids, so that a protocol lists its own without those of the others. */
+  /** The leases by the root of their ids, so that a protocol can list its own without a search. */
   readonly #leasesByRoot = new Map<string, Set<KeyLease>>();
   /** The names of keys that describe instances, by incarnation. */
   readonly #describing = new Map<number, string>();
@@ -36,11 +36,8 @@ export class Keyspace {
     return this.#leases.get(id) ?? null;
   }
 
-  /** Those whose ids begin with the prefix. */
-  leases(prefix: string): readonly KeyLease[] {
-    return [...this.#leasesByRoot]
-      .filter(([root]) => root.startsWith(prefix) || prefix.startsWith(root))
-      .flatMap(([, leases]) => [...leases].filter(({ lease }) => lease.id.startsWith(prefix)));
+  leases(root: KeyRoot): readonly KeyLease[] {
+    return [...(this.#leasesByRoot.get(root) ?? [])];
   }
 
   addLease(lease: KeyLease): void {

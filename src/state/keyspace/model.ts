@@ -17,6 +17,8 @@ export const keyRoots = {
   members: "members/",
 } as const;
 
+export type KeyRoot = (typeof keyRoots)[keyof typeof keyRoots];
+
 /** A key without its value. */
 export interface KeyFacts {
   readonly name: string;

@@ -1,7 +1,7 @@
 /** Queries on keys and their leases. All answers are from the applied state in memory. */
 
 import type { Instance } from "../registry/model.ts";
-import type { Key, KeyRange, Lease } from "./model.ts";
+import type { Key, KeyRange, Lease, KeyRoot } from "./model.ts";
 
 export interface KeyQuery {
   /** At most this many keys; 0 to only count them. */
@@ -55,6 +55,6 @@ export interface KeyspaceView {
   /** The name of the key that has registered the instance. */
   keyNameOf(instance: Instance): string | null;
   lease(id: string): LeaseState | null;
-  /** The leases whose ids begin with the prefix. Their order differs between members. */
-  leases(prefix: string): readonly LeaseState[];
+  /** The leases whose ids begin with the root. Their order differs between members. */
+  leases(root: KeyRoot): readonly LeaseState[];
 }

@@ -14,7 +14,7 @@ import { selectHistory } from "../registry/data/history.ts";
 import { loadState } from "./load.ts";
 import { instanceOf } from "../keyspace/described-instance.ts";
 import { keysBefore } from "../keyspace/keys-before.ts";
-import type { Key, KeyRange } from "../keyspace/model.ts";
+import type { Key, KeyRange, KeyRoot } from "../keyspace/model.ts";
 import { StoredKey } from "../keyspace/stored-key.ts";
 import {
   defaultServiceSettings,
@@ -322,8 +322,8 @@ export class Machine implements MachineView {
     return this.#state.keyspace.lease(id)?.state() ?? null;
   }
 
-  leases(prefix: string): readonly LeaseState[] {
-    return this.#state.keyspace.leases(prefix).map((lease) => lease.state());
+  leases(root: KeyRoot): readonly LeaseState[] {
+    return this.#state.keyspace.leases(root).map((lease) => lease.state());
   }
 
   /** Takes as long as there are records to encode. */
