@@ -8,7 +8,7 @@ import { entryToArray } from "../../src/cluster/raft/wire.ts";
 import type { LogWrite, StorageFailure } from "../../src/cluster/replica/ports.ts";
 import { baseToArray, emptyBase } from "../../src/cluster/storage/log-base.ts";
 import { type MemberStores, openStorage, type Storage } from "../../src/cluster/storage/open-storage.ts";
-import { run, type Steps } from "../../src/cluster/storage/steps.ts";
+import { run, type DiskSteps } from "../../src/cluster/storage/steps.ts";
 import { Random } from "../simulation/random.ts";
 import { baseAt, entriesFrom, Machine, membership, smallLimits, withFiles } from "./machine.ts";
 import { numberIn, recordOf } from "../support/records.ts";
@@ -240,7 +240,7 @@ function toldBy({ identity, stores }: Storage): unknown {
 /** A member that promises to join a cluster, and is then added to it. */
 function promiseAndJoin(machine: Machine): Progress {
   const progress = { acknowledged: 0, started: 2 };
-  const life = function* (): Steps {
+  const life = function* (): DiskSteps {
     const storage = yield* openStorage(machine.environment());
     yield* storage.savePromise("c1");
     progress.acknowledged = 1;
@@ -273,7 +273,7 @@ function playHistory(machine: Machine, environment = machine.environment()): Pro
       });
     }
   };
-  const life = function* (): Steps {
+  const life = function* (): DiskSteps {
     const storage = yield* openStorage(environment);
     progress.started = 1;
     yield* storage.join("c1", membership);

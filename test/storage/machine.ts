@@ -11,7 +11,7 @@ import {
   type Storage,
   type StorageEnvironment,
 } from "../../src/cluster/storage/open-storage.ts";
-import { run, type Steps } from "../../src/cluster/storage/steps.ts";
+import { run, type DiskSteps } from "../../src/cluster/storage/steps.ts";
 import type { WalLimits } from "../../src/cluster/storage/wal/write-ahead-log.ts";
 import { Random } from "../simulation/random.ts";
 import { SimDisk } from "../simulation/world/disk.ts";
@@ -124,7 +124,7 @@ export class Machine {
   }
 
   /** Runs the steps to their end; returns their result, or throws their error. */
-  run<Result>(steps: Steps<Result>): Result {
+  run<Result>(steps: DiskSteps<Result>): Result {
     let ended: readonly [Error | null, Result | null] = [new Error("the steps have not ended"), null];
     run(steps, (error, result) => {
       ended = [error, result];

@@ -9,7 +9,7 @@ import type { NodeId } from "../raft/types.ts";
 import type { Disk } from "./disk/disk.ts";
 import { replaceFile } from "./disk/files.ts";
 import { StorageRefusal } from "./refusal.ts";
-import type { Steps } from "./steps.ts";
+import type { DiskSteps } from "./steps.ts";
 
 const identityPath = "identity.json";
 
@@ -61,7 +61,7 @@ export function readIdentity(disk: Disk): IdentityReading {
   return { kind: "read", identity };
 }
 
-export function* writeIdentity(disk: Disk, identity: Identity): Steps {
+export function* writeIdentity(disk: Disk, identity: Identity): DiskSteps {
   const fields = { formatVersion: storageFormat, ...identity, checksum: sumOf(identity) };
   yield* replaceFile(disk, identityPath, Buffer.from(`${JSON.stringify(fields, null, 2)}\n`));
 }

@@ -22,7 +22,7 @@ import { StorageRefusal } from "./refusal.ts";
 import { findSnapshot, stateOf, type StoredSnapshot } from "./snapshot/read-snapshot.ts";
 import type { RecordStore, RecordStores } from "./snapshot/record-store.ts";
 import { SnapshotStore } from "./snapshot/state-store.ts";
-import { type Steps, wait } from "./steps.ts";
+import { type DiskSteps, wait } from "./steps.ts";
 import { readWatermark, type WatermarkReading } from "./watermark.ts";
 import { createLog, openLog, removeLog } from "./wal/open-log.ts";
 import { scanWal, type WalScan } from "./wal/scan.ts";
@@ -71,7 +71,7 @@ export interface MemberStores {
  * Throws StorageRefusal when this member must not use the folder, and DiskError when the disk fails. A start
  * may be interrupted at any step: the next one finds the same folder, or a partly repaired one.
  */
-export function* openStorage(environment: StorageEnvironment): Steps<Storage> {
+export function* openStorage(environment: StorageEnvironment): DiskSteps<Storage> {
   const { disk, stores, memberId, newIncarnation } = environment;
 
   // Read everything before anything is changed.
@@ -148,7 +148,7 @@ function* snapshotStore(
   { stores, scheduler }: StorageEnvironment,
   owner: Owner,
   used: StoredSnapshot | null,
-): Steps<SnapshotStore> {
+): DiskSteps<SnapshotStore> {
   const others = stores.list().filter((other) => other !== used?.number);
   const number = used?.number ?? (others.at(-1) ?? 0) + 1;
   const store = used?.store ?? (yield* wait<RecordStore>((done) => stores.open(number, done)));
@@ -243,7 +243,7 @@ export class Storage {
   }
 
   /** Before the member belongs to a cluster: promises, durably, to join this one and no other. */
-  *savePromise(clusterId: string): Steps {
+  *savePromise(clusterId: string): DiskSteps {
     assert(this.#identity.clusterId === null, "a member of a cluster promises nothing more");
     yield* this.#saveIdentity({ ...this.#identity, promisedClusterId: clusterId });
   }
@@ -253,7 +253,7 @@ export class Storage {
    * or is empty (null) if it is added to one. The cluster id in `identity.json` comes last. If a crash
    * prevents that, the next start completes the rest, or finds an empty folder.
    */
-  *join(clusterId: string, first: Membership | null): Steps {
+  *join(clusterId: string, first: Membership | null): DiskSteps {
     assert(this.#identity.clusterId === null, "a member joins one cluster, once");
     const owner = ownerOf(this.#identity, clusterId);
     const log = yield* createLog({ ...this.#environment, owner });
@@ -265,7 +265,7 @@ export class Storage {
     this.#stores = { log, state, recovered: { boot, snapshot: stateOf(null) } };
   }
 
-  *close(): Steps {
+  *close(): DiskSteps {
     const stores = this.#stores;
     if (stores === null) return;
     try {
@@ -275,7 +275,7 @@ export class Storage {
     }
   }
 
-  *#saveIdentity(identity: Identity): Steps {
+  *#saveIdentity(identity: Identity): DiskSteps {
     yield* writeIdentity(this.#environment.disk, identity);
     this.#identity = identity;
   }

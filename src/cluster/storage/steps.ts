@@ -19,21 +19,21 @@ type Operation = (done: Done<unknown>) => void;
  * The return type of functions that wait for the disk: call such a function with `yield*` from another one, or give
  * it to `run`.
  */
-export type Steps<Result = void> = Generator<Operation, Result, unknown>;
+export type DiskSteps<Result = void> = Generator<Operation, Result, unknown>;
 
 /** Starts an operation and waits for its end. Returns its result, and throws the error that it ended with. */
-export function* wait<Result = void>(start: (done: Done<Result>) => void): Steps<Result> {
+export function* wait<Result = void>(start: (done: Done<Result>) => void): DiskSteps<Result> {
   return (yield start as Operation) as Result;
 }
 
 /** Lets the event loop do its other work first. */
-export function* nextTurn(scheduler: Scheduler): Steps {
+export function* nextTurn(scheduler: Scheduler): DiskSteps {
   yield* wait((done) => scheduler.soon(() => done(null)));
 }
 
 /** Runs the steps to their end, and tells what they returned or threw. */
 export function run<Result>(
-  steps: Steps<Result>,
+  steps: DiskSteps<Result>,
   done: (error: Error | null, result: Result | null) => void,
 ): void {
   const goOn = (next: () => IteratorResult<Operation, Result>): void => {
@@ -50,7 +50,7 @@ export function run<Result>(
 }
 
 /** Runs the steps for a caller that is not simulated. */
-export function promiseOf<Result>(steps: Steps<Result>): Promise<Result> {
+export function promiseOf<Result>(steps: DiskSteps<Result>): Promise<Result> {
   return new Promise((resolve, reject) => {
     run(steps, (error, result) => (error === null ? resolve(result as Result) : reject(error)));
   });

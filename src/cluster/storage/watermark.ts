@@ -11,7 +11,7 @@ import { decode, DecodeError, encode } from "../../base/lib/message-pack.ts";
 import type { EntryId, HardState } from "../raft/types.ts";
 import { type Disk, DiskError, type DiskFile } from "./disk/disk.ts";
 import { mustHaveOurFormat, type Owner, storageFormat } from "./identity.ts";
-import { type Steps, wait } from "./steps.ts";
+import { type DiskSteps, wait } from "./steps.ts";
 
 export const watermarkPath = "watermark";
 
@@ -75,7 +75,7 @@ export class WatermarkFile {
   /**
    * Makes `watermark` the newest slot. One at a time. After an error the old one may count, or the new one.
    */
-  *write(watermark: Watermark): Steps {
+  *write(watermark: Watermark): DiskSteps {
     const generation = this.#generation + 1;
     const slot = encodeSlot(watermark, generation);
     yield* wait((done) => this.#file.write((generation % 2) * slotBytes, slot, done));
@@ -88,7 +88,7 @@ export class WatermarkFile {
     this.#generation = generation;
   }
 
-  *close(): Steps {
+  *close(): DiskSteps {
     yield* wait((done) => this.#file.close(done));
   }
 }

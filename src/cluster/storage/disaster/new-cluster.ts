@@ -16,7 +16,7 @@ import { continueAfterRestore, validTokens, type Restoration } from "../../../st
 import { syncPath } from "../disk/durable-path.ts";
 import { openMemberStorage, type OpenedStorage } from "../open-member.ts";
 import { StorageRefusal } from "../refusal.ts";
-import { promiseOf, type Steps, wait } from "../steps.ts";
+import { promiseOf, type DiskSteps, wait } from "../steps.ts";
 
 /** How many records are written at once. */
 const batchRecords = 10_000;
@@ -97,7 +97,7 @@ function* writeSnapshot(
   registry: Machine,
   { records, onWritten }: Pick<NewCluster, "records" | "onWritten">,
   base: LogBase,
-): Steps {
+): DiskSteps {
   const state = must(storage.state, "a member has a state snapshot");
   const log = must(storage.log, "a member has a log");
   const totals = new RecordTotals();

@@ -1,13 +1,13 @@
 /** Common operations on files that leave nothing half done after a crash. */
 
-import { type Steps, wait } from "../steps.ts";
+import { type DiskSteps, wait } from "../steps.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 
 /**
  * Opens a file for writing, creates it if it is missing, and makes its present content durable. A process that was
  * killed before its own sync leaves bytes that can be read, and that a power loss would still take away.
  */
-export function* syncedFile(disk: Disk, path: string): Steps<DiskFile> {
+export function* syncedFile(disk: Disk, path: string): DiskSteps<DiskFile> {
   const file = yield* wait<DiskFile>((done) => disk.open(path, done));
   yield* wait((done) => file.sync(done));
   yield* wait((done) => disk.syncFolder(folderOf(path), done));
@@ -15,7 +15,7 @@ export function* syncedFile(disk: Disk, path: string): Steps<DiskFile> {
 }
 
 /** Replaces a small file as a whole: after a crash either the old bytes or the new ones are there. */
-export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array): Steps {
+export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array): DiskSteps {
   const temporary = `${path}.tmp`;
   const file = yield* wait<DiskFile>((done) => disk.open(temporary, done));
   try {
@@ -31,7 +31,7 @@ export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array): Steps
 }
 
 /** Removes the files, and makes that durable. */
-export function* removeFiles(disk: Disk, folder: string, names: readonly string[]): Steps {
+export function* removeFiles(disk: Disk, folder: string, names: readonly string[]): DiskSteps {
   for (const name of names) yield* wait((done) => disk.remove(`${folder}/${name}`, done));
   if (names.length > 0) yield* wait((done) => disk.syncFolder(folder, done));
 }

@@ -10,7 +10,7 @@ import {
 } from "../../../state/common/record-format.ts";
 import { DiskError } from "../disk/disk.ts";
 import { emptyBase } from "../log-base.ts";
-import { type Steps, wait } from "../steps.ts";
+import { type DiskSteps, wait } from "../steps.ts";
 import type { RecordStore, RecordStores, RecordView } from "./record-store.ts";
 import { decodeSummary, type SnapshotSummary, summaryKey } from "./summary.ts";
 
@@ -37,7 +37,7 @@ export interface SnapshotSearch {
 }
 
 /** Tries the stores from the newest to the oldest. Throws StorageRefusal when one has another format. */
-export function* findSnapshot(stores: RecordStores): Steps<SnapshotSearch> {
+export function* findSnapshot(stores: RecordStores): DiskSteps<SnapshotSearch> {
   const damage: string[] = [];
   for (const number of stores.list().toReversed()) {
     try {
@@ -53,7 +53,7 @@ export function* findSnapshot(stores: RecordStores): Steps<SnapshotSearch> {
 }
 
 /** Leaves the store open only when there is a snapshot in it. */
-function* readStore(stores: RecordStores, number: number): Steps<StoredSnapshot | null> {
+function* readStore(stores: RecordStores, number: number): DiskSteps<StoredSnapshot | null> {
   const store = yield* wait<RecordStore>((done) => stores.open(number, done));
   let snapshot: LoadedSnapshot | null = null;
   try {
@@ -68,7 +68,7 @@ function* readStore(stores: RecordStores, number: number): Steps<StoredSnapshot 
  * Reads everything in the store. Null when nothing is in it. Throws a DiskError when it is not what was
  * written.
  */
-export function* readSnapshot(store: RecordStore): Steps<LoadedSnapshot | null> {
+export function* readSnapshot(store: RecordStore): DiskSteps<LoadedSnapshot | null> {
   const view = store.view();
   try {
     const summary = yield* readSummary(view);
@@ -128,7 +128,7 @@ function* unpacked(pages: readonly Buffer[]): Generator<StateRecord> {
 }
 
 /** Null when nothing is in the store. Throws a DiskError when the summary is damaged. */
-export function* readSummary(view: RecordView): Steps<SnapshotSummary | null> {
+export function* readSummary(view: RecordView): DiskSteps<SnapshotSummary | null> {
   const [first] = yield* readPage(view, "", 1);
   if (first === undefined) return null;
   const summary = first[0] === summaryKey ? decodeSummary(first[1]) : null;
@@ -136,7 +136,7 @@ export function* readSummary(view: RecordView): Steps<SnapshotSummary | null> {
   return summary;
 }
 
-function* readPage(view: RecordView, after: string, bytesMax: number): Steps<readonly StateRecord[]> {
+function* readPage(view: RecordView, after: string, bytesMax: number): DiskSteps<readonly StateRecord[]> {
   return yield* wait<readonly StateRecord[]>((done) => view.read(after, bytesMax, done));
 }
 

@@ -26,7 +26,7 @@ import {
 import { DiskError } from "../disk/disk.ts";
 import type { Owner } from "../identity.ts";
 import { baseToArray, readBase } from "../log-base.ts";
-import { failureOf, nextTurn, run, type Steps, wait } from "../steps.ts";
+import { failureOf, nextTurn, run, type DiskSteps, wait } from "../steps.ts";
 import type { RecordStore, RecordStores, RecordView } from "./record-store.ts";
 import { encodeSummary, type SnapshotSummary, summaryKey } from "./summary.ts";
 
@@ -129,14 +129,14 @@ export class SnapshotSender implements SnapshotSource {
     this.#view.close();
   }
 
-  *#read(position: number): Steps<Uint8Array | null> {
+  *#read(position: number): DiskSteps<Uint8Array | null> {
     // A receiver that resumes asks for a later chunk first: find where the ones before it begin.
     while (this.#chunks === null && position >= this.#keysBefore.length)
       yield* this.#readChunk(this.#keysBefore.length - 1);
     return yield* this.#readChunk(position);
   }
 
-  *#readChunk(position: number): Steps<Uint8Array | null> {
+  *#readChunk(position: number): DiskSteps<Uint8Array | null> {
     const isAfterEnd = this.#chunks !== null && position >= this.#chunks;
     const after = must(this.#keysBefore.at(isAfterEnd ? -1 : position), "a known chunk");
     const records = yield* wait<readonly StateRecord[]>((done) => this.#view.read(after, chunkBytes, done));
@@ -160,7 +160,7 @@ export class TemporaryPlace {
   #isTaken = false;
   readonly #waiting: (() => void)[] = [];
 
-  *acquire(): Steps {
+  *acquire(): DiskSteps {
     if (this.#isTaken) yield* wait((done) => void this.#waiting.push(() => done(null)));
     this.#isTaken = true;
   }
@@ -178,7 +178,7 @@ export interface ReceiverOptions {
   readonly expected: SnapshotMeta;
   readonly scheduler: Scheduler;
   /** Replaces the present store by the published one, and returns what it holds. */
-  readonly takeOver: (number: number) => Steps<StateSnapshot>;
+  readonly takeOver: (number: number) => DiskSteps<StateSnapshot>;
 }
 
 /**
@@ -218,7 +218,7 @@ export class SnapshotReceiver implements SnapshotSink {
     if (!this.#isWriting) this.#discard();
   }
 
-  *#write(bytes: Uint8Array): Steps {
+  *#write(bytes: Uint8Array): DiskSteps {
     const chunk = decodeChunk(bytes);
     if (chunk === null || !this.#take(chunk)) {
       this.#isSpoiled = true;
@@ -235,7 +235,7 @@ export class SnapshotReceiver implements SnapshotSink {
     }
   }
 
-  *#commit(): Steps<StateSnapshot | null> {
+  *#commit(): DiskSteps<StateSnapshot | null> {
     const { stores, place, takeOver, scheduler } = this.#options;
     const store = this.#store;
     const isComplete = this.#announced !== null && areEqual(this.#announced, this.#totals);
@@ -257,7 +257,7 @@ export class SnapshotReceiver implements SnapshotSink {
     }
   }
 
-  *#createStore(): Steps<{ readonly number: number; readonly records: RecordStore }> {
+  *#createStore(): DiskSteps<{ readonly number: number; readonly records: RecordStore }> {
     const { stores, place } = this.#options;
     yield* place.acquire();
     try {

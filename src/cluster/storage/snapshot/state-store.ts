@@ -18,7 +18,7 @@ import type {
 } from "../../replica/ports.ts";
 import { DiskError } from "../disk/disk.ts";
 import type { Owner } from "../identity.ts";
-import { failureOf, nextTurn, run, type Steps, wait } from "../steps.ts";
+import { failureOf, nextTurn, run, type DiskSteps, wait } from "../steps.ts";
 import { readSnapshot, readSummary, stateOf } from "./read-snapshot.ts";
 import type { RecordStore, RecordStores } from "./record-store.ts";
 import { SnapshotReceiver, SnapshotSender, TemporaryPlace } from "./snapshot-transfer.ts";
@@ -72,7 +72,7 @@ export class SnapshotStore implements StateStore {
     });
   }
 
-  *#write(batch: StateBatch): Steps {
+  *#write(batch: StateBatch): DiskSteps {
     if (this.#failure !== null) {
       yield* nextTurn(this.#scheduler);
       throw this.#failure;
@@ -90,7 +90,7 @@ export class SnapshotStore implements StateStore {
   }
 
   /** The store must be as it was before the failed batch or after it. So it is verified, as at a start. */
-  *#reopen(): Steps {
+  *#reopen(): DiskSteps {
     yield* wait((done) => this.#store.close(() => done(null)));
     this.#store = yield* wait<RecordStore>((done) => this.#stores.open(this.#number, done));
     yield* readSnapshot(this.#store);
@@ -101,7 +101,7 @@ export class SnapshotStore implements StateStore {
     run(this.#openSnapshot(), (error, source) => done(failureOf(error), source));
   }
 
-  *#openSnapshot(): Steps<SnapshotSource | null> {
+  *#openSnapshot(): DiskSteps<SnapshotSource | null> {
     if (this.#temporaryFailure !== null) {
       yield* nextTurn(this.#scheduler);
       throw this.#temporaryFailure;
@@ -140,7 +140,7 @@ export class SnapshotStore implements StateStore {
   }
 
   /** Goes over to a store that was received and published, and reads it back from disk as a restart would. */
-  *#takeOver(number: number): Steps<StateSnapshot> {
+  *#takeOver(number: number): DiskSteps<StateSnapshot> {
     assert(!this.#isWriting, "no batch is under way while a snapshot takes the place of this one");
     const store = yield* wait<RecordStore>((done) => this.#stores.open(number, done));
     const snapshot = yield* readSnapshot(store);

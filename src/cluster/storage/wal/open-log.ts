@@ -15,7 +15,7 @@ import { removeFiles, syncedFile } from "../disk/files.ts";
 import type { Owner } from "../identity.ts";
 import { emptyBase } from "../log-base.ts";
 import { isLater, type Recovery } from "../recovery.ts";
-import { type Steps, wait } from "../steps.ts";
+import { type DiskSteps, wait } from "../steps.ts";
 import { WatermarkFile, watermarkPath, type WatermarkReading } from "../watermark.ts";
 import { chainStart, segmentPath } from "./format.ts";
 import { shapeAt } from "./log-shape.ts";
@@ -36,7 +36,7 @@ export interface LogEnvironment {
 }
 
 /** The log of a member that has just joined its cluster: empty, and not on disk before its first write. */
-export function* createLog(environment: LogEnvironment): Steps<WriteAheadLog> {
+export function* createLog(environment: LogEnvironment): DiskSteps<WriteAheadLog> {
   const watermark = yield* preparedWatermark(environment.disk, 0);
   return new WriteAheadLog({ ...environment, ...nothing, watermark });
 }
@@ -55,7 +55,7 @@ const nothing = {
  * Removes the remains of an interrupted `join`, which no other member has learned of. The last sync is also for
  * `identity.json`: a process that was killed before its own sync may have left a promise in it.
  */
-export function* removeLog(disk: Disk, segments: readonly number[]): Steps {
+export function* removeLog(disk: Disk, segments: readonly number[]): DiskSteps {
   for (const path of segments.map(segmentPath)) yield* wait((done) => disk.remove(path, done));
   if (segments.length > 0) yield* wait((done) => disk.syncFolder("wal", done));
   yield* wait((done) => disk.remove(watermarkPath, done));
@@ -67,7 +67,7 @@ export function* openLog(
   environment: LogEnvironment,
   found: { readonly scan: WalScan; readonly watermark: WatermarkReading },
   recovery: Recovery,
-): Steps<WriteAheadLog> {
+): DiskSteps<WriteAheadLog> {
   const { disk, owner } = environment;
   const { scan } = found;
   const watermark = yield* preparedWatermark(disk, found.watermark.watermark?.generation ?? 0);
@@ -85,7 +85,7 @@ export function* openLog(
     : yield* keptLog(environment, scan, watermark, recovery);
 }
 
-function* preparedWatermark(disk: Disk, generation: number): Steps<WatermarkFile> {
+function* preparedWatermark(disk: Disk, generation: number): DiskSteps<WatermarkFile> {
   yield* wait((done) => disk.makeFolder("wal", done));
   return new WatermarkFile(yield* syncedFile(disk, watermarkPath), generation);
 }
@@ -95,7 +95,7 @@ function* keptLog(
   scan: WalScan,
   watermark: WatermarkFile,
   recovery: Recovery,
-): Steps<WriteAheadLog> {
+): DiskSteps<WriteAheadLog> {
   const { disk } = environment;
   const shape = must(scan.shape, "a log that is kept was read");
   const last = must(scan.segments.at(-1), "a log that is kept has a segment");
@@ -121,7 +121,7 @@ function* keptLog(
 }
 
 /** Removes an incomplete group at the end, and with it the segment if nothing else is in it. */
-function* cutTail(disk: Disk, { tail }: WalScan): Steps {
+function* cutTail(disk: Disk, { tail }: WalScan): DiskSteps {
   if (tail === null) return;
   const path = segmentPath(tail.segment);
   if (tail.keepBytes === 0) {
@@ -141,7 +141,7 @@ function* rewrittenLog(
   scan: WalScan,
   watermark: WatermarkFile,
   { recovering, base, hardState, entries }: Recovery,
-): Steps<WriteAheadLog> {
+): DiskSteps<WriteAheadLog> {
   const log = new WriteAheadLog({
     ...environment,
     ...nothing,
@@ -175,7 +175,7 @@ function slices(entries: readonly Entry[]): readonly (readonly Entry[])[] {
 }
 
 /** To `wal/damaged`, where only the newest damage is kept. */
-function* setAside(disk: Disk, segments: readonly number[]): Steps {
+function* setAside(disk: Disk, segments: readonly number[]): DiskSteps {
   yield* wait((done) => disk.makeFolder(damagedFolder, done));
   yield* removeFiles(disk, damagedFolder, disk.list(damagedFolder));
   for (const path of segments.map(segmentPath))

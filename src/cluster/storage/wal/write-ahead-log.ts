@@ -12,7 +12,7 @@ import type { Clock, LogStore, LogWrite, Scheduler, StorageDone } from "../../re
 import type { LogBase } from "../../raft/types.ts";
 import { type Disk, DiskError, type DiskFile } from "../disk/disk.ts";
 import type { Owner } from "../identity.ts";
-import { failureOf, nextTurn, run, type Steps, wait } from "../steps.ts";
+import { failureOf, nextTurn, run, type DiskSteps, wait } from "../steps.ts";
 import type { WatermarkFile } from "../watermark.ts";
 import { type EncodedGroup, encodeGroup, type LogRecord, segmentPath } from "./format.ts";
 import { advance, type LogShape } from "./log-shape.ts";
@@ -189,7 +189,7 @@ export class WriteAheadLog implements LogStore {
     return this.#watermarkIsDue || (this.#closing !== null && this.#entriesAboveWatermark > 0);
   }
 
-  *#work(): Steps {
+  *#work(): DiskSteps {
     const { clock, scheduler } = this.#start;
     while (this.#hasWork) {
       // In a later turn of the event loop, so that everything this turn asks for becomes one group.
@@ -225,7 +225,7 @@ export class WriteAheadLog implements LogStore {
    * removed. Returns why that failed. After `full` and `shortage` the log ends where it did before. After
    * `failed` nothing more is written: the next start reads what the disk holds.
    */
-  *#store(jobs: readonly Job[]): Steps<DiskError | null> {
+  *#store(jobs: readonly Job[]): DiskSteps<DiskError | null> {
     const { segmentBytesMax, watermarkLagEntries } = this.#start.limits;
     const hasRecords = jobs.some((job) => job.records.length > 0);
     const beginsSegment = hasRecords && (this.#segments.at(-1)?.bytes ?? Infinity) >= segmentBytesMax;
@@ -251,7 +251,7 @@ export class WriteAheadLog implements LogStore {
   }
 
   /** Returns the error when the system lacked something, and nothing was written. */
-  *#append({ bytes }: EncodedGroup): Steps<DiskError | null> {
+  *#append({ bytes }: EncodedGroup): DiskSteps<DiskError | null> {
     const file = must(this.#file, "a log that goes on has an open file");
     const segment = must(this.#segments.at(-1), "a log that goes on has a segment");
     try {
@@ -270,7 +270,7 @@ export class WriteAheadLog implements LogStore {
    * A segment is created with its first group, in the same write, so that a crash leaves a complete beginning
    * of it, or none. Returns the error when the system lacked something, and nothing was written.
    */
-  *#beginSegment({ bytes }: EncodedGroup): Steps<DiskError | null> {
+  *#beginSegment({ bytes }: EncodedGroup): DiskSteps<DiskError | null> {
     const { disk } = this.#start;
     const number = this.#nextSegment;
     let file: DiskFile;
@@ -322,7 +322,7 @@ export class WriteAheadLog implements LogStore {
     });
   }
 
-  *#writeWatermark(jobs: readonly Job[], mustSucceed: boolean): Steps {
+  *#writeWatermark(jobs: readonly Job[], mustSucceed: boolean): DiskSteps {
     const { owner, watermark } = this.#start;
     const damage = jobs.some((job) => job.endsRecovery) ? null : this.#damage;
     const { hardState, end } = this.#shape;
@@ -345,7 +345,7 @@ export class WriteAheadLog implements LogStore {
   }
 
   /** Oldest first and each removal durable before the next, so that a crash never leaves a gap. */
-  *#dropSegments(): Steps {
+  *#dropSegments(): DiskSteps {
     for (;;) {
       const [oldest, next] = this.#segments;
       // If the log ended at or before its new beginning when `next` began, `oldest` has no entry that is
@@ -357,7 +357,7 @@ export class WriteAheadLog implements LogStore {
     }
   }
 
-  *#closeFiles(): Steps {
+  *#closeFiles(): DiskSteps {
     this.#stopWatermarkTimer();
     const file = this.#file;
     if (file !== null) yield* wait((done) => file.close(done));
@@ -371,7 +371,7 @@ function temporaryLack(error: unknown): DiskError {
   throw error;
 }
 
-function* removeSegment(disk: Disk, number: number): Steps {
+function* removeSegment(disk: Disk, number: number): DiskSteps {
   yield* wait((done) => disk.remove(segmentPath(number), done));
   yield* wait((done) => disk.syncFolder("wal", done));
 }
