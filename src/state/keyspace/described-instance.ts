@@ -3,7 +3,7 @@
  * removed together with its key, whichever of the two is removed.
  */
 
-import type { KeyspaceContext } from "./context.ts";
+import type { KeyspaceContext } from "./keyspace.ts";
 import { removeInstance } from "../registry/apply/change.ts";
 import { keepAlive } from "../registry/apply/keep-alive.ts";
 import { applyRegister } from "../registry/apply/register.ts";

@@ -5,10 +5,9 @@
  * All changes together raise the revision by one and make one event.
  */
 
-import type { KeyspaceContext } from "./context.ts";
 import { failure, type Failure } from "../common/failure.ts";
 import { instanceOf, registerDescribed, removeDescribed, renewKeyLease } from "./described-instance.ts";
-import { bytesOf, holderOf, type Keyspace } from "./keyspace.ts";
+import { bytesOf, holderOf, type Keyspace, type KeyspaceContext } from "./keyspace.ts";
 import { keyspaceLimits } from "./limits.ts";
 import type { DescribedInstance, Key } from "./model.ts";
 import { StoredKey } from "./stored-key.ts";

@@ -2,12 +2,22 @@
 
 import type { ChangedRecords } from "../common/records.ts";
 import type { Holder, Usage } from "../common/usage.ts";
+import type { Context } from "../registry/apply/change.ts";
+import type { ServiceEvent } from "../registry/commands.ts";
+import type { ServiceChange } from "../registry/data/service-change.ts";
+import type { KeysEvent } from "./commands.ts";
 import type { KeyLease } from "./key-lease.ts";
 import { keyRoots, type Key, type KeyChange, type KeyRange, type KeyRoot } from "./model.ts";
 import { SortedKeys } from "./sorted-keys.ts";
 import type { StoredKey } from "./stored-key.ts";
 import type { KeyQuery, KeysFound } from "./view.ts";
 import { namespaceOfKey } from "./user-keys.ts";
+
+/** The state and the entry that a command on keys works with. A key can announce an instance, hence the registry. */
+export interface KeyspaceContext extends Context {
+  readonly keyspace: Keyspace;
+  readonly events: { push(event: ServiceEvent | ServiceChange | KeysEvent): void };
+}
 
 export class Keyspace {
   readonly #changed: ChangedRecords;

@@ -1,6 +1,6 @@
 /** Grants, renews, revokes and ends leases of keys. */
 
-import type { KeyspaceContext } from "./context.ts";
+import type { KeyspaceContext } from "./keyspace.ts";
 import type { KeyspaceResult, GrantLease, RenewLease, RevokeLease } from "./commands.ts";
 import { failure, type Failure } from "../common/failure.ts";
 import { isInForce } from "../common/versions.ts";

@@ -3,13 +3,12 @@
  * follow in order, and each sees the changes of those before it.
  */
 
-import type { KeyspaceContext } from "./context.ts";
 import type { KeyspaceResult, Transaction, WriterLimits } from "./commands.ts";
 import { failure, type Failure } from "../common/failure.ts";
 import { holdsForAll } from "./comparison.ts";
 import { instanceOf } from "./described-instance.ts";
 import { KeyChanges } from "./key-changes.ts";
-import { bytesOf, type Keyspace } from "./keyspace.ts";
+import { bytesOf, type Keyspace, type KeyspaceContext } from "./keyspace.ts";
 import { foreignLease, noSuchLease } from "./leases.ts";
 import { keyspaceLimits } from "./limits.ts";
 import type {

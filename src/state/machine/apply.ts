@@ -10,7 +10,7 @@ import type {
   InstanceCommand,
   RegistryEvent,
 } from "./commands.ts";
-import type { KeyspaceContext } from "../keyspace/context.ts";
+import type { KeyspaceContext } from "../keyspace/keyspace.ts";
 import { deleteKeyOf } from "../keyspace/key-changes.ts";
 import { applyGrantLease, applyRenewLease, applyRevokeLease } from "../keyspace/leases.ts";
 import { applyTransaction } from "../keyspace/transaction.ts";

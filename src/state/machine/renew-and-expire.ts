@@ -3,7 +3,7 @@
  * and end when an `expire` entry finds them due.
  */
 
-import type { KeyspaceContext } from "../keyspace/context.ts";
+import type { KeyspaceContext } from "../keyspace/keyspace.ts";
 import { instanceOf, renewKeyLease } from "../keyspace/described-instance.ts";
 import { deleteKeyOf } from "../keyspace/key-changes.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
