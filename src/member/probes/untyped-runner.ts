@@ -3,10 +3,9 @@
  * probes of an instance pass, its lease is renewed. When one fails, nothing is written, and the lease ends.
  */
 
-import { isProbe } from "../../state/registry/checks.ts";
+import { isProbe, type ProbeCheck } from "../../state/registry/checks.ts";
 import type { Instance } from "../../state/registry/model.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
-import type { Prober } from "./probe.ts";
 import {
   declaredResults,
   markOf,
@@ -17,6 +16,10 @@ import {
 
 const writeOptions = { timeoutMs: 5_000, idempotencyKey: null, by: null };
 
+interface Prober {
+  probe(check: ProbeCheck, instance: Instance["declared"]): Promise<{ readonly outcome: string }>;
+}
+
 interface Round {
   dueAtMs: number;
   isRunning: boolean;
@@ -24,13 +27,13 @@ interface Round {
 
 export class UntypedRunner {
   readonly #member: RegistryMember;
-  readonly #prober: Pick<Prober, "probe">;
+  readonly #prober: Prober;
   readonly #openMax: number;
   #open = 0;
   /** By incarnation. */
   #rounds = new Map<number, Round>();
 
-  constructor(member: RegistryMember, prober: Pick<Prober, "probe">, openMax: number) {
+  constructor(member: RegistryMember, prober: Prober, openMax: number) {
     this.#member = member;
     this.#prober = prober;
     this.#openMax = openMax;
