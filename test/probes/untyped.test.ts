@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { checksOf, inVersionInForce, reportCheck } from "../../src/serving/legacy/any-version.ts";
 import { Migration } from "../../src/serving/legacy/check-migration.ts";
-import { UntypedRunner } from "../../src/member/probes/untyped-runner.ts";
+import { UntypedRunner } from "../../src/serving/legacy/untyped-runner.ts";
 import { versionOf } from "../../src/state/machine/versions.ts";
 import type { CheckDefinition } from "../../src/state/registry/checks.ts";
 import type { Register } from "../../src/state/registry/commands.ts";

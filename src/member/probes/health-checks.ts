@@ -6,7 +6,7 @@ import { CheckNetworks } from "../../base/net/check-networks.ts";
 import { Migration } from "../../serving/legacy/check-migration.ts";
 import { Prober } from "./probe.ts";
 import { CheckRunner, tickMs, type RunnerParts } from "./runner.ts";
-import { UntypedRunner } from "./untyped-runner.ts";
+import { UntypedRunner } from "../../serving/legacy/untyped-runner.ts";
 
 export interface HealthCheckOptions extends Pick<RunnerParts, "openMax" | "onProbe"> {
   /** `--check-networks`. */

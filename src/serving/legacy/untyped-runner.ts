@@ -6,13 +6,7 @@
 import { isProbe, type ProbeCheck } from "../../state/registry/checks.ts";
 import type { Instance } from "../../state/registry/model.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
-import {
-  declaredResults,
-  markOf,
-  marks,
-  readUntyped,
-  type Results,
-} from "../../serving/legacy/untyped-checks.ts";
+import { declaredResults, markOf, marks, readUntyped, type Results } from "./untyped-checks.ts";
 
 const writeOptions = { timeoutMs: 5_000, idempotencyKey: null, by: null };
 
