@@ -17,15 +17,20 @@ export class BenchCluster {
     this.#folder = folder;
   }
 
-  /** `core`: the core that all members share. Null for any core. `flags`: more options of the members. */
+  /**
+   * `core`: the core that all members share. Null for any core. `flags`: more options of all members. `firstFlags`:
+   * more options of the first member.
+   */
   static async start({
     core = null,
     members: count = 3,
     flags = {},
+    firstFlags = {},
   }: {
     readonly core?: number | null;
     readonly members?: number;
     readonly flags?: Readonly<Record<string, string>>;
+    readonly firstFlags?: Readonly<Record<string, string>>;
   } = {}): Promise<BenchCluster> {
     const folder = mkdtempSync(join(tmpdir(), "rollcall-bench-"));
     const ports = await freePorts(2 * count);
@@ -38,7 +43,7 @@ export class BenchCluster {
           dataFolder: join(folder, `n${i + 1}`),
           clientUrl: `http://127.0.0.1:${ports[i]}`,
           peerPort: ports[i + count] ?? 0,
-          flags: { members: list, ...flags },
+          flags: { members: list, ...flags, ...(i === 0 && firstFlags) },
         }),
     );
     const cluster = new BenchCluster(members, folder);

@@ -3,9 +3,7 @@
 import { parseArgs } from "node:util";
 import { baseline } from "./baseline.ts";
 import { checks } from "./checks.ts";
-import { compare } from "./compare.ts";
 import { installDelay, snapshotDelay } from "./event-loop-lag.ts";
-import { growth } from "./growth.ts";
 import { links } from "./links.ts";
 import { nacos } from "./nacos.ts";
 import { overload } from "./overload.ts";
@@ -25,17 +23,15 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
                  --seconds N (10)  --clients N (32)
   checks       instances that three members check over HTTP every 10 s: the processor time of each member
                  --count INSTANCES (10000)  --seconds N (30)
-  compare      the same work on Rollcall and on etcd, as a table
-                 --etcd PATH (etcd)  --seconds N (5)  --rounds N (3)
-                 --requests KIND@CLIENTS,... (discover@64,linear@64,register@64,register@512,renew@64,watch@1000)
   same-client  one client library on the real server and on Rollcall's port for it. Needs Go, and that server
                  --protocol etcd|zookeeper|consul|native|bare-grpc (etcd)  --etcd PATH (etcd)
                  native: our API against etcd's. bare-grpc: in place of Rollcall, node:http2 with fixed responses
                  --seconds N (5)  --rounds N (3)  --requests KIND@CLIENTS,...
-  growth       whether a request costs the same with many instances
-                 --count INSTANCES (200000)  --members N (3)  --seconds N (5)
-  protocols    whether register, renew, discover and remove of each protocol cost the same beside 100,000 instances and keys
-                 --requests PROTOCOL,... (all)  --rounds N (3)
+  compare      same-client --protocol native
+  protocols    whether register, renew, discover and remove of each protocol cost the same beside many instances and keys
+                 --requests PROTOCOL,... (all)  --rounds N (3)  --count INSTANCES (100000)  --members N (1)
+                 --seconds N (2, the limit for each kind of request)
+  growth       protocols --requests native --count 200000 --members 3
   turns        the longest turn of the event loop for every request of every protocol: the ten worst, and all above 100 ms
                  --count INSTANCES (100000)  --requests REGEXP (all)  --shape many|one|large (all)
   links        a link that copies from a second cluster: the first copy, the delay of a change, memory, idle cost
@@ -62,10 +58,10 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
 const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> = {
   baseline,
   checks,
-  compare,
   "same-client": sameClient,
-  growth,
+  compare: (options) => sameClient({ protocol: "native", ...options }),
   protocols,
+  growth: (options) => protocols({ requests: "native", count: "200000", members: "3", ...options }),
   turns,
   links,
   nacos,

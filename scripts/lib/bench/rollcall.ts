@@ -1,12 +1,16 @@
-// Rollcall, as the benchmarks measure it.
+// The requests that `baseline` measures.
 
 import { connect } from "node:net";
 import type { BenchCluster } from "./cluster.ts";
-import { instance, listed, type System, type Work } from "./rounds.ts";
 import { encode, Pool } from "./wire-client.ts";
 
-export class Rollcall implements System {
-  readonly name = "Rollcall";
+export type Work = "discover" | "register" | "renew";
+
+/** The number of instances that a discovery finds. */
+const listed = 10;
+const instance = { host: "10.0.0.1", port: 8080, ttlMs: 600_000, tags: ["v1"], metadata: { version: "1.0" } };
+
+export class Rollcall {
   readonly #cluster: BenchCluster;
   #pools: readonly Pool[] = [];
   #watches: { destroy(): void }[] = [];
@@ -15,10 +19,7 @@ export class Rollcall implements System {
     this.#cluster = cluster;
   }
 
-  get pids(): readonly number[] {
-    return this.#cluster.members.map(({ pid }) => pid);
-  }
-
+  /** Returns the function that sends one request, and resolves with whether it succeeded. */
   async prepare(work: Work, clients: number): Promise<(client: number, turn: number) => Promise<boolean>> {
     this.#pools = this.#cluster.members.map(({ clientUrl }) => new Pool(clientUrl, clients));
     const run = Date.now().toString(36);
@@ -32,11 +33,11 @@ export class Rollcall implements System {
       );
       return (client) => this.#send(client, requests[client] ?? "");
     }
-    const level = work === "linear" ? "?consistency=linearizable" : "";
-    const request = encode("GET", `/v1/services/listed/instances${level}`);
+    const request = encode("GET", "/v1/services/listed/instances");
     return (client) => this.#send(client, request);
   }
 
+  /** Opens a watch at the first member, and calls `changed` for each change. */
   watch(changed: () => void): Promise<void> {
     const port = Number(new URL(this.#cluster.members[0]?.clientUrl ?? "").port);
     const socket = connect({ host: "127.0.0.1", port });
@@ -52,6 +53,7 @@ export class Rollcall implements System {
     });
   }
 
+  /** Makes a change that all watches get. The id must be new. */
   change(id: string): Promise<boolean> {
     return this.#send(1, register("watched", id));
   }

@@ -3,44 +3,16 @@
 
 import { readFileSync } from "node:fs";
 import { Latencies } from "./latencies.ts";
+import type { Rollcall, Work } from "./rollcall.ts";
 
-export type Work = "discover" | "linear" | "register" | "renew";
-
-/** In every list that is read. */
-export const listed = 10;
-export const instance = {
-  host: "10.0.0.1",
-  port: 8080,
-  ttlMs: 600_000,
-  tags: ["v1"],
-  metadata: { version: "1.0" },
-};
-
-/** A cluster that can be measured. */
-export interface System {
-  readonly name: "Rollcall" | "etcd";
-  readonly pids: readonly number[];
-  /** Prepares the work, and gives the function that sends one request. It resolves with whether it succeeded. */
-  prepare(work: Work, clients: number): Promise<(client: number, turn: number) => Promise<boolean>>;
-  /** Opens a watch at the first member, and calls `changed` with each change. */
-  watch(changed: () => void): Promise<void>;
-  /** Makes a change that all watches get. An id that was used before may change nothing. */
-  change(id: string): Promise<boolean>;
-  /** Closes the connections that are open. */
-  disconnect(): void;
-  end(): Promise<void>;
-}
-
-export interface Round {
+interface Round {
   readonly perSecond: number;
-  /** Processor time of all members for one request. */
-  readonly cpuMs: number;
   readonly latencies: Latencies;
   readonly failed: number;
 }
 
 export async function requestRound(
-  system: System,
+  system: Rollcall,
   work: Work,
   clients: number,
   seconds: number,
@@ -48,7 +20,6 @@ export async function requestRound(
   const request = await system.prepare(work, clients);
   const latencies = new Latencies();
   let failed = 0;
-  const cpu = cpuMsOf(system.pids);
   const begunMs = performance.now();
   const endMs = begunMs + seconds * 1000;
   const client = async (number: number): Promise<void> => {
@@ -61,7 +32,6 @@ export async function requestRound(
   await Promise.all(Array.from({ length: clients }, (_, i) => client(i)));
   const round = {
     perSecond: latencies.count / ((performance.now() - begunMs) / 1000),
-    cpuMs: (cpuMsOf(system.pids) - cpu) / latencies.count,
     latencies,
     failed,
   };
@@ -70,7 +40,7 @@ export async function requestRound(
 }
 
 /** One change after the other. The latency is that of each watch, from the sending of the change. */
-export async function watchRound(system: System, watches: number, seconds: number): Promise<Round> {
+export async function watchRound(system: Rollcall, watches: number, seconds: number): Promise<Round> {
   await system.prepare("register", 3);
   const latencies = new Latencies();
   let sentMs = 0;
@@ -82,7 +52,6 @@ export async function watchRound(system: System, watches: number, seconds: numbe
     if (missing === 0) reachedAll();
   };
   await Promise.all(Array.from({ length: watches }, () => system.watch(changed)));
-  const cpu = cpuMsOf(system.pids);
   const begunMs = performance.now();
   const run = Date.now().toString(36);
   let changes = 0;
@@ -96,7 +65,6 @@ export async function watchRound(system: System, watches: number, seconds: numbe
   }
   const round = {
     perSecond: changes / ((performance.now() - begunMs) / 1000),
-    cpuMs: (cpuMsOf(system.pids) - cpu) / changes,
     latencies,
     failed,
   };

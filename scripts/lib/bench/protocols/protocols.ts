@@ -1,4 +1,4 @@
-// Whether a request of any protocol costs more in a larger registry: the processor time of one member for each request,
+// Whether a request of any protocol costs more in a larger registry: the processor time of the members for each request,
 // beside more and more instances and keys that have nothing to do with it.
 
 import { grpcPortOffset } from "../../../../src/protocols/nacos/server.ts";
@@ -17,13 +17,10 @@ import {
   type Provider,
 } from "./clients.ts";
 
-const sizes = [1_000, 10_000, 100_000];
 /** As many clients work at once. Each service has one instance of each. */
 const clientCount = 8;
 /** In each round. */
 const servicesMax = 100;
-/** A slow kind of request stops after this long, so that a scan does not hold up the run. */
-const phaseMsMax = 2_000;
 /** How much more a request may cost in the largest registry than in the smallest. */
 const growthMax = 2;
 
@@ -35,12 +32,17 @@ export async function protocols(options: Readonly<Record<string, string | undefi
   const unknown = names.find((name) => !(name in clients));
   if (unknown !== undefined) throw new Error(`${unknown} is not one of ${Object.keys(clients).join(", ")}`);
   const rounds = Number(options["rounds"] ?? 3);
+  const members = Number(options["members"] ?? 1);
+  const sizes = [100, 10, 1].map((divisor) => Math.ceil(Number(options["count"] ?? 100_000) / divisor));
+  // A slow kind of request stops after this long, so that a scan does not hold up the run.
+  const phaseMsMax = 1_000 * Number(options["seconds"] ?? 2);
   const first = await freePortRun([...gateways.keys(), gateways.indexOf("nacos") + grpcPortOffset]);
   const own = gateways.map((name, i) => [name, first + i] as const);
   const flags = Object.fromEntries(own.map(([name, port]) => [`${name}-listen`, `127.0.0.1:${port}`]));
-  const cluster = await BenchCluster.start({ members: 1, flags });
+  const cluster = await BenchCluster.start({ members, firstFlags: flags });
   try {
-    const { pid, clientUrl } = cluster.members[0]!;
+    const { clientUrl } = cluster.members[0]!;
+    const pids = cluster.members.map(({ pid }) => pid);
     const ports = { ...Object.fromEntries(own), http: Number(new URL(clientUrl).port) } as Ports;
     const columns: Costs[] = [];
     for (const [i, size] of sizes.entries()) {
@@ -53,18 +55,24 @@ export async function protocols(options: Readonly<Record<string, string | undefi
       // so the first size has more rounds.
       for (let round = 0; round < rounds + (i === 0 ? 2 : 0); round += 1)
         for (const name of names)
-          for (const [row, ms] of await measure(pid, ports, name, `${name}-${i}-${round}`))
+          for (const [row, ms] of await measure({ pids, ports, phaseMsMax }, name, `${name}-${i}-${round}`))
             costs.set(row, Math.min(ms, costs.get(row) ?? ms));
       columns.push(costs);
     }
-    return report(columns);
+    return report(sizes, columns);
   } finally {
     await cluster.end();
   }
 }
 
-/** `prefix`: of the names of services that no other round uses. */
-async function measure(pid: number, ports: Ports, name: string, prefix: string): Promise<Costs> {
+interface Setup {
+  readonly pids: readonly number[];
+  readonly ports: Ports;
+  readonly phaseMsMax: number;
+}
+
+/** The names of the services begin with `prefix`, which no other round uses. */
+async function measure({ pids, ports, phaseMsMax }: Setup, name: string, prefix: string): Promise<Costs> {
   const all = await Promise.all(Array.from({ length: clientCount }, async () => clients[name]!(ports)));
   const native = nativeClient(ports);
   const costs: Costs = new Map();
@@ -74,7 +82,7 @@ async function measure(pid: number, ports: Ports, name: string, prefix: string):
     row: string | null,
     request: (client: Client, provider: Provider) => Promise<unknown>,
   ): Promise<number[]> => {
-    const [cpuMs, endMs] = [cpuMsOf([pid]), performance.now() + phaseMsMax];
+    const [cpuMs, endMs] = [cpuMsOf(pids), performance.now() + phaseMsMax];
     const done = await Promise.all(
       all.map(async (client, i) => {
         let n = 0;
@@ -83,8 +91,7 @@ async function measure(pid: number, ports: Ports, name: string, prefix: string):
         return n;
       }),
     );
-    if (row !== null)
-      costs.set(`${name} ${row}`, (cpuMsOf([pid]) - cpuMs) / done.reduce((sum, n) => sum + n));
+    if (row !== null) costs.set(`${name} ${row}`, (cpuMsOf(pids) - cpuMs) / done.reduce((sum, n) => sum + n));
     return done;
   };
   const { register, renew, remove } = all[0]!;
@@ -109,10 +116,10 @@ async function measure(pid: number, ports: Ports, name: string, prefix: string):
   return costs;
 }
 
-function report(columns: readonly Costs[]): boolean {
+function report(sizes: readonly number[], columns: readonly Costs[]): boolean {
   const line = (row: string, cells: readonly string[]): string =>
     row.padEnd(42) + cells.map((cell) => cell.padStart(10)).join("");
-  console.log("CPU of one member per request, ms, beside this many unrelated instances and as many keys:");
+  console.log("CPU of all members per request, ms, beside this many unrelated instances and as many keys:");
   console.log(line("", [...sizes.map(String), "growth"]));
   const ratios = [...columns[0]!.keys()].map((row) => {
     const costs = columns.map((column) => column.get(row)!);
