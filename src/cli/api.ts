@@ -123,8 +123,8 @@ export class Api {
     };
     let isOver = false;
     const explain = async (): Promise<void> => {
-      const { whyNoAnswer } = await import("./why-no-answer.ts");
-      const why = await whyNoAnswer(this.#connection, silenceMs);
+      const { whyNoResponse } = await import("./survey.ts");
+      const why = await whyNoResponse(this.#connection, silenceMs);
       if (isOver || this.#isExplained) return;
       this.#isExplained = true;
       note(why);

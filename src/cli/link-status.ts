@@ -1,5 +1,7 @@
 /** `rollcall link status`: reads what links have registered of themselves. */
 
+import { parallelMax } from "./many.ts";
+import { inParallel } from "../links/tasks.ts";
 import { instancesPath } from "../client/paths.ts";
 import type { ServiceList } from "../client/types.ts";
 import {
@@ -15,7 +17,6 @@ import { rollcall } from "../base/lib/own-command.ts";
 import type { Api } from "./api.ts";
 import type { Context } from "./context.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
-import { inParallel } from "./many.ts";
 import { asText, type Column } from "./output.ts";
 import { allServices } from "./registry.ts";
 
@@ -37,7 +38,9 @@ export async function showLinks({ api, printTable }: Context): Promise<void> {
   const names = (await allServices(api, linksNamespace))
     .map(({ name }) => name)
     .filter((name) => !name.includes(":"));
-  const links = (await inParallel(names, (name) => readLink(api, name))).filter((link) => link !== null);
+  const links = (await inParallel(names, (name) => readLink(api, name), parallelMax)).filter(
+    (link) => link !== null,
+  );
   printTable({
     rows: links,
     json: { links },

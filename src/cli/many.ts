@@ -1,5 +1,6 @@
 /** For commands that change many things at once: the question before, and the changes side by side. */
 
+import { inParallel } from "../links/tasks.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { Progress } from "./progress.ts";
 
@@ -18,18 +19,8 @@ export async function mustAgree(): Promise<void> {
   if (!/^\s*y(es)?\s*$/i.test(answer)) throw new CommandFailure(exitCodes.failed, "Nothing was changed.");
 }
 
-/** The most requests under way at once. */
-const parallelMax = 16;
-
-export async function inParallel<Item, Result>(
-  items: readonly Item[],
-  work: (item: Item) => Promise<Result>,
-): Promise<readonly Result[]> {
-  const results: Result[] = [];
-  for (let from = 0; from < items.length; from += parallelMax)
-    results.push(...(await Promise.all(items.slice(from, from + parallelMax).map(work))));
-  return results;
-}
+/** The most requests that a command has in flight. */
+export const parallelMax = 16;
 
 /** What became of one of the things: the answer, or why it was not changed. */
 export interface Outcome<Item, Answer> {
@@ -45,17 +36,21 @@ export async function changeEach<Item, Answer>(
 ): Promise<readonly Outcome<Item, Answer>[]> {
   const progress = new Progress("Done");
   let done = 0;
-  const outcomes = await inParallel(items, async (item): Promise<Outcome<Item, Answer>> => {
-    try {
-      return { item, answer: await change(item) };
-    } catch (error) {
-      if (!(error instanceof CommandFailure)) throw error;
-      return { item, failure: error.message };
-    } finally {
-      done += 1;
-      progress.tell(`${done} of ${items.length}`);
-    }
-  });
+  const outcomes = await inParallel(
+    items,
+    async (item): Promise<Outcome<Item, Answer>> => {
+      try {
+        return { item, answer: await change(item) };
+      } catch (error) {
+        if (!(error instanceof CommandFailure)) throw error;
+        return { item, failure: error.message };
+      } finally {
+        done += 1;
+        progress.tell(`${done} of ${items.length}`);
+      }
+    },
+    parallelMax,
+  );
   progress.end();
   return outcomes;
 }

@@ -1,10 +1,11 @@
 /** The queries about services and instances that several commands share. */
 
+import { parallelMax } from "./many.ts";
+import { inParallel } from "../links/tasks.ts";
 import type { InstanceJson, Json, QuotaJson, ServiceJson } from "../api/types.ts";
 import type { Api } from "./api.ts";
 import { instancePath, queryString, servicesPath, servicePath } from "../client/paths.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
-import { inParallel } from "./many.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
 import { nearestName } from "../base/lib/nearest-name.ts";
 import { rollcall } from "../base/lib/own-command.ts";
@@ -19,7 +20,7 @@ export async function allServices(api: Api, namespace: string): Promise<readonly
 }
 
 export async function servicesIn(api: Api, namespaces: readonly string[]): Promise<readonly ServiceJson[]> {
-  return (await inParallel(namespaces, (name) => allServices(api, name))).flat();
+  return (await inParallel(namespaces, (name) => allServices(api, name), parallelMax)).flat();
 }
 
 /** What a token is limited to. */

@@ -4,6 +4,7 @@
  */
 
 import type { Command } from "commander";
+import { inParallel } from "../links/tasks.ts";
 import type { InstanceJson, ServiceJson } from "../api/types.ts";
 import { servicePath } from "../client/paths.ts";
 import { hostAndPort, withoutBrackets } from "../base/lib/host-and-port.ts";
@@ -13,7 +14,7 @@ import { remarkOn } from "../api/diagnosis/service.ts";
 import { readName, writeInstance, writeName } from "../base/lib/written-names.ts";
 import type { Context } from "./context.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
-import { changeEach, inParallel, mustAgree, mustHaveWorked } from "./many.ts";
+import { changeEach, mustAgree, mustHaveWorked, parallelMax } from "./many.ts";
 import { asText, forPeople, note, type Column } from "./output.ts";
 import { instancesOf, namespaceNames, servicesIn } from "./registry.ts";
 
@@ -122,10 +123,14 @@ export async function instancesIn(
     onlyService === undefined
       ? await servicesIn(api, namespaces)
       : namespaces.map((one) => ({ namespace: one, name: readName(onlyService) }));
-  const found = await inParallel(services, async ({ namespace: where, name: service }) => {
-    const { instances } = await instancesOf(api, where, service, filter);
-    return instances.map((instance) => ({ namespace: where, service, id: instance.id, instance }));
-  });
+  const found = await inParallel(
+    services,
+    async ({ namespace: where, name: service }) => {
+      const { instances } = await instancesOf(api, where, service, filter);
+      return instances.map((instance) => ({ namespace: where, service, id: instance.id, instance }));
+    },
+    parallelMax,
+  );
   return found.flat();
 }
 

@@ -4,7 +4,7 @@
  */
 
 import type { Cluster } from "../api/types.ts";
-import type { View, Survey } from "../api/diagnosis/cluster.ts";
+import { problemsOf, type Survey, type View } from "../api/diagnosis/cluster.ts";
 import { strangerIn } from "../client/errors.ts";
 import { TransportError, type Reply } from "../client/transport.ts";
 import { kindOf, reasonOf, staleMsOf, type Connection } from "./http.ts";
@@ -72,4 +72,11 @@ function bestPicture(views: readonly View[]): Cluster | null {
 
 function compare(left: readonly number[], right: readonly number[]): number {
   return left.map((value, index) => value - (right[index] ?? 0)).find((difference) => difference !== 0) ?? 0;
+}
+
+/** Says why a command has no response yet. Takes `waitMs` at most. */
+export async function whyNoResponse(connection: Connection, waitMs: number): Promise<string> {
+  const problems = problemsOf(await survey(connection, waitMs));
+  const why = problems.map(({ problem }) => problem).join("\n");
+  return `No answer yet; waiting up to ${connection.timeoutMs / 1_000} s (--timeout).${why === "" ? "" : `\n${why}`}`;
 }

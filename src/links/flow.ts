@@ -6,7 +6,7 @@ import type { Logger } from "../base/observability/logger.ts";
 import { reasonOf } from "./link-error.ts";
 import { Listing } from "./listing.ts";
 import { Reconciler, type Plan, type Rules } from "./reconciler.ts";
-import { keepAliveMs, type Follower, type Source, type Target } from "./side.ts";
+import { keepAliveMs, type Listener, type Source, type Target } from "./side.ts";
 import { Bell, untilFirstEnds } from "./tasks.ts";
 
 const retryBounds = { firstMs: 200, maxMs: 3_000 };
@@ -48,17 +48,17 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
         while (this.listing.outage !== null);
       };
       try {
-        await untilFirstEnds(signal, [(over) => this.side.follow(this.#follower, over), untilRelist]);
+        await untilFirstEnds(signal, [(over) => this.side.follow(this.#listener, over), untilRelist]);
       } catch (error) {
         signal.throwIfAborted();
         failures = this.listing.outage === null ? 1 : failures + 1;
-        this.#follower.failed(reasonOf(error));
+        this.#listener.failed(reasonOf(error));
         await sleep(clock, retryBounds.firstMs + fullJitter(failures, retryBounds, Math.random), signal);
       }
     }
   }
 
-  readonly #follower: Follower<Value> = {
+  readonly #listener: Listener<Value> = {
     listed: (entries) => {
       this.#heard(true);
       this.listing.listed(entries, clock.now());

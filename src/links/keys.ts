@@ -8,7 +8,7 @@ import type { Ledger } from "./ledger.ts";
 import type { Listing } from "./listing.ts";
 import { providerOf, type Provider } from "./provider-keys.ts";
 import { remembered, type Rules } from "./reconciler.ts";
-import { digestOf, type Copy, type Entry, type Owner, type Unfit } from "./side.ts";
+import { digestOf, type Copy, type Entry, type Owner, type Unsupported } from "./side.ts";
 
 /** A key of etcd or Consul, a znode, or a Nacos configuration, named `GROUP/DATA_ID`. */
 export interface Key {
@@ -23,7 +23,7 @@ export interface Key {
   /** A znode without data, which may have been created only as a parent. */
   readonly isBareNode?: boolean | undefined;
   /** Why it cannot be copied. */
-  readonly unfit?: string | undefined;
+  readonly unsupported?: string | undefined;
 }
 
 export type KeyEntry = Entry<Key>;
@@ -37,10 +37,10 @@ export function keyEntry(
   return { id: value.name, value, owner, digest: digestOfKey(value), version };
 }
 
-export function copyOfKey(key: Key): Copy<Key> | Unfit {
-  return key.unfit === undefined
+export function copyOfKey(key: Key): Copy<Key> | Unsupported {
+  return key.unsupported === undefined
     ? { id: key.name, value: key, digest: digestOfKey(key) }
-    : { unfit: key.unfit };
+    : { unsupported: key.unsupported };
 }
 
 function digestOfKey({ name, facts, bytes }: Key): string {
@@ -80,7 +80,7 @@ export function lastingRules(
     onTaken: ({ digest }, present) =>
       present.digest === digest
         ? null
-        : { unfit: "the two sides have different values, and the link wrote neither" },
+        : { unsupported: "the two sides have different values, and the link wrote neither" },
     keepsMassLoss: true,
   };
 }

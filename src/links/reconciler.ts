@@ -5,12 +5,12 @@
 
 import { compareText } from "../base/lib/names.ts";
 import type { Listing } from "./listing.ts";
-import type { Copy, Entry, Put, Refusal, Unfit } from "./side.ts";
+import type { Copy, Entry, Put, Refusal, Unsupported } from "./side.ts";
 
 /** What one flow copies. */
 export interface Rules<Value> {
   /** What the target should hold for an entry of the source. Null if this flow does not copy it. */
-  copyOf(entry: Entry<Value>): Copy<Value> | Unfit | null;
+  copyOf(entry: Entry<Value>): Copy<Value> | Unsupported | null;
   /** Whether an entry of the target is a copy that this flow may change and remove. */
   owns(entry: Entry<Value>): boolean;
   /** Equal for two entries that stand for one provider. Null if only the id can tell. */
@@ -18,7 +18,7 @@ export interface Rules<Value> {
   /** Whether consumers would call it. Default: yes. */
   isUp?(value: Value): boolean;
   /** What to do if the id is taken by an entry that the flow does not own. Default: leave it, as that entry wins. */
-  onTaken?(copy: Copy<Value>, present: Entry<Value>): Copy<Value> | Unfit | null;
+  onTaken?(copy: Copy<Value>, present: Entry<Value>): Copy<Value> | Unsupported | null;
   /** For data that no provider would bring back: a loss of over half is held until somebody removes it by hand. */
   readonly keepsMassLoss?: boolean;
 }
@@ -97,7 +97,7 @@ export class Reconciler<Value> {
       if (isTaken) rivals.push(own.id);
       const copy = isTaken ? (rules.onTaken?.(own, present) ?? null) : own;
       if (copy === null) continue;
-      if ("unfit" in copy) skipped.push({ id: own.id, why: copy.unfit });
+      if ("unsupported" in copy) skipped.push({ id: own.id, why: copy.unsupported });
       else if (present?.digest === copy.digest) continue;
       // The original of a source that is silent may have gone since.
       else if (present === undefined && this.#source.outage !== null) continue;
@@ -172,8 +172,8 @@ export class Reconciler<Value> {
     for (const original of originals.values()) {
       const copy = rules.copyOf(original);
       if (copy === null) continue;
-      if ("unfit" in copy) {
-        skipped.push({ id: original.id, why: copy.unfit });
+      if ("unsupported" in copy) {
+        skipped.push({ id: original.id, why: copy.unsupported });
         continue;
       }
       const rival = rivalOf(copy.value);

@@ -39,8 +39,6 @@ export interface Request {
 export type Authorization = (signal: AbortSignal) => Promise<Readonly<Record<string, string>>>;
 
 const timeoutMs = 10_000;
-/** Requests that one side has in flight, so that a first copy does not overload the registry. */
-const parallelMax = 8;
 
 export class RemoteHttp {
   readonly #urls: readonly string[];
@@ -189,25 +187,4 @@ function nameOf({ method = "GET", path }: Request): string {
 
 function excerpt(text: string): string {
   return text.slice(0, 300).replaceAll(/\s+/g, " ").trim();
-}
-
-/** Like `Promise.all` over `items.map(work)`, a few at a time. Starts no more after a failure. */
-export async function inTurns<Item, Result>(
-  items: readonly Item[],
-  work: (item: Item) => Promise<Result>,
-): Promise<Result[]> {
-  const results: Result[] = [];
-  const queue = items.entries();
-  let hasFailed = false;
-  const worker = async (): Promise<void> => {
-    for (const [index, item] of queue) {
-      if (hasFailed) return;
-      results[index] = await work(item).catch((error: unknown) => {
-        hasFailed = true;
-        throw error;
-      });
-    }
-  };
-  await Promise.all(Array.from({ length: parallelMax }, worker));
-  return results;
 }

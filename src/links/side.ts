@@ -30,8 +30,8 @@ export interface Copy<Value> {
 }
 
 /** Why an original cannot be copied. */
-export interface Unfit {
-  readonly unfit: string;
+export interface Unsupported {
+  readonly unsupported: string;
 }
 
 export interface Put<Value> {
@@ -46,7 +46,7 @@ export interface Put<Value> {
  */
 export type Refusal = string | null;
 
-export interface Follower<Value> {
+export interface Listener<Value> {
   /** A complete list. It says what exists, but not why something is missing. */
   listed(entries: readonly Entry<Value>[]): void;
   /** Changes that the side vouches for. Without any, it confirms that the list is current. */
@@ -61,14 +61,14 @@ export interface Source<Value> {
   /** True for the link's own cluster, whose list is never partial after a restart. */
   readonly isHome?: boolean;
   /** Reports a list, then changes, until the signal aborts. Rejects when the side fails or stops responding. */
-  follow(follower: Follower<Value>, signal: AbortSignal): Promise<void>;
+  follow(listener: Listener<Value>, signal: AbortSignal): Promise<void>;
   close(): void;
 }
 
 /** Writes reject when the side fails. They never touch an entry other than the one that they name as present. */
 export interface Target<Value> extends Source<Value> {
   /** No I/O. */
-  fit(original: Value): Copy<Value> | Unfit;
+  fit(original: Value): Copy<Value> | Unsupported;
   put(puts: readonly Put<Value>[], signal: AbortSignal): Promise<readonly Refusal[]>;
   remove(copies: readonly Entry<Value>[], signal: AbortSignal): Promise<readonly Refusal[]>;
   /** Called every `keepAliveMs`, for sides whose copies expire. */

@@ -8,9 +8,9 @@ import { z } from "zod";
 import { clock, sleep } from "../../client/clock.ts";
 import { joinNames, splitNames } from "../../base/lib/names.ts";
 import type { InstanceEntry, LinkedInstance } from "../instances.ts";
-import { bodyOf, inTurns } from "../remote.ts";
-import type { Follower } from "../side.ts";
-import { Bell, untilFirstEnds } from "../tasks.ts";
+import { bodyOf } from "../remote.ts";
+import type { Listener } from "../side.ts";
+import { Bell, inParallel, untilFirstEnds } from "../tasks.ts";
 import type { ConsulApi } from "./consul-api.ts";
 
 const catalog = z.record(z.string(), z.unknown());
@@ -57,7 +57,7 @@ const servicesPerPart = 25;
 export class ConsulCatalog {
   readonly #api: ConsulApi;
   readonly #translate: Translate;
-  readonly #follower: Follower<LinkedInstance>;
+  readonly #listener: Listener<LinkedInstance>;
   readonly #known = new Map<string, Service>();
   /** Null until the first response. */
   #names: readonly string[] | null = null;
@@ -68,10 +68,10 @@ export class ConsulCatalog {
   #lastRead = Promise.resolve();
   #isListed = false;
 
-  constructor(api: ConsulApi, translate: Translate, follower: Follower<LinkedInstance>) {
+  constructor(api: ConsulApi, translate: Translate, listener: Listener<LinkedInstance>) {
     this.#api = api;
     this.#translate = translate;
-    this.#follower = follower;
+    this.#listener = listener;
   }
 
   follow(signal: AbortSignal): Promise<void> {
@@ -137,7 +137,7 @@ export class ConsulCatalog {
   /** One read at a time, so that an older response never follows a newer one. */
   #read(services: readonly string[], signal: AbortSignal): Promise<void> {
     this.#lastRead = this.#lastRead.then(async () => {
-      const read = await inTurns(services, async (name) => ({
+      const read = await inParallel(services, async (name) => ({
         name,
         before: this.#known.get(name),
         now: await this.#service(name, signal),
@@ -152,13 +152,13 @@ export class ConsulCatalog {
       const ids = new Set(entries.map(({ id }) => id));
       const idsBefore = changed.flatMap(({ before }) => before?.entries.map(({ id }) => id) ?? []);
       const lost = idsBefore.filter((id) => !ids.has(id));
-      this.#follower.changed(entries, lost);
+      this.#listener.changed(entries, lost);
     });
     return this.#lastRead;
   }
 
   #list(): void {
-    this.#follower.listed([...this.#known.values()].flatMap(({ entries }) => entries));
+    this.#listener.listed([...this.#known.values()].flatMap(({ entries }) => entries));
   }
 
   /** A token that may not read nodes gets an empty list for every service, and no error. */

@@ -2,9 +2,9 @@
 
 import { z } from "zod";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
-import { bodyOf, inTurns, refusalOf, type Remote } from "../remote.ts";
-import type { Follower, Put, Refusal, Target } from "../side.ts";
-import { untilFirstEnds } from "../tasks.ts";
+import { bodyOf, refusalOf, type Remote } from "../remote.ts";
+import type { Listener, Put, Refusal, Target } from "../side.ts";
+import { inParallel, untilFirstEnds } from "../tasks.ts";
 import { ConsulApi } from "./consul-api.ts";
 
 const pairs = z.array(
@@ -34,7 +34,7 @@ export class ConsulKeysSide implements Target<Key> {
     this.#prefixes = prefixes;
   }
 
-  async follow(follower: Follower<Key>, signal: AbortSignal): Promise<void> {
+  async follow(listener: Listener<Key>, signal: AbortSignal): Promise<void> {
     const lists = new Map<string, readonly KeyEntry[]>();
     const watch = (prefix: string, over: AbortSignal): Promise<void> =>
       this.#api.watchReplies(`kv/${pathOf(prefix)}`, { recurse: "" }, over, (request, reply) => {
@@ -44,7 +44,7 @@ export class ConsulKeysSide implements Target<Key> {
           prefix,
           reply.status === 404 ? [] : bodyOf(request, { ...reply, body }, pairs).map(entryOf),
         );
-        if (lists.size === this.#prefixes.length) follower.listed([...lists.values()].flat());
+        if (lists.size === this.#prefixes.length) listener.listed([...lists.values()].flat());
       });
     await untilFirstEnds(
       signal,
@@ -53,7 +53,7 @@ export class ConsulKeysSide implements Target<Key> {
   }
 
   put(puts: readonly Put<Key>[], signal: AbortSignal): Promise<readonly Refusal[]> {
-    return inTurns(puts, ({ copy: { value }, present }) => {
+    return inParallel(puts, ({ copy: { value }, present }) => {
       const content = { Value: value.bytes.toString("base64"), Flags: rawJSON(value.facts) };
       return this.#apply(
         { Verb: "cas", Key: value.name, Index: Number(present?.version ?? 0), ...content },
@@ -63,7 +63,7 @@ export class ConsulKeysSide implements Target<Key> {
   }
 
   remove(copies: readonly KeyEntry[], signal: AbortSignal): Promise<readonly Refusal[]> {
-    return inTurns(copies, ({ id, version }) =>
+    return inParallel(copies, ({ id, version }) =>
       this.#apply({ Verb: "delete-cas", Key: id, Index: Number(version) }, signal),
     );
   }

@@ -1,5 +1,6 @@
 /** The instances in Consul's catalog: https://developer.hashicorp.com/consul/api-docs/catalog */
 
+import { inParallel } from "../tasks.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import {
   foreignEntry,
@@ -9,8 +10,8 @@ import {
   type InstanceEntry,
   type LinkedInstance,
 } from "../instances.ts";
-import { inTurns, type Remote } from "../remote.ts";
-import { digestOf, type Copy, type Follower, type Put, type Refusal, type Target } from "../side.ts";
+import type { Remote } from "../remote.ts";
+import { digestOf, type Copy, type Listener, type Put, type Refusal, type Target } from "../side.ts";
 import { ConsulApi } from "./consul-api.ts";
 import { ConsulCatalog, type Health } from "./consul-catalog.ts";
 
@@ -32,8 +33,8 @@ export class ConsulSide implements Target<LinkedInstance> {
     this.#node = `rollcall-${mark.replaceAll(/[^A-Za-z0-9-]/g, "-")}`;
   }
 
-  follow(follower: Follower<LinkedInstance>, signal: AbortSignal): Promise<void> {
-    return new ConsulCatalog(this.#api, (service, found) => this.#entriesOf(service, found), follower).follow(
+  follow(listener: Listener<LinkedInstance>, signal: AbortSignal): Promise<void> {
+    return new ConsulCatalog(this.#api, (service, found) => this.#entriesOf(service, found), listener).follow(
       signal,
     );
   }
@@ -62,9 +63,9 @@ export class ConsulSide implements Target<LinkedInstance> {
     });
   }
 
-  fit(original: LinkedInstance): Copy<LinkedInstance> | { unfit: string } {
+  fit(original: LinkedInstance): Copy<LinkedInstance> | { unsupported: string } {
     const { service, host, port, tags, weight } = original;
-    if (service === "consul") return { unfit: "Consul keeps the name consul for its servers" };
+    if (service === "consul") return { unsupported: "Consul keeps the name consul for its servers" };
     const pairs = Object.entries(givenMetadata(original));
     const isValid = ([key, text]: [string, string]) =>
       metaKey.test(key) && Buffer.byteLength(text) <= metaValueBytesMax;
@@ -78,7 +79,7 @@ export class ConsulSide implements Target<LinkedInstance> {
   }
 
   put(puts: readonly Put<LinkedInstance>[], signal: AbortSignal): Promise<readonly Refusal[]> {
-    return inTurns(puts, ({ copy: { value, digest } }) => {
+    return inParallel(puts, ({ copy: { value, digest } }) => {
       const body = {
         Node: this.#node,
         // Consul requires it. Every copy has an address of its own.
@@ -105,7 +106,7 @@ export class ConsulSide implements Target<LinkedInstance> {
   }
 
   remove(copies: readonly InstanceEntry[], signal: AbortSignal): Promise<readonly Refusal[]> {
-    return inTurns(copies, ({ value }) => this.#deregister({ ServiceID: value.id }, signal));
+    return inParallel(copies, ({ value }) => this.#deregister({ ServiceID: value.id }, signal));
   }
 
   async cleanUp(signal: AbortSignal): Promise<void> {

@@ -7,9 +7,9 @@ import { clock, sleep } from "../../client/clock.ts";
 import type { Reply } from "../../client/transport.ts";
 import { firstLeaseOf, isLeaseOfLink, isLinkLease, leasesOfLink } from "../../base/lib/link-marks.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
-import { bodyOf, inTurns, refusalOf, RemoteHttp, unexpected, type Remote, type Request } from "../remote.ts";
-import { copyTtlMs, type Follower, type Owner, type Put, type Refusal, type Target } from "../side.ts";
-import { untilFirstEnds } from "../tasks.ts";
+import { bodyOf, refusalOf, RemoteHttp, unexpected, type Remote, type Request } from "../remote.ts";
+import { copyTtlMs, type Listener, type Owner, type Put, type Refusal, type Target } from "../side.ts";
+import { inParallel, untilFirstEnds } from "../tasks.ts";
 
 /** Numbers of 64 bits are strings, and a field that is zero or false is left out. */
 const number = z.coerce.string().default("0");
@@ -61,19 +61,19 @@ export class EtcdSide implements Target<Key> {
     this.#mark = mark;
   }
 
-  async follow(follower: Follower<Key>, signal: AbortSignal): Promise<void> {
-    const lists = await inTurns(this.#prefixes, (prefix) => this.#list(prefix, signal));
-    follower.listed(lists.flatMap(({ entries }) => entries));
+  async follow(listener: Listener<Key>, signal: AbortSignal): Promise<void> {
+    const lists = await inParallel(this.#prefixes, (prefix) => this.#list(prefix, signal));
+    listener.listed(lists.flatMap(({ entries }) => entries));
     const watches = lists.map(({ prefix, revision, entries }) => {
       const names = new Set(entries.map(({ id }) => id));
-      return (over: AbortSignal) => this.#watch({ prefix, revision, names }, follower, over);
+      return (over: AbortSignal) => this.#watch({ prefix, revision, names }, listener, over);
     });
     const probe = async (over: AbortSignal): Promise<void> => {
       for (;;) {
         await sleep(clock, probeMs, over);
         const { key } = rangeOf(this.#prefixes[0] ?? "");
         bodyOf(...(await this.#ask("kv/range", { key, count_only: true }, over)), range);
-        follower.changed([], []);
+        listener.changed([], []);
       }
     };
     await untilFirstEnds(signal, [...watches, probe]);
@@ -100,7 +100,7 @@ export class EtcdSide implements Target<Key> {
 
   async #watch(
     { prefix, revision, names }: { prefix: string; revision: bigint; names: Set<string> },
-    follower: Follower<Key>,
+    listener: Listener<Key>,
     signal: AbortSignal,
   ): Promise<void> {
     const body = { create_request: { ...rangeOf(prefix), start_revision: String(revision + 1n) } };
@@ -114,14 +114,14 @@ export class EtcdSide implements Target<Key> {
         const entry = this.#entryOf(kv);
         if (type !== "DELETE") {
           names.add(entry.id);
-          follower.changed([entry], []);
-        } else if (names.delete(entry.id)) follower.changed([], [entry.id]);
+          listener.changed([entry], []);
+        } else if (names.delete(entry.id)) listener.changed([], [entry.id]);
         else if (this.isHome) {
           // Rollcall shows some instances as keys, and may tell of their removal under another name.
           const listed = new Set((await this.#list(prefix, signal)).entries.map(({ id }) => id));
           const gone = [...names].filter((name) => !listed.has(name));
           for (const name of gone) names.delete(name);
-          follower.changed([], gone);
+          listener.changed([], gone);
         }
       }
     }
@@ -135,7 +135,7 @@ export class EtcdSide implements Target<Key> {
       bytes: Buffer.from(value, "base64"),
       facts: "",
       isLeased: lease !== "0",
-      unfit: isUtf8(name) ? undefined : "its name is not UTF-8",
+      unsupported: isUtf8(name) ? undefined : "its name is not UTF-8",
     };
     return keyEntry(given, { version, owner: this.#ownerOf(BigInt(lease)), mayAnnounce: true });
   }
@@ -148,14 +148,14 @@ export class EtcdSide implements Target<Key> {
   async put(puts: readonly Put<Key>[], signal: AbortSignal): Promise<readonly Refusal[]> {
     const leases = new Set(puts.map(({ copy }) => this.#leaseOf(copy.value)));
     leases.delete("0");
-    await inTurns([...leases], async (ID) => {
+    await inParallel([...leases], async (ID) => {
       const [request, reply] = await this.#ask("lease/grant", { ID, TTL: copyTtlMs / 1_000 }, signal);
       if (reply.status === 200) return;
       if (!reply.body.includes("lease already exists")) throw unexpected(request, reply);
       // It may have been without keys, and so without renewals, for most of its TTL.
       await this.#renew(ID, signal);
     });
-    return inTurns(puts, ({ copy: { value }, present }) => {
+    return inParallel(puts, ({ copy: { value }, present }) => {
       const key = Buffer.from(value.name).toString("base64");
       const put = { key, value: value.bytes.toString("base64"), lease: this.#leaseOf(value) };
       return this.#ifUnchanged(key, present, { request_put: put }, signal);
@@ -163,7 +163,7 @@ export class EtcdSide implements Target<Key> {
   }
 
   remove(copies: readonly KeyEntry[], signal: AbortSignal): Promise<readonly Refusal[]> {
-    return inTurns(copies, (copy) => {
+    return inParallel(copies, (copy) => {
       const key = Buffer.from(copy.id).toString("base64");
       return this.#ifUnchanged(key, copy, { request_delete_range: { key } }, signal);
     });
@@ -171,7 +171,7 @@ export class EtcdSide implements Target<Key> {
 
   /** The keys of a lease that has ended are gone, and the watch says so. */
   async keepAlive(copies: readonly KeyEntry[], signal: AbortSignal): Promise<void> {
-    await inTurns([...new Set(copies.map(({ value }) => this.#leaseOf(value)))], (ID) =>
+    await inParallel([...new Set(copies.map(({ value }) => this.#leaseOf(value)))], (ID) =>
       this.#renew(ID, signal),
     );
   }

@@ -1,6 +1,7 @@
 /** The instances in Eureka: https://github.com/Netflix/eureka/wiki/Eureka-REST-operations */
 
 import { z } from "zod";
+import { inParallel } from "../tasks.ts";
 import { clock, sleep } from "../../client/clock.ts";
 import type { InstanceStatus } from "../../client/types.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
@@ -13,16 +14,16 @@ import {
   type InstanceEntry,
   type LinkedInstance,
 } from "../instances.ts";
-import { bodyOf, inTurns, refusalOf, RemoteHttp, unexpected, type Remote } from "../remote.ts";
+import { bodyOf, refusalOf, RemoteHttp, unexpected, type Remote } from "../remote.ts";
 import {
   copyTtlMs,
   digestOf,
   type Copy,
-  type Follower,
+  type Listener,
   type Put,
   type Refusal,
   type Target,
-  type Unfit,
+  type Unsupported,
 } from "../side.ts";
 
 /** Older servers write a list of one as that one. */
@@ -94,7 +95,7 @@ export class EurekaSide implements Target<LinkedInstance> {
    * Eureka caches its list for up to 30 s, but responds for a single instance with the truth. So the list only tells
    * where to look: every difference is confirmed before it counts.
    */
-  async follow(follower: Follower<LinkedInstance>, signal: AbortSignal): Promise<void> {
+  async follow(listener: Listener<LinkedInstance>, signal: AbortSignal): Promise<void> {
     for (let asked = 0; ;) {
       const listed = await this.#list(signal);
       const known = (this.#known ??= new Map(listed));
@@ -108,14 +109,14 @@ export class EurekaSide implements Target<LinkedInstance> {
         ...new Set([...missing, ...this.#written, ...others.slice(start, start + confirmedMax)]),
       ];
       this.#written.clear();
-      const found = await inTurns(unsure, async (id) =>
+      const found = await inParallel(unsure, async (id) =>
         isAddressable(id) ? this.#read(id, signal) : listed.get(id),
       );
       for (const [i, id] of unsure.entries()) {
         if (found[i]) known.set(id, found[i]);
         else known.delete(id);
       }
-      follower.listed([...known.values()]);
+      listener.listed([...known.values()]);
       await sleep(clock, this.#pollMs, signal);
     }
   }
@@ -162,10 +163,10 @@ export class EurekaSide implements Target<LinkedInstance> {
     return foreignEntry(joinNames(value.service, value.id), value, this.#mark);
   }
 
-  fit(original: LinkedInstance): Copy<LinkedInstance> | Unfit {
+  fit(original: LinkedInstance): Copy<LinkedInstance> | Unsupported {
     const { service, id, host, port, zone, version } = original;
     if (!isAddressable(joinNames(service, id)))
-      return { unfit: "Eureka cannot address a name with / \\ ; or %" };
+      return { unsupported: "Eureka cannot address a name with / \\ ; or %" };
     const scheme = original.scheme === "https" ? "https" : undefined;
     const pairs = Object.entries({
       ...givenMetadata(original),
@@ -203,7 +204,7 @@ export class EurekaSide implements Target<LinkedInstance> {
   }
 
   put(puts: readonly Put<LinkedInstance>[], signal: AbortSignal): Promise<readonly Refusal[]> {
-    return inTurns(puts, ({ copy: { id, value, digest } }) =>
+    return inParallel(puts, ({ copy: { id, value, digest } }) =>
       this.#unlessTaken(id, signal, () => {
         const isSecure = value.scheme === "https";
         const body = {
@@ -230,7 +231,7 @@ export class EurekaSide implements Target<LinkedInstance> {
   }
 
   remove(copies: readonly InstanceEntry[], signal: AbortSignal): Promise<readonly Refusal[]> {
-    return inTurns(copies, ({ id }) =>
+    return inParallel(copies, ({ id }) =>
       this.#unlessTaken(id, signal, async () => {
         const request = { method: "DELETE", path: this.#pathOf(id), signal } as const;
         const reply = await this.#http.ask(request);
@@ -240,7 +241,7 @@ export class EurekaSide implements Target<LinkedInstance> {
   }
 
   async keepAlive(copies: readonly InstanceEntry[], signal: AbortSignal): Promise<void> {
-    await inTurns(copies, async ({ id }) => {
+    await inParallel(copies, async ({ id }) => {
       const request = { method: "PUT", path: this.#pathOf(id), signal } as const;
       const reply = await this.#http.ask(request);
       if (reply.status === 404) this.#written.add(id);

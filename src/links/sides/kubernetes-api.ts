@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { queryString } from "../../client/paths.ts";
 import { RemoteHttp, type Remote } from "../remote.ts";
-import type { Entry, Follower } from "../side.ts";
+import type { Entry, Listener } from "../side.ts";
 
 export const labels = {
   service: "kubernetes.io/service-name",
@@ -91,14 +91,14 @@ export class KubernetesApi {
   async follow<Value>(
     labelSelector: string,
     entriesOf: (service: string, slices: readonly Slice[]) => readonly Entry<Value>[],
-    follower: Follower<Value>,
+    listener: Listener<Value>,
     signal: AbortSignal,
   ): Promise<void> {
     const listed = await this.list(labelSelector, signal);
     const byName = new Map(listed.slices.map((one) => [one.metadata.name, one]));
     const byService = Map.groupBy(listed.slices, serviceOf);
     const known = new Map([...byService].map(([service, slices]) => [service, entriesOf(service, slices)]));
-    follower.listed([...known.values()].flat());
+    listener.listed([...known.values()].flat());
 
     const apply = (changed: Slice, isDeleted: boolean): void => {
       const { name } = changed.metadata;
@@ -110,7 +110,7 @@ export class KubernetesApi {
         if (!isDeleted && service === serviceOf(changed)) slices.push(changed);
         const entries = entriesOf(service, slices);
         const ids = new Set(entries.map(({ id }) => id));
-        follower.changed(
+        listener.changed(
           entries,
           (known.get(service) ?? []).map(({ id }) => id).filter((id) => !ids.has(id)),
         );
@@ -123,7 +123,7 @@ export class KubernetesApi {
         }
       }
     };
-    for (let { resourceVersion } = listed; ; follower.changed([], [])) {
+    for (let { resourceVersion } = listed; ; listener.changed([], [])) {
       const watch = { watch: 1, resourceVersion, allowWatchBookmarks: "true", timeoutSeconds: watchSeconds };
       const request = { path: this.slicesPath + queryString({ labelSelector, ...watch }), signal };
       for await (const { type, object } of this.http.lines(request, event, (watchSeconds + 10) * 1_000)) {

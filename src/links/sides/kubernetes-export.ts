@@ -3,19 +3,20 @@
 import { hash } from "node:crypto";
 import { BlockList, isIP } from "node:net";
 import { z } from "zod";
+import { inParallel } from "../tasks.ts";
 import { queryString } from "../../client/paths.ts";
 import { hostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { takesCalls, type InstanceEntry, type LinkedInstance } from "../instances.ts";
-import { bodyOf, inTurns, isSuccess, refusalOf, type Remote, type Request } from "../remote.ts";
+import { bodyOf, isSuccess, refusalOf, type Remote, type Request } from "../remote.ts";
 import {
   digestOf,
   type Copy,
-  type Follower,
+  type Listener,
   type Put,
   type Refusal,
   type Target,
-  type Unfit,
+  type Unsupported,
 } from "../side.ts";
 import { KubernetesApi, labels, manager, objectMeta, type Slice } from "./kubernetes-api.ts";
 
@@ -66,7 +67,7 @@ export class KubernetesExport implements Target<LinkedInstance> {
     return `${linkLabel}=${this.#link}`;
   }
 
-  follow(follower: Follower<LinkedInstance>, signal: AbortSignal): Promise<void> {
+  follow(listener: Listener<LinkedInstance>, signal: AbortSignal): Promise<void> {
     const entriesOf = (service: string, slices: readonly Slice[]): readonly InstanceEntry[] =>
       slices.flatMap(({ ports, endpoints }) =>
         endpoints.map(({ addresses: [host = ""], conditions }) => {
@@ -74,15 +75,15 @@ export class KubernetesExport implements Target<LinkedInstance> {
           return { ...copy, owner: "this link", version: copy.digest };
         }),
       );
-    return this.#api.follow(this.#selector, entriesOf, follower, signal);
+    return this.#api.follow(this.#selector, entriesOf, listener, signal);
   }
 
-  fit(original: LinkedInstance): Copy<LinkedInstance> | Unfit {
+  fit(original: LinkedInstance): Copy<LinkedInstance> | Unsupported {
     const { service, host, port } = original;
     const family = isIP(host);
-    if (family === 0) return { unfit: `Kubernetes needs an IP address, and ${host} is a host name` };
+    if (family === 0) return { unsupported: `Kubernetes needs an IP address, and ${host} is a host name` };
     if (port === 0 || refusedAddresses.check(host, family === 4 ? "ipv4" : "ipv6"))
-      return { unfit: `Kubernetes refuses the address ${hostAndPort(original)}` };
+      return { unsupported: `Kubernetes refuses the address ${hostAndPort(original)}` };
     return copyOf(service, { host, port }, takesCalls(original));
   }
 
@@ -118,7 +119,7 @@ export class KubernetesExport implements Target<LinkedInstance> {
 
   async #apply(changes: readonly Change[], signal: AbortSignal): Promise<readonly Refusal[]> {
     const byService = [...Map.groupBy(changes, ({ instance }) => instance.service)];
-    const refusals = await inTurns(byService, ([name, own]) => this.#applyTo(name, own, signal));
+    const refusals = await inParallel(byService, ([name, own]) => this.#applyTo(name, own, signal));
     const refusalFor = new Map(byService.map(([name], i) => [name, refusals[i] ?? null]));
     return changes.map(({ instance }) => refusalFor.get(instance.service) ?? null);
   }

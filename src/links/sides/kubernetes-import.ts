@@ -4,7 +4,7 @@ import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import type { InstanceEntry, LinkedInstance } from "../instances.ts";
 import type { Remote } from "../remote.ts";
-import { digestOf, type Follower, type Source } from "../side.ts";
+import { digestOf, type Listener, type Source } from "../side.ts";
 import { KubernetesApi, labels, manager, type Slice } from "./kubernetes-api.ts";
 
 /** On a Service with several ports: the port that gets the name of the Service itself. */
@@ -20,8 +20,8 @@ export class KubernetesImport implements Source<LinkedInstance> {
     this.#selector = `${selector},${labels.service},${labels.managedBy}!=${manager}`;
   }
 
-  follow(follower: Follower<LinkedInstance>, signal: AbortSignal): Promise<void> {
-    return this.#api.follow(this.#selector, entriesOf, follower, signal);
+  follow(listener: Listener<LinkedInstance>, signal: AbortSignal): Promise<void> {
+    return this.#api.follow(this.#selector, entriesOf, listener, signal);
   }
 
   close(): void {

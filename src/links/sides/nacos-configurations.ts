@@ -2,10 +2,11 @@
 
 import { hash } from "node:crypto";
 import { z } from "zod";
+import { inParallel } from "../tasks.ts";
 import { clock, sleep } from "../../client/clock.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
-import { bodyOf, inTurns, isSuccess, refusalOf, unexpected, type Remote } from "../remote.ts";
-import { digestOf, type Follower, type Put, type Refusal, type Target } from "../side.ts";
+import { bodyOf, isSuccess, refusalOf, unexpected, type Remote } from "../remote.ts";
+import { digestOf, type Listener, type Put, type Refusal, type Target } from "../side.ts";
 import { NacosApi } from "./nacos-api.ts";
 
 const item = z.object({
@@ -32,16 +33,16 @@ export class NacosConfigurationsSide implements Target<Key> {
     this.#pollMs = pollMs;
   }
 
-  async follow(follower: Follower<Key>, signal: AbortSignal): Promise<void> {
+  async follow(listener: Listener<Key>, signal: AbortSignal): Promise<void> {
     let known = new Map<string, KeyEntry>();
     for (;;) {
       const listed = await this.#list(signal);
       // Pages are offsets, so a removal on one page hides a configuration on the next.
       const missing = [...known.values()].filter(({ id }) => !listed.has(id));
-      const contents = await inTurns(missing, ({ id }) => this.#contentOf(id, signal));
+      const contents = await inParallel(missing, ({ id }) => this.#contentOf(id, signal));
       for (const [i, entry] of missing.entries()) if (contents[i] !== null) listed.set(entry.id, entry);
       known = listed;
-      follower.listed([...known.values()]);
+      listener.listed([...known.values()]);
       await sleep(clock, this.#pollMs, signal);
     }
   }
@@ -61,7 +62,7 @@ export class NacosConfigurationsSide implements Target<Key> {
   }
 
   put(puts: readonly Put<Key>[], signal: AbortSignal): Promise<readonly Refusal[]> {
-    return inTurns(puts, async ({ copy: { id, value }, present }) => {
+    return inParallel(puts, async ({ copy: { id, value }, present }) => {
       // Nacos compares only when it replaces a configuration.
       if (!(await this.#isUnchanged(id, present, signal))) return null;
       const headers = present === undefined ? {} : { casMd5: hash("md5", present.value.bytes) };
@@ -71,7 +72,7 @@ export class NacosConfigurationsSide implements Target<Key> {
   }
 
   remove(copies: readonly KeyEntry[], signal: AbortSignal): Promise<readonly Refusal[]> {
-    return inTurns(copies, async (copy) =>
+    return inParallel(copies, async (copy) =>
       (await this.#isUnchanged(copy.id, copy, signal))
         ? refusalOf(...(await this.#api.ask("DELETE", "cs/configs", this.#nameOf(copy.id), { signal })))
         : null,
@@ -100,13 +101,13 @@ export class NacosConfigurationsSide implements Target<Key> {
 }
 
 function entryOf({ group, dataId, content, type }: z.output<typeof item>): KeyEntry {
-  const unfit = dataId.startsWith("cipher-") ? "Nacos encrypts it with a key of its own" : undefined;
+  const unsupported = dataId.startsWith("cipher-") ? "Nacos encrypts it with a key of its own" : undefined;
   const key = {
     name: `${group}/${dataId}`,
     bytes: Buffer.from(content),
     facts: type || "text",
     isLeased: false,
-    unfit,
+    unsupported,
   };
   return keyEntry(key, { version: digestOf(content, key.facts), mayAnnounce: false });
 }

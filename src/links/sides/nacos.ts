@@ -1,6 +1,7 @@
 /** The instances in one namespace of Nacos, through its HTTP API v1: https://nacos.io/en/docs/v1/open-api/ */
 
 import { z } from "zod";
+import { inParallel } from "../tasks.ts";
 import { clock, sleep } from "../../client/clock.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { joinNames } from "../../base/lib/names.ts";
@@ -11,12 +12,12 @@ import {
   type InstanceEntry,
   type LinkedInstance,
 } from "../instances.ts";
-import { bodyOf, inTurns, isSuccess, refusalOf, unexpected, type Remote } from "../remote.ts";
+import { bodyOf, isSuccess, refusalOf, unexpected, type Remote } from "../remote.ts";
 import {
   copyTtlMs,
   digestOf,
   type Copy,
-  type Follower,
+  type Listener,
   type Put,
   type Refusal,
   type Target,
@@ -58,9 +59,9 @@ export class NacosSide implements Target<LinkedInstance> {
   }
 
   /** Nacos pushes only services that a client names, so new ones must be polled for anyway. */
-  async follow(follower: Follower<LinkedInstance>, signal: AbortSignal): Promise<void> {
+  async follow(listener: Listener<LinkedInstance>, signal: AbortSignal): Promise<void> {
     for (;;) {
-      follower.listed(await this.#list(signal));
+      listener.listed(await this.#list(signal));
       await sleep(clock, this.#pollMs, signal);
     }
   }
@@ -132,7 +133,7 @@ export class NacosSide implements Target<LinkedInstance> {
   /** It registers for changes too: metadata of Nacos' update call would outlive the instance. */
   async put(puts: readonly Put<LinkedInstance>[], signal: AbortSignal): Promise<readonly Refusal[]> {
     const taken = await this.#takenAddresses(signal);
-    return inTurns(puts, async ({ copy: { value, digest } }) => {
+    return inParallel(puts, async ({ copy: { value, digest } }) => {
       if (taken.has(idOf(value, ""))) return "Nacos has another registration for this address";
       const metadata = {
         ...value.metadata,
@@ -154,7 +155,7 @@ export class NacosSide implements Target<LinkedInstance> {
   async remove(copies: readonly InstanceEntry[], signal: AbortSignal): Promise<readonly Refusal[]> {
     // A provider that registers over HTTP replaces the copy at its address. One that uses gRPC stands beside it.
     const present = new Set((await this.#list(signal)).map(({ id }) => id));
-    return inTurns(copies, async ({ id, value }) =>
+    return inParallel(copies, async ({ id, value }) =>
       present.has(id)
         ? refusalOf(...(await this.#api.ask("DELETE", "ns/instance", this.#nameOf(value), { signal })))
         : null,
@@ -163,7 +164,7 @@ export class NacosSide implements Target<LinkedInstance> {
 
   /** A heartbeat without the instance never registers it, so it cannot bring back a removed copy. */
   async keepAlive(copies: readonly InstanceEntry[], signal: AbortSignal): Promise<void> {
-    await inTurns(copies, async ({ value }) => {
+    await inParallel(copies, async ({ value }) => {
       const asked = await this.#api.ask("PUT", "ns/instance/beat", this.#nameOf(value), { signal });
       if (!isSuccess(asked[1])) throw unexpected(...asked);
     });

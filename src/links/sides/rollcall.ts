@@ -16,7 +16,7 @@ import {
   copyTtlMs,
   digestOf,
   type Copy,
-  type Follower,
+  type Listener,
   type Put,
   type Refusal,
   type Target,
@@ -49,7 +49,7 @@ export class RollcallSide implements Target<LinkedInstance> {
   }
 
   /** The client resumes a broken watch at its revision, so an outage ends with the missed changes, not with a list. */
-  async follow(follower: Follower<LinkedInstance>, signal: AbortSignal): Promise<void> {
+  async follow(listener: Listener<LinkedInstance>, signal: AbortSignal): Promise<void> {
     const { registry, namespace } = this.#settings;
     // The list must not be older than the writes of the link that worked before.
     const consistency = this.isHome ? "linearizable" : "local";
@@ -66,8 +66,8 @@ export class RollcallSide implements Target<LinkedInstance> {
         const added = (event.type === "put" ? [event.instance] : instances).map((one) => this.#entryOf(one));
         const removed = event.type === "delete" ? [joinNames(event.service, event.id)] : [];
         if (isCaughtUp) {
-          if (event.type === "snapshot") follower.listed(added);
-          else follower.changed(added, removed);
+          if (event.type === "snapshot") listener.listed(added);
+          else listener.changed(added, removed);
           continue;
         }
         if (event.type === "snapshot") entries.clear();
@@ -75,14 +75,14 @@ export class RollcallSide implements Target<LinkedInstance> {
         for (const id of removed) entries.delete(id);
         isCaughtUp = event.revision >= source.revision;
         if (!isCaughtUp) continue;
-        follower.listed([...entries.values()]);
+        listener.listed([...entries.values()]);
         entries.clear();
       }
     };
     const noticeSilence = async (over: AbortSignal): Promise<void> => {
       for (;;) {
         await sleep(clock, 1_000, over);
-        if (clock.now() - heardAt > silenceMs) follower.failed("no member with current data responds");
+        if (clock.now() - heardAt > silenceMs) listener.failed("no member with current data responds");
       }
     };
     await untilFirstEnds(signal, [watch, noticeSilence]);

@@ -3,9 +3,9 @@
 import type { JuteReader, JuteWriter } from "../../base/lib/jute.ts";
 import { linkSessionsPath } from "../../base/lib/link-marks.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
-import { inTurns, type Remote } from "../remote.ts";
-import type { Follower, Owner, Put, Refusal, Target } from "../side.ts";
-import { Bell } from "../tasks.ts";
+import type { Remote } from "../remote.ts";
+import type { Listener, Owner, Put, Refusal, Target } from "../side.ts";
+import { Bell, inParallel } from "../tasks.ts";
 import { errors, operations, ZooKeeperSession, type Connection } from "./zookeeper-session.ts";
 
 export interface ZooKeeperSettings {
@@ -52,7 +52,7 @@ export class ZooKeeperSide implements Target<Key> {
     this.#session = new ZooKeeperSession(remote);
   }
 
-  async follow(follower: Follower<Key>, signal: AbortSignal): Promise<void> {
+  async follow(listener: Listener<Key>, signal: AbortSignal): Promise<void> {
     const stop = (): void => this.#session.disconnect();
     signal.addEventListener("abort", stop);
     const connection = await this.#session
@@ -81,8 +81,8 @@ export class ZooKeeperSide implements Target<Key> {
       const entries = [...found]
         .filter(([path]) => path !== "/")
         .map(([path, node]) => this.#entryOf(path, node));
-      if (isListed) follower.changed(entries, gone);
-      else follower.listed(entries);
+      if (isListed) listener.changed(entries, gone);
+      else listener.listed(entries);
       while (changed.size === 0 && end === null) await bell.wait(Number.POSITIVE_INFINITY, signal);
       if (end !== null) throw end as Error;
     }
@@ -107,7 +107,7 @@ export class ZooKeeperSide implements Target<Key> {
     for (let level = start.filter((path) => isRoot(path) || children.has(path)); level.length > 0;) {
       signal.throwIfAborted();
       const paths = level.toSorted().reverse();
-      const nodes = await inTurns(paths, (path) => this.#read(connection, path, isRoot(path)));
+      const nodes = await inParallel(paths, (path) => this.#read(connection, path, isRoot(path)));
       const listed: string[] = [];
       // Children first, so that their parent has the last word.
       for (const [i, path] of paths.entries()) {
@@ -180,9 +180,9 @@ export class ZooKeeperSide implements Target<Key> {
 
   #entryOf(name: string, { bytes, stat, isProtected }: Node): KeyEntry {
     const isLeased = stat.session !== 0n;
-    const unfit = isProtected ? "it has an ACL, which a copy would not have" : undefined;
+    const unsupported = isProtected ? "it has an ACL, which a copy would not have" : undefined;
     return keyEntry(
-      { name, bytes, facts: "", isLeased, isBareNode: !isLeased && bytes.length === 0, unfit },
+      { name, bytes, facts: "", isLeased, isBareNode: !isLeased && bytes.length === 0, unsupported },
       {
         version: `${stat.modifiedZxid} ${isProtected}`,
         owner: this.#owners.get(stat.session) ?? "original",
@@ -194,7 +194,7 @@ export class ZooKeeperSide implements Target<Key> {
   async put(puts: readonly Put<Key>[]): Promise<readonly Refusal[]> {
     const connection = await this.#session.connection();
     if (puts.some(({ copy }) => copy.value.provider !== null)) await this.#markSession(connection);
-    return inTurns(puts, async ({ copy: { value }, present }) => {
+    return inParallel(puts, async ({ copy: { value }, present }) => {
       if (present === undefined)
         return refusalFor(await this.#create(connection, value.name, value.bytes, value.provider !== null));
       const stat = await this.#statIfUnchanged(connection, present);
@@ -210,7 +210,7 @@ export class ZooKeeperSide implements Target<Key> {
 
   async remove(copies: readonly KeyEntry[]): Promise<readonly Refusal[]> {
     const connection = await this.#session.connection();
-    return inTurns(copies, async (copy) => {
+    return inParallel(copies, async (copy) => {
       const stat = await this.#statIfUnchanged(connection, copy);
       if (stat === null) return null;
       return refusalFor(
@@ -223,7 +223,7 @@ export class ZooKeeperSide implements Target<Key> {
   async keepAlive(copies: readonly KeyEntry[]): Promise<void> {
     const connection = await this.#session.connection();
     await this.#markSession(connection);
-    await inTurns(copies, async (copy) => {
+    await inParallel(copies, async (copy) => {
       const stat = await this.#statIfUnchanged(connection, copy);
       if (stat !== null && stat.session !== connection.sessionId)
         await this.#takeOver(connection, copy.value, stat);
