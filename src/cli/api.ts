@@ -1,25 +1,25 @@
 /**
  * The HTTP API as the commands use it. It asks the cluster as the client library does, but the user waits: a member
- * that hangs does not delay a command, and one that gets no answer says what is wrong.
+ * that hangs does not delay a command, and one that gets no response says what is wrong.
  */
 
-import { isCutOff, nobodyAnswers, oldAnswer } from "../api/diagnosis/cluster.ts";
+import { isCutOff, nobodyResponds, staleResponse } from "../api/diagnosis/cluster.ts";
 import { clock } from "../client/clock.ts";
 import { ClusterClient, type Answer, type Call, type RetryPolicy } from "../client/cluster-client.ts";
 import { RegistryError } from "../client/errors.ts";
 import { Members } from "../client/members.ts";
-import type { StreamReply } from "../client/transport.ts";
+import type { StreamResponse } from "../client/transport.ts";
 import { CommandFailure, exitCodeOf, exitCodes } from "./exit-codes.ts";
 import { reasonOf, type Connection } from "./http.ts";
 import { note } from "./output.ts";
 
 /**
- * After this time without an answer the next member is asked too, milliseconds. A read takes a few, and a
+ * After this time without a response the next member is asked too, milliseconds. A read takes a few, and a
  * write waits for two disks.
  */
 const patienceMs = { read: 200, write: 1_000 };
 /**
- * After this time without an answer the command says what is wrong, milliseconds. Finding that out may take
+ * After this time without a response the command says what is wrong, milliseconds. Finding that out may take
  * as long again.
  */
 const silenceMs = 500;
@@ -46,23 +46,23 @@ export class Api {
     });
   }
 
-  /** Reads. Warns if every answer may be old. Like all methods here, rejects with a CommandFailure. */
+  /** Reads. Warns if every response may be old. Like all methods here, rejects with a CommandFailure. */
   async get<T>(path: string): Promise<T> {
-    const answer = await this.#ask({ method: "GET", path }, (call, retries) =>
+    const response = await this.#ask({ method: "GET", path }, (call, retries) =>
       this.#cluster.call<T>(call, { ...retries, patienceMs: this.#patience(patienceMs.read) }),
     );
-    const { staleMs } = answer.source;
+    const { staleMs } = response.source;
     // A command that reads several lists says it once.
     const isNews = this.warning === "";
-    this.warning = isCutOff(staleMs) ? `warning: ${oldAnswer(answer.server, staleMs)}` : "";
+    this.warning = isCutOff(staleMs) ? `warning: ${staleResponse(response.server, staleMs)}` : "";
     if (isNews && this.warning !== "") note(this.warning);
-    return answer.body;
+    return response.body;
   }
 
   /**
    * Writes. All attempts have the same idempotency key, so the write takes effect once.
    *
-   * @param waitMs How long the member may wait before it answers, milliseconds. This comes on top of the timeout.
+   * @param waitMs How long the member may wait before it responds, milliseconds. This comes on top of the timeout.
    */
   async write<T>(
     method: "PUT" | "POST" | "PATCH" | "DELETE",
@@ -71,10 +71,10 @@ export class Api {
     waitMs = 0,
   ): Promise<T> {
     const write = { method, path, body, waitMs, idempotencyKey: crypto.randomUUID() };
-    const answer = await this.#ask(write, (call, retries) =>
+    const response = await this.#ask(write, (call, retries) =>
       this.#cluster.call<T>(call, { ...retries, patienceMs: this.#patience(patienceMs.write) }),
     );
-    return answer.body;
+    return response.body;
   }
 
   /**
@@ -87,13 +87,13 @@ export class Api {
     body?: unknown,
     headers?: Call["headers"],
   ): Promise<T> {
-    const answer = await this.#ask({ method, path, body, headers }, (call, retries) =>
+    const response = await this.#ask({ method, path, body, headers }, (call, retries) =>
       this.#cluster.call<T>(call, { ...retries, isOnce: true }),
     );
-    return answer.body;
+    return response.body;
   }
 
-  /** Streams the body of a long answer. The timeout is for its beginning only. */
+  /** Streams the body of a long response. The timeout is for its beginning only. */
   async download(path: string): Promise<AsyncIterable<Uint8Array>> {
     const headers = { "accept-encoding": "gzip" };
     const { body } = await this.#ask({ method: "GET", path, headers }, (call, retries) =>
@@ -119,7 +119,7 @@ export class Api {
     const goesOn = (failure: RegistryError): boolean => {
       failures.set(failure.server, failure);
       if (failures.size < this.#cluster.members.count) return true;
-      return isPatient && [...failures.values()].some(mayAnswerSoon);
+      return isPatient && [...failures.values()].some(mayRespondSoon);
     };
     let isOver = false;
     const explain = async (): Promise<void> => {
@@ -142,7 +142,7 @@ export class Api {
   }
 }
 
-function mayAnswerSoon({ status, outcome }: RegistryError): boolean {
+function mayRespondSoon({ status, outcome }: RegistryError): boolean {
   return status === null ? outcome === "unknown" : [429, 503, 504].includes(status);
 }
 
@@ -158,7 +158,7 @@ function failureOf(error: RegistryError, failures: readonly RegistryError[], cal
   }
   if (status === null) {
     const asked = failures.map((one) => ({ url: one.server ?? "", why: reasonOf({ reason: one.detail }) }));
-    const { problem, advice } = nobodyAnswers(asked);
+    const { problem, advice } = nobodyResponds(asked);
     return new CommandFailure(exitCodes.unavailable, `${problem} ${advice}`);
   }
   // The detail repeats the first error.
@@ -170,7 +170,7 @@ function failureOf(error: RegistryError, failures: readonly RegistryError[], cal
   return new CommandFailure(exitCodeOf(status, outcome), `${whose}${what}${where}`);
 }
 
-async function decompressed({ headers, body }: StreamReply): Promise<AsyncIterable<Uint8Array>> {
+async function decompressed({ headers, body }: StreamResponse): Promise<AsyncIterable<Uint8Array>> {
   if (headers["content-encoding"] !== "gzip") return body;
   // Few commands need these, and every command waits for what this module imports.
   const [{ pipeline }, { createGunzip }] = await Promise.all([import("node:stream"), import("node:zlib")]);

@@ -14,11 +14,11 @@ export const conditionArgument = (): Argument =>
   ]);
 
 /** A member that is silent for longer is not ready, milliseconds. */
-const answerMs = 2_000;
+const responseMs = 2_000;
 
 export interface Finding {
   readonly holds: boolean;
-  /** The answer of the first member where the condition holds, or else of every member. */
+  /** The response of the first member where the condition holds, or else of every member. */
   readonly words: string;
 }
 
@@ -39,7 +39,7 @@ export async function find(connection: Connection, condition: Condition): Promis
 
 async function findAt(connection: Connection, server: string, condition: Condition): Promise<Finding> {
   const path = condition === "ready" ? "/readyz" : "/v1/cluster";
-  const timeoutMs = Math.min(answerMs, connection.timeoutMs);
+  const timeoutMs = Math.min(responseMs, connection.timeoutMs);
   try {
     const exchange = { server, method: "GET", path, headers: {}, timeoutMs } as const;
     const { status, body } = await connection.transport.request(exchange);

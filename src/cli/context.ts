@@ -36,7 +36,7 @@ export function contextOf(command: Command): Context {
     clientName: "rollcall command",
     keepsProcessAlive: true,
     // Somebody has asked for it.
-    answerBytesMax: Number.POSITIVE_INFINITY,
+    responseBytesMax: Number.POSITIVE_INFINITY,
   });
   const connection = { servers, timeoutMs: timeout, token: clean ?? null, transport };
   const isJson = format === "json";

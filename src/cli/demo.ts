@@ -1,5 +1,5 @@
 /**
- * Example services that answer real calls, for `rollcall dev --demo`. A process of its own, which finds the members
+ * Example services that serve real calls, for `rollcall dev --demo`. A process of its own, which finds the members
  * in ROLLCALL_SERVER. Every few seconds one instance is replaced by a newer version, as in a deployment. Whatever
  * happens to the members, no call should fail.
  */

@@ -54,7 +54,7 @@ function socketAddress({ host, port }: HostAndPort): object {
 function httpFilter(): object {
   const route = {
     cluster_header: ":authority",
-    // Answers may be streams.
+    // Responses may be streams.
     timeout: "0s",
     retry_policy: {
       // The instance has not seen the request in these cases.

@@ -14,14 +14,14 @@ import { survey } from "./survey.ts";
 import { allTokens } from "./stored-tokens.ts";
 import { problemsOfQuota, problemsOfToken } from "../api/diagnosis/teams.ts";
 
-/** A member that takes longer to answer is reported as a problem, milliseconds. */
-const answerMs = 800;
+/** A member that takes longer to respond is reported as a problem, milliseconds. */
+const responseMs = 800;
 
-/** Asks all members, for one second at most. Throws a CommandFailure if none answers. */
+/** Asks all members, for one second at most. Throws a CommandFailure if none responds. */
 export async function examine(
   connection: Connection,
 ): Promise<{ readonly cluster: Cluster; readonly problems: readonly Verdict[] }> {
-  const seen = await survey(connection, Math.min(answerMs, connection.timeoutMs));
+  const seen = await survey(connection, Math.min(responseMs, connection.timeoutMs));
   const problems = problemsOf(seen);
   if (seen.cluster !== null) return { cluster: seen.cluster, problems };
   const refusal = seen.views.find((view) => view.cluster === null && view.kind === "refused");
@@ -32,7 +32,7 @@ export async function examine(
 }
 
 /** Null if the token may not ask this, or the member is of an older release. */
-async function ifOffered<Answer>(asked: Promise<Answer>): Promise<Answer | null> {
+async function ifOffered<Result>(asked: Promise<Result>): Promise<Result | null> {
   try {
     return await asked;
   } catch (error) {

@@ -10,7 +10,7 @@ export const exitCodes = {
   notFound: 3,
   /** A conflict, or a precondition that does not hold. */
   conflict: 4,
-  /** No leader, overload, or no answer. Nothing was changed, and a retry may help. */
+  /** No leader, overload, or no response. Nothing was changed, and a retry may help. */
   unavailable: 5,
   /** The write may have taken effect, or may still do so. */
   unknown: 6,

@@ -1,8 +1,8 @@
 import { createServer } from "node:net";
 
 /**
- * Finds out by listening there: a port from which some connection goes out answers nobody, and is taken all
- * the same.
+ * Finds out by listening there: the local port of an outgoing connection accepts no connections, but it is
+ * still taken.
  */
 export function isPortFree(port: number): Promise<boolean> {
   return new Promise((done) => {

@@ -1,5 +1,5 @@
 /**
- * Registers an instance with the client library, which renews its lease, until this process is told to end.
+ * Registers an instance with the client library, which renews its lease, until this process is asked to stop.
  */
 
 import { Registry, type Declaration } from "../client/registry.ts";
@@ -34,7 +34,7 @@ export function openRegistry({ connection }: Context): Registry {
 
 /** `register --keep`. */
 export async function keepRegistered(context: Context, declaration: Declaration): Promise<void> {
-  const toldToEnd = new Promise<void>((resolve) => {
+  const stopRequested = new Promise<void>((resolve) => {
     const ignoreSignals = onStopSignals(() => {
       ignoreSignals();
       resolve();
@@ -48,7 +48,7 @@ export async function keepRegistered(context: Context, declaration: Declaration)
   const listed = registration.ready().then(({ instance }) => {
     context.printDone(`${name} is registered until Ctrl-C.`, { instance });
   });
-  await Promise.race([toldToEnd, listed.then(() => toldToEnd)]);
+  await Promise.race([stopRequested, listed.then(() => stopRequested)]);
   await registry.close();
   note(`${name} deregistered.`);
 }

@@ -15,7 +15,7 @@ import { fileURLToPath } from "node:url";
 import { styleText } from "node:util";
 import { onStopSignals } from "../cluster/runtime/stop-signals.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
-import { HttpTransport, TransportError, type Reply } from "../client/transport.ts";
+import { HttpTransport, TransportError, type MemberResponse } from "../client/transport.ts";
 import { isPortFree } from "./is-port-free.ts";
 import { gatewayLines, gatewayOptionsOf, gatewayPortsOf, usualBasePort } from "./local-gateways.ts";
 
@@ -207,7 +207,7 @@ export class LocalCluster {
 
   /** The leader; null until every running member is ready. */
   async #findLeader(): Promise<string | null> {
-    const get = (server: string, path: string): Promise<Reply> =>
+    const get = (server: string, path: string): Promise<MemberResponse> =>
       this.#transport.request({ server, method: "GET", path, headers: {}, timeoutMs: 2_000 });
     const running = this.#members.filter(isRunning);
     const [first] = running;

@@ -33,7 +33,7 @@ async function main(): Promise<void> {
     process.stderr.write(`rollcall: the output cannot be written: ${error.message}\n`);
     process.exit(1);
   });
-  // There is nobody left to tell.
+  // There is nowhere left to report it.
   process.stderr.on("error", () => {});
 
   const { run } = await import("./program.ts");

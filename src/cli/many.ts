@@ -11,42 +11,42 @@ export async function mustAgree(): Promise<void> {
   const { createInterface } = await import("node:readline/promises");
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   // Ctrl-C and Ctrl-D are a no.
-  const answer = await new Promise<string>((resolve) => {
+  const result = await new Promise<string>((resolve) => {
     terminal.once("close", () => resolve(""));
     terminal.question("Go on? (y/N) ").then(resolve, () => process.stderr.write("\n"));
   });
   terminal.close();
-  if (!/^\s*y(es)?\s*$/i.test(answer)) throw new CommandFailure(exitCodes.failed, "Nothing was changed.");
+  if (!/^\s*y(es)?\s*$/i.test(result)) throw new CommandFailure(exitCodes.failed, "Nothing was changed.");
 }
 
 /** The most requests that a command has in flight. */
 export const parallelMax = 16;
 
-/** What became of one of the things: the answer, or why it was not changed. */
-export interface Outcome<Item, Answer> {
+/** The result for one item, or why it was not changed. */
+export interface Outcome<Item, Result> {
   readonly item: Item;
-  readonly answer?: Answer;
+  readonly result?: Result;
   readonly failure?: string;
 }
 
 /** Changes them all, whichever of them fail. `change` rejects with a CommandFailure. */
-export async function changeEach<Item, Answer>(
+export async function changeEach<Item, Result>(
   items: readonly Item[],
-  change: (item: Item) => Promise<Answer>,
-): Promise<readonly Outcome<Item, Answer>[]> {
+  change: (item: Item) => Promise<Result>,
+): Promise<readonly Outcome<Item, Result>[]> {
   const progress = new Progress("Done");
   let done = 0;
   const outcomes = await inParallel(
     items,
-    async (item): Promise<Outcome<Item, Answer>> => {
+    async (item): Promise<Outcome<Item, Result>> => {
       try {
-        return { item, answer: await change(item) };
+        return { item, result: await change(item) };
       } catch (error) {
         if (!(error instanceof CommandFailure)) throw error;
         return { item, failure: error.message };
       } finally {
         done += 1;
-        progress.tell(`${done} of ${items.length}`);
+        progress.report(`${done} of ${items.length}`);
       }
     },
     parallelMax,

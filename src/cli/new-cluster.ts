@@ -41,7 +41,7 @@ export async function makeCluster(
   { records, term, savedAtMs }: SavedState,
 ): Promise<CreatedCluster> {
   const progress = new Progress("Writing");
-  const onWritten = (count: number): void => progress.tell(`${count} of ${records.length} records`);
+  const onWritten = (count: number): void => progress.report(`${count} of ${records.length} records`);
   const member = { id, peerUrl, clientUrl };
   const restoration = { term, savedAtMs, nowMs: Date.now() };
   const founded = await createCluster({ dir: data, member, records, restoration, onWritten });
@@ -78,7 +78,7 @@ These tokens are valid with the secrets and grants of this state, even if they w
 Repeat those changes before clients can reach the cluster: ${rollcall} tokens --help`;
 }
 
-/** Those that serve needs to be where the new cluster says that its member is. */
+/** The options that make `serve` listen at the addresses that the new cluster has for its member. */
 function listenFlags({ peerUrl, clientUrl }: NewMember): string {
   const flag = (name: string, url: string, usual: string): string =>
     url === usual ? "" : ` --${name} ${new URL(url).host}`;

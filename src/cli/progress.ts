@@ -4,16 +4,16 @@
 
 export class Progress {
   readonly #what: string;
-  #toldAt = performance.now();
+  #reportedAt = performance.now();
 
   constructor(what: string) {
     this.#what = what;
   }
 
   /** `done`: for example "12 MB". */
-  tell(done: string): void {
-    if (!process.stderr.isTTY || performance.now() - this.#toldAt < intervalMs) return;
-    this.#toldAt = performance.now();
+  report(done: string): void {
+    if (!process.stderr.isTTY || performance.now() - this.#reportedAt < intervalMs) return;
+    this.#reportedAt = performance.now();
     process.stderr.write(`\r${this.#what}: ${done}\x1b[K`);
   }
 
@@ -35,7 +35,7 @@ export async function* withProgress(
   try {
     for await (const part of parts) {
       bytes += part.byteLength;
-      progress.tell(megabytes(bytes));
+      progress.report(megabytes(bytes));
       yield part;
     }
   } finally {

@@ -11,7 +11,7 @@ import { nearestName } from "../base/lib/nearest-name.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 import { writeInstance, writeName } from "../base/lib/written-names.ts";
 
-/** All that the token covers. */
+/** All services that the token covers. */
 export async function allServices(api: Api, namespace: string): Promise<readonly ServiceJson[]> {
   const pages = await withinToken(api, ({ servicePrefix: prefix }) =>
     allPages<Json<"services">>(api, servicesPath(namespace), { prefix }),
@@ -30,10 +30,10 @@ interface Limits {
 }
 
 /** Asks for everything first, and for what the token covers if it is limited. */
-export async function withinToken<Answer>(
+export async function withinToken<Result>(
   api: Api,
-  ask: (limits: Limits) => Promise<Answer>,
-): Promise<Answer> {
+  ask: (limits: Limits) => Promise<Result>,
+): Promise<Result> {
   try {
     return await ask({});
   } catch (error) {
@@ -56,7 +56,7 @@ export function lastInstanceInWords({ lastInstance }: ServiceJson): string {
   return `no instance left: ${writeName(id)} ${reason} ${timeInWords(agoMs)} ago`;
 }
 
-/** Those that the token may see. */
+/** The quotas that the token may see. */
 export async function allQuotas(api: Api): Promise<readonly QuotaJson[]> {
   return (await api.get<Json<"quotas">>("/v1/quotas")).quotas;
 }
@@ -86,7 +86,7 @@ export async function allPages<Page extends { readonly next?: string | undefined
 }
 
 /**
- * Throws a CommandFailure if the service is unknown. Discovery itself answers with an empty list then. `advice`: a
+ * Throws a CommandFailure if the service is unknown. Discovery itself responds with an empty list then. `advice`: a
  * sentence for the end of the message.
  */
 export async function mustKnowService(

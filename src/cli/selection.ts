@@ -36,7 +36,7 @@ export interface Target {
   readonly instance: InstanceJson;
 }
 
-export interface Change<Answer extends object> {
+export interface Change<Result extends object> {
   /** What happens to them, as in "3 instances will be drained". */
   readonly done: string;
   /** Whether it changes anything for this instance. */
@@ -44,9 +44,9 @@ export interface Change<Answer extends object> {
   /** Whether clients stop using the instances. */
   readonly takesOut: boolean;
   /** Rejects with a CommandFailure. */
-  readonly make: (target: Target) => Promise<Answer>;
+  readonly make: (target: Target) => Promise<Result>;
   /** What is still missing once they are changed, in sentences. Such a command has not worked. */
-  readonly missing?: (answers: readonly Answer[]) => Promise<readonly string[]>;
+  readonly missing?: (results: readonly Result[]) => Promise<readonly string[]>;
 }
 
 const targetsShown = 1_000;
@@ -71,11 +71,11 @@ export function selects({ host, zone, withTag, all }: SelectionOptions): boolean
  * `operands`: nothing, or the service to which the change is limited. Throws a CommandFailure if there are no such
  * instances, or if one could not be changed.
  */
-export async function changeSelected<Answer extends object>(
+export async function changeSelected<Result extends object>(
   context: Context,
   [service, id]: readonly (string | undefined)[],
   options: SelectionOptions,
-  change: Change<Answer>,
+  change: Change<Result>,
 ): Promise<void> {
   if (id !== undefined || service?.includes("/") === true)
     throw new CommandFailure(exitCodes.usage, "Name one instance, or a host, a zone or a tag: not both.");
@@ -100,15 +100,15 @@ export async function changeSelected<Answer extends object>(
   if (options.yes !== true) await mustAgree();
 
   const outcomes = await changeEach(targets, change.make);
-  const answers = outcomes.flatMap(({ answer }) => answer ?? []);
-  const results = outcomes.map(({ item: { namespace, service, id }, answer, failure }) => {
+  const successes = outcomes.flatMap(({ result }) => result ?? []);
+  const results = outcomes.map(({ item: { namespace, service, id }, result, failure }) => {
     const name = { namespace, service, id };
-    return failure === undefined ? { ...name, ok: true, ...answer } : { ...name, ok: false, detail: failure };
+    return failure === undefined ? { ...name, ok: true, ...result } : { ...name, ok: false, detail: failure };
   });
-  const count = `${answers.length} of ${counted(targets.length, "instance")}`;
+  const count = `${successes.length} of ${counted(targets.length, "instance")}`;
   const names = outcomes.flatMap(({ item, failure }) => (failure === undefined ? [writeInstance(item)] : []));
   context.printDone(`${count} ${inWords(options)} ${change.done}.`, { results }, names);
-  mustHaveWorked(outcomes, await change.missing?.(answers));
+  mustHaveWorked(outcomes, await change.missing?.(successes));
 }
 
 /** `filter`: as for discovery; all instances if it is not given. */

@@ -6,7 +6,7 @@
 import type { Cluster } from "../api/types.ts";
 import { problemsOf, type Survey, type View } from "../api/diagnosis/cluster.ts";
 import { strangerIn } from "../client/errors.ts";
-import { TransportError, type Reply } from "../client/transport.ts";
+import { TransportError, type MemberResponse } from "../client/transport.ts";
 import { kindOf, reasonOf, staleMsOf, type Connection } from "./http.ts";
 
 /** Takes `waitMs` at most. Also asks members that only other members have named. */
@@ -29,15 +29,15 @@ async function viewFrom(connection: Connection, url: string, timeoutMs: number):
   const exchange = { server: url, method: "GET", path: "/v1/cluster", headers: {}, timeoutMs } as const;
   const askedAtMs = Date.now();
   try {
-    const answer = await connection.transport.request(exchange);
-    const { status } = answer;
-    const body = objectIn(answer.body);
+    const response = await connection.transport.request(exchange);
+    const { status } = response;
+    const body = objectIn(response.body);
     if (status === 200 && Array.isArray(body.members)) {
-      const view = { url, cluster: body as Cluster, staleMs: staleMsOf(answer) };
-      const clockMs = clockIn(answer, (askedAtMs + Date.now()) / 2);
+      const view = { url, cluster: body as Cluster, staleMs: staleMsOf(response) };
+      const clockMs = clockIn(response, (askedAtMs + Date.now()) / 2);
       return Number.isNaN(clockMs) ? view : { ...view, clockMs };
     }
-    return { url, cluster: null, why: body.detail ?? strangerIn(answer), kind: "refused", status };
+    return { url, cluster: null, why: body.detail ?? strangerIn(response), kind: "refused", status };
   } catch (error) {
     if (!(error instanceof TransportError)) throw error;
     return { url, cluster: null, why: reasonOf(error), kind: kindOf(error) };
@@ -54,11 +54,11 @@ function objectIn(text: string): Partial<Cluster> & { readonly detail?: string }
 }
 
 /** How far the clock there is ahead, milliseconds. The header has whole seconds, so half of one is added. */
-function clockIn({ headers: { date = "" } }: Reply, nowMs: number): number {
+function clockIn({ headers: { date = "" } }: MemberResponse, nowMs: number): number {
   return Date.parse(date) + 500 - nowMs;
 }
 
-/** The answer that knows a leader, with the newest term, and best from that leader itself. */
+/** The response that knows a leader, with the newest term, and best from that leader itself. */
 function bestPicture(views: readonly View[]): Cluster | null {
   const pictures = views.flatMap(({ cluster }) => (cluster === null ? [] : [cluster]));
   const rank = ({ leader, member, term }: Cluster): readonly number[] => [

@@ -15,9 +15,9 @@ export interface Attempt {
   /** From 1. Above 1 it is a retry. */
   readonly number: number;
   readonly tookMs: number;
-  /** Null when there was no answer. */
+  /** Null when there was no response. */
   readonly status: number | null;
-  /** Null when there was an answer. */
+  /** Null when there was a response. */
   readonly error: unknown;
   readonly outcome: RequestOutcome;
 }
@@ -51,7 +51,7 @@ export interface Result {
   readonly sent: boolean;
 }
 
-/** The server, or a proxy in front of it, cannot answer at the moment. */
+/** The server, or a proxy in front of it, cannot respond at the moment. */
 const passingStatuses = new Set([502, 503, 504]);
 /** Errors of `fetch` that prove that the request reached nobody. */
 const neverSentCodes = new Set([
@@ -64,7 +64,7 @@ const neverSentCodes = new Set([
   "UND_ERR_CONNECT_TIMEOUT",
 ]);
 
-/** False if another instance may give a better answer. */
+/** False if another instance may give a better response. */
 export function isGood({ response }: Result): boolean {
   return response !== null && !passingStatuses.has(response.status);
 }
@@ -89,7 +89,7 @@ export class RunningAttempt {
     this.result = this.#run(timeoutMs);
   }
 
-  /** Its answer is not needed any more. */
+  /** Its response is not needed any more. */
   cancel(): void {
     this.#isCancelled = true;
     this.#stop.abort();
@@ -153,7 +153,7 @@ export class RunningAttempt {
   }
 }
 
-/** The error for a call without an answer. */
+/** The error for a call without a response. */
 export function errorOf(service: string, { method, path }: ServiceRequest, result: Result): RegistryError {
   const { target, error, sent } = result;
   if (error instanceof RegistryError) return error;

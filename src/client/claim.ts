@@ -10,7 +10,7 @@ const waitMs = 30_000;
 const pauseMs = 500;
 
 /**
- * Resolves when nobody is registered under that name. Rejects when the registry does not answer, or with the
+ * Resolves when nobody is registered under that name. Rejects when the registry does not respond, or with the
  * signal's reason.
  */
 export async function untilFree(

@@ -1,5 +1,5 @@
 /**
- * Sends one call to the cluster, for programs and for the commands of `rollcall`. Any member may answer it.
+ * Sends one call to the cluster, for programs and for the commands of `rollcall`. Any member may serve it.
  *
  * After a temporary failure it asks the next member, until the call's time or the retry budget is used up. A repeated
  * attempt is the same request with the same idempotency key, so a write whose outcome was unknown takes effect once.
@@ -7,16 +7,16 @@
 
 import { fullJitter } from "./backoff.ts";
 import { sleep, type Clock } from "./clock.ts";
-import { errorFromAnswer, RegistryError } from "./errors.ts";
+import { errorFromResponse, RegistryError } from "./errors.ts";
 import type { Members } from "./members.ts";
 import { withTimeout } from "./paths.ts";
 import { RetryBudget } from "./retry-budget.ts";
 import {
-  readReply,
+  readResponse,
   TransportError,
   type MemberRequest,
-  type Reply,
-  type StreamReply,
+  type MemberResponse,
+  type StreamResponse,
   type Transport,
 } from "./transport.ts";
 import type { AnswerSource } from "./types.ts";
@@ -35,7 +35,7 @@ export interface Call {
   readonly timeoutMs?: number | undefined;
   /** Bounds one attempt, so that a member that hangs does not use up the time for the others. */
   readonly attemptTimeoutMs?: number | undefined;
-  /** For long polling: how long the member may wait before it answers. This is added to both timeouts. */
+  /** For long polling: how long the member may wait before it responds. This is added to both timeouts. */
   readonly waitMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -44,31 +44,31 @@ export interface Answer<Body> {
   readonly status: number;
   readonly body: Body;
   readonly source: AnswerSource;
-  /** The URL of the member that answered. */
+  /** The URL of the member that responded. */
   readonly server: string;
-  /** When the attempt that was answered was sent, by the client's clock. */
+  /** When the successful attempt was sent, by the client's clock. */
   readonly sentAt: number;
-  /** When the first attempt was sent. A lease that came with a repeated answer may count from here. */
+  /** When the first attempt was sent. A lease that came with a repeated response may count from here. */
   readonly firstSentAt: number;
 }
 
 /** How a command of `rollcall` goes on at other members: somebody waits for it at a terminal. */
 export interface RetryPolicy {
   /**
-   * After this time without an answer the next member is asked as well, and the first answer counts, milliseconds.
+   * After this time without a response the next member is asked as well, and the first response counts, milliseconds.
    * Default: a member has until the end of its attempt.
    */
   readonly patienceMs?: number;
   /** For a write without an idempotency key: it is not repeated if it may have taken effect. */
   readonly isOnce?: boolean;
-  /** Told of each failure that may pass. Returns false if there is no point in asking again. */
+  /** Called for each failure that may pass. Returns false if there is no point in asking again. */
   readonly goesOn?: (failure: RegistryError) => boolean;
 }
 
 /** What came from a member: the body of a success, or a refusal. */
 type Received<Body> =
-  | { readonly reply: Reply }
-  | { readonly reply: Omit<StreamReply, "body">; readonly body: Body };
+  | { readonly response: MemberResponse }
+  | { readonly response: Omit<StreamResponse, "body">; readonly body: Body };
 
 interface Attempt<Body> {
   readonly server: string;
@@ -116,21 +116,23 @@ export class ClusterClient {
   /**
    * Rejects with a RegistryError whose `outcome` counts all attempts, or with `signal.reason`.
    *
-   * @typeParam Body What a successful answer holds, according to the API.
+   * @typeParam Body What a successful response holds, according to the API.
    */
   async call<Body>(call: Call, retries: RetryPolicy = {}): Promise<Answer<Body>> {
     return this.#ask(call, retries, async (exchange) => {
-      const reply = await this.transport.request(exchange);
-      const body = isSuccess(reply) ? parseBody(reply.body) : undefined;
-      return body === undefined ? { reply } : { reply, body: body as Body };
+      const response = await this.transport.request(exchange);
+      const body = isSuccess(response) ? parseBody(response.body) : undefined;
+      return body === undefined ? { response } : { response, body: body as Body };
     });
   }
 
-  /** Like `call`, for an answer that the caller reads as a stream. The timeouts are for its headers. */
-  async download(call: Call, retries: RetryPolicy = {}): Promise<Answer<StreamReply>> {
+  /** Like `call`, for a response that the caller reads as a stream. The timeouts are for its headers. */
+  async download(call: Call, retries: RetryPolicy = {}): Promise<Answer<StreamResponse>> {
     return this.#ask(call, retries, async (exchange) => {
-      const reply = await this.transport.stream(exchange);
-      return isSuccess(reply) ? { reply, body: reply } : { reply: await readReply(reply, exchange) };
+      const response = await this.transport.stream(exchange);
+      return isSuccess(response)
+        ? { response, body: response }
+        : { response: await readResponse(response, exchange) };
     });
   }
 
@@ -149,7 +151,7 @@ export class ClusterClient {
     const open = new Map<string, Promise<Attempt<Body>>>();
     const behind: Answer<Body>[] = [];
     let maybeApplied = false;
-    let answered: RegistryError | undefined;
+    let lastRefusal: RegistryError | undefined;
     /** When the next member is asked. */
     let askAt = firstSentAt;
     for (let failures = 0; ;) {
@@ -183,7 +185,7 @@ export class ClusterClient {
       if (!result.retryable || (isOnce && result.outcome === "unknown")) throw result;
       failures += 1;
       maybeApplied ||= result.outcome === "unknown";
-      if (result.status !== null) answered = result;
+      if (result.status !== null) lastRefusal = result;
       // Every member would say the same about too many requests.
       if (result.status !== 429) members.failed(server);
       askAt = clock.now() + this.#pauseMs(result, failures);
@@ -191,9 +193,9 @@ export class ClusterClient {
       if (behind.length > 0) return freshest(behind);
       askAt = Number.POSITIVE_INFINITY;
       if (open.size > 0) continue;
-      // An answer from a member says more than a timeout in the middle of the last attempt.
-      const told = answered ?? result;
-      throw maybeApplied ? told.withOutcome("unknown") : told;
+      // A response from a member says more than a timeout in the middle of the last attempt.
+      const reported = lastRefusal ?? result;
+      throw maybeApplied ? reported.withOutcome("unknown") : reported;
     }
   }
 
@@ -214,7 +216,7 @@ export class ClusterClient {
     const rounds = Math.floor(failures / this.members.count);
     if (rounds === 0) return 0;
     const pauseMs = fullJitter(rounds, retryBounds, this.random);
-    // Without a leader an answer may come much sooner than the advice, which is for clients that do not
+    // Without a leader a response may come much sooner than the advice, which is for clients that do not
     // spread their retries.
     return failure.code === "overloaded" ? Math.max(askedToWait, pauseMs) : pauseMs;
   }
@@ -231,11 +233,18 @@ export class ClusterClient {
       const received = await send(exchangeOf(call, server, timeoutMs));
       if (!("body" in received)) {
         const asked = `${call.method} ${call.path}`;
-        return { server, result: errorFromAnswer(received.reply, asked, server, isWrite) };
+        return { server, result: errorFromResponse(received.response, asked, server, isWrite) };
       }
-      const { reply, body } = received;
-      const answer = { status: reply.status, body, source: sourceOf(reply), server, sentAt, firstSentAt };
-      return { server, result: answer };
+      const { response, body } = received;
+      const result = {
+        status: response.status,
+        body,
+        source: sourceOf(response),
+        server,
+        sentAt,
+        firstSentAt,
+      };
+      return { server, result };
     } catch (error) {
       if (!(error instanceof TransportError)) throw error;
       const result = new RegistryError(error.kind, error.message, {
@@ -250,7 +259,7 @@ export class ClusterClient {
   }
 }
 
-function isSuccess({ status }: Pick<Reply, "status">): boolean {
+function isSuccess({ status }: Pick<MemberResponse, "status">): boolean {
   return status >= 200 && status < 300;
 }
 
@@ -285,8 +294,8 @@ function parseBody(text: string): object | undefined {
   }
 }
 
-/** Reads the headers in which a member describes itself with every answer. */
-export function sourceOf({ headers }: Pick<Reply, "headers">): AnswerSource {
+/** Reads the headers in which a member describes itself with every response. */
+export function sourceOf({ headers }: Pick<MemberResponse, "headers">): AnswerSource {
   const header = (name: string): string => {
     const value = headers[name];
     return typeof value === "string" ? value : "";

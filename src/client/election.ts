@@ -16,7 +16,7 @@ import { RegistryError } from "./errors.ts";
 import { Lease } from "./lease.ts";
 import { instancePath, queryString, type InstanceName } from "./paths.ts";
 import type { Renewable, Renewer } from "./renewer.ts";
-import type { RegisterAnswer } from "./types.ts";
+import type { RegisterResponse } from "./types.ts";
 
 export interface ElectionOptions {
   readonly namespace?: string | undefined;
@@ -53,7 +53,7 @@ export class Leadership {
   constructor(
     parts: ElectionParts,
     name: InstanceName,
-    { instance, renewAfterMs }: RegisterAnswer,
+    { instance, renewAfterMs }: RegisterResponse,
     sentAt: number,
   ) {
     const ttlMs = instance.ttlMs * (1 - safetyShareOfTtl);
@@ -122,7 +122,7 @@ export async function elect(
   for (let failures = 1; ; failures += 1) {
     try {
       await untilFree(cluster, name, signal);
-      const answer = await cluster.call<RegisterAnswer>({
+      const response = await cluster.call<RegisterResponse>({
         method: "PUT",
         path: instancePath(name),
         headers: { "if-none-match": "*" },
@@ -130,7 +130,7 @@ export async function elect(
         idempotencyKey: randomUUID(),
         signal,
       });
-      return new Leadership(parts, name, answer.body, answer.firstSentAt);
+      return new Leadership(parts, name, response.body, response.firstSentAt);
     } catch (error) {
       signal.throwIfAborted();
       const isTaken = error instanceof RegistryError && error.code === "precondition_failed";

@@ -1,5 +1,5 @@
 /**
- * The only error that the SDK throws, and how it is made from answers of the registry and from network failures.
+ * The only error that the SDK throws, and how it is made from responses of the registry and from network failures.
  *
  * The caller's own abort is not such an error. An aborted call rejects with `signal.reason`, as `fetch` does.
  */
@@ -7,14 +7,14 @@
 import type { ErrorCode, FieldError, Outcome } from "../base/lib/errors.ts";
 
 /**
- * The codes with which the registry answers, and four that only the client uses: `unreachable` (no connection
- * to the member), `timeout` (no answer in time), `no_instances` (the list has nobody to call), `closed` (this
+ * The codes with which the registry responds, and four that only the client uses: `unreachable` (no connection
+ * to the member), `timeout` (no response in time), `no_instances` (the list has nobody to call), `closed` (this
  * object was closed before).
  */
 export type RegistryErrorCode = ErrorCode | "unreachable" | "timeout" | "no_instances" | "closed";
 
 export interface RegistryErrorDetails {
-  /** HTTP status of the answer; null when there was none. */
+  /** HTTP status of the response; null when there was none. */
   readonly status?: number | null;
   readonly detail?: string;
   readonly outcome?: Outcome;
@@ -66,8 +66,8 @@ export class RegistryError extends Error {
   }
 }
 
-/** An answer that is not a success. It is problem+json, unless something between us and the member wrote it. */
-export interface FailedAnswer {
+/** A response that is not a success. It is problem+json, unless something between us and the member wrote it. */
+export interface FailedResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly body: string;
@@ -84,36 +84,36 @@ interface Problem {
 }
 
 /** @param asked The request, for the message: `PUT /v1/services/echo/instances/e1`. */
-export function errorFromAnswer(
-  answer: FailedAnswer,
+export function errorFromResponse(
+  response: FailedResponse,
   asked: string,
   server: string,
   isWrite: boolean,
 ): RegistryError {
-  const problem = parseProblem(answer.body);
-  const code = (typeof problem.code === "string" ? problem.code : codeFor(answer.status)) as ErrorCode;
-  const outcome = isOutcome(problem.outcome) ? problem.outcome : outcomeOf(answer.status, isWrite);
+  const problem = parseProblem(response.body);
+  const code = (typeof problem.code === "string" ? problem.code : codeFor(response.status)) as ErrorCode;
+  const outcome = isOutcome(problem.outcome) ? problem.outcome : outcomeOf(response.status, isWrite);
   const said = [problem.detail, problem.title].find((text) => typeof text === "string");
-  const detail = said ?? strangerIn(answer);
+  const detail = said ?? strangerIn(response);
   return new RegistryError(code, `${asked} at ${server}: ${detail}`, {
-    status: answer.status,
+    status: response.status,
     detail,
     outcome,
     // Writes of the SDK may all be repeated (by key, or because they are renewals), so an unknown outcome is
     // worth another try.
-    retryable: problem.retryable === true || outcome === "unknown" || isPassing(answer.status),
-    retryAfterMs: parseRetryAfter(answer.headers["retry-after"]),
+    retryable: problem.retryable === true || outcome === "unknown" || isPassing(response.status),
+    retryAfterMs: parseRetryAfter(response.headers["retry-after"]),
     requestId:
       typeof problem.requestId === "string"
         ? problem.requestId
-        : asText(answer.headers["rollcall-request-id"]),
+        : asText(response.headers["rollcall-request-id"]),
     server,
     errors: Array.isArray(problem.errors) ? (problem.errors as FieldError[]) : [],
   });
 }
 
-/** What answers instead of a member: often a proxy. */
-export function strangerIn({ status, headers }: Omit<FailedAnswer, "body">): string {
+/** What responds instead of a member: often a proxy. */
+export function strangerIn({ status, headers }: Omit<FailedResponse, "body">): string {
   const location = asText(headers["location"]);
   if (location !== null)
     return `it redirects to ${location.replace(/\/v1\/.*/s, "")}: if the registry is there, use that address`;
@@ -161,7 +161,7 @@ function isPassing(status: number): boolean {
 }
 
 /**
- * For an answer that does not say it, which no member gives. Envoy also answers 503 when the connection breaks after it
+ * For a response that does not say it, which no member gives. Envoy also returns 503 when the connection breaks after it
  * has passed the request on.
  */
 function outcomeOf(status: number, isWrite: boolean): Outcome {

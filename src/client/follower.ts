@@ -1,8 +1,8 @@
 /**
  * Keeps one service's instances up to date, by a watch, or by long polling where watches do not get through.
  *
- * A list is never thrown away because no member answers. It gets older, and `ageMs` says how old it is. A process
- * that starts while nobody answers begins with the list that was saved on disk.
+ * A list is never thrown away because no member responds. It gets older, and `ageMs` says how old it is. A process
+ * that starts while nobody responds begins with the list that was saved on disk.
  */
 
 import type { TrafficSplit } from "../base/lib/traffic-split.ts";
@@ -143,10 +143,10 @@ export class Follower {
 
   async #poll(): Promise<void> {
     const known = this.#known;
-    // After a failure the list is asked for at once: a held-back answer would leave its age growing although the
+    // After a failure the list is asked for at once: a held-back response would leave its age growing although the
     // registry is back.
     const waitMs = known === null || this.#lastError !== null ? 0 : pollWaitMs;
-    const answer = await this.#cluster.call<ServiceList>({
+    const response = await this.#cluster.call<ServiceList>({
       method: "GET",
       path: instancesPath(this.#service.namespace, this.#service.name),
       query: queryString({
@@ -158,14 +158,14 @@ export class Follower {
       waitMs,
       signal: this.#stop.signal,
     });
-    const { cluster, revision, staleMs } = answer.source;
+    const { cluster, revision, staleMs } = response.source;
     // Only watches report the load.
     this.#listener.loads(new Map());
     // A member that is behind does not replace a newer list. Revisions of two clusters cannot be compared.
     const isOlder = known !== null && cluster === this.#clusterId && revision < known.revision;
     if (!isOlder) {
       this.#comesFrom(cluster);
-      const { instances, revision: listedAt, trafficSplit } = answer.body;
+      const { instances, revision: listedAt, trafficSplit } = response.body;
       this.#learned("poll", staleMs, this.#set.replace(instances, listedAt, trafficSplit));
     }
     await sleep(this.#cluster.clock, pollPauseMs, this.#stop.signal);

@@ -20,7 +20,7 @@ export class Lease {
     this.#onEnd = onEnd;
   }
 
-  /** A grant never shortens the lease: answers may overtake each other. */
+  /** A grant never shortens the lease: responses may overtake each other. */
   granted(sentAt: number, ttlMs: number): void {
     const endsAt = sentAt + ttlMs;
     if (endsAt <= this.#endsAt) return;

@@ -55,9 +55,9 @@ export async function addressOf(server: ListeningServer, clock: Clock): Promise<
   };
 }
 
-/** From now on every answer ends its connection, so that callers open their next one elsewhere. */
+/** From now on every response ends its connection, so that callers open their next one elsewhere. */
 export function endKeepAlive(server: ListeningServer): void {
-  // Before the application's own listener, which may answer at once.
+  // Before the application's own listener, which may respond at once.
   server.prependListener("request", (_request: unknown, response: { shouldKeepAlive: boolean }) => {
     response.shouldKeepAlive = false;
   });

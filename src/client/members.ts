@@ -34,7 +34,7 @@ export class Members {
     this.#members = [first, ...others];
     this.#clock = clock;
     this.#random = random;
-    // Any member answers, so clients that all have the same list still spread over it.
+    // Any member responds, so clients that all have the same list still spread over it.
     this.#current = this.#any(this.#members) ?? first;
   }
 

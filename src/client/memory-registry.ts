@@ -10,7 +10,7 @@ import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { instancePath, servicePath } from "./paths.ts";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "./timers.ts";
-import type { MemberRequest, Reply, StreamReply, Transport } from "./transport.ts";
+import type { MemberRequest, MemberResponse, StreamResponse, Transport } from "./transport.ts";
 import type { DeclarationChange, Instance, WatchEvent } from "./types.ts";
 
 type Json = Readonly<Record<string, unknown>>;
@@ -35,7 +35,7 @@ const eventsMax = 1_000;
 export class MemoryRegistry implements Transport {
   /** Distinguishes revisions of this registry from those of another one. */
   readonly clusterId = randomUUID();
-  /** The answer to a renewal asks for the next one after this time, milliseconds. */
+  /** The response to a renewal asks for the next one after this time, milliseconds. */
   renewAfterMs = 10_000;
   /** How far behind each member says it is, milliseconds. For tests. */
   readonly staleMs = new Map<string, number>();
@@ -74,13 +74,13 @@ export class MemoryRegistry implements Transport {
     this.#remove("default", service, id, "expired");
   }
 
-  async request(exchange: MemberRequest): Promise<Reply> {
+  async request(exchange: MemberRequest): Promise<MemberResponse> {
     const { status, body } = await this.#once(exchange);
     return { status, headers: this.#headers(exchange), body: JSON.stringify(body) };
   }
 
   /** A watch, or a connection that shows presence. */
-  async stream(exchange: MemberRequest): Promise<StreamReply> {
+  async stream(exchange: MemberRequest): Promise<StreamResponse> {
     const { path, body, signal } = exchange;
     const stream = new PassThrough();
     signal?.addEventListener("abort", () => stream.destroy(signal.reason as Error));
@@ -108,7 +108,7 @@ export class MemoryRegistry implements Transport {
     const key = exchange.headers["idempotency-key"];
     const known = key === undefined ? undefined : this.#results.get(key);
     if (known !== undefined) return known;
-    const outcome = await this.#answer(exchange);
+    const outcome = await this.#response(exchange);
     if (key === undefined) return outcome;
     this.#results.set(key, outcome);
     const [oldest = ""] = this.#results.keys();
@@ -116,7 +116,7 @@ export class MemoryRegistry implements Transport {
     return outcome;
   }
 
-  async #answer({ method, path, headers, body, signal }: MemberRequest): Promise<Outcome> {
+  async #response({ method, path, headers, body, signal }: MemberRequest): Promise<Outcome> {
     const url = new URL(path, "http://memory");
     const given = JSON.parse(String(body ?? "{}")) as Json;
     if (url.pathname === "/v1/renewals") return this.#renewals(given);
@@ -134,8 +134,8 @@ export class MemoryRegistry implements Transport {
       const { session, checks: _, ...declaration } = given;
       const { instance, created, changed } = this.#put(namespace, service, id, declaration, session);
       const { renewAfterMs } = this;
-      const answer = { instance, revision: instance.revision, created, changed, renewAfterMs };
-      return { status: created ? 201 : 200, body: answer };
+      const response = { instance, revision: instance.revision, created, changed, renewAfterMs };
+      return { status: created ? 201 : 200, body: response };
     }
     if (held === undefined) return problem(404, "not_registered", `${id} is not registered`);
     const incarnation = url.searchParams.get("incarnation");

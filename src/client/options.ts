@@ -14,7 +14,7 @@ import type { CheckDeclaration, DeclarationChange } from "./types.ts";
 
 export interface RegistryOptions {
   /**
-   * The members' client URLs, such as `http://127.0.0.1:7401`. Each member answers every request, but name all of
+   * The members' client URLs, such as `http://127.0.0.1:7401`. Each member serves every request, but name all of
    * them, so that one may fail. Default: the environment variable `ROLLCALL_SERVER`, with commas between.
    */
   readonly servers?: string | readonly string[] | undefined;
@@ -23,7 +23,7 @@ export interface RegistryOptions {
    * in this process. `{}` is a registry for a program that runs by itself.
    */
   readonly addresses?: Addresses | undefined;
-  /** A folder for the last list of each service, for a process that starts while no member answers. */
+  /** A folder for the last list of each service, for a process that starts while no member responds. */
   readonly savedListsFolder?: string | undefined;
   /** Shown to operators. Default `node`. */
   readonly clientName?: string | undefined;
@@ -41,7 +41,7 @@ export interface RegistryOptions {
   readonly watchIdleMs?: number | undefined;
   /** Leave the registry on SIGTERM and SIGINT, finish requests, and end. Default true. */
   readonly deregisterOnExit?: boolean | undefined;
-  /** How long open requests may still take once the process is told to end, milliseconds. Default 25,000. */
+  /** How long open requests may still take once the process is asked to stop, milliseconds. Default 25,000. */
   readonly shutdownMs?: number | undefined;
   /** The function that sends requests to instances. Default: the global `fetch`. */
   readonly fetch?: typeof fetch | undefined;
@@ -55,8 +55,8 @@ export interface Declaration extends DeclarationChange {
   /** Default: host and port, and something that no other process has. */
   readonly id?: string | undefined;
   /**
-   * The server that answers for this instance: host, port and scheme come from it. When the process is told
-   * to end, callers go elsewhere first, then the server finishes its requests.
+   * The server of this instance: host, port and scheme come from it. When the process is asked
+   * to stop, callers go elsewhere first, then the server finishes its requests.
    */
   readonly server?: ListeningServer | undefined;
   /** Asked before the registration and every 5 s. It sets the status. */

@@ -49,7 +49,7 @@ export function queryString(parameters: Readonly<Record<string, Parameter>>): st
 }
 
 /**
- * The member gives up after this share of the client's timeout, so that the client gets its answer instead of a
+ * The member gives up after this share of the client's timeout, so that the client gets its response instead of a
  * timeout.
  */
 const memberShareOfTimeout = 0.9;

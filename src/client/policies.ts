@@ -15,7 +15,7 @@ export interface Candidate {
   readonly pending: number;
   /** The share of its capacity that it uses, by its own report, 0 to 1. 0 when unknown. */
   readonly load: number;
-  /** Recent peak of the time to an answer, milliseconds. 0 when nothing is known. */
+  /** Recent peak of the time to a response, milliseconds. 0 when nothing is known. */
   latencyMs(now: number): number;
 }
 

@@ -42,26 +42,26 @@ export async function holdPresence(
     const server = members.pick();
     let bounds = reconnectBounds;
     try {
-      const reply = await transport.stream({
+      const response = await transport.stream({
         server,
         method: "POST",
         path: "/v1/presence",
         // The request is complete at once: proxies hold back a body that stays open.
         body: `${JSON.stringify({ instances: [named], lingerMs, renewedBy: "client" })}\n`,
         headers: { "content-type": "application/x-ndjson" },
-        // A proxy may hold back the headers of the answer too. The connection counts all the same.
+        // A proxy may hold back the headers of the response too. The connection counts all the same.
         timeoutMs: 2 ** 31 - 1,
         signal,
       });
-      if (reply.status >= 400 && reply.status < 500 && reply.status !== 429) bounds = refusedBounds;
+      if (response.status >= 400 && response.status < 500 && response.status !== 429) bounds = refusedBounds;
       let cancel = (): void => {};
       const heard = (): void => {
         cancel();
-        cancel = clock.after(silenceMsMax, () => reply.body.destroy());
+        cancel = clock.after(silenceMsMax, () => response.body.destroy());
       };
       try {
         heard();
-        for await (const line of linesOf(reply.body, heard)) {
+        for await (const line of linesOf(response.body, heard)) {
           const { attached } = JSON.parse(line) as { readonly attached?: readonly boolean[] };
           if (attached?.[0] === false) return unknown();
           failures = 0;

@@ -31,7 +31,7 @@ import type {
   DeclarationChange,
   Instance,
   InstanceStatus,
-  RegisterAnswer,
+  RegisterResponse,
 } from "./types.ts";
 
 export type RegistrationState = "registering" | "registered" | "lost" | "superseded" | "closed";
@@ -40,8 +40,8 @@ export type RegistrationState = "registering" | "registered" | "lost" | "superse
  * Returns the status, or whether the instance is healthy: `up` or `down`. One that throws, or takes longer than 5 s,
  * is `down`.
  */
-export type HealthCheck = (signal: AbortSignal) => HealthAnswer | Promise<HealthAnswer>;
-type HealthAnswer = InstanceStatus | boolean;
+export type HealthCheck = (signal: AbortSignal) => HealthResult | Promise<HealthResult>;
+type HealthResult = InstanceStatus | boolean;
 
 export interface RegistrationEvents {
   /** No member has taken the first registration. It is tried again in the background. */
@@ -69,7 +69,7 @@ export interface RegistrationParts {
   readonly load: (() => number) | undefined;
   /** Looks up the machine's address. Undefined where the application named one. */
   readonly ownHost: (() => Promise<string>) | undefined;
-  /** How long open requests may still take once the process is told to end. */
+  /** How long open requests may still take once the process is asked to stop. */
   readonly shutdownMs: number;
   /** Called with every revision that this registration has written. */
   readonly wrote: (cluster: string, revision: number) => void;
@@ -79,7 +79,7 @@ export interface RegistrationParts {
 
 const regainBounds = { firstMs: 200, maxMs: 10_000 };
 const checkEveryMs = 5_000;
-/** A process that is told to end does not wait longer than this for a registry that does not answer. */
+/** A process that is asked to stop does not wait longer than this for a registry that does not respond. */
 const leaveWithinMs = 3_000;
 
 export class Registration extends EventEmitter<RegistrationEvents> {
@@ -132,7 +132,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     return this.#state;
   }
 
-  /** The instance as the registry last returned it. Throws before the first answer. */
+  /** The instance as the registry last returned it. Throws before the first response. */
   get instance(): Instance {
     if (this.#instance !== undefined) return this.#instance;
     throw new RegistryError("closed", `${this.#text} is not registered yet; await ready()`);
@@ -168,7 +168,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   }
 
   /**
-   * Not for users: the first registration. Rejects when the registry refuses it. If no member answers, it is tried
+   * Not for users: the first registration. Rejects when the registry refuses it. If no member responds, it is tried
    * again in the background.
    */
   async start(options: CallOptions): Promise<void> {
@@ -209,7 +209,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
 
   /**
    * Deregisters, and stops renewing. Resolves with whether the registry confirmed that the instance is gone.
-   * Never rejects: if no member answers, the registry removes the instance when its lease ends.
+   * Never rejects: if no member responds, the registry removes the instance when its lease ends.
    */
   close(options: CallOptions = {}): Promise<boolean> {
     this.#closing ??= this.#close(options);
@@ -220,7 +220,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     await this.close();
   }
 
-  /** Not for users: the process is told to end. First callers go elsewhere, then their open requests are finished. */
+  /** Not for users: the process is asked to stop. First callers go elsewhere, then their open requests are finished. */
   async shutDown(): Promise<void> {
     const { server, cluster, shutdownMs } = this.#parts;
     if (server !== undefined && this.#closing === undefined) {
@@ -240,24 +240,24 @@ export class Registration extends EventEmitter<RegistrationEvents> {
 
   async #register(options: CallOptions, ifFree = false): Promise<void> {
     const declared = this.#declaration;
-    const answer = await this.#parts.cluster.call<RegisterAnswer>({
+    const response = await this.#parts.cluster.call<RegisterResponse>({
       method: "PUT",
       path: instancePath(this.#name),
       body: { ...declared, checks: this.#parts.checks, session: this.#parts.session },
       headers: ifFree ? { "if-none-match": "*" } : {},
       // A new key each time: the session already makes this safe to repeat, and an old key would repeat an
-      // answer about a lease that may have ended since.
+      // response about a lease that may have ended since.
       idempotencyKey: randomUUID(),
       ...options,
     });
-    const { instance, renewAfterMs, revision } = answer.body;
+    const { instance, renewAfterMs, revision } = response.body;
     this.#instance = instance;
     this.#isOurs = true;
-    this.#parts.wrote(answer.source.cluster, revision);
-    // The answer may be that to the first attempt, so the lease counts from there.
-    this.#lease.granted(answer.firstSentAt, instance.ttlMs);
+    this.#parts.wrote(response.source.cluster, revision);
+    // The response may belong to the first attempt, so the lease counts from there.
+    this.#lease.granted(response.firstSentAt, instance.ttlMs);
     if (this.#stop.signal.aborted) return;
-    this.#parts.renewer.add(this.#renewable, answer.firstSentAt, renewAfterMs);
+    this.#parts.renewer.add(this.#renewable, response.firstSentAt, renewAfterMs);
     // It was changed while the registration was on its way.
     if (this.#declaration !== declared) await this.#change(this.#declaration, {}, true);
     this.#showPresence();
@@ -265,9 +265,9 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   }
 
   async #change(change: DeclarationChange, options: CallOptions, isAutomatic: boolean): Promise<void> {
-    let answer: Answer<{ instance: Instance; revision: number }>;
+    let response: Answer<{ instance: Instance; revision: number }>;
     try {
-      answer = await this.#parts.cluster.call({
+      response = await this.#parts.cluster.call({
         method: "PATCH",
         path: instancePath(this.#name),
         query: queryString({ incarnation: isAutomatic ? this.incarnation : undefined }),
@@ -280,17 +280,17 @@ export class Registration extends EventEmitter<RegistrationEvents> {
       if (error instanceof RegistryError && error.code === "not_registered") return this.#renewNow();
       throw error;
     }
-    const { instance, revision } = answer.body;
+    const { instance, revision } = response.body;
     const hasNewTtl = instance.ttlMs !== this.instance.ttlMs;
     this.#instance = instance;
-    this.#parts.wrote(answer.source.cluster, revision);
+    this.#parts.wrote(response.source.cluster, revision);
     if (!hasNewTtl) return;
     // How long the present lease lasts is only known after a renewal with the new TTL.
     this.#lease.dropped();
     this.#renewNow();
   }
 
-  /** Renews at once. The answer tells whether the registration still exists. */
+  /** Renews at once. The response shows whether the registration still exists. */
   #renewNow(): void {
     this.#parts.renewer.add(this.#renewable, this.#parts.cluster.clock.now(), 0);
   }
@@ -376,7 +376,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
           (host ?? this.#declaration.host) !== this.#declaration.host;
         if (hasChanged) await this.#update({ status, host }, {}, true);
       } catch {
-        // The registry does not answer. The next registration or the next check sends the change.
+        // The registry does not respond. The next registration or the next check sends the change.
       }
     }
   }
@@ -388,8 +388,8 @@ export class Registration extends EventEmitter<RegistrationEvents> {
       tooLong.signal.addEventListener("abort", () => resolve(false));
     });
     try {
-      const answer = await Promise.race([health(tooLong.signal), late]);
-      return typeof answer === "string" ? answer : answer ? "up" : "down";
+      const response = await Promise.race([health(tooLong.signal), late]);
+      return typeof response === "string" ? response : response ? "up" : "down";
     } catch {
       return "down";
     } finally {
@@ -397,7 +397,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     }
   }
 
-  /** Resolves when all watching clients have been told to call other instances. Never rejects. */
+  /** Resolves when all watching clients have been notified that they should call other instances. Never rejects. */
   async #drain(): Promise<void> {
     if (this.#state !== "registered") return;
     const waitMs = leaveWithinMs - 1_000;
@@ -416,7 +416,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   async #close(options: CallOptions): Promise<boolean> {
     this.#stop.abort(new RegistryError("closed", `${this.#text} was closed`));
     this.#parts.renewer.remove(this.#renewable);
-    // First wait for the answer to a registration that is on its way. Otherwise the instance would be listed
+    // First wait for the response to a registration that is on its way. Otherwise the instance would be listed
     // without an owner.
     await this.#registering;
     this.#lease.dropped();
@@ -430,14 +430,14 @@ export class Registration extends EventEmitter<RegistrationEvents> {
 
   async #deregister(incarnation: number, options: CallOptions): Promise<boolean> {
     try {
-      const answer = await this.#parts.cluster.call<{ revision: number }>({
+      const response = await this.#parts.cluster.call<{ revision: number }>({
         method: "DELETE",
         path: instancePath(this.#name),
         query: queryString({ incarnation }),
         idempotencyKey: randomUUID(),
         ...options,
       });
-      this.#parts.wrote(answer.source.cluster, answer.body.revision);
+      this.#parts.wrote(response.source.cluster, response.body.revision);
       return true;
     } catch (error) {
       // Already gone, or registered by another process: either way ours is not listed.

@@ -153,8 +153,8 @@ export class Registry extends EventEmitter<RegistryEvents> {
 
   /**
    * Registers an instance and keeps it registered until the handle, or this object, is closed. Rejects with a
-   * RegistryError when the registry refuses it. When no member answers within `timeoutMs`, it resolves all
-   * the same and goes on in the background: `ready()` of the handle tells when the instance is listed.
+   * RegistryError when the registry refuses it. When no member responds within `timeoutMs`, it resolves all
+   * the same and goes on in the background: `ready()` of the handle resolves when the instance is listed.
    */
   async register(declaration: Declaration, options: CallOptions = {}): Promise<Registration> {
     this.#mustBeOpen();
@@ -200,7 +200,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
         );
     });
     this.#begun(this.#registrations, registration);
-    // Nothing answers for an instance whose server is closed.
+    // An instance whose server is closed cannot be called.
     server?.once("close", () => void registration.close());
     try {
       await registration.start(options);
@@ -231,16 +231,19 @@ export class Registry extends EventEmitter<RegistryEvents> {
   }
 
   /**
-   * Lists the instances of a service once. For repeated calls of a service, `service` keeps the answer up to date.
+   * Lists the instances of a service once. For repeated calls of a service, `service` keeps the list up to date.
    */
   async discover(service: string, query: DiscoverQuery = {}): Promise<Discovery> {
     mustBeName(service);
-    const answer = await this.#read<ServiceList>(instancesPath(query.namespace ?? "default", service), query);
-    return { ...answer.body, source: answer.source };
+    const response = await this.#read<ServiceList>(
+      instancesPath(query.namespace ?? "default", service),
+      query,
+    );
+    return { ...response.body, source: response.source };
   }
 
   /**
-   * One instance, with what is left of its lease as the answering member sees it. Rejects with
+   * One instance, with what is left of its lease as the responding member sees it. Rejects with
    * `not_registered` when there is none.
    */
   async instance(
@@ -248,8 +251,8 @@ export class Registry extends EventEmitter<RegistryEvents> {
     options: ReadLevel & CallOptions = {},
   ): Promise<Instance & { readonly expiresInMs?: number }> {
     const path = instancePath({ namespace, service, id });
-    const answer = await this.#read<{ instance: Instance & { expiresInMs?: number } }>(path, options);
-    return answer.body.instance;
+    const response = await this.#read<{ instance: Instance & { expiresInMs?: number } }>(path, options);
+    return response.body.instance;
   }
 
   /**
@@ -317,7 +320,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
     await this.close();
   }
 
-  /** The process is told to end. */
+  /** The process is asked to stop. */
   readonly #leave = async (): Promise<void> => {
     const registrations = [...this.#registrations].map((registration) => registration.shutDown());
     await Promise.all([...registrations, ...[...this.#leaderships].map((leadership) => leadership.close())]);
@@ -325,7 +328,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
 
   async #read<Body>(path: string, query: DiscoverQuery): Promise<Answer<Body>> {
     this.#mustBeOpen();
-    // This client reads its own writes, whichever member answers.
+    // This client reads its own writes, whichever member responds.
     const written = this.#written && revisionOf(this.#written.cluster, this.#written.revision);
     return this.#cluster.call<Body>({
       method: "GET",

@@ -1,7 +1,7 @@
 /**
  * Renews all leases of this client in time. Leases that are nearly due share one request.
  *
- * It keeps no state of a lease: it passes the answer on to the owner, and tries again soon when there was none.
+ * It keeps no state of a lease: it passes the response on to the owner, and tries again soon when there was none.
  */
 
 import { fullJitter } from "./backoff.ts";
@@ -9,7 +9,7 @@ import type { Answer, Call } from "./cluster-client.ts";
 import type { Cancel, Clock } from "./clock.ts";
 import { RegistryError } from "./errors.ts";
 import { namedNamespace, type InstanceName } from "./paths.ts";
-import type { RenewalOutcome, RenewalsAnswer } from "./types.ts";
+import type { RenewalOutcome, RenewalsResponse } from "./types.ts";
 
 /** A lease to be renewed. The renewer asks its owner for the current values, and reports the result to it. */
 export interface Renewable {
@@ -24,7 +24,7 @@ export interface Renewable {
   readonly refused: (code: "not_registered" | "superseded") => void;
 }
 
-type Send = (call: Call) => Promise<Answer<RenewalsAnswer>>;
+type Send = (call: Call) => Promise<Answer<RenewalsResponse>>;
 
 /** 10,000 are allowed; half of them stay under the 4 MiB of a request even with the longest names. */
 const renewalsPerRequest = 5_000;
@@ -50,7 +50,7 @@ export class Renewer {
   readonly #waiting = new Map<Renewable, Due>();
   readonly #travelling = new Set<Renewable>();
   /** False once a member has refused a renewal: older releases do not know the load. */
-  #tellsLoad = true;
+  #reportsLoad = true;
   /** When the timer goes off; infinite without one. */
   #wakesAt = Number.POSITIVE_INFINITY;
   #cancel: Cancel = () => {};
@@ -98,7 +98,7 @@ export class Renewer {
 
   #renewDue(): void {
     const now = this.#clock.now();
-    // Leases of one length go together, because the answer's renewAfterMs is one for all that were asked.
+    // Leases of one length go together, because the response's renewAfterMs is one for all that were asked.
     const byTtl = new Map<number, [Renewable, number][]>();
     for (const [lease, due] of this.#waiting) {
       const ttlMs = lease.ttlMs();
@@ -118,9 +118,9 @@ export class Renewer {
   }
 
   async #renew(group: readonly [Renewable, number][], ttlMs: number): Promise<void> {
-    let answer: Answer<RenewalsAnswer>;
+    let response: Answer<RenewalsResponse>;
     try {
-      answer = await this.#send({
+      response = await this.#send({
         method: "POST",
         path: "/v1/renewals",
         body: {
@@ -128,36 +128,36 @@ export class Renewer {
             ...lease.name,
             namespace: namedNamespace(lease.name.namespace),
             incarnation: lease.incarnation(),
-            load: this.#tellsLoad ? lease.load?.() : undefined,
+            load: this.#reportsLoad ? lease.load?.() : undefined,
           })),
         },
         // A short lease cannot wait as long for a member that hangs.
         attemptTimeoutMs: Math.min(2_000, Math.max(250, ttlMs / 4)),
       });
-      // A proxy can answer in place of a member.
-      if (!Array.isArray(answer.body.results)) throw new TypeError("this is not the response of a member");
+      // A proxy can respond in place of a member.
+      if (!Array.isArray(response.body.results)) throw new TypeError("this is not the response of a member");
     } catch (error) {
-      if (error instanceof RegistryError && error.code === "invalid_argument") this.#tellsLoad = false;
+      if (error instanceof RegistryError && error.code === "invalid_argument") this.#reportsLoad = false;
       // No acknowledgement. If this goes on, the lease ends by its owner's clock. We keep trying, even after that.
       for (const [lease, failures] of group) this.#again(lease, failures + 1);
       return;
     }
     for (const [i, [lease, failures]] of group.entries()) {
-      this.#settle(lease, failures, answer, answer.body.results[i]);
+      this.#settle(lease, failures, response, response.body.results[i]);
     }
   }
 
   #settle(
     lease: Renewable,
     failures: number,
-    answer: Answer<RenewalsAnswer>,
+    response: Answer<RenewalsResponse>,
     result: RenewalOutcome | undefined,
   ): void {
-    // The lease was closed, or registered again, during the renewal, so the answer is out of date.
+    // The lease was closed, or registered again, during the renewal, so the response is out of date.
     if (!this.#travelling.delete(lease)) return;
     if (result?.ok === true) {
-      this.#wait(lease, { at: answer.sentAt + this.#jittered(answer.body.renewAfterMs), failures: 0 });
-      lease.renewed(answer.sentAt);
+      this.#wait(lease, { at: response.sentAt + this.#jittered(response.body.renewAfterMs), failures: 0 });
+      lease.renewed(response.sentAt);
     } else if (result?.code === "not_registered" || result?.code === "superseded") {
       lease.refused(result.code);
     } else {

@@ -1,6 +1,6 @@
 /**
  * The last list of each service in a folder, for a process that starts while no member of the registry
- * answers.
+ * responds.
  *
  * It only helps, so a folder that cannot be read or written is reported once and costs nothing else.
  */

@@ -21,12 +21,12 @@ export interface CallDefaults {
   readonly onFailure: "failover" | "failtry" | "failfast";
   /** Attempts in all. Default 4. */
   readonly attempts: number;
-  /** Bounds the whole call, until the headers of the answer are there. Default 10,000. */
+  /** Bounds the whole call, until the headers of the response are there. Default 10,000. */
   readonly timeoutMs: number;
   /** Bounds one attempt. Default 4,000, or the whole call for a request that is not repeated. */
   readonly attemptTimeoutMs: number;
   /**
-   * When there is no answer after this time, another instance is asked too, and the first answer counts. Only for
+   * When there is no response after this time, another instance is asked too, and the first response counts. Only for
    * requests that may be repeated. The 95th percentile of the response time is a good value. Default: never.
    */
   readonly hedgeAfterMs: number;
@@ -67,7 +67,7 @@ interface Plan extends CallDefaults {
 }
 
 /**
- * Resolves with the last answer, whatever its status. Rejects with a RegistryError (`timeout`, `unreachable`,
+ * Resolves with the last response, whatever its status. Rejects with a RegistryError (`timeout`, `unreachable`,
  * `no_instances`), with the reason of the caller's signal, or with the error of `fetch` for an invalid request.
  *
  * @param path From the slash on.

@@ -1,5 +1,5 @@
 /**
- * Lets the registrations of this process leave when it is told to end (SIGTERM, SIGINT), and then ends it as
+ * Lets the registrations of this process leave when it is asked to stop (SIGTERM, SIGINT), and then ends it as
  * Node would have done without this client.
  *
  * Node ends a process on these signals only while nobody listens to them. So when the application listens

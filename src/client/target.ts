@@ -2,7 +2,7 @@
  * One address of a service, with what this client has learned about it: requests under way, latency, failures.
  *
  * Several instances may share an address: workers of `node:cluster`, or a process that was restarted while its old
- * registration is still listed. One process answers for all of them, so they count as one target. The newest
+ * registration is still listed. One process serves all of them, so they count as one target. The newest
  * registration describes it.
  */
 
@@ -10,7 +10,7 @@ import { hostAndPort } from "../base/lib/host-and-port.ts";
 import type { Instance } from "./types.ts";
 
 /**
- * `failed`: it answered with an error. `unanswered`: there was no answer. `cancelled`: the answer was no longer
+ * `failed`: it responded with an error. `unanswered`: there was no response. `cancelled`: the response was no longer
  * needed.
  */
 export type RequestOutcome = "answered" | "failed" | "unanswered" | "cancelled";
@@ -38,7 +38,7 @@ export class Target {
   weight = 0;
   ejectedUntil = Number.NEGATIVE_INFINITY;
   readonly #listedAt: number;
-  /** Since when requests have been under way without any answer. */
+  /** Since when requests have been under way without any response. */
   #silentSince = 0;
   #latencyMs = 0;
   #measuredAt = Number.NEGATIVE_INFINITY;
@@ -68,9 +68,9 @@ export class Target {
     return this.instance.weight * Math.max(coldShare, (now - this.#listedAt) / slowStartMs);
   }
 
-  /** How long a request that is sent now may wait for its answer, milliseconds. 0 when nothing is known. */
+  /** How long a request that is sent now may wait for its response, milliseconds. 0 when nothing is known. */
   latencyMs(now: number): number {
-    // An instance that has frozen does not answer, so its last measurement says nothing.
+    // An instance that has frozen does not respond, so its last measurement says nothing.
     const silentMs = this.pending > 0 ? now - this.#silentSince : 0;
     return Math.max(silentMs, this.#measuredMs(now));
   }

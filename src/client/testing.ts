@@ -1,5 +1,5 @@
 /**
- * A registry for tests: any number of members on 127.0.0.1 that answer over HTTP, with one state behind them.
+ * A registry for tests: any number of members on 127.0.0.1 that respond over HTTP, with one state behind them.
  * A test registers and removes instances, kills members, and tells them to misbehave.
  *
  * It has no consensus, no leases that run out, and no validation.
@@ -28,7 +28,7 @@ export interface Received {
 }
 
 /**
- * How a member misbehaves: it gives this answer; `hang` never answers; `break` cuts the connection before anything is
+ * How a member misbehaves: it gives this response; `hang` never responds; `break` cuts the connection before anything is
  * done; `breakAfter` handles the request, and then cuts the connection.
  */
 export type Misbehaviour =
@@ -121,7 +121,7 @@ export class TestRegistry extends MemoryRegistry {
       return;
     }
     const gone = new AbortController();
-    // A member that is killed does not tell the others that its clients are gone.
+    // A member that is killed does not notify the others that its clients are gone.
     response.once("close", () => this.#servers.has(member) && gone.abort());
     const exchange: MemberRequest = {
       server: member,

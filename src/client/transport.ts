@@ -1,7 +1,7 @@
 /**
  * One HTTP exchange with one member, over kept-alive connections.
  *
- * It knows nothing of the registry's answers, of other members or of retries. Every failure is a
+ * It knows nothing of the registry's responses, of other members or of retries. Every failure is a
  * `TransportError` that says whether the request can have reached the member.
  */
 
@@ -27,29 +27,29 @@ export interface MemberRequest {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array | undefined;
-  /** Until the whole answer is here. For a stream: until its headers are. */
+  /** Until the whole response is here. For a stream: until its headers are. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface Reply {
+export interface MemberResponse {
   readonly status: number;
   readonly headers: Http.IncomingHttpHeaders;
   readonly body: string;
 }
 
-export interface StreamReply {
+export interface StreamResponse {
   readonly status: number;
   readonly headers: Http.IncomingHttpHeaders;
   readonly body: Readable;
 }
 
-/** `HttpTransport` asks members over the network, `MemoryRegistry` answers in this process. */
+/** `HttpTransport` asks members over the network, `MemoryRegistry` responds in this process. */
 export interface Transport {
-  /** Rejects with a TransportError, or with `signal.reason` if the caller gave up. Any status is a reply. */
-  request(exchange: MemberRequest): Promise<Reply>;
+  /** Rejects with a TransportError, or with `signal.reason` if the caller gave up. Any status is a response. */
+  request(exchange: MemberRequest): Promise<MemberResponse>;
   /** Like `request`, but the caller reads the body. The signal ends it at any time. */
-  stream(exchange: MemberRequest): Promise<StreamReply>;
+  stream(exchange: MemberRequest): Promise<StreamResponse>;
   /** Ends all connections, those in use included. */
   close(): void;
 }
@@ -72,12 +72,12 @@ export interface HttpTransportOptions {
   /** False for background work: Node may end while it waits. */
   readonly keepsProcessAlive: boolean;
   readonly clock?: Clock | undefined;
-  /** Larger answers are refused rather than held in memory. Default 64 MiB. */
-  readonly answerBytesMax?: number | undefined;
+  /** Larger responses are refused rather than held in memory. Default 64 MiB. */
+  readonly responseBytesMax?: number | undefined;
 }
 
 /** A list of some 100,000 instances. */
-export const answerBytesMax = 64 * 1024 * 1024;
+export const responseBytesMax = 64 * 1024 * 1024;
 
 export class TransportError extends Error {
   readonly kind: "unreachable" | "timeout" | "too_large";
@@ -115,16 +115,16 @@ export class HttpTransport implements Transport {
     this.#clock = options.clock ?? (options.keepsProcessAlive ? systemClock : backgroundClock);
   }
 
-  async request(exchange: MemberRequest): Promise<Reply> {
+  async request(exchange: MemberRequest): Promise<MemberResponse> {
     const { reply, disarm } = await this.#open(exchange);
     try {
-      return await readReply(reply, exchange, this.#options.answerBytesMax);
+      return await readResponse(reply, exchange, this.#options.responseBytesMax);
     } finally {
       disarm();
     }
   }
 
-  async stream(exchange: MemberRequest): Promise<StreamReply> {
+  async stream(exchange: MemberRequest): Promise<StreamResponse> {
     const { reply, disarm } = await this.#open(exchange);
     disarm();
     return reply;
@@ -158,7 +158,7 @@ export class HttpTransport implements Transport {
     return this.#https;
   }
 
-  async #open(exchange: MemberRequest): Promise<{ reply: StreamReply; disarm: () => void }> {
+  async #open(exchange: MemberRequest): Promise<{ reply: StreamResponse; disarm: () => void }> {
     const { server, method, path, signal } = exchange;
     const isSecure = server.startsWith("https:");
     const headers = await this.#headers(exchange);
@@ -212,12 +212,12 @@ function asTransportError(error: unknown, exchange: MemberRequest, sent: boolean
   return new TransportError("unreachable", exchange, connectionFailure(error), sent, error);
 }
 
-/** Reads a stream to its end, as the answer to `exchange`. Rejects as `Transport.request` does. */
-export async function readReply(
-  { status, headers, body }: StreamReply,
+/** Reads a stream to its end, as the response to `exchange`. Rejects as `Transport.request` does. */
+export async function readResponse(
+  { status, headers, body }: StreamResponse,
   exchange: MemberRequest,
-  bytesMax = answerBytesMax,
-): Promise<Reply> {
+  bytesMax = responseBytesMax,
+): Promise<MemberResponse> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   try {

@@ -106,8 +106,8 @@ export interface DeclarationChange {
   readonly ttlMs?: number | undefined;
 }
 
-/** The answer to a registration. */
-export interface RegisterAnswer {
+/** The response to a registration. */
+export interface RegisterResponse {
   readonly instance: Instance;
   readonly revision: number;
   readonly created: boolean;
@@ -120,7 +120,7 @@ export type RenewalOutcome =
   | { readonly ok: true; readonly expiresInMs: number }
   | { readonly ok: false; readonly code: string; readonly detail?: string };
 
-export interface RenewalsAnswer {
+export interface RenewalsResponse {
   /** One for each renewal, in order. */
   readonly results: readonly RenewalOutcome[];
   readonly renewAfterMs: number;
@@ -146,7 +146,7 @@ export type Revision = number | string;
 
 export interface ReadLevel {
   /**
-   * `local` (default) answers from the member's memory, `linearizable` reflects everything acknowledged
+   * `local` (default) responds from the member's memory, `linearizable` reflects everything acknowledged
    * before the call.
    */
   readonly consistency?: "local" | "linearizable" | undefined;
@@ -154,7 +154,7 @@ export interface ReadLevel {
    * Wait until the member has applied this revision. Default: the highest one that this client has written.
    */
   readonly minRevision?: Revision | undefined;
-  /** Refuse an answer that may be older than this. */
+  /** Refuse a response that may be older than this. */
   readonly maxStaleMs?: number | undefined;
 }
 
@@ -170,13 +170,13 @@ export interface DiscoverQuery extends InstanceFilter, ReadLevel, CallOptions {
   readonly order?: "id" | "random" | "weighted" | "roundRobin" | "near" | undefined;
   /** With `order: "near"`. */
   readonly nearZone?: string | undefined;
-  /** With `waitMs`: answer when the service's revision is above this. */
+  /** With `waitMs`: respond when the service's revision is above this. */
   readonly afterRevision?: Revision | undefined;
   /** At most 600,000. */
   readonly waitMs?: number | undefined;
 }
 
-/** The state of the member that answered. */
+/** The state of the member that responded. */
 export interface AnswerSource {
   /** The cluster's id. */
   readonly cluster: string;
@@ -186,7 +186,7 @@ export interface AnswerSource {
   readonly term: number;
   /** Registry-wide revision that the member had applied. */
   readonly revision: number;
-  /** Upper bound of the answer's age when it was given. */
+  /** Upper bound of the response's age when it was given. */
   readonly staleMs: number;
   readonly requestId: string;
 }

@@ -7,9 +7,9 @@
 import { fullJitter } from "./backoff.ts";
 import { sleep } from "./clock.ts";
 import { behindMsMax, sourceOf, type ClusterClient } from "./cluster-client.ts";
-import { errorFromAnswer, RegistryError } from "./errors.ts";
+import { errorFromResponse, RegistryError } from "./errors.ts";
 import { revisionOf, watchPath } from "./paths.ts";
-import { answerBytesMax, readReply, TransportError } from "./transport.ts";
+import { responseBytesMax, readResponse, TransportError } from "./transport.ts";
 import type { WatchEvent, WatchQuery } from "./types.ts";
 
 /** The last line of a member that is closing. */
@@ -108,23 +108,23 @@ async function* connection(
   const headers = { accept: "application/x-ndjson" };
   try {
     const exchange = { server, method: "GET", path, headers, timeoutMs: attemptTimeoutMs, signal } as const;
-    const reply = await transport.stream(exchange);
+    const response = await transport.stream(exchange);
     let cancel = (): void => {};
     const heard = (): void => {
       cancel();
       cancel = clock.after(idleTimeoutMs, () => {
         const reason = `silent for ${idleTimeoutMs} ms`;
-        reply.body.destroy(new TransportError("timeout", exchange, reason, true));
+        response.body.destroy(new TransportError("timeout", exchange, reason, true));
       });
     };
     try {
       heard();
-      if (reply.status !== 200)
-        throw errorFromAnswer(await readReply(reply, exchange), `GET ${path}`, server, false);
-      const source = sourceOf(reply);
+      if (response.status !== 200)
+        throw errorFromResponse(await readResponse(response, exchange), `GET ${path}`, server, false);
+      const source = sourceOf(response);
       // A snapshot is as old as the member says when it opens the stream. Later ones are followed by a sync.
       let openedStaleMs: number | null = source.staleMs;
-      for await (const line of linesOf(reply.body, heard)) {
+      for await (const line of linesOf(response.body, heard)) {
         const event = JSON.parse(line) as WatchEvent | Goaway;
         const staleMs =
           event.type === "sync" ? event.staleMs : event.type === "snapshot" ? openedStaleMs : null;
@@ -134,7 +134,7 @@ async function* connection(
     } finally {
       cancel();
       // Even when the reader stopped early, or the member would keep sending.
-      reply.body.destroy();
+      response.body.destroy();
     }
   } catch (error) {
     throw signal?.aborted === true ? signal.reason : asRegistryError(error, server);
@@ -149,7 +149,8 @@ export async function* linesOf(body: AsyncIterable<Buffer>, heard: () => void): 
     heard();
     const text = decoder.decode(chunk, { stream: true });
     rest += text;
-    if (rest.length > answerBytesMax) throw new Error(`a line is longer than ${answerBytesMax} characters`);
+    if (rest.length > responseBytesMax)
+      throw new Error(`a line is longer than ${responseBytesMax} characters`);
     if (!text.includes("\n")) continue;
     const lines = rest.split("\n");
     rest = lines.pop() ?? "";

@@ -6,7 +6,7 @@
  */
 export const memberUrl = (document.querySelector("script")?.src ?? "").replace(/\/console\/[^/]*$/, "");
 
-/** An error that the API describes, or a member that does not answer (`status` 0). */
+/** An error that the API describes, or a member that does not respond (`status` 0). */
 export class ApiError extends Error {
   readonly status: number;
   readonly code: string;
@@ -38,7 +38,7 @@ export interface Request {
   readonly signal?: AbortSignal;
 }
 
-/** Resolves with every successful answer. Rejects with an ApiError. */
+/** Resolves with every successful response. Rejects with an ApiError. */
 export async function send(path: string, request: Request = {}): Promise<Response> {
   const { method = "GET", body, accept = "application/json", signal } = request;
   const headers = new Headers({ accept });
@@ -63,6 +63,6 @@ export async function send(path: string, request: Request = {}): Promise<Respons
   throw new ApiError(response.status, await response.json().catch(() => ({})));
 }
 
-export async function ask<Answer>(path: string, request?: Request): Promise<Answer> {
-  return (await (await send(path, request)).json()) as Answer;
+export async function ask<Body>(path: string, request?: Request): Promise<Body> {
+  return (await (await send(path, request)).json()) as Body;
 }

@@ -1,4 +1,4 @@
-/** The state of the cluster as the page knows it: the answer of its member, and whether the member still answers. */
+/** The state of the cluster as the page knows it: the response of its member, and whether the member still responds. */
 
 import type { Cluster } from "../api/types.ts";
 import { memberLost, problemsSeenByOne } from "../api/diagnosis/cluster.ts";
@@ -11,7 +11,7 @@ const patienceMs = 1_500;
 interface Known {
   readonly cluster: Cluster | null;
   readonly staleMs: number;
-  /** Null while the member answers. */
+  /** Null while the member responds. */
   readonly trouble: Trouble | null;
   /** When something came from the member, by this browser's clock. */
   readonly heardMs: number;

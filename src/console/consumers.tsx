@@ -1,9 +1,9 @@
-/** Who discovers a service. */
+/** The clients that discover a service. */
 
 import { useEffect, useState } from "preact/hooks";
 import type { ClientList } from "../api/types.ts";
 import { gapsIn, lastSeenInWords } from "../api/diagnosis/clients.ts";
-import { useAnswer } from "./use-answer.ts";
+import { useResponse } from "./use-answer.ts";
 
 /** Reads change no revision, and each request goes to every member. */
 const askEveryMs = 10_000;
@@ -16,7 +16,7 @@ export function Consumers({ path }: { readonly path: string }) {
     const timer = setInterval(() => setTurn((before) => before + 1), askEveryMs);
     return () => clearInterval(timer);
   }, []);
-  const list = useAnswer<ClientList>(`${path}/consumers?limit=${shownMax}`, turn);
+  const list = useResponse<ClientList>(`${path}/consumers?limit=${shownMax}`, turn);
   if (list === null) return null;
   return (
     <section class="consumers" aria-labelledby="consumers">

@@ -41,7 +41,7 @@ export class Leases {
       const { leases } = await ask<Json<"leases">>(`${this.#path}?${query}`);
       this.#ends = new Map(Object.entries(leases).map(([id, leftMs]) => [id, Date.now() + leftMs]));
     } catch {
-      // The banner says that the member does not answer.
+      // The banner says that the member does not respond.
     }
     this.#isAsking = false;
     this.#onChange();

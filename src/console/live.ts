@@ -39,7 +39,7 @@ export class Live {
   access: Access | null = null;
   /** How old the member's data may be, milliseconds. */
   staleMs = 0;
-  /** Null while the member answers. */
+  /** Null while the member responds. */
   trouble: Trouble | null = null;
   /** When something came from the member, by this browser's clock. */
   heardMs = Date.now();
@@ -170,7 +170,7 @@ export class Live {
   }
 
   #failed(error: unknown): void {
-    // When a stream breaks, the next request tells whether the member is still there.
+    // When a stream breaks, the next request shows whether the member is still there.
     if (this.#isOver || document.hidden || !(error instanceof ApiError)) return;
     this.trouble = { sinceMs: this.trouble?.sinceMs ?? Date.now(), error };
     this.#onChange();

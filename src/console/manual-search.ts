@@ -21,7 +21,7 @@ export function sectionsOf({ name, headings, html }: ManualPage): readonly Secti
   }));
 }
 
-/** The sections that have all the words. Those with words in their title come first. */
+/** The sections that have all the words. Sections with words in their title come first. */
 export function findSections(
   sections: readonly Section[],
   search: string,

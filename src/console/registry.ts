@@ -1,5 +1,5 @@
 /**
- * The services of one namespace, as the watch tells of them. This is the only copy in the page: the watch
+ * The services of one namespace, as the watch reports them. This is the only copy in the page: the watch
  * changes it, and the pages read it.
  */
 

@@ -10,14 +10,14 @@ import { splitActions } from "./actions.ts";
 import type { App } from "./app.ts";
 import { Problems } from "./problems.tsx";
 import type { Service } from "./registry.ts";
-import { useAnswer } from "./use-answer.ts";
+import { useResponse } from "./use-answer.ts";
 
 /** Shows nothing while no instance has a version. */
 export function TrafficSplit({ app, service }: { readonly app: App; readonly service: Service }) {
   const { namespace, name, revision } = service;
-  const answer = useAnswer<ServiceSettings>(`${servicePath(namespace, name)}/settings`, revision);
+  const response = useResponse<ServiceSettings>(`${servicePath(namespace, name)}/settings`, revision);
   const [isOpen, setOpen] = useState(false);
-  const split = answer?.settings.trafficSplit;
+  const split = response?.settings.trafficSplit;
   const instances = [...service.instances.values()];
   if (split === undefined) return null;
   const versions = sharesOf(split, instances);

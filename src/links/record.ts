@@ -15,7 +15,7 @@ import { LinkError } from "./link-error.ts";
 import { defaultSettings, isUnder, providerPrefixes, type LinkSettings } from "./settings.ts";
 
 export interface LinkRecord {
-  /** Of the process that worked last. */
+  /** The settings of the process that worked last. */
   readonly settings: LinkSettings;
   /** `NAME@CLUSTER`, on the copies in the other registry. It is stored, because a restore changes the cluster's id. */
   readonly mark: string;

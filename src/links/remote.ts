@@ -5,10 +5,10 @@ import type { z } from "zod";
 import { clock } from "../client/clock.ts";
 import {
   HttpTransport,
-  readReply,
+  readResponse,
   TransportError,
   type MemberRequest,
-  type Reply,
+  type MemberResponse,
   type TlsOptions,
 } from "../client/transport.ts";
 import { linesOf } from "../client/watch.ts";
@@ -53,11 +53,11 @@ export class RemoteHttp {
   }
 
   /** Resolves with any status. After a failure, the next request goes to the next host. */
-  async ask(request: Request): Promise<Reply> {
+  async ask(request: Request): Promise<MemberResponse> {
     const exchange = await this.#exchange(request);
-    const reply = await this.#transport.request(exchange).catch((error) => this.#failed(exchange, error));
-    if (reply.status > 500) this.#leave(exchange);
-    return reply;
+    const response = await this.#transport.request(exchange).catch((error) => this.#failed(exchange, error));
+    if (response.status > 500) this.#leave(exchange);
+    return response;
   }
 
   /** Rejects unless the response is a success of this shape. */
@@ -65,8 +65,8 @@ export class RemoteHttp {
     request: Request,
     schema: Schema,
   ): Promise<{ readonly body: z.output<Schema>; readonly headers: IncomingHttpHeaders }> {
-    const reply = await this.ask(request);
-    return { body: bodyOf(request, reply, schema), headers: reply.headers };
+    const response = await this.ask(request);
+    return { body: bodyOf(request, response, schema), headers: response.headers };
   }
 
   /** Resolves with the registry's reason if it refuses this one write. Rejects if it would fail any write. */
@@ -81,22 +81,22 @@ export class RemoteHttp {
     idleMs: number,
   ): AsyncGenerator<z.output<Schema>> {
     const exchange = await this.#exchange(request);
-    const reply = await this.#transport.stream(exchange).catch((error) => this.#failed(exchange, error));
+    const response = await this.#transport.stream(exchange).catch((error) => this.#failed(exchange, error));
     let cancel = (): void => {};
     const heard = (): void => {
       cancel();
-      cancel = clock.after(idleMs, () => reply.body.destroy(new Error(`silent for ${idleMs / 1_000} s`)));
+      cancel = clock.after(idleMs, () => response.body.destroy(new Error(`silent for ${idleMs / 1_000} s`)));
     };
     try {
       heard();
-      if (reply.status !== 200) throw unexpected(request, await readReply(reply, exchange));
-      for await (const line of linesOf(reply.body, heard)) yield checked(request, line, schema);
+      if (response.status !== 200) throw unexpected(request, await readResponse(response, exchange));
+      for await (const line of linesOf(response.body, heard)) yield checked(request, line, schema);
     } catch (error) {
       const isCut = (error as { code?: string }).code === "ECONNRESET";
       this.#failed(exchange, isCut ? new Error(`${exchange.server}: closed by the other side`) : error);
     } finally {
       cancel();
-      reply.body.destroy();
+      response.body.destroy();
     }
   }
 
@@ -140,29 +140,29 @@ export class RemoteHttp {
   }
 }
 
-export function isSuccess({ status }: Reply): boolean {
+export function isSuccess({ status }: MemberResponse): boolean {
   return status >= 200 && status < 300;
 }
 
 export function bodyOf<Schema extends z.ZodType>(
   request: Request,
-  reply: Reply,
+  response: MemberResponse,
   schema: Schema,
 ): z.output<Schema> {
-  if (!isSuccess(reply)) throw unexpected(request, reply);
-  return checked(request, reply.body, schema);
+  if (!isSuccess(response)) throw unexpected(request, response);
+  return checked(request, response.body, schema);
 }
 
 /** Consul and Nacos refuse invalid values with 500. */
-export function refusalOf(request: Request, reply: Reply): Refusal {
-  if (isSuccess(reply)) return null;
+export function refusalOf(request: Request, response: MemberResponse): Refusal {
+  if (isSuccess(response)) return null;
   const isGeneral =
-    [401, 429].includes(reply.status) || reply.status > 500 || /no cluster leader/i.test(reply.body);
-  if (isGeneral) throw unexpected(request, reply);
-  return `refused with status ${reply.status}: ${excerpt(reply.body)}`;
+    [401, 429].includes(response.status) || response.status > 500 || /no cluster leader/i.test(response.body);
+  if (isGeneral) throw unexpected(request, response);
+  return `refused with status ${response.status}: ${excerpt(response.body)}`;
 }
 
-export function unexpected(request: Request, { status, body }: Reply): Error {
+export function unexpected(request: Request, { status, body }: MemberResponse): Error {
   return new Error(`${nameOf(request)} got status ${status}${body === "" ? "" : `: ${excerpt(body)}`}`);
 }
 

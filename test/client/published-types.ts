@@ -35,8 +35,8 @@ type Holds<Claim extends true> = Claim;
 export type Comparisons = [
   Holds<Describes<client.Instance, InstanceJson>>,
   Holds<Describes<client.CheckState, CheckState>>,
-  Holds<Describes<client.RegisterAnswer, Json<"registered">>>,
-  Holds<Describes<client.RenewalsAnswer, Json<"renewalResults">>>,
+  Holds<Describes<client.RegisterResponse, Json<"registered">>>,
+  Holds<Describes<client.RenewalsResponse, Json<"renewalResults">>>,
   Holds<Describes<client.ServiceList, Json<"discovered">>>,
   // The client handles `goaway` itself.
   Holds<Describes<client.WatchEvent, Exclude<Json<"watchEvent">, { type: "goaway" }>>>,

@@ -3,7 +3,7 @@ import type { Answer, Call } from "../../src/client/cluster-client.ts";
 import { RegistryError } from "../../src/client/errors.ts";
 import { Lease } from "../../src/client/lease.ts";
 import { Renewer, type Renewable } from "../../src/client/renewer.ts";
-import type { RenewalOutcome, RenewalsAnswer } from "../../src/client/types.ts";
+import type { RenewalOutcome, RenewalsResponse } from "../../src/client/types.ts";
 import { HandClock } from "../support/hand-clock.ts";
 
 type Respond = (ids: readonly string[]) => RenewalOutcome[];
@@ -24,7 +24,7 @@ function start(respond: Respond = allWell, renewAfterMs = 10_000, takesMs = 0) {
       sent.push({ at: sentAt, ids, call });
       const results = respond(ids);
       if (takesMs > 0) await new Promise<void>((resolve) => clock.after(takesMs, resolve));
-      return { body: { results, renewAfterMs }, sentAt } as unknown as Answer<RenewalsAnswer>;
+      return { body: { results, renewAfterMs }, sentAt } as unknown as Answer<RenewalsResponse>;
     },
   });
   const lease = (id: string, ttlMs = 30_000): Renewable => ({

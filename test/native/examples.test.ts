@@ -22,12 +22,12 @@ function takes({ body: rule }: Endpoint, body: unknown): boolean {
 }
 
 /** The answer after its schema has parsed it. A text if there is no schema. */
-function answers(documented: Answered | undefined, answer: unknown): unknown {
-  return documented?.schema === null ? String(answer) : documented?.schema.parse(answer);
+function answers(documented: Answered | undefined, response: unknown): unknown {
+  return documented?.schema === null ? String(response) : documented?.schema.parse(response);
 }
 
 test.each(endpoints)("the example of $id matches its schemas", (endpoint) => {
-  const { query = "", body, answer, otherAnswer } = examples[endpoint.id] ?? { answer: null };
+  const { query = "", body, response, otherResponse } = examples[endpoint.id] ?? { response: null };
   const errors: FieldError[] = [];
   const names = [...endpoint.path.matchAll(/\{(\w+)\}/g)].map(([, name = ""]) => [name, exampleNames[name]]);
   parseNamed(Object.fromEntries(names), z.object(endpoint.params), errors);
@@ -35,9 +35,9 @@ test.each(endpoints)("the example of $id matches its schemas", (endpoint) => {
   expect(errors).toEqual([]);
   expect(takes(endpoint, body)).toBe(true);
   const [first, second] = endpoint.answers;
-  expect(answers(first, answer)).toEqual(answer);
+  expect(answers(first, response)).toEqual(response);
   const hasOther = second !== undefined && second.schema !== null;
-  expect(hasOther ? answers(second, otherAnswer) : undefined).toEqual(otherAnswer);
+  expect(hasOther ? answers(second, otherResponse) : undefined).toEqual(otherResponse);
 });
 
 test("/docs has every endpoint, runs no script and loads nothing from elsewhere", async () => {

@@ -4,7 +4,7 @@
  */
 
 import { expect, test } from "vitest";
-import { answerHeaders, guide } from "../../src/protocols/native/docs/guide.ts";
+import { responseHeaders, guide } from "../../src/protocols/native/docs/guide.ts";
 import { openApiDocument } from "../../src/protocols/native/docs/openapi.ts";
 import { finish } from "../../src/base/lib/steps.ts";
 import { errorCodes } from "../../src/base/lib/errors.ts";
@@ -36,6 +36,6 @@ test("the guide has every error code with its status, and every header that answ
   for (const code of errorCodes) expect(text).toMatch(new RegExp(`^\`${code}\` \\(\\d{3}`, "m"));
   const { headers } = await (await serve()).get("/v1/services");
   const sent = Object.keys(headers).filter((name) => name.startsWith("rollcall-"));
-  const described = Object.keys(answerHeaders).map((name) => name.toLowerCase());
+  const described = Object.keys(responseHeaders).map((name) => name.toLowerCase());
   expect(described.toSorted()).toEqual(sent.toSorted());
 });

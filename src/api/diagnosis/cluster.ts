@@ -9,7 +9,7 @@ import { timeInWords } from "../../base/lib/in-words.ts";
 import { adviceOnDifference } from "./states.ts";
 import { verdict, isTrouble, type Code, type Verdict } from "./verdict.ts";
 
-/** One address, and the answer from there. */
+/** One address, and the response from there. */
 export type View =
   | {
       readonly url: string;
@@ -24,7 +24,7 @@ export type View =
       /** The reason, in a few words. */
       readonly why: string;
       /**
-       * `refused`: answered with an HTTP error. `silent`: accepts connections and does not answer. `untrusted`:
+       * `refused`: responded with an HTTP error. `silent`: accepts connections and does not respond. `untrusted`:
        * its certificate was refused.
        */
       readonly kind: "refused" | "silent" | "unreached" | "untrusted";
@@ -34,7 +34,7 @@ export type View =
 
 export interface Survey {
   readonly views: readonly View[];
-  /** The answer of the member that knows most; null if none answered. */
+  /** The response of the member that knows most; null if none responded. */
   readonly cluster: Cluster | null;
 }
 
@@ -44,12 +44,12 @@ const cutOffMs = 3_000;
 const entriesBehind = 1_000;
 /** A disk that takes longer for a write, or an event loop that is later, is slow, milliseconds. */
 const slowMs = { disk: 500, eventLoop: 1_000 };
-/** HTTP tells a clock to the second, and the answer takes a part of one. */
+/** HTTP's `Date` header has whole seconds, and the response takes a part of one. */
 const clocksDifferMs = 5_000;
 
 export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
   if (cluster === null)
-    return [nobodyAnswers(views.flatMap((view) => (view.cluster === null ? [view] : [])))];
+    return [nobodyResponds(views.flatMap((view) => (view.cluster === null ? [view] : [])))];
   const verdicts = [
     ...(cluster.leader === null ? [noLeader(views, cluster)] : fewVoters(views, cluster)),
     ...cluster.members.flatMap((member) => onMember(member, viewOf(member, views), cluster)),
@@ -67,7 +67,7 @@ export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
 }
 
 /**
- * What the answer of one member tells, if the others cannot be asked. What it says about them comes from the leader.
+ * The problems in the response of one member, if the others cannot be asked. What it says about them comes from the leader.
  */
 export function problemsSeenByOne(cluster: Cluster, staleMs: number): readonly Verdict[] {
   if (cluster.leader === null) return withoutLeader(cluster, staleMs);
@@ -108,8 +108,8 @@ export function memberLost(member: string, why: string, seenAt: string): Verdict
   });
 }
 
-/** `asked`: each address, and why there is no answer from it. */
-export function nobodyAnswers(asked: readonly { readonly url: string; readonly why: string }[]): Verdict {
+/** `asked`: each address, and why there is no response from it. */
+export function nobodyResponds(asked: readonly { readonly url: string; readonly why: string }[]): Verdict {
   return verdict("no_answer", {
     problem: `No member answers (${asked.map(({ url, why }) => `${url}: ${why}`).join("; ")}).`,
     advice: `If the cluster is running, give its address: --server URL (https:// with TLS). If not, start its members: ${startCommand}. Their logs say why they exited.`,
@@ -119,10 +119,10 @@ export function nobodyAnswers(asked: readonly { readonly url: string; readonly w
 function noLeader(views: readonly View[], { members, quorum }: Cluster): Verdict {
   const voters = members.filter(({ voter }) => voter);
   const silent = voters.filter((member) => viewOf(member, views)?.cluster == null).map(({ id }) => id);
-  const answering = voters.length - silent.length;
-  const problem = `There is no leader: nothing can be registered or changed, and reads are stale. ${answering} of ${voters.length} voters can be reached, and ${quorum} are needed.`;
+  const responding = voters.length - silent.length;
+  const problem = `There is no leader: nothing can be registered or changed, and reads are stale. ${responding} of ${voters.length} voters can be reached, and ${quorum} are needed.`;
   const advice =
-    answering < quorum
+    responding < quorum
       ? `Start ${inList(silent)} again: ${startCommand}. If the disks of a majority are lost permanently: ${rollcall} recover --help`
       : checkNetwork(voters);
   return verdict("no_leader", { problem, advice });
@@ -187,7 +187,7 @@ function onMember(member: ClusterMember, view: View | undefined, cluster: Cluste
 function onSilence(
   member: ClusterMember,
   { why, kind }: Extract<View, { readonly cluster: null }>,
-  { leader, member: answering }: Cluster,
+  { leader, member: responding }: Cluster,
 ): Verdict {
   const { id, clientUrl, reachable, lastContactMs } = member;
   if (kind === "silent") {
@@ -219,7 +219,7 @@ function onSilence(
     return verdict("member_not_reached", {
       member: id,
       state: "not reached",
-      problem: `${id} cannot be reached from here (${clientUrl}: ${why}), but ${leader === id ? answering : leader} hears from it.`,
+      problem: `${id} cannot be reached from here (${clientUrl}: ${why}), but ${leader === id ? responding : leader} hears from it.`,
       advice: `The cluster is not affected. If clients reach it elsewhere, ${id} needs another --advertise.`,
     });
   }
@@ -372,7 +372,7 @@ function differentVersions({ members }: Cluster): readonly Verdict[] {
   ];
 }
 
-/** The answer of this member, found by its name or else by its address. */
+/** The response of this member, found by its name or else by its address. */
 function viewOf({ id, clientUrl }: ClusterMember, views: readonly View[]): View | undefined {
   return views.find(({ cluster }) => cluster?.member === id) ?? views.find(({ url }) => url === clientUrl);
 }
@@ -392,7 +392,7 @@ export function isCutOff(staleMs: number): boolean {
 }
 
 /** For what was read from a member that is cut off. */
-export function oldAnswer(url: string, staleMs: number): string {
+export function staleResponse(url: string, staleMs: number): string {
   return `What ${url} says is ${ageInWords(staleMs)}: it is cut off from the leader.`;
 }
 

@@ -19,7 +19,7 @@ export function startChecks(reasons: readonly string[]): readonly ReadinessCheck
 
 const starting = "the member is starting";
 
-/** The answer of `/readyz`: a line for each check. One that is ok may still have something to tell. */
+/** The response of `/readyz`: a line for each check. A check that is ok may still have a warning. */
 export function readinessInWords(checks: readonly ReadinessCheck[]): string {
   const lines = checks.map(({ name, ok, detail }) => {
     if (!ok) return `[-]${name} ${detail}`;
@@ -29,12 +29,12 @@ export function readinessInWords(checks: readonly ReadinessCheck[]): string {
 }
 
 /**
- * What such an answer says of a member that may replace another one: `member`: it has data, so it is one already.
+ * What such a response says of a member that may replace another one: `member`: it has data, so it is one already.
  * `waiting`: it has none, and waits for a cluster.
  */
-export function readStart(answer: string): "member" | "waiting" | "starting" {
-  if (answer.includes("[+]")) return "member";
-  return answer.startsWith("[-]start ") && !answer.startsWith(`[-]start ${starting}`)
+export function readStart(response: string): "member" | "waiting" | "starting" {
+  if (response.includes("[+]")) return "member";
+  return response.startsWith("[-]start ") && !response.startsWith(`[-]start ${starting}`)
     ? "waiting"
     : "starting";
 }

@@ -89,7 +89,7 @@ async function valuesOf(option: Option, command: Command): Promise<readonly stri
 /** A tab key that does nothing for longer feels broken, milliseconds. */
 const patienceMs = 500;
 
-/** Names from the cluster; none if it does not answer at once. */
+/** Names from the cluster; none if it does not respond at once. */
 async function liveNames(
   kind: string,
   command: Command,

@@ -26,9 +26,9 @@ export function define(command: Command): void {
         });
       const name = { namespace, ...namedInstance(command, first, second) };
       const instance = await existingInstance(api, name);
-      const answer = await api.write<Json<"deregistered">>("DELETE", instancePath(name));
+      const response = await api.write<Json<"deregistered">>("DELETE", instancePath(name));
       const written = writeInstance(name);
-      context.printDone(`${written} deregistered (revision ${answer.revision}).`, answer, [written]);
+      context.printDone(`${written} deregistered (revision ${response.revision}).`, response, [written]);
       const again = registersAgain(instance);
       if (again !== null)
         note(

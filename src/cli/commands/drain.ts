@@ -43,7 +43,7 @@ export function define(command: Command): void {
           concerns: ({ status, statusReason }) =>
             status === "up" || status === "starting" || (status === "down" && statusReason !== undefined),
           make: (target) => drain(context, target, options),
-          missing: (answers) => lateMembers(context, answers, options),
+          missing: (responses) => lateMembers(context, responses, options),
         });
       const name = { namespace: context.namespace, ...namedInstance(command, first, second) };
       const drained = await drain(context, name, options);
@@ -67,21 +67,21 @@ async function drain(
   { reason, wait: waitMs }: Options,
 ): Promise<Json<"drained">> {
   const instance = await existingInstance(api, name);
-  // Clients would go on calling it, so nobody may be told that its process can be stopped.
+  // Clients would go on calling it, so the command must not report that its process can be stopped.
   if (instance.override?.status === "up") throw overrideWins(name.service, instance);
   return api.write<Json<"drained">>("POST", `${instancePath(name)}/drain`, { reason, waitMs }, waitMs);
 }
 
 /**
- * The members that have not told all their watchers, in sentences. One without a process has none: its clients have
+ * The members that have not notified all their watchers, in sentences. One without a process has none: its clients have
  * lost their connection, and learn the change from another member. One that only cannot be reached may still run.
  */
 async function lateMembers(
   { connection }: Context,
-  answers: readonly Json<"drained">[],
+  responses: readonly Json<"drained">[],
   { wait: waitMs }: Options,
 ): Promise<readonly string[]> {
-  const waitingFor = new Set(answers.flatMap(({ waitingFor: ids = [] }) => ids));
+  const waitingFor = new Set(responses.flatMap(({ waitingFor: ids = [] }) => ids));
   if (waitingFor.size === 0) return [];
   const seen = await survey(connection, surveyMs);
   const problems = problemsOf(seen);

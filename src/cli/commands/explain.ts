@@ -69,7 +69,7 @@ export function define(command: Command): void {
     });
 }
 
-/** The remarks on checks also tell since when, so they replace the reason for a status that checks have caused. */
+/** The remarks on checks also say since when, so they replace the reason for a status that checks have caused. */
 function withChecks(row: Explanation, instance: InstanceJson | undefined): Explanation {
   const remarks = remarksOnChecks(instance?.checks ?? [], Date.now());
   if (instance === undefined || remarks.length === 0) return row;

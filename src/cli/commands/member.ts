@@ -131,7 +131,7 @@ async function mustWaitForCluster({ connection }: Context, id: string, clientUrl
     method: "GET",
     path: "/readyz",
     headers: {},
-    timeoutMs: answerMs,
+    timeoutMs: responseMs,
   } as const;
   const { body: text } = await connection.transport.request(exchange).catch((error: unknown) => {
     throw error instanceof TransportError
@@ -148,7 +148,7 @@ async function mustWaitForCluster({ connection }: Context, id: string, clientUrl
 }
 
 /** A member that is silent for longer is not there, milliseconds. */
-const answerMs = 2_000;
+const responseMs = 2_000;
 /** How long a change may wait for an earlier change or for a learner to catch up, milliseconds. */
 const patienceMs = 120_000;
 /** Within this time the leader notices that a member was lost, milliseconds. */
@@ -168,7 +168,7 @@ async function patiently(
   longestMs = patienceMs,
 ): Promise<void> {
   const startedAt = performance.now();
-  let isTold = false;
+  let isReported = false;
   for (;;) {
     try {
       await change();
@@ -177,9 +177,9 @@ async function patiently(
       const isEarly = error instanceof CommandFailure && early.includes(error.exitCode);
       const waitedMs = performance.now() - startedAt;
       if (!isEarly || waitedMs > longestMs) throw error;
-      if (!isTold && waitedMs > toldMs) {
+      if (!isReported && waitedMs > reportAfterMs) {
         note(`Waiting: ${error.message}`);
-        isTold = true;
+        isReported = true;
       }
       await sleep(200);
     }
@@ -187,7 +187,7 @@ async function patiently(
 }
 
 /** A wait that takes longer is explained, milliseconds. */
-const toldMs = 1_000;
+const reportAfterMs = 1_000;
 
 function memberPath(id: string): string {
   return `/v1/cluster/members/${encodeURIComponent(id)}`;

@@ -43,14 +43,14 @@ export function define(command: Command): void {
           make: (target) => change(context, target, options),
         });
       const name = { namespace: context.namespace, ...namedInstance(command, first, second) };
-      const answer = await change(context, name, options);
-      const { instance } = answer;
+      const response = await change(context, name, options);
+      const { instance } = response;
       const written = writeInstance(name);
       context.printDone(
         isClear
           ? `${written} has no override; it is ${instance.status}.`
           : `${written} is ${instance.status} with weight ${instance.weight}, whatever it declares. To remove the override: ${rollcall} override ${written} --clear`,
-        answer,
+        response,
         [written],
       );
     });

@@ -65,13 +65,13 @@ async function register(context: Context, service: string, id: string, options: 
   const livesByChecks = options.check !== undefined && options.ttl === undefined;
   const leased = isPermanent ? permanently(declaration) : declaration;
   const body = livesByChecks ? { ...declaration, heartbeats: false } : leased;
-  const answer = await context.api.write<Json<"registered">>("PUT", path, body);
-  const what = answer.created ? "registered" : "was already registered, and is updated";
+  const response = await context.api.write<Json<"registered">>("PUT", path, body);
+  const what = response.created ? "registered" : "was already registered, and is updated";
   const written = writeInstance({ service, id });
-  context.printDone(`${written} ${what} (revision ${answer.revision}).`, answer, [written]);
+  context.printDone(`${written} ${what} (revision ${response.revision}).`, response, [written]);
   if (options.ttl !== undefined || isPermanent || livesByChecks) return;
   note(
-    `Nothing renews its lease, so it expires in ${timeInWords(answer.instance.ttlMs)}. --ttl makes it last longer, --keep renews it, and ${rollcall} run renews it while a program runs.`,
+    `Nothing renews its lease, so it expires in ${timeInWords(response.instance.ttlMs)}. --ttl makes it last longer, --keep renews it, and ${rollcall} run renews it while a program runs.`,
   );
 }
 
@@ -91,10 +91,10 @@ async function registerFile(context: Context, file: string): Promise<void> {
     const operations = instances
       .slice(from, from + batchMax)
       .map((instance) => ({ namespace: namedNamespace(context.namespace), ...instance, op: "register" }));
-    const answer = await context.api.write<Json<"batchResults">>("POST", "/v1/batch", {
+    const response = await context.api.write<Json<"batchResults">>("POST", "/v1/batch", {
       operations,
     });
-    results.push(...answer.results);
+    results.push(...response.results);
   }
   const refusals = results.flatMap((result, index) =>
     "detail" in result ? [`${nameIn(instances[index])}: ${result.detail}`] : [],

@@ -115,10 +115,10 @@ class Supervisor {
   async #register(end: AbortSignal): Promise<void> {
     const { service, host = "127.0.0.1", port = 0 } = this.#declaration;
     const startedAt = performance.now();
-    let isTold = false;
+    let isReported = false;
     while (!end.aborted && !(await accepts(host, port))) {
-      if (!isTold && performance.now() - startedAt > portPatienceMs) {
-        isTold = true;
+      if (!isReported && performance.now() - startedAt > portPatienceMs) {
+        isReported = true;
         note(
           `${host}:${port} does not accept connections yet. The program is registered as soon as it does.`,
         );

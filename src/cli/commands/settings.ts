@@ -49,10 +49,10 @@ export function define(command: Command): void {
         check: options.clearCheck === true ? null : check,
       };
       const isChange = Object.values(changes).some((value) => value !== undefined);
-      const answer = isChange
+      const response = isChange
         ? await context.api.write<Json<"serviceSettings">>("PUT", path, changes)
         : await context.api.get<Json<"serviceSettings">>(path);
-      const { settings } = answer;
+      const { settings } = response;
       context.printTable({
         rows: [
           ["--min-instances", settings.protectionMinInstances],
@@ -65,7 +65,7 @@ export function define(command: Command): void {
           { title: "SETTING", of: ([name]) => name },
           { title: "VALUE", of: ([, value]) => value },
         ],
-        json: answer,
+        json: response,
       });
     });
 }

@@ -20,24 +20,24 @@ export function define(command: Command): void {
           make: (target) => undrain(context, target),
         });
       const name = { namespace: context.namespace, ...namedInstance(command, first, second) };
-      const answer = await undrain(context, name);
+      const response = await undrain(context, name);
       const written = writeInstance(name);
-      const { status, statusReason } = answer.instance;
+      const { status, statusReason } = response.instance;
       const state = status === "up" ? "up" : `no longer drained, but ${status}: ${statusReason}`;
-      context.printDone(`${written} is ${state} (revision ${answer.revision}).`, answer, [written]);
+      context.printDone(`${written} is ${state} (revision ${response.revision}).`, response, [written]);
     },
   );
 }
 
 async function undrain({ api }: Context, name: InstanceName): Promise<Json<"changedInstance">> {
-  const answer = await api.write<Json<"changedInstance">>("PATCH", instancePath(name), { status: "up" });
-  const { status, override } = answer.instance;
-  if (status !== "up" && override?.status !== undefined) throw overrideWins(name.service, answer.instance);
+  const response = await api.write<Json<"changedInstance">>("PATCH", instancePath(name), { status: "up" });
+  const { status, override } = response.instance;
+  if (status !== "up" && override?.status !== undefined) throw overrideWins(name.service, response.instance);
   // Its node is in maintenance.
   if (status === "draining")
     throw new CommandFailure(
       exitCodes.conflict,
-      `${writeInstance(name)} stays draining: ${answer.instance.statusReason}.`,
+      `${writeInstance(name)} stays draining: ${response.instance.statusReason}.`,
     );
-  return answer;
+  return response;
 }

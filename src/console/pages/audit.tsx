@@ -44,11 +44,11 @@ function Entries({ filter }: { readonly filter: Readonly<Record<string, string |
   const [turned, setTurned] = useState({ of: "", cursors: [] as readonly string[] });
   const of = queryString(filter);
   const cursors = turned.of === of ? turned.cursors : [];
-  const { answer, error } = useList<Json<"auditPage">>(
+  const { response, error } = useList<Json<"auditPage">>(
     `/v1/audit${queryString({ ...filter, cursor: cursors.at(-1) })}`,
   );
-  if (answer === null) return <p class="progress failed">{error?.message}</p>;
-  const { entries, next } = answer;
+  if (response === null) return <p class="progress failed">{error?.message}</p>;
+  const { entries, next } = response;
   return (
     <>
       {entries.length === 0 ? (

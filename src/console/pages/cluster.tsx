@@ -12,11 +12,11 @@ import type { Verdict } from "../../api/diagnosis/verdict.ts";
 import { Graph } from "../graph.tsx";
 import { Mark, type Sign } from "../marks.tsx";
 import { Problems } from "../problems.tsx";
-import { useAnswer } from "../use-answer.ts";
+import { useResponse } from "../use-answer.ts";
 
 export function ClusterPage({ app }: { readonly app: App }) {
   const { cluster } = app.live;
-  const activity = useAnswer<Json<"activity">>("/v1/activity", Math.floor(Date.now() / 5_000));
+  const activity = useResponse<Json<"activity">>("/v1/activity", Math.floor(Date.now() / 5_000));
   const [next, setNext] = useState<string | null>(null);
   if (cluster === null) return <p class="quiet">Loading the cluster …</p>;
   const problems = problemsOfCluster(app.live);

@@ -21,10 +21,10 @@ export function ConfigurationsPage({ app }: { readonly app: App }) {
   const [opened, open] = useState<"new" | "import" | null>(null);
   const requests = useRequests();
   const query = new URLSearchParams({ namespace, search });
-  const { answer, error, refresh } = useList<ConfigurationList>(
+  const { response, error, refresh } = useList<ConfigurationList>(
     `/v1/configurations?${query}&limit=${shownMax}&deleted=${areDeleted}`,
   );
-  const rows = answer?.configurations;
+  const rows = response?.configurations;
   const close = (): void => {
     open(null);
     app.replaceRoute({ item: [] });

@@ -1,4 +1,4 @@
-/** Who left last night: the events of all services of a namespace, the newest first. */
+/** The events of all services of a namespace, the newest first. */
 
 import { useState } from "preact/hooks";
 import type { Json, RecentEvent } from "../../api/types.ts";
@@ -7,7 +7,7 @@ import type { App } from "../app.ts";
 import { EventRow } from "../events.tsx";
 import { joined, keyOf } from "../history-parts.ts";
 import { writeRoute } from "../route.ts";
-import { useAnswer } from "../use-answer.ts";
+import { useResponse } from "../use-answer.ts";
 import { NamespaceChoice } from "./namespace-choice.tsx";
 import { Search } from "./search.tsx";
 
@@ -81,7 +81,7 @@ function useHistory(
   path: string,
   version: number,
 ): { readonly known: Json<"recentEvents"> | null; readonly showOlder: () => void } {
-  const newest = useAnswer<Json<"recentEvents">>(path, version);
+  const newest = useResponse<Json<"recentEvents">>(path, version);
   const [older, setOlder] = useState<Json<"recentEvents"> & { readonly path: string }>({
     path: "",
     events: [],
@@ -91,7 +91,7 @@ function useHistory(
     if (known?.next === undefined) return;
     void ask<Json<"recentEvents">>(`${path}&cursor=${encodeURIComponent(known.next)}`).then(
       (part) => setOlder({ path, ...part, events: [...known.events, ...part.events] }),
-      // The banner says that the member does not answer.
+      // The banner says that the member does not respond.
       () => {},
     );
   };

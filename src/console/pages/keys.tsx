@@ -18,7 +18,7 @@ export function KeysPage({ app }: { readonly app: App }) {
   const store = keyStoreNames.find((name) => name === given) ?? "etcd";
   const [isNew, setNew] = useState(false);
   const query = new URLSearchParams({ prefix: search, limit: String(shownMax) });
-  const { answer, error, refresh } = useList<Json<"keyPage">>(`/v1/keys/${store}?${query}`);
+  const { response, error, refresh } = useList<Json<"keyPage">>(`/v1/keys/${store}?${query}`);
   const close = (): void => {
     setNew(false);
     app.replaceRoute({ item: [store] });
@@ -47,7 +47,7 @@ export function KeysPage({ app }: { readonly app: App }) {
         )}
       </div>
       {error !== null && <p class="progress failed">{error.message}</p>}
-      {answer?.keys.length === 0 && (
+      {response?.keys.length === 0 && (
         <p class="more quiet">
           {search === ""
             ? `${keyStoreTitles[store]} clients have stored no keys.`
@@ -55,15 +55,15 @@ export function KeysPage({ app }: { readonly app: App }) {
         </p>
       )}
       <ul class="plain entries">
-        {answer?.keys.map((row) => (
+        {response?.keys.map((row) => (
           <li key={row.key}>
             <a href={writeRoute({ page: "keys", item: [store, row.key], search })}>{row.key}</a>
             <span class="quiet">{factsOf(row)}</span>
           </li>
         ))}
       </ul>
-      {answer?.next !== undefined && (
-        <p class="more quiet">These are the first {answer.keys.length}. Type a prefix to see the others.</p>
+      {response?.next !== undefined && (
+        <p class="more quiet">These are the first {response.keys.length}. Type a prefix to see the others.</p>
       )}
       {key !== undefined && <KeyDialog key={key} app={app} store={store} name={key} onClose={close} />}
       {isNew && <NewKeyDialog store={store} prefix={search} onClose={close} />}

@@ -13,7 +13,7 @@ import { linksNamespace } from "../../base/lib/link-marks.ts";
 import type { App } from "../app.ts";
 import { Mark } from "../marks.tsx";
 import { writeRoute } from "../route.ts";
-import { useAnswer } from "../use-answer.ts";
+import { useResponse } from "../use-answer.ts";
 
 const servicesPath = `/v1/namespaces/${linksNamespace}/services`;
 const askEveryMs = 2_000;
@@ -24,8 +24,13 @@ const signs = { "in sync": "up", copying: "starting", stale: "suspect", stopped:
 export function useLinkNames(app: App, everyMs = askEveryMs): readonly string[] | null {
   const { access } = app.live;
   const mayRead = access !== null && access.namespace === null && app.may("read");
-  const answer = useAnswer<Json<"services">>(mayRead ? servicesPath : null, Math.floor(Date.now() / everyMs));
-  const links = answer?.services.filter(({ name, instances }) => !name.includes(":") && instances.total > 0);
+  const response = useResponse<Json<"services">>(
+    mayRead ? servicesPath : null,
+    Math.floor(Date.now() / everyMs),
+  );
+  const links = response?.services.filter(
+    ({ name, instances }) => !name.includes(":") && instances.total > 0,
+  );
   return links?.map(({ name }) => name) ?? null;
 }
 
@@ -48,11 +53,11 @@ export function LinksPage({ app }: { readonly app: App }) {
 }
 
 function LinkSection({ name }: { readonly name: string }) {
-  const answer = useAnswer<Json<"discovered">>(
+  const response = useResponse<Json<"discovered">>(
     `${servicesPath}/${encodeURIComponent(name)}/instances?status=any`,
     Math.floor(Date.now() / askEveryMs),
   );
-  const link = answer && linkOf(name, answer.instances);
+  const link = response && linkOf(name, response.instances);
   if (link === null) return null;
   const { url, state, standbys, report } = link;
   const open = [...troublesOf(link, Date.now()), ...remainsOf(link)];

@@ -2,15 +2,15 @@ import { isReserved } from "../../base/lib/reserved.ts";
 import type { Json } from "../../api/types.ts";
 import type { App } from "../app.ts";
 import { writeRoute } from "../route.ts";
-import { useAnswer } from "../use-answer.ts";
+import { useResponse } from "../use-answer.ts";
 
 const askEveryMs = 30_000;
 
 /** Leads to the same page of another namespace. Not there while there is only one. */
 export function NamespaceChoice({ app }: { readonly app: App }) {
   const { page, namespace } = app.route;
-  const answer = useAnswer<Json<"namespaces">>("/v1/namespaces", Math.floor(Date.now() / askEveryMs));
-  const listed = answer?.namespaces.map(({ name }) => name).filter((name) => !isReserved(name)) ?? [];
+  const response = useResponse<Json<"namespaces">>("/v1/namespaces", Math.floor(Date.now() / askEveryMs));
+  const listed = response?.namespaces.map(({ name }) => name).filter((name) => !isReserved(name)) ?? [];
   const names = [...new Set(["default", namespace, ...listed])];
   if (names.length === 1) return null;
   return (

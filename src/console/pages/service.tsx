@@ -17,7 +17,7 @@ import { Mark, stateOfInstance, stateOfService } from "../marks.tsx";
 import { Problems } from "../problems.tsx";
 import { writeRoute } from "../route.ts";
 import { findsInstance, parseQuery } from "../search.ts";
-import { useAnswer, useAsked } from "../use-answer.ts";
+import { useResponse, useAsked } from "../use-answer.ts";
 import { VirtualList } from "../virtual-list.tsx";
 import { TrafficSplit } from "../traffic-split.tsx";
 import { Search } from "./search.tsx";
@@ -28,9 +28,9 @@ export function ServicePage({ app }: { readonly app: App }) {
   const path = servicePath(namespace, name);
   const leases = useMemo(() => new Leases(namespace, name, () => app.draw()), [namespace, name]);
   const version = service?.revision ?? 0;
-  const { answer: history, error } = useAsked<Json<"history">>(`${path}/history?limit=200`, version);
+  const { response: history, error } = useAsked<Json<"history">>(`${path}/history?limit=200`, version);
   const isAllUp = service === undefined || service.counts.up === service.counts.total;
-  const explanation = useAnswer<Json<"explanation">>(isAllUp ? null : `${path}/explain`, version);
+  const explanation = useResponse<Json<"explanation">>(isAllUp ? null : `${path}/explain`, version);
   const [opened, setOpened] = useState<InstanceJson | null>(null);
   if (error?.code === "forbidden")
     return (
@@ -139,8 +139,8 @@ function WhereIsIt({
 }
 
 function Facts({ instance: listed }: { readonly instance: InstanceJson }) {
-  // Only an answer of its own has the time until an override ends.
-  const single = useAnswer<Json<"singleInstance">>(instancePath(listed), listed.revision);
+  // Only the response for a single instance has the time until an override ends.
+  const single = useResponse<Json<"singleInstance">>(instancePath(listed), listed.revision);
   const instance = single?.instance ?? listed;
   const { host, port, tags, metadata, registeredAt, ttlMs, heartbeats, checks = [] } = instance;
   const { sign, word } = stateOfInstance(instance);

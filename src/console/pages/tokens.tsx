@@ -16,13 +16,13 @@ const loadedMax = 10_000;
 export function TokensPage({ app }: { readonly app: App }) {
   const { search, item } = app.route;
   const [isNew, setNew] = useState(false);
-  const { answer, error, refresh } = useList<Json<"tokens">>(`/v1/tokens?limit=${loadedMax}`, 60_000);
+  const { response, error, refresh } = useList<Json<"tokens">>(`/v1/tokens?limit=${loadedMax}`, 60_000);
   const words = search.toLowerCase().split(/\s+/);
-  const found = answer?.tokens.filter(({ name, grants }) => {
+  const found = response?.tokens.filter(({ name, grants }) => {
     const text = `${name} ${grantLines(grants).join(" ")}`.toLowerCase();
     return words.every((word) => text.includes(word));
   });
-  const opened = answer?.tokens.find(({ name, source }) => name === item[0] && source === "cluster");
+  const opened = response?.tokens.find(({ name, source }) => name === item[0] && source === "cluster");
   const close = (): void => {
     setNew(false);
     app.replaceRoute({ item: [] });
@@ -33,7 +33,7 @@ export function TokensPage({ app }: { readonly app: App }) {
       <h1>Tokens</h1>
       <div class="tools">
         <Search app={app} label="Search the tokens" placeholder="Search by name and grant" />
-        {answer !== null && (
+        {response !== null && (
           <button class="primary" onClick={() => setNew(true)}>
             New token
           </button>
@@ -75,7 +75,7 @@ export function TokensPage({ app }: { readonly app: App }) {
       <p class="more quiet">
         {(found?.length ?? 0) > shownMax &&
           `These are the first ${shownMax} of ${counted(found?.length ?? 0, "token")}. Search for the others. `}
-        {answer?.next !== undefined && `The search covers the first ${counted(loadedMax, "token")}. `}
+        {response?.next !== undefined && `The search covers the first ${counted(loadedMax, "token")}. `}
         <a href={manualAddress("teams", "grants")}>How grants work</a>
       </p>
       {opened !== undefined && (

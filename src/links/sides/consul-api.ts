@@ -3,7 +3,7 @@
 import type { z } from "zod";
 import { clock, sleep } from "../../client/clock.ts";
 import { queryString } from "../../client/paths.ts";
-import type { Reply } from "../../client/transport.ts";
+import type { MemberResponse } from "../../client/transport.ts";
 import { bodyOf, RemoteHttp, type Remote, type Request } from "../remote.ts";
 
 const waitMs = 20_000;
@@ -31,26 +31,28 @@ export class ConsulApi {
     signal: AbortSignal,
     heard: (result: z.output<Schema>) => void,
   ): Promise<void> {
-    return this.watchReplies(below, {}, signal, (request, reply) => heard(bodyOf(request, reply, schema)));
+    return this.watchResponses(below, {}, signal, (request, response) =>
+      heard(bodyOf(request, response, schema)),
+    );
   }
 
   /** https://developer.hashicorp.com/consul/api-docs/features/blocking */
-  async watchReplies(
+  async watchResponses(
     below: string,
     query: Readonly<Record<string, string>>,
     signal: AbortSignal,
-    heard: (request: Request, reply: Reply) => void,
+    heard: (request: Request, response: MemberResponse) => void,
   ): Promise<void> {
     for (let index = 0; ;) {
       const blocking = index === 0 ? {} : { index: String(index), wait: `${waitMs / 1_000}s` };
       // Consul adds up to a sixteenth to the wait.
       const request = { path: this.path(below, { ...query, ...blocking }), waitMs: waitMs * 1.1, signal };
-      const reply = await this.http.ask(request);
+      const response = await this.http.ask(request);
       const startedAt = clock.now();
-      const next = Math.max(1, Number(reply.headers["x-consul-index"]) || 0);
-      const isResult = [200, 404].includes(reply.status);
+      const next = Math.max(1, Number(response.headers["x-consul-index"]) || 0);
+      const isResult = [200, 404].includes(response.status);
       if (isResult && next < index) throw new Error("Consul's index has fallen, so it has lost data");
-      if (!isResult || next !== index) heard(request, reply);
+      if (!isResult || next !== index) heard(request, response);
       index = next;
       await sleep(clock, Math.max(50, 3 * (clock.now() - startedAt)), signal);
     }

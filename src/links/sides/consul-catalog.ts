@@ -1,5 +1,5 @@
 /**
- * Follows Consul's catalog. Two blocking queries tell of every change: that of the checks names the service, and that of
+ * Follows Consul's catalog. Two blocking queries report every change: that of the checks names the service, and that of
  * the catalog covers instances without checks. One query for each service would exceed Consul's limit of connections.
  */
 
@@ -46,7 +46,7 @@ type Check = z.output<typeof check>;
 type Translate = (service: string, found: Health) => readonly InstanceEntry[];
 
 interface Service {
-  /** Of Consul's response. */
+  /** A digest of Consul's response. */
   readonly digest: string;
   readonly entries: readonly InstanceEntry[];
 }
@@ -167,11 +167,11 @@ export class ConsulCatalog {
     const request = { path: this.#api.path(`health/service/${encodeURIComponent(name)}`), signal };
     // The service may come or go between the two responses, but hardly twice.
     for (let attempt = 1; attempt <= 2; attempt += 1) {
-      const reply = await http.ask(request);
-      const [known, digest] = [this.#known.get(name), hash("sha256", reply.body)];
+      const response = await http.ask(request);
+      const [known, digest] = [this.#known.get(name), hash("sha256", response.body)];
       // Every change of the catalog has all services read again, and nearly all are as before.
       if (known?.digest === digest) return known;
-      const found = bodyOf(request, reply, health);
+      const found = bodyOf(request, response, health);
       if (found.length > 0) return { digest, entries: this.#translate(name, found) };
       const listed = await http.read({ path: this.#api.path("catalog/services"), signal }, catalog);
       if (!namesIn(listed.body).includes(name)) return { digest: "", entries: [] };

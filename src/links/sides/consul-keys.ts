@@ -37,12 +37,12 @@ export class ConsulKeysSide implements Target<Key> {
   async follow(listener: Listener<Key>, signal: AbortSignal): Promise<void> {
     const lists = new Map<string, readonly KeyEntry[]>();
     const watch = (prefix: string, over: AbortSignal): Promise<void> =>
-      this.#api.watchReplies(`kv/${pathOf(prefix)}`, { recurse: "" }, over, (request, reply) => {
+      this.#api.watchResponses(`kv/${pathOf(prefix)}`, { recurse: "" }, over, (request, response) => {
         // Flags have 64 bits, which a number of JavaScript does not. A quote within a JSON string has a backslash.
-        const body = reply.body.replaceAll(/(?<=[{,]\s*"Flags":\s*)\d+/g, '"$&"');
+        const body = response.body.replaceAll(/(?<=[{,]\s*"Flags":\s*)\d+/g, '"$&"');
         lists.set(
           prefix,
-          reply.status === 404 ? [] : bodyOf(request, { ...reply, body }, pairs).map(entryOf),
+          response.status === 404 ? [] : bodyOf(request, { ...response, body }, pairs).map(entryOf),
         );
         if (lists.size === this.#prefixes.length) listener.listed([...lists.values()].flat());
       });
@@ -76,8 +76,8 @@ export class ConsulKeysSide implements Target<Key> {
       body: [{ KV: operation }],
       signal,
     } as const;
-    const reply = await this.#api.http.ask(request);
-    return reply.status === 409 && reply.body.includes("stale") ? null : refusalOf(request, reply);
+    const response = await this.#api.http.ask(request);
+    return response.status === 409 && response.body.includes("stale") ? null : refusalOf(request, response);
   }
 
   close(): void {

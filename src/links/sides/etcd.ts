@@ -4,7 +4,7 @@ import { isUtf8 } from "node:buffer";
 import { hash } from "node:crypto";
 import { z } from "zod";
 import { clock, sleep } from "../../client/clock.ts";
-import type { Reply } from "../../client/transport.ts";
+import type { MemberResponse } from "../../client/transport.ts";
 import { firstLeaseOf, isLeaseOfLink, isLinkLease, leasesOfLink } from "../../base/lib/link-marks.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import { bodyOf, refusalOf, RemoteHttp, unexpected, type Remote, type Request } from "../remote.ts";
@@ -117,7 +117,7 @@ export class EtcdSide implements Target<Key> {
           listener.changed([entry], []);
         } else if (names.delete(entry.id)) listener.changed([], [entry.id]);
         else if (this.isHome) {
-          // Rollcall shows some instances as keys, and may tell of their removal under another name.
+          // Rollcall shows some instances as keys, and may report their removal under another name.
           const listed = new Set((await this.#list(prefix, signal)).entries.map(({ id }) => id));
           const gone = [...names].filter((name) => !listed.has(name));
           for (const name of gone) names.delete(name);
@@ -149,9 +149,9 @@ export class EtcdSide implements Target<Key> {
     const leases = new Set(puts.map(({ copy }) => this.#leaseOf(copy.value)));
     leases.delete("0");
     await inParallel([...leases], async (ID) => {
-      const [request, reply] = await this.#ask("lease/grant", { ID, TTL: copyTtlMs / 1_000 }, signal);
-      if (reply.status === 200) return;
-      if (!reply.body.includes("lease already exists")) throw unexpected(request, reply);
+      const [request, response] = await this.#ask("lease/grant", { ID, TTL: copyTtlMs / 1_000 }, signal);
+      if (response.status === 200) return;
+      if (!response.body.includes("lease already exists")) throw unexpected(request, response);
       // It may have been without keys, and so without renewals, for most of its TTL.
       await this.#renew(ID, signal);
     });
@@ -181,8 +181,8 @@ export class EtcdSide implements Target<Key> {
   }
 
   async #renew(ID: string, signal: AbortSignal): Promise<void> {
-    const [request, reply] = await this.#ask("lease/keepalive", { ID }, signal);
-    if (reply.status !== 200) throw unexpected(request, reply);
+    const [request, response] = await this.#ask("lease/keepalive", { ID }, signal);
+    if (response.status !== 200) throw unexpected(request, response);
   }
 
   #leaseOf({ name, provider }: Key): string {
@@ -200,14 +200,14 @@ export class EtcdSide implements Target<Key> {
     return refusalOf(...(await this.#ask("kv/txn", { compare, success: [operation] }, signal)));
   }
 
-  async #ask(method: string, body: object, signal: AbortSignal): Promise<[Request, Reply]> {
+  async #ask(method: string, body: object, signal: AbortSignal): Promise<[Request, MemberResponse]> {
     for (let attempt = 1; ; attempt += 1) {
       const headers = await this.#authorization(signal);
       const request = { method: "POST", path: `/v3/${method}`, headers, body, signal } as const;
-      const reply = await this.#http.ask(request);
-      const isExpired = reply.status === 401 || reply.body.includes("revision of auth store is old");
+      const response = await this.#http.ask(request);
+      const isExpired = response.status === 401 || response.body.includes("revision of auth store is old");
       if (isExpired) this.#token = null;
-      if (!isExpired || attempt > 1) return [request, reply];
+      if (!isExpired || attempt > 1) return [request, response];
     }
   }
 

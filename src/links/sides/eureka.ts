@@ -135,10 +135,10 @@ export class EurekaSide implements Target<LinkedInstance> {
 
   async #read(id: string, signal: AbortSignal): Promise<InstanceEntry | null> {
     const request = { path: this.#pathOf(id), signal };
-    const reply = await this.#http.ask(request);
-    return reply.status === 404
+    const response = await this.#http.ask(request);
+    return response.status === 404
       ? null
-      : this.#entryOf(bodyOf(request, reply, z.object({ instance })).instance);
+      : this.#entryOf(bodyOf(request, response, z.object({ instance })).instance);
   }
 
   #entryOf(given: z.output<typeof instance>): InstanceEntry {
@@ -221,7 +221,7 @@ export class EurekaSide implements Target<LinkedInstance> {
           },
           leaseInfo: { durationInSecs: copyTtlMs / 1_000 },
           metadata: { ...givenMetadata(value), ...foreignMarks(this.#mark, digest) },
-          // Of two registrations with one id, Eureka keeps the later one by this time. So an original always wins.
+          // If two registrations have one id, Eureka keeps the one where this time is later. So an original always wins.
           lastDirtyTimestamp: "1",
         };
         const path = `${this.#root}/${encodeURIComponent(body.app)}`;
@@ -234,8 +234,8 @@ export class EurekaSide implements Target<LinkedInstance> {
     return inParallel(copies, ({ id }) =>
       this.#unlessTaken(id, signal, async () => {
         const request = { method: "DELETE", path: this.#pathOf(id), signal } as const;
-        const reply = await this.#http.ask(request);
-        return reply.status === 404 ? null : refusalOf(request, reply);
+        const response = await this.#http.ask(request);
+        return response.status === 404 ? null : refusalOf(request, response);
       }),
     );
   }
@@ -243,9 +243,9 @@ export class EurekaSide implements Target<LinkedInstance> {
   async keepAlive(copies: readonly InstanceEntry[], signal: AbortSignal): Promise<void> {
     await inParallel(copies, async ({ id }) => {
       const request = { method: "PUT", path: this.#pathOf(id), signal } as const;
-      const reply = await this.#http.ask(request);
-      if (reply.status === 404) this.#written.add(id);
-      else if (reply.status !== 200) throw unexpected(request, reply);
+      const response = await this.#http.ask(request);
+      if (response.status === 404) this.#written.add(id);
+      else if (response.status !== 200) throw unexpected(request, response);
     });
   }
 

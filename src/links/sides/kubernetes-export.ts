@@ -178,17 +178,17 @@ export class KubernetesExport implements Target<LinkedInstance> {
   /** The link's own Service, or why there is none. With a port, it creates a missing one. It never changes one. */
   async #service(name: string, port: number | undefined, signal: AbortSignal): Promise<ServiceMeta | string> {
     let request: Request = { path: `${this.#api.servicesPath}/${name}`, signal };
-    let reply = await this.#api.http.ask(request);
-    if (reply.status === 404 && port !== undefined) {
+    let response = await this.#api.http.ask(request);
+    if (response.status === 404 && port !== undefined) {
       const body = {
         metadata: { name, labels: { [linkLabel]: this.#link } },
         spec: { ports: [{ name: portName, port }] },
       };
       request = { method: "POST", path: this.#api.servicesPath, body, signal };
-      reply = await this.#api.http.ask(request);
+      response = await this.#api.http.ask(request);
     }
-    if (!isSuccess(reply)) return refusalOf(request, reply) ?? "";
-    const { metadata } = bodyOf(request, reply, kubernetesService);
+    if (!isSuccess(response)) return refusalOf(request, response) ?? "";
+    const { metadata } = bodyOf(request, response, kubernetesService);
     return metadata.labels[linkLabel] === this.#link
       ? metadata
       : `Kubernetes has another Service named ${name}`;
@@ -212,9 +212,9 @@ export class KubernetesExport implements Target<LinkedInstance> {
   }
 
   async #write(request: Request): Promise<Refusal> {
-    const reply = await this.#api.http.ask(request);
-    const hasLostRace = request.method !== "POST" && [404, 409].includes(reply.status);
-    return hasLostRace ? null : refusalOf(request, reply);
+    const response = await this.#api.http.ask(request);
+    const hasLostRace = request.method !== "POST" && [404, 409].includes(response.status);
+    return hasLostRace ? null : refusalOf(request, response);
   }
 }
 

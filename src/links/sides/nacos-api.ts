@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { clock } from "../../client/clock.ts";
-import type { Reply } from "../../client/transport.ts";
+import type { MemberResponse } from "../../client/transport.ts";
 import { RemoteHttp, type Remote, type Request } from "../remote.ts";
 
 const login = z.object({ accessToken: z.string(), tokenTtl: z.number() });
@@ -26,7 +26,7 @@ export class NacosApi {
     below: string,
     parameters: Readonly<Record<string, string>>,
     { signal, headers }: Pick<Request, "signal" | "headers">,
-  ): Promise<[Request, Reply]> {
+  ): Promise<[Request, MemberResponse]> {
     const form = new URLSearchParams(parameters);
     const path = `/nacos/v1/${below}`;
     const request = {
@@ -35,9 +35,9 @@ export class NacosApi {
       headers: { ...headers, ...(await this.#authorization(signal)) },
       signal,
     };
-    const reply = await this.#http.ask(request);
-    if (reply.status === 403) this.#session = null;
-    return [request, reply];
+    const response = await this.#http.ask(request);
+    if (response.status === 403) this.#session = null;
+    return [request, response];
   }
 
   close(): void {

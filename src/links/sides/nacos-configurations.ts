@@ -88,10 +88,10 @@ export class NacosConfigurationsSide implements Target<Key> {
   }
 
   async #contentOf(id: string, signal: AbortSignal): Promise<string | null> {
-    const [request, reply] = await this.#api.ask("GET", "cs/configs", this.#nameOf(id), { signal });
-    if (reply.status === 404) return null;
-    if (isSuccess(reply)) return reply.body;
-    throw unexpected(request, reply);
+    const [request, response] = await this.#api.ask("GET", "cs/configs", this.#nameOf(id), { signal });
+    if (response.status === 404) return null;
+    if (isSuccess(response)) return response.body;
+    throw unexpected(request, response);
   }
 
   #nameOf(id: string): Record<string, string> {

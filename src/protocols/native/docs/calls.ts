@@ -133,8 +133,8 @@ function meaningOf(schema: Schema): string {
 }
 
 function exampleOf(method: string, path: string, id: string): Pick<DocumentedCall, "command" | "output"> {
-  const example = allExamples[id] ?? { answer: "" };
-  const { headers = {}, body, answer } = example;
+  const example = allExamples[id] ?? { response: "" };
+  const { headers = {}, body, response } = example;
   const target = path.replaceAll(
     /\{(\w+)\}/g,
     (_, name: string) => example.names?.[name] ?? exampleNames[name] ?? name,
@@ -160,7 +160,7 @@ function exampleOf(method: string, path: string, id: string): Pick<DocumentedCal
           : line.length <= widthMax
             ? line
             : `${curl} \\\n  -d ${data}`,
-    output: typeof answer === "string" ? answer : inLines(answer),
+    output: typeof response === "string" ? response : inLines(response),
   };
 }
 

@@ -14,16 +14,16 @@ export interface Example {
   readonly query?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: unknown;
-  /** The request and its answer stay open after their first lines. */
+  /** The request and its response stay open after their first lines. */
   readonly staysOpen?: true;
-  /** The answer is not for a terminal. */
+  /** The response is not for a terminal. */
   readonly saveAs?: string;
   /** The file that is the body. */
   readonly upload?: string;
-  /** The first answer that the endpoint lists. A text if it has no schema; empty for a document. */
-  readonly answer: unknown;
+  /** The first response that the endpoint lists. A text if it has no schema; empty for a document. */
+  readonly response: unknown;
   /** The second one, if it has a body. */
-  readonly otherAnswer?: unknown;
+  readonly otherResponse?: unknown;
 }
 
 /** The names in the paths of all examples. */
@@ -124,23 +124,23 @@ const client = {
 export const examples: Readonly<Record<string, Example>> = {
   registerInstance: {
     body: { ...declared, session: "4f8a" },
-    answer: { instance: single, revision: 42, created: true, changed: true, renewAfterMs: 9_120 },
-    otherAnswer: { instance: single, revision: 42, created: false, changed: false, renewAfterMs: 9_120 },
+    response: { instance: single, revision: 42, created: true, changed: true, renewAfterMs: 9_120 },
+    otherResponse: { instance: single, revision: 42, created: false, changed: false, renewAfterMs: 9_120 },
   },
   renewInstance: {
     body: { incarnation: 42 },
-    answer: { ttlMs: 30_000, expiresInMs: 29_996, renewAfterMs: 8_840, incarnation: 42 },
+    response: { ttlMs: 30_000, expiresInMs: 29_996, renewAfterMs: 8_840, incarnation: 42 },
   },
   patchInstance: {
     headers: { "If-Match": '"42"' },
     body: { weight: 5, version: null },
-    answer: { instance: { ...single, weight: 5, revision: 43 }, revision: 43, changed: true },
+    response: { instance: { ...single, weight: 5, revision: 43 }, revision: 43, changed: true },
   },
-  deregisterInstance: { query: "incarnation=42", answer: { revision: 44 } },
-  getInstance: { answer: { instance: single, revision: 42 } },
+  deregisterInstance: { query: "incarnation=42", response: { revision: 44 } },
+  getInstance: { response: { instance: single, revision: 42 } },
   drainInstance: {
     body: { reason: "deploy 7", waitMs: 5_000 },
-    answer: { revision: 43, propagated: true },
+    response: { revision: 43, propagated: true },
   },
   renewInstances: {
     body: {
@@ -149,7 +149,7 @@ export const examples: Readonly<Record<string, Example>> = {
         { ...key, id: "web-9" },
       ],
     },
-    answer: {
+    response: {
       results: [
         { ok: true, expiresInMs: 29_996, incarnation: 42 },
         {
@@ -168,7 +168,7 @@ export const examples: Readonly<Record<string, Example>> = {
         { op: "deregister", ...key },
       ],
     },
-    answer: {
+    response: {
       results: [
         { status: 200, instance: { ...instance, weight: 5, revision: 43 }, revision: 43, changed: true },
         { status: 200, revision: 44 },
@@ -180,11 +180,11 @@ export const examples: Readonly<Record<string, Example>> = {
     headers: { "Content-Type": "application/x-ndjson" },
     body: { instances: [{ ...key, incarnation: 42 }] },
     staysOpen: true,
-    answer: { type: "attached", connection: 7, attached: [true] },
+    response: { type: "attached", connection: 7, attached: [true] },
   },
   putOverride: {
     body: { weight: 0, reason: "suspected memory leak", endsInMs: 3_600_000 },
-    answer: {
+    response: {
       instance: {
         ...single,
         weight: 0,
@@ -196,18 +196,18 @@ export const examples: Readonly<Record<string, Example>> = {
       changed: true,
     },
   },
-  deleteOverride: { answer: { instance: { ...single, revision: 44 }, revision: 44, changed: true } },
+  deleteOverride: { response: { instance: { ...single, revision: 44 }, revision: 44, changed: true } },
   discoverInstances: {
     query: "tag=blue&order=near&nearZone=eu-1a",
-    answer: { namespace: "default", service: "web", revision: 42, protected: false, instances: [instance] },
+    response: { namespace: "default", service: "web", revision: 42, protected: false, instances: [instance] },
   },
   explainDiscovery: {
     query: "zone=eu-1b",
-    answer: { instances: [{ id: "web-1", returned: false, reasons: ['zone is "eu-1a", wanted "eu-1b"'] }] },
+    response: { instances: [{ id: "web-1", returned: false, reasons: ['zone is "eu-1a", wanted "eu-1b"'] }] },
   },
-  getLeases: { query: "id=web-1", answer: { leases: { "web-1": 21_400 } } },
+  getLeases: { query: "id=web-1", response: { leases: { "web-1": 21_400 } } },
   whoAmI: {
-    answer: {
+    response: {
       name: null,
       rights: ["read", "write", "operate", "check", "admin"],
       namespace: null,
@@ -215,25 +215,25 @@ export const examples: Readonly<Record<string, Example>> = {
       grants: grantsJson(Rights.all.grants),
     },
   },
-  listTokens: { headers: asAdmin, answer: { tokens: [token] } },
+  listTokens: { headers: asAdmin, response: { tokens: [token] } },
   addToken: {
     headers: asAdmin,
     body: { name: token.name, grants: token.grants, lifetimeMs: token.lifetimeMs },
-    answer: { ...token, token: secret },
+    response: { ...token, token: secret },
   },
-  changeToken: { headers: asAdmin, body: { grants: token.grants }, answer: token },
+  changeToken: { headers: asAdmin, body: { grants: token.grants }, response: token },
   rotateToken: {
     headers: asAdmin,
     body: { overlapMs: 3_600_000 },
-    answer: { ...token, previousExpiresAt: "2026-11-20T10:00:00.000Z", token: secret },
+    response: { ...token, previousExpiresAt: "2026-11-20T10:00:00.000Z", token: secret },
   },
-  removeToken: { headers: asAdmin, answer: { name: "shop" } },
-  listQuotas: { answer: { quotas: [quota] } },
-  putQuota: { body: { instances: 500 }, answer: quota },
-  deleteQuota: { answer: { scope: "token", name: "shop" } },
+  removeToken: { headers: asAdmin, response: { name: "shop" } },
+  listQuotas: { response: { quotas: [quota] } },
+  putQuota: { body: { instances: 500 }, response: quota },
+  deleteQuota: { response: { scope: "token", name: "shop" } },
   listAudit: {
     query: "kind=settings&limit=20",
-    answer: {
+    response: {
       entries: [
         {
           sequence: 7,
@@ -249,10 +249,10 @@ export const examples: Readonly<Record<string, Example>> = {
       ],
     },
   },
-  listClients: { answer: { clients: [client], total: 1, silentMembers: [] } },
-  listConsumers: { answer: { clients: [{ ...client, reads: "service" }], total: 1, silentMembers: [] } },
+  listClients: { response: { clients: [client], total: 1, silentMembers: [] } },
+  listConsumers: { response: { clients: [{ ...client, reads: "service" }], total: 1, silentMembers: [] } },
   getUsage: {
-    answer: {
+    response: {
       instanceBytes: 2_400,
       keyBytes: 0,
       historyBytes: 530,
@@ -263,7 +263,7 @@ export const examples: Readonly<Record<string, Example>> = {
     },
   },
   getActivity: {
-    answer: {
+    response: {
       stepMs: 5_000,
       steps: [{ registrations: 2, renewals: 310, expiries: 0, requests: 340, requestMs: 4.1, commitMs: 2.3 }],
       elections: [
@@ -273,7 +273,7 @@ export const examples: Readonly<Record<string, Example>> = {
   },
   listRecentEvents: {
     query: "type=registered&limit=1",
-    answer: {
+    response: {
       events: [
         {
           service: "web",
@@ -290,7 +290,7 @@ export const examples: Readonly<Record<string, Example>> = {
   },
   listHistory: {
     query: "id=web-1&limit=2",
-    answer: {
+    response: {
       events: [
         {
           revision: 42,
@@ -312,15 +312,15 @@ export const examples: Readonly<Record<string, Example>> = {
       next: "41",
     },
   },
-  getSettings: { answer: { settings, revision: 42 } },
+  getSettings: { response: { settings, revision: 42 } },
   putSettings: {
     body: { trafficSplit: { v1: 95, v2: 5 } },
-    answer: { settings: { ...settings, trafficSplit: { v1: 95, v2: 5 } }, revision: 43 },
+    response: { settings: { ...settings, trafficSplit: { v1: 95, v2: 5 } }, revision: 43 },
   },
-  removeService: { answer: { revision: 44 } },
+  removeService: { response: { revision: 44 } },
   listServices: {
     query: "prefix=we&limit=100",
-    answer: {
+    response: {
       revision: 42,
       services: [
         {
@@ -333,32 +333,32 @@ export const examples: Readonly<Record<string, Example>> = {
       ],
     },
   },
-  listNamespaces: { answer: { namespaces: [{ name: "default", services: 1, instances: 1 }] } },
+  listNamespaces: { response: { namespaces: [{ name: "default", services: 1, instances: 1 }] } },
   watchServices: {
     query: "service=web&afterRevision=41",
     headers: { Accept: "application/x-ndjson" },
     staysOpen: true,
-    answer: { type: "put", revision: 42, instance },
+    response: { type: "put", revision: 42, instance },
   },
-  getCluster: { answer: cluster },
-  getStateHash: { answer: { member: "n1", appliedIndex: 810, revision: 42, hash: "9f86d081884c7d65" } },
+  getCluster: { response: cluster },
+  getStateHash: { response: { member: "n1", appliedIndex: 810, revision: 42, hash: "9f86d081884c7d65" } },
   addMember: {
     body: { id: "n4", peerUrl: "http://127.0.0.1:7504", clientUrl: "http://127.0.0.1:7404" },
-    answer: cluster,
+    response: cluster,
   },
-  promoteMember: { names: { id: "n4" }, answer: cluster },
-  removeMember: { names: { id: "n4" }, answer: cluster },
-  transferLeadership: { body: { to: "n2" }, answer: { leader: "n2", term: 4 } },
-  compactLog: { answer: { index: 810 } },
-  backup: { saveAs: "rollcall.backup", answer: "" },
-  live: { answer: "ok" },
-  ready: { answer: "[+]leader ok" },
-  readyAtRoot: { answer: "[+]leader ok" },
-  metrics: { answer: 'rollcall_raft_has_leader{member="n1"} 1' },
-  console: { headers: { accept: "text/html" }, answer: "" },
-  consoleFile: { answer: "" },
-  openapi: { answer: "" },
-  documentation: { answer: "" },
-  documentationStyle: { answer: "" },
-  explainError: { answer: { code: "superseded", ...problemKinds.superseded } },
+  promoteMember: { names: { id: "n4" }, response: cluster },
+  removeMember: { names: { id: "n4" }, response: cluster },
+  transferLeadership: { body: { to: "n2" }, response: { leader: "n2", term: 4 } },
+  compactLog: { response: { index: 810 } },
+  backup: { saveAs: "rollcall.backup", response: "" },
+  live: { response: "ok" },
+  ready: { response: "[+]leader ok" },
+  readyAtRoot: { response: "[+]leader ok" },
+  metrics: { response: 'rollcall_raft_has_leader{member="n1"} 1' },
+  console: { headers: { accept: "text/html" }, response: "" },
+  consoleFile: { response: "" },
+  openapi: { response: "" },
+  documentation: { response: "" },
+  documentationStyle: { response: "" },
+  explainError: { response: { code: "superseded", ...problemKinds.superseded } },
 };

@@ -19,8 +19,8 @@ export interface GuideSection {
   readonly points: readonly string[];
 }
 
-/** The headers of every answer under /v1 (answer.ts). */
-export const answerHeaders = {
+/** The headers of every response under /v1 (`response.ts`). */
+export const responseHeaders = {
   "Rollcall-Member": { type: "string", description: "The id of the member that responds." },
   "Rollcall-Cluster": {
     type: "string",
@@ -67,7 +67,7 @@ export const guide: readonly GuideSection[] = [
     title: "Response headers",
     points: [
       "Every response under `/v1` has these headers, errors included.",
-      ...Object.entries(answerHeaders).map(([name, { description }]) => `\`${name}\`: ${description}`),
+      ...Object.entries(responseHeaders).map(([name, { description }]) => `\`${name}\`: ${description}`),
     ],
   },
   {

@@ -14,7 +14,7 @@ import { asksToWait, statusOf } from "../../../serving/listeners/http/problem.ts
 import { name } from "../../../serving/input/schema-parts.ts";
 import type { Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { endpoints, pathsOf } from "../endpoints.ts";
-import { answerHeaders, guide } from "./guide.ts";
+import { responseHeaders, guide } from "./guide.ts";
 import { allExamples } from "./store-examples.ts";
 
 type Json = Record<string, unknown>;
@@ -74,7 +74,7 @@ export function* openApiDocument(more: readonly Endpoint[] = []): Steps<Json> {
       schemas: components.schemas,
       headers: {
         ...Object.fromEntries(
-          Object.entries(answerHeaders).map(([name, { type, description }]) => [
+          Object.entries(responseHeaders).map(([name, { type, description }]) => [
             name,
             header(type, description),
           ]),
@@ -106,11 +106,14 @@ function operation(
     ...(endpoint.body === null || endpoint.body === noBody
       ? {}
       : { requestBody: requestBody(endpoint, endpoint.body, components) }),
-    responses: withHeaders(path, together(answersOf(endpoint, components), problemsOf(endpoint, components))),
+    responses: withHeaders(
+      path,
+      together(successesOf(endpoint, components), problemsOf(endpoint, components)),
+    ),
   };
 }
 
-/** The headers of some answers. */
+/** The headers of some responses. */
 const otherHeaders: Readonly<Record<string, Json>> = {
   ETag: header(
     "string",
@@ -139,7 +142,7 @@ interface Response {
 }
 
 /**
- * One status may be both an answer and an error: /readyz says 503 if the member is not ready, and every
+ * One status may be both a listed response and an error: /readyz says 503 if the member is not ready, and every
  * endpoint if it is overloaded.
  */
 function together(
@@ -159,7 +162,7 @@ function together(
 }
 
 function withHeaders(path: string, responses: Json): Json {
-  const common = path.startsWith("/v1/") ? referencesTo(Object.keys(answerHeaders)) : {};
+  const common = path.startsWith("/v1/") ? referencesTo(Object.keys(responseHeaders)) : {};
   const entries = Object.entries(responses as Readonly<Record<string, Response>>);
   return Object.fromEntries(
     entries.map(([status, response]) => [
@@ -227,11 +230,11 @@ function exampleOf(value: unknown): Json {
   return value === undefined ? {} : { example: value };
 }
 
-function answersOf({ id, answers }: Endpoint, components: Components): Readonly<Record<string, Response>> {
+function successesOf({ id, answers }: Endpoint, components: Components): Readonly<Record<string, Response>> {
   const responses = answers.map(({ status, description, schema, isTagged, mediaTypes = [json] }, i) => {
     const about = { description, ...(isTagged === true ? { headers: referencesTo(["ETag"]) } : {}) };
     if (schema === null && mediaTypes.includes(json) && status === 304) return [String(status), about];
-    const example = exampleOf([allExamples[id]?.answer, allExamples[id]?.otherAnswer][i]);
+    const example = exampleOf([allExamples[id]?.response, allExamples[id]?.otherResponse][i]);
     const content = schema === null ? {} : { schema: components.schemaOf(schema, "output"), ...example };
     return [
       String(status),

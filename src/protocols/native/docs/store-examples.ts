@@ -16,21 +16,21 @@ const written = { revision: 43 };
 
 export const allExamples: Readonly<Record<string, Example>> = {
   ...examples,
-  putKey: { ...ofKey, body: { value: "20" }, answer: written },
-  getKey: { ...ofKey, answer: { ...key, value: "20" } },
-  deleteKey: { ...ofKey, answer: written },
-  listKeys: { ...ofKey, query: "prefix=shop/", answer: { keys: [key] } },
-  listConfigurations: { query: "search=shop", answer: { configurations: [{ ...name, ...published }] } },
-  exportConfigurations: { saveAs: "configurations.zip", answer: "" },
+  putKey: { ...ofKey, body: { value: "20" }, response: written },
+  getKey: { ...ofKey, response: { ...key, value: "20" } },
+  deleteKey: { ...ofKey, response: written },
+  listKeys: { ...ofKey, query: "prefix=shop/", response: { keys: [key] } },
+  listConfigurations: { query: "search=shop", response: { configurations: [{ ...name, ...published }] } },
+  exportConfigurations: { saveAs: "configurations.zip", response: "" },
   importConfigurations: {
     query: "ifPresent=skip",
     headers: { "Content-Type": "application/zip" },
     upload: "configurations.zip",
-    answer: { imported: [], skipped: [name], unrecognized: [] },
+    response: { imported: [], skipped: [name], unrecognized: [] },
   },
   getConfiguration: {
     names: name,
-    answer: {
+    response: {
       content: "limit: 20",
       md5: "6b2896af585623b1723e1bab2c8d9f34",
       ...published,
@@ -46,7 +46,7 @@ export const allExamples: Readonly<Record<string, Example>> = {
       earlier: [],
     },
   },
-  putConfiguration: { names: name, body: { content: "limit: 20", type: "yaml" }, answer: written },
-  deleteConfiguration: { names: name, answer: written },
-  restoreConfiguration: { names: name, answer: written },
+  putConfiguration: { names: name, body: { content: "limit: 20", type: "yaml" }, response: written },
+  deleteConfiguration: { names: name, response: written },
+  restoreConfiguration: { names: name, response: written },
 };

@@ -1,6 +1,6 @@
 /**
  * The schemas of all request bodies, with their limits and defaults, and functions that turn a checked body
- * into the registry's types. Answers are in answer-schemas.ts, and query parameters in parameters.ts.
+ * into the registry's types. Responses are in api/schemas.ts, and query parameters in parameters.ts.
  */
 
 import { z } from "zod";
