@@ -3,7 +3,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { ClientList } from "../api/types.ts";
 import { gapsIn, lastSeenInWords } from "../api/diagnosis/clients.ts";
-import { useResponse } from "./use-answer.ts";
+import { useResponse } from "./use-response.ts";
 
 /** Reads change no revision, and each request goes to every member. */
 const askEveryMs = 10_000;

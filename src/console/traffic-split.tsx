@@ -10,7 +10,7 @@ import { splitActions } from "./actions.ts";
 import type { App } from "./app.ts";
 import { Problems } from "./problems.tsx";
 import type { Service } from "./registry.ts";
-import { useResponse } from "./use-answer.ts";
+import { useResponse } from "./use-response.ts";
 
 /** Shows nothing while no instance has a version. */
 export function TrafficSplit({ app, service }: { readonly app: App; readonly service: Service }) {

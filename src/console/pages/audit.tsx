@@ -6,7 +6,7 @@ import { queryString } from "../../client/paths.ts";
 import { auditKinds } from "../../base/lib/audit.ts";
 import { manualAddress } from "../../base/lib/manual.ts";
 import type { App } from "../app.ts";
-import { useList } from "../use-answer.ts";
+import { useList } from "../use-response.ts";
 import { Search } from "./search.tsx";
 
 export function AuditPage({ app }: { readonly app: App }) {

@@ -12,7 +12,7 @@ import type { Verdict } from "../../api/diagnosis/verdict.ts";
 import { Graph } from "../graph.tsx";
 import { Mark, type Sign } from "../marks.tsx";
 import { Problems } from "../problems.tsx";
-import { useResponse } from "../use-answer.ts";
+import { useResponse } from "../use-response.ts";
 
 export function ClusterPage({ app }: { readonly app: App }) {
   const { cluster } = app.live;

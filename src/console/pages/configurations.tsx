@@ -8,7 +8,7 @@ import type { App } from "../app.ts";
 import { ConfigurationDialog, ImportDialog, NewConfigurationDialog } from "../configuration-dialog.tsx";
 import { Status, useRequests } from "../form-dialog.tsx";
 import { writeRoute } from "../route.ts";
-import { useList } from "../use-answer.ts";
+import { useList } from "../use-response.ts";
 import { NamespaceChoice } from "./namespace-choice.tsx";
 import { Search } from "./search.tsx";
 

@@ -7,7 +7,7 @@ import type { App } from "../app.ts";
 import { EventRow } from "../events.tsx";
 import { joined, keyOf } from "../history-parts.ts";
 import { writeRoute } from "../route.ts";
-import { useResponse } from "../use-answer.ts";
+import { useResponse } from "../use-response.ts";
 import { NamespaceChoice } from "./namespace-choice.tsx";
 import { Search } from "./search.tsx";
 

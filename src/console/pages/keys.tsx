@@ -7,7 +7,7 @@ import { keyStoreNames, keyStoreTitles } from "../../api/key-stores.ts";
 import type { App } from "../app.ts";
 import { KeyDialog, NewKeyDialog } from "../key-dialog.tsx";
 import { writeRoute } from "../route.ts";
-import { useList } from "../use-answer.ts";
+import { useList } from "../use-response.ts";
 import { Search } from "./search.tsx";
 
 const shownMax = 200;

@@ -13,7 +13,7 @@ import { linksNamespace } from "../../base/lib/link-marks.ts";
 import type { App } from "../app.ts";
 import { Mark } from "../marks.tsx";
 import { writeRoute } from "../route.ts";
-import { useResponse } from "../use-answer.ts";
+import { useResponse } from "../use-response.ts";
 
 const servicesPath = `/v1/namespaces/${linksNamespace}/services`;
 const askEveryMs = 2_000;

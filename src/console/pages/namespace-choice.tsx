@@ -2,7 +2,7 @@ import { isReserved } from "../../base/lib/reserved.ts";
 import type { Json } from "../../api/types.ts";
 import type { App } from "../app.ts";
 import { writeRoute } from "../route.ts";
-import { useResponse } from "../use-answer.ts";
+import { useResponse } from "../use-response.ts";
 
 const askEveryMs = 30_000;
 

@@ -17,7 +17,7 @@ import { Mark, stateOfInstance, stateOfService } from "../marks.tsx";
 import { Problems } from "../problems.tsx";
 import { writeRoute } from "../route.ts";
 import { findsInstance, parseQuery } from "../search.ts";
-import { useResponse, useAsked } from "../use-answer.ts";
+import { useResponse, useAsked } from "../use-response.ts";
 import { VirtualList } from "../virtual-list.tsx";
 import { TrafficSplit } from "../traffic-split.tsx";
 import { Search } from "./search.tsx";

@@ -7,7 +7,7 @@ import { counted } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
 import { writeRoute } from "../route.ts";
 import { expiryInWords, grantLines, NewTokenDialog, TokenDialog } from "../token-dialog.tsx";
-import { useList } from "../use-answer.ts";
+import { useList } from "../use-response.ts";
 import { Search } from "./search.tsx";
 
 const shownMax = 200;
