@@ -29,7 +29,7 @@ export function sampleOf(replica: Replica, network: HttpPeerNetwork): MemberSamp
     peers: status.peers.map((peer) => ({
       id: peer.id,
       reachable: isReachable(peer),
-      // A new leader knows the progress of a member only after its first answer.
+      // A new leader knows the progress of a member only after its first response.
       lagEntries: peer.lastContactMs === null ? null : Math.max(0, status.lastIndex - peer.matchIndex),
     })),
   };

@@ -202,9 +202,9 @@ export class Member {
         client: this.#network.bootstrap,
         scheduler: nodeScheduler,
         drawClusterId: randomUUID,
-        onState: (state) => this.#tellWaiting(state, urls),
+        onState: (state) => this.#reportWaiting(state, urls),
       });
-      this.#network.answerBootstrap(this.#bootstrap);
+      this.#network.serveBootstrap(this.#bootstrap);
       this.#entering = this.#enterCluster(this.#bootstrap, urls).catch((error: unknown) => this.#fail(error));
       return urls;
     } catch (error) {
@@ -308,7 +308,7 @@ export class Member {
   }
 
   /** Reports why this member does not serve yet: in `/readyz` and in the log. */
-  #tellWaiting({ kind, why, serverUrl }: BootstrapState, { peerUrl, clientUrl }: Urls): void {
+  #reportWaiting({ kind, why, serverUrl }: BootstrapState, { peerUrl, clientUrl }: Urls): void {
     const { id, join } = this.#config;
     const server = serverUrl === null ? "" : ` --server ${serverUrl}`;
     const command = {

@@ -86,7 +86,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "History of all services": `${size(registry.historyBytes)}; the longest history loses its oldest event first`,
     "Services without instances": `${time(registry.emptyServiceKeptMs)}, for the latest ${count(registry.emptyServicesKept)} services`,
     "Audit trail": `${count(administration.auditEntries)} entries of each kind`,
-    "Overrides of instances that are gone": `${count(registry.overridesParked)}, or ${size(registry.overridesParkedBytes)}`,
+    "Overrides of instances that are gone": `${count(registry.overridesRetained)}, or ${size(registry.overridesRetainedBytes)}`,
     "Drain of an instance that has expired": time(registry.drainKeptMs),
     "Results for an `Idempotency-Key`": `${time(registry.idempotencyMs)}, for the latest ${count(registry.idempotencyKeys)} keys or ${size(registry.idempotencyBytes)}`,
   },
@@ -218,7 +218,7 @@ test("the windows and caches fit the smallest heap that the manual recommends, e
   const audit =
     (auditKinds.length + 1) * administration.auditEntries * (400 + 2 * administration.auditTextChars);
   const windows =
-    eventLimits.bytes + registry.idempotencyBytes + registry.historyBytes + registry.overridesParkedBytes;
+    eventLimits.bytes + registry.idempotencyBytes + registry.historyBytes + registry.overridesRetainedBytes;
   const ofState = emptyHeapBytes + windows + audit + registry.emptyServicesKept * 1024;
   const caches = clientLimits.bytes + answerCacheBytesMax + 3 * framedBytesMax;
   expect(ofState).toBeLessThan(heapLimitOfRegistry(heapBytes));

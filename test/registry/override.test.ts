@@ -66,7 +66,7 @@ test("an override of a removed instance is dropped at its end, or after a day", 
 test("a bounded number of overrides is kept for removed instances, and the oldest are dropped", () => {
   const harness = new Harness();
   // The oldest comes last in order of names, which is how records come back.
-  const ids = ["z", ...Array.from({ length: registryLimits.overridesParked }, (_, i) => `i${i}`)];
+  const ids = ["z", ...Array.from({ length: registryLimits.overridesRetained }, (_, i) => `i${i}`)];
   harness.entry(...ids.map((id) => anEnvelope(register(id))));
   harness.entry(...ids.map((id) => anEnvelope({ ...layer({ weight: 0 }), id })));
   harness.entry(...ids.slice(0, -1).map((id) => anEnvelope(deregister(id))));

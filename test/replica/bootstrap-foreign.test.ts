@@ -13,7 +13,7 @@ function clientOf(clusters: Readonly<Record<string, string | null>>): BootstrapC
       const clusterId = clusters[id] ?? null;
       if (clusterId === "silent") return new Promise(() => {});
       if (clusterId === "away") return Promise.resolve({ kind: "unreachable", reason: "connection refused" });
-      return Promise.resolve({ kind: "answer", answer: { clusterId } as BootstrapIdentity });
+      return Promise.resolve({ kind: "response", response: { clusterId } as BootstrapIdentity });
     },
   };
 }

@@ -45,7 +45,7 @@ function round(
     seen: others.map((fields, index) => {
       const id = fields.memberId ?? `n${index + 2}`;
       const peer = { id, peerUrl: `http://${id}` };
-      return { peer, outcome: { kind: "answer", answer: identity(id, fields) } };
+      return { peer, outcome: { kind: "response", response: identity(id, fields) } };
     }),
     replacedPromises: new Map(),
     ...rest,

@@ -221,7 +221,7 @@ export class BootstrapWorld {
           const underWay = { target, fail };
           this.#underWay.add(underWay);
           void answer(target.bootstrap).then((value) => {
-            if (this.#underWay.delete(underWay)) hear({ kind: "answer", answer: value });
+            if (this.#underWay.delete(underWay)) hear({ kind: "response", response: value });
           });
         };
         // On the wire it belongs to nobody: the asker's crash does not take it back.

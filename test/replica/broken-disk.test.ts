@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { RollcallError } from "../../src/base/lib/errors.ts";
-import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
+import type { WriteResponse } from "../../src/cluster/replica/writes/write-queue.ts";
 import { register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";
@@ -50,7 +50,7 @@ test("a disk failure ends waiting requests at once, and old data can still be re
   cluster.mustSubmit(leader, register("a"));
   cluster.time.runFor(1_000);
   const replica = cluster.replica(leader);
-  const ends: WriteAnswer[] = [];
+  const ends: WriteResponse[] = [];
   const reads: (RollcallError | null)[] = [];
   const level = { waitMs: 60_000, maxStaleMs: null } as const;
   cluster.disks.get(leader)!.failure = eio;

@@ -441,7 +441,7 @@ test("false reports in the names of the others do not end a healthy member", () 
   const reported = (from: string, checkpoints: readonly Checkpoint[]): readonly Checkpoint[] => {
     const report = { writeMs: 1, isSpaceShort: true, lagMs: 0, checkpoints };
     let own: readonly Checkpoint[] = [];
-    replica.answer(from, { kind: "report", report }, (reply) => {
+    replica.handleRequest(from, { kind: "report", report }, (reply) => {
       if (reply.kind === "report") own = reply.report.checkpoints;
     });
     return own;

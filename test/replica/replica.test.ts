@@ -3,7 +3,7 @@ import { defaultRaftConfig } from "../../src/cluster/raft/config.ts";
 import type { ReadOptions, RenewalResult } from "../../src/cluster/replica/registry-member.ts";
 import type { RollcallError } from "../../src/base/lib/errors.ts";
 import type { Patch } from "../../src/state/registry/commands.ts";
-import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
+import type { WriteResponse } from "../../src/cluster/replica/writes/write-queue.ts";
 import { aKey, deregister, register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster, type VirtualClusterOptions } from "../support/virtual-cluster.ts";
@@ -190,7 +190,7 @@ test("each forwarded write ends at its own deadline, also within a batch", () =>
   cluster = start({ latencyMs: 50 });
   const leader = cluster.waitForLeader();
   const [follower] = others(leader);
-  const ends: Record<string, WriteAnswer> = {};
+  const ends: Record<string, WriteResponse> = {};
   const submit = (id: string, timeoutMs: number): void =>
     cluster
       .replica(follower)

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { encodeCommands } from "../../src/state/machine/command-codec.ts";
 import type { Command } from "../../src/state/machine/commands.ts";
-import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
+import type { WriteResponse } from "../../src/cluster/replica/writes/write-queue.ts";
 import { commandVersion, versionBefore } from "../../src/state/common/versions.ts";
 import { checked, tcpCheck } from "../support/checks.ts";
 import { aKey, register } from "../support/commands.ts";
@@ -45,7 +45,7 @@ test.each(
   Object.keys(unwritable).flatMap((what) => [[what, "leader"] as const, [what, "follower"] as const]),
 )("a command with %s is refused before the log at the %s, and the writes beside it succeed", (what, role) => {
   const { cluster, [role]: member } = startCluster();
-  const answers = new Map<number, WriteAnswer>();
+  const answers = new Map<number, WriteResponse>();
   for (const [position, command] of [register("a"), unwritable[what]!, register("b")].entries()) {
     const options = { timeoutMs: 5_000, idempotencyKey: null, by: null };
     cluster.replica(member).writes.submit(command, options, (answer) => answers.set(position, answer));
@@ -98,7 +98,7 @@ test("such a batch is refused when a member of an earlier release forwards it, b
   const replica = cluster.replica(leader);
   const replies: unknown[] = [];
   const request = { term: replica.term(), budgetMs: 1_000, payload: uncheckedBatch(version) };
-  replica.answer(follower, { kind: "propose", ...request }, (reply) => replies.push(reply));
+  replica.handleRequest(follower, { kind: "propose", ...request }, (reply) => replies.push(reply));
   cluster.time.runUntil(() => replies.length > 0, 2_000, "a reply");
   expect(replies).toMatchObject([{ kind: "rejected", reason: "malformed" }]);
 });

@@ -1,7 +1,7 @@
 /** Upgrades of a running cluster: members of an older release beside newer ones. */
 
 import { expect, test } from "vitest";
-import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
+import type { WriteResponse } from "../../src/cluster/replica/writes/write-queue.ts";
 import { aKey, deregister, register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";
@@ -26,7 +26,7 @@ function upgrade(cluster: VirtualCluster, id: string): void {
 
 test("a cluster is upgraded member by member under load, and new commands wait for the last one", () => {
   const cluster = ofFirstRelease();
-  const answers: WriteAnswer[] = [];
+  const answers: WriteResponse[] = [];
   let sent = 0;
   const load = (): void => {
     const id = cluster.running[sent % cluster.running.length]!;

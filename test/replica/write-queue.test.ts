@@ -23,7 +23,7 @@ function write(command: Command, deadlineMs = 1000): PendingWrite {
     isClientWrite: true,
     mayBeApplied: false,
     place: -1,
-    answer: () => {},
+    respond: () => {},
   };
 }
 

@@ -9,10 +9,10 @@ import type { RaftDriver, TimelessInput } from "../../src/cluster/replica/driver
 import type { Upgrades } from "../../src/cluster/replica/members/upgrades.ts";
 import type { Capacity } from "../../src/cluster/replica/leadership/capacity.ts";
 import type { Health } from "../../src/cluster/replica/leadership/health.ts";
-import type { PeerNetwork, PeerOutcome, PeerReply } from "../../src/cluster/replica/ports.ts";
+import type { PeerNetwork, PeerOutcome, PeerResponse } from "../../src/cluster/replica/ports.ts";
 import type { ReplicaSettings } from "../../src/cluster/replica/settings.ts";
 import { Proposals } from "../../src/cluster/replica/writes/proposals.ts";
-import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
+import type { WriteResponse } from "../../src/cluster/replica/writes/write-queue.ts";
 import { Writes } from "../../src/cluster/replica/writes/writes.ts";
 import { deregister, register, renewOne } from "../support/commands.ts";
 import { put, transaction } from "../keyspace/keys.ts";
@@ -48,8 +48,8 @@ function bench(leader: string | null, settings: Partial<ReplicaSettings> = {}) {
     { shortage: null } as Capacity,
     { obstacleTo: () => null } as unknown as Upgrades,
   );
-  const submit = (command: Command, timeoutMs = 1_000): WriteAnswer[] => {
-    const answers: WriteAnswer[] = [];
+  const submit = (command: Command, timeoutMs = 1_000): WriteResponse[] => {
+    const answers: WriteResponse[] = [];
     writes.submit(command, { timeoutMs, idempotencyKey: null, by: null }, (answer) => answers.push(answer));
     return answers;
   };
@@ -75,7 +75,7 @@ function envelopeOf(command: Command): CommandBatch["envelopes"][number] {
 }
 
 const deregistered = { ok: true, kind: "deregister", revision: 1 } as const;
-const reply = (answer: PeerReply): PeerOutcome => ({ kind: "reply", reply: answer });
+const reply = (answer: PeerResponse): PeerOutcome => ({ kind: "response", response: answer });
 const overloaded = reply({ kind: "rejected", reason: "overloaded", leader: "n2" });
 const committed = (index: number): PeerOutcome =>
   reply({ kind: "committed", term: 2, index, results: [deregistered] });

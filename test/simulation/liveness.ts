@@ -5,7 +5,7 @@
  */
 
 import type { Membership, NodeId } from "../../src/cluster/raft/types.ts";
-import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
+import type { WriteResponse } from "../../src/cluster/replica/writes/write-queue.ts";
 import type { VirtualTime } from "../support/virtual-time.ts";
 import type { Checkers } from "./checkers/checkers.ts";
 import type { Watcher } from "./clients/watcher.ts";
@@ -67,7 +67,7 @@ export interface LivenessWorld {
   /** The time to replicate one entry and get the reply, with a margin. */
   readonly entryMs: number;
   /** How long any client may still wait for an answer. */
-  readonly answerMs: number;
+  readonly responseTimeoutMs: number;
   readonly watchers: readonly Watcher[];
   readonly history: History;
   readonly links: Links;
@@ -220,7 +220,7 @@ function leaderOf(running: readonly SimMember[]): SimMember | null {
 /** Every voter takes a write. */
 function awaitWrites(world: LivenessWorld, running: readonly SimMember[]): void {
   for (const member of votersOf(world, running)) {
-    let end: WriteAnswer | null = null;
+    let end: WriteResponse | null = null;
     const name = `liveness.${member.id}/0`;
     world.checkers.outcomes.begun(name, true);
     const command = {
@@ -241,7 +241,7 @@ function awaitWrites(world: LivenessWorld, running: readonly SimMember[]): void 
     );
     awaitThat(world, limit, `a write at ${member.id} is answered`, () => end !== null);
     if (world.isOver()) return;
-    const answer = end as WriteAnswer | null;
+    const answer = end as WriteResponse | null;
     if (answer?.kind === "error")
       world.violate(checker, `a write at ${member.id} failed: ${answer.error.message}`);
   }
@@ -317,7 +317,7 @@ function awaitAgreement(world: LivenessWorld, running: readonly SimMember[]): vo
 
 /** No client has sent anything since the faults ended, so every request must be answered or time out. */
 function awaitAnswers(world: LivenessWorld): void {
-  const limit = world.answerMs / world.timeoutMs;
+  const limit = world.responseTimeoutMs / world.timeoutMs;
   awaitThat(world, limit, "every request was answered or has timed out", () => !world.isAnswerAwaited());
 }
 

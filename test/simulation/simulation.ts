@@ -241,7 +241,10 @@ export class Simulation implements NemesisWorld {
       leaderChangeMs: (raft.electionGraceMs + raft.clockEntryIntervalMs) / (1 - this.options.clockDrift),
       entryMs:
         6 * (this.options.network.latencyMs + this.options.network.jitterMs) + 12 * this.options.disk.syncMs,
-      answerMs: Math.max(patienceMs(this.options.callTimeoutMs), this.#askedUntilMs - this.time.nowMs),
+      responseTimeoutMs: Math.max(
+        patienceMs(this.options.callTimeoutMs),
+        this.#askedUntilMs - this.time.nowMs,
+      ),
       watchers: this.#watchers,
       history: this.#history,
       links: this.network.links,

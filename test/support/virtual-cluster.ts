@@ -15,7 +15,7 @@ import type {
 } from "../../src/cluster/replica/ports.ts";
 import { Replica } from "../../src/cluster/replica/replica.ts";
 import { defaultReplicaSettings, type ReplicaSettings } from "../../src/cluster/replica/settings.ts";
-import type { WriteAnswer } from "../../src/cluster/replica/writes/write-queue.ts";
+import type { WriteResponse } from "../../src/cluster/replica/writes/write-queue.ts";
 import type { RaftEvent } from "../../src/cluster/raft/io.ts";
 import type { Command, CommandResult } from "../../src/state/machine/commands.ts";
 import { Machine } from "../../src/state/machine/machine.ts";
@@ -205,8 +205,8 @@ export class VirtualCluster {
     id: NodeId,
     command: Command,
     options: { readonly timeoutMs?: number; readonly idempotencyKey?: string } = {},
-  ): WriteAnswer {
-    let answer: WriteAnswer | null = null;
+  ): WriteResponse {
+    let answer: WriteResponse | null = null;
     const { timeoutMs = 5000, idempotencyKey = null } = options;
     this.replica(id).writes.submit(command, { timeoutMs, idempotencyKey, by: null }, (end) => {
       answer = end;
@@ -287,9 +287,9 @@ export class VirtualCluster {
       const handler = this.isCut(self, to) ? null : this.#running.get(to)?.replica;
       if (handler === null) return;
       if (handler === undefined) return end({ kind: "notSent", reason: "connection refused" });
-      handler.answer(self, request, (reply) => {
+      handler.handleRequest(self, request, (reply) => {
         if (this.isCut(self, to) || this.replyFilter(to, request) === "lost") return;
-        this.time.after(this.#latencyMs, () => end({ kind: "reply", reply }));
+        this.time.after(this.#latencyMs, () => end({ kind: "response", response: reply }));
       });
     });
   }

@@ -6,7 +6,7 @@ import type { Membership } from "../../src/cluster/raft/types.ts";
 import type {
   BootstrapHandler,
   BootstrapIdentity,
-  PromiseAnswer,
+  PromiseResponse,
   PromiseQuestion,
 } from "../../src/cluster/replica/bootstrap/bootstrap-port.ts";
 import { startPeer, type TestPeer } from "./support/peers.ts";
@@ -44,11 +44,11 @@ const question: PromiseQuestion = {
 };
 
 function answering(
-  answer: () => Promise<PromiseAnswer>,
+  answer: () => Promise<PromiseResponse>,
   who = identity,
 ): BootstrapHandler & { asked: PromiseQuestion[] } {
   const asked: PromiseQuestion[] = [];
-  const promise = (asking: PromiseQuestion): Promise<PromiseAnswer> => {
+  const promise = (asking: PromiseQuestion): Promise<PromiseResponse> => {
     asked.push(asking);
     return answer();
   };
@@ -67,17 +67,17 @@ test.each<BootstrapIdentity>([
 ])("a member says who it is (cluster $clusterId)", async (who) => {
   const { n1, n2 } = await startBlank(answering(() => Promise.reject(new Error("not asked")), who));
   const peer = { id: "n2", peerUrl: n2.member.peerUrl };
-  expect(await n1.network.bootstrap.identity(peer)).toEqual({ kind: "answer", answer: who });
+  expect(await n1.network.bootstrap.identity(peer)).toEqual({ kind: "response", response: who });
 });
 
-test.each<PromiseAnswer>([
+test.each<PromiseResponse>([
   { promised: true, incarnation: "n2-first" },
   { promised: false, reason: "it is not empty" },
 ])("a promise is asked for, and answered", async (answer) => {
   const handler = answering(() => Promise.resolve(answer));
   const { n1, n2 } = await startBlank(handler);
   const peer = { id: "n2", peerUrl: n2.member.peerUrl };
-  expect(await n1.network.bootstrap.promise(peer, question)).toEqual({ kind: "answer", answer });
+  expect(await n1.network.bootstrap.promise(peer, question)).toEqual({ kind: "response", response: answer });
   expect(handler.asked).toEqual([question]);
 });
 
@@ -85,7 +85,7 @@ test("members of different clusters, or of none, tell each other who they are", 
   const n1 = await startPeer("n1", { clusterId: "77c1" });
   const n2 = await startPeer("n2", { clusterId: "9f3a" });
   const outcome = await n1.network.bootstrap.identity({ id: "n2", peerUrl: n2.member.peerUrl });
-  expect(outcome).toMatchObject({ kind: "answer", answer: { memberId: "n2" } });
+  expect(outcome).toMatchObject({ kind: "response", response: { memberId: "n2" } });
 });
 
 test("a member that is down is unreachable", async () => {
@@ -126,7 +126,7 @@ test("a handler that fails is reported as unreachable, so that it is asked again
   const first = await n1.network.bootstrap.promise(peer, question);
   expect(first).toMatchObject({ kind: "unreachable", reason: expect.stringContaining("its log says why") });
   expect(n2.log.join()).toContain("could not answer a member that is creating the cluster");
-  expect(await n1.network.bootstrap.promise(peer, question)).toMatchObject({ kind: "answer" });
+  expect(await n1.network.bootstrap.promise(peer, question)).toMatchObject({ kind: "response" });
 });
 
 test.each([

@@ -35,7 +35,7 @@ test("kill -9 of a peer is noticed by the end of its stream, once", async () => 
 });
 
 test("a paused peer is lost after three silent link heartbeats, and reconnects by itself", async () => {
-  const n1 = await startPeer("n1", { limits: { answerTimeoutMs: 400 } });
+  const n1 = await startPeer("n1", { limits: { responseTimeoutMs: 400 } });
   const n2 = await startChild("n2", [n1.member]);
   n1.network.setPeers([n1.member, n2.member]);
   await eventually("it is connected", () => n1.network.connection("n2").connected);

@@ -3,7 +3,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
-import type { PeerOutcome, PeerReply, PeerRequest } from "../../src/cluster/replica/ports.ts";
+import type { PeerOutcome, PeerResponse, PeerRequest } from "../../src/cluster/replica/ports.ts";
 import type { TransportLimits } from "../../src/cluster/transport/limits.ts";
 import { startChild } from "./support/child.ts";
 import { eventually } from "./support/eventually.ts";
@@ -13,7 +13,7 @@ function write(term = 1, payloadBytes = 3): PeerRequest {
   return { kind: "propose", term, budgetMs: 1000, payload: new Uint8Array(payloadBytes) };
 }
 
-const committed: PeerReply = { kind: "committed", term: 1, index: 1, results: [] };
+const committed: PeerResponse = { kind: "committed", term: 1, index: 1, results: [] };
 
 /** Connects them, so that writes can go from the first to the second by stream. */
 async function connect(n1: TestPeer, n2: TestPeer): Promise<void> {
@@ -49,7 +49,7 @@ test("forwarded writes are each answered with their own reply", async () => {
   };
   const terms = Array.from({ length: 20 }, (_, position) => position + 1);
   const outcomes = await Promise.all(terms.map((term) => ask(n1, "n2", write(term))));
-  expect(outcomes).toEqual(terms.map((index) => ({ kind: "reply", reply: { ...committed, index } })));
+  expect(outcomes).toEqual(terms.map((index) => ({ kind: "response", response: { ...committed, index } })));
   expect(n2.handler.requests.map(({ from }) => from)).toEqual(terms.map(() => "n1"));
 });
 
@@ -63,7 +63,7 @@ test.each([
   if (n1 === undefined || n2 === undefined) throw new Error("two members were started");
   await connect(n1, n2);
   n2.handler.onRequest = (_, reply) => reply(committed);
-  expect(await ask(n1, "n2", write())).toEqual({ kind: "reply", reply: committed });
+  expect(await ask(n1, "n2", write())).toEqual({ kind: "response", response: committed });
 
   const refusing = await startPeer("n3", { ...onlyStreams, protocol: { min: 1, max: 1 } });
   introduce(n1, refusing);
@@ -72,15 +72,15 @@ test.each([
 });
 
 test("a reply may be larger than a message", async () => {
-  const [n1, n2] = await connected({ frameBytesMax: 2000, replyBytesMax: 10_000 });
+  const [n1, n2] = await connected({ frameBytesMax: 2000, responseBytesMax: 10_000 });
   const failure = { ok: false, code: "superseded", detail: "x".repeat(4000), revision: null } as const;
-  const large: PeerReply = { ...committed, results: [failure] };
+  const large: PeerResponse = { ...committed, results: [failure] };
   n2.handler.onRequest = (_, reply) => reply(large);
-  expect(await ask(n1, "n2", write())).toEqual({ kind: "reply", reply: large });
+  expect(await ask(n1, "n2", write())).toEqual({ kind: "response", response: large });
 
   // The peer does not know the outcome, as after a reply that got lost.
   n2.handler.onRequest = (_, reply) => reply({ ...committed, results: [failure, failure, failure] });
-  expect(await ask(n1, "n2", write())).toEqual({ kind: "reply", reply: { kind: "unknown" } });
+  expect(await ask(n1, "n2", write())).toEqual({ kind: "response", response: { kind: "unknown" } });
 });
 
 test("a forwarded write over the size limit is not sent", async () => {
@@ -127,7 +127,7 @@ test("forwarded writes find the peer again after its restart", async () => {
   const again = await startPeer("n2", { ...onlyStreams, limits: patient, port: n2.port });
   again.handler.onRequest = (_, reply) => reply(committed);
   await connect(n1, again);
-  expect(await ask(n1, "n2", write())).toEqual({ kind: "reply", reply: committed });
+  expect(await ask(n1, "n2", write())).toEqual({ kind: "response", response: committed });
 });
 
 test("a forwarded write whose asker gave up while the peer was paused is dropped", async () => {
@@ -136,7 +136,7 @@ test("a forwarded write whose asker gave up while the peer was paused is dropped
   const n2 = await startChild("n2", [n1.member], { limits, blockedPaths: ["/peer/request"] });
   n1.network.setPeers([n2.member]);
   const untilTaken = async (): Promise<void> => {
-    const taken = { kind: "reply", reply: { kind: "unknown" } };
+    const taken = { kind: "response", response: { kind: "unknown" } };
     while (!isDeepStrictEqual(await ask(n1, "n2", write()), taken)) await nextTurn();
   };
   await untilTaken();

@@ -108,10 +108,10 @@ test.each(mismatches)(
   "$what is refused with a reason, which is logged once",
   async ({ n1: settings, other, membershipHolds, sentence, level = "warn" }) => {
     const n1 = await startPeer("n1", settings);
-    const answerer = await startPeer(other.id ?? "n2", other);
-    const told = sentence.replace("ADDRESS", `127.0.0.1:${answerer.port}`);
-    const incarnation = membershipHolds ?? answerer.member.incarnation;
-    n1.network.setPeers([n1.member, { ...answerer.member, id: "n2", incarnation }]);
+    const responder = await startPeer(other.id ?? "n2", other);
+    const told = sentence.replace("ADDRESS", `127.0.0.1:${responder.port}`);
+    const incarnation = membershipHolds ?? responder.member.incarnation;
+    n1.network.setPeers([n1.member, { ...responder.member, id: "n2", incarnation }]);
     n1.network.send(heartbeat("n1", "n2", 1));
 
     await eventually("it is told", () => n1.log.length > 0);
@@ -124,7 +124,7 @@ test.each(mismatches)(
       });
     }
     expect(n1.log).toEqual([`${level} cannot talk to peer: ${told}`]);
-    expect(answerer.handler.messages).toEqual([]);
+    expect(responder.handler.messages).toEqual([]);
     expect(n1.network.connection("n2")).toMatchObject({ connected: false, version: null });
   },
 );
@@ -151,11 +151,11 @@ test("a member with an older membership accepts a replaced member, and keeps its
   n1.network.send(heartbeat("n1", "n2", 1));
   replaced.network.send(heartbeat("n2", "n1", 2));
   await eventually("messages go both ways", () => heard(n1, replaced));
-  expect(await ask(n1, "n2")).toMatchObject({ kind: "reply" });
-  expect(await ask(replaced, "n1")).toMatchObject({ kind: "reply" });
+  expect(await ask(n1, "n2")).toMatchObject({ kind: "response" });
+  expect(await ask(replaced, "n1")).toMatchObject({ kind: "response" });
 
   n1.network.setPeers([replaced.member], { term: 3, index: 12 });
-  expect(await ask(n1, "n2")).toMatchObject({ kind: "reply" });
+  expect(await ask(n1, "n2")).toMatchObject({ kind: "response" });
   expect(n1.handler.lost).toEqual([]);
   expect(replaced.handler.lost).toEqual([]);
 });

@@ -169,7 +169,7 @@ test("the host name of a peer that cannot be reached is looked up again", async 
         timeoutMs: 1000,
       } as const;
       dialer.ask(question, {
-        onAnswer: () => resolve("an answer"),
+        onResponse: () => resolve("an answer"),
         onFailure: ({ kind }) => resolve(kind),
       });
     });

@@ -3,12 +3,12 @@
 import { expect, test } from "vitest";
 import { DecodeError, encode } from "../../src/base/lib/message-pack.ts";
 import type { Failure } from "../../src/state/common/failure.ts";
-import type { PeerOutcome, PeerReply, PeerRequest } from "../../src/cluster/replica/ports.ts";
+import type { PeerOutcome, PeerResponse, PeerRequest } from "../../src/cluster/replica/ports.ts";
 import { encodeFrame } from "../../src/cluster/transport/wire/frames.ts";
 import {
-  decodeReply,
+  decodeResponse,
   decodeRequest,
-  encodeReply,
+  encodeResponse,
   encodeRequest,
 } from "../../src/cluster/transport/wire/request-wire.ts";
 import { freePorts } from "../support/free-ports.ts";
@@ -44,7 +44,7 @@ const requests: readonly PeerRequest[] = [
   { kind: "report", report: { writeMs: 0.25, isSpaceShort: true, lagMs: 12.5, checkpoints: [] } },
 ];
 
-const replies: readonly PeerReply[] = [
+const replies: readonly PeerResponse[] = [
   { kind: "committed", term: 3, index: 2 ** 40, results: [failure] },
   { kind: "rejected", reason: "notLeader", leader: "n3" },
   { kind: "rejected", reason: "expired", leader: null },
@@ -85,7 +85,7 @@ test.each(requests)("a request is the same after encoding and decoding: $kind", 
 });
 
 test.each(replies)("a reply is the same after encoding and decoding: $kind", (reply) => {
-  expect(decodeReply(encodeReply(reply), frameBytesMax)).toEqual(reply);
+  expect(decodeResponse(encodeResponse(reply), frameBytesMax)).toEqual(reply);
 });
 
 const noBytes = new Uint8Array();
@@ -112,7 +112,7 @@ test.each([
   { fields: ["watches", 1], said: "expected a boolean" },
   { fields: ["hello"], said: '"hello"' },
 ])("a malformed reply is refused: $said", ({ fields, said }) => {
-  expect(() => decodeReply(encodeFrame(encode(fields)), frameBytesMax)).toThrow(said);
+  expect(() => decodeResponse(encodeFrame(encode(fields)), frameBytesMax)).toThrow(said);
 });
 
 test("a request is answered by the peer's handler, which knows who asked", async () => {
@@ -120,7 +120,7 @@ test("a request is answered by the peer's handler, which knows who asked", async
   introduce(n1, n2);
   n2.handler.onRequest = (_, reply) => setImmediate(() => reply({ kind: "done", index: 41 }));
   const request: PeerRequest = { kind: "transfer", to: "n2" };
-  expect(await ask(n1, "n2", request)).toEqual({ kind: "reply", reply: { kind: "done", index: 41 } });
+  expect(await ask(n1, "n2", request)).toEqual({ kind: "response", response: { kind: "done", index: 41 } });
   expect(n2.handler.requests).toEqual([{ from: "n1", request }]);
 });
 
@@ -138,7 +138,7 @@ test("many requests at once are each answered with their own reply", async () =>
   const outcomes = await Promise.all(
     numbers.map((revision) => ask(n1, "n2", { kind: "awaitWatches", revision, budgetMs: 1 })),
   );
-  expect(outcomes).toEqual(numbers.map((index) => ({ kind: "reply", reply: { kind: "done", index } })));
+  expect(outcomes).toEqual(numbers.map((index) => ({ kind: "response", response: { kind: "done", index } })));
 });
 
 test("an outcome never comes within the call", async () => {
@@ -299,7 +299,7 @@ const outcomes: readonly {
     kind: "broken",
     reason: "its reply of",
     run: async (n1) => {
-      const n2 = await startPeer("n2", { limits: { replyBytesMax: 1000 } });
+      const n2 = await startPeer("n2", { limits: { responseBytesMax: 1000 } });
       const results = Array.from({ length: 100 }, () => failure);
       n2.handler.onRequest = (_, reply) => reply({ kind: "committed", term: 1, index: 1, results });
       n1.network.setPeers([n2.member]);
@@ -337,27 +337,29 @@ test("a request over the limit of requests in flight is not sent", async () => {
   const n1 = await startPeer("n1", { limits: { requestsInFlightMax: 3 } });
   const n2 = await startPeer("n2");
   introduce(n1, n2);
-  const replyTo: ((reply: PeerReply) => void)[] = [];
-  n2.handler.onRequest = (_, reply) => replyTo.push(reply);
+  const responseTo: ((reply: PeerResponse) => void)[] = [];
+  n2.handler.onRequest = (_, reply) => responseTo.push(reply);
   const underWay = [ask(n1, "n2"), ask(n1, "n2"), ask(n1, "n2")];
   expect(await ask(n1, "n2")).toEqual({ kind: "notSent", reason: "3 requests to n2 are in flight already" });
-  await eventually("the others were asked", () => replyTo.length === 3);
-  for (const reply of replyTo) reply({ kind: "unknown" });
-  expect(await Promise.all(underWay)).toEqual(Array(3).fill({ kind: "reply", reply: { kind: "unknown" } }));
+  await eventually("the others were asked", () => responseTo.length === 3);
+  for (const reply of responseTo) reply({ kind: "unknown" });
+  expect(await Promise.all(underWay)).toEqual(
+    Array(3).fill({ kind: "response", response: { kind: "unknown" } }),
+  );
 });
 
 test("a request whose asker gave up while the peer was paused is dropped", async () => {
   const n1 = await startPeer("n1");
   const n2 = await startChild("n2", [n1.member]);
   n1.network.setPeers([n2.member]);
-  expect(await ask(n1, "n2")).toMatchObject({ kind: "reply" });
+  expect(await ask(n1, "n2")).toMatchObject({ kind: "response" });
 
   n2.child.kill("SIGSTOP");
   const dropped = await ask(n1, "n2", { kind: "transfer", to: "n9" }, 1000);
   expect(dropped).toMatchObject({ kind: "broken" });
   n2.child.kill("SIGCONT");
 
-  expect(await ask(n1, "n2")).toMatchObject({ kind: "reply" });
+  expect(await ask(n1, "n2")).toMatchObject({ kind: "response" });
   expect(n2.lines.slice(1)).toEqual(["asked by n1: clusterStatus", "asked by n1: clusterStatus"]);
 });
 

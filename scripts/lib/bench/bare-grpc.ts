@@ -1,4 +1,4 @@
-// The least that gRPC costs in Node: a server on `node:http2` that answers clients of etcd and Nacos with fixed bytes.
+// The least that gRPC costs in Node: a server on `node:http2` that sends fixed bytes to etcd and Nacos clients.
 // Benchmarks run it in place of a member: node bare-grpc.ts PORT
 
 import { createServer } from "node:http2";

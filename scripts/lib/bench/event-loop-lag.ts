@@ -1,5 +1,5 @@
 // The event-loop lag of a member with many instances, while it takes snapshots and while it installs one. Clients
-// notice it, so it is measured as they do: by the time that /livez takes, which a member answers before everything
+// notice it, so it is measured as they do: by the time that /livez takes, which a member serves before everything
 // else.
 
 import { mkdtempSync, rmSync } from "node:fs";
@@ -86,7 +86,7 @@ async function lagWhile({ clientUrl }: MemberProcess, work: Promise<unknown>): P
   while (!isOver) {
     const sentMs = performance.now();
     const status = await new Promise<number>((resolve) => pool.send(livez, resolve));
-    // Without an answer, the member does not listen yet.
+    // Without a response, the member does not listen yet.
     if (status === 200) lag.add(performance.now() - sentMs);
     await sleep(1);
   }

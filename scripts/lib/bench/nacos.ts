@@ -1,5 +1,5 @@
 // Many clients of Nacos 2 on one member. Each has its own connection, provides an instance, and follows a service.
-// While nothing changes they only send their health checks; then instances change, and all followers are told.
+// While nothing changes they only send their health checks; then instances change, and all subscribers are notified.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -116,7 +116,7 @@ class Client {
   failed = 0;
   readonly #socket: Socket;
   readonly #timer: NodeJS.Timeout;
-  /** The calls without an answer, by their streams. */
+  /** The calls without a response, by their streams. */
   readonly #asked = new Map<number, () => void>();
   #lastStream = 1;
 
@@ -156,7 +156,7 @@ class Client {
     this.#socket.removeAllListeners("close").destroy();
   }
 
-  /** Resolves when there is an answer. A failure is counted. */
+  /** Resolves when there is a response. A failure is counted. */
   #ask(message: Buffer): Promise<void> {
     this.#lastStream += 2;
     const stream = this.#lastStream;
@@ -174,12 +174,12 @@ class Client {
     } else if (typeOf(said) === "NotifySubscriberRequest") {
       this.pushes += 1;
       const { requestId } = fieldsOf(said) as { readonly requestId: string };
-      const answer = encode("NotifySubscriberResponse", { resultCode: 200, requestId });
-      this.#socket.write(frame(frameTypes.data, 0, 1, answer));
+      const response = encode("NotifySubscriberResponse", { resultCode: 200, requestId });
+      this.#socket.write(frame(frameTypes.data, 0, 1, response));
     }
   }
 
-  /** Without an answer, or for good. */
+  /** Without a response, or for good. */
   #ended(stream: number): void {
     const resolve = this.#asked.get(stream);
     if (resolve === undefined && stream !== 1) return;

@@ -1,7 +1,7 @@
 // Much more load than the cluster can handle. The generator sends at a fixed rate and does not wait for
-// answers. The members share one core, and the generator has another one, so that it does not slow them down.
+// responses. The members share one core, and the generator has another one, so that it does not slow them down.
 //
-// First this measures the maximum: the accepted requests of clients that wait for their answers. Then it
+// First this measures the maximum: the accepted requests of clients that wait for their responses. Then it
 // sends a multiple of that. Renewals stay at their own rate, because instances do not renew more often when
 // others send too much.
 
@@ -96,7 +96,7 @@ class Load {
     }
   }
 
-  /** Sends at a fixed rate, without waiting for answers. */
+  /** Sends at a fixed rate, without waiting for responses. */
   async openLoop(seconds: number, ratePerSecond: () => number, kind: () => Kind): Promise<void> {
     const beginMs = performance.now();
     let due = 0;
@@ -111,7 +111,7 @@ class Load {
     }
   }
 
-  /** Each client waits for its answer before it sends again. */
+  /** Each client waits for its response before it sends again. */
   async closedLoop(seconds: number): Promise<void> {
     const endMs = performance.now() + seconds * 1000;
     const client = async (): Promise<void> => {
@@ -283,7 +283,7 @@ async function run({ members }: BenchCluster, settings: Settings): Promise<boole
 const percent = (share: number): string => `${(share * 100).toFixed(2)} %`;
 
 /**
- * Accepted requests of the load per second, if each client waits for its answer. The first seconds are for
+ * Accepted requests of the load per second, if each client waits for its response. The first seconds are for
  * the JIT compiler.
  */
 async function measureMaximum(load: Load, pids: readonly number[]): Promise<number> {

@@ -1,5 +1,5 @@
 // One measurement of a cluster: clients that do the same work for some seconds. Each has a connection of its own, as
-// the programs that use a registry do, and sends its next request when the last one is answered.
+// the programs that use a registry do, and sends its next request when the last one has its response.
 
 import { readFileSync } from "node:fs";
 import { Latencies } from "./latencies.ts";

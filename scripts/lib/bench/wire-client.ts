@@ -1,5 +1,5 @@
-// A client that needs little CPU, so that one core can send more than the cluster can answer. Requests are
-// encoded once, each connection has one request at a time, and only the status and the end of an answer are
+// A client that needs little CPU, so that one core can send more than the cluster can handle. Requests are
+// encoded once, each connection has one request at a time, and only the status and the end of a response are
 // read.
 
 import { connect, type Socket } from "node:net";
@@ -15,12 +15,12 @@ export function encode(method: string, path: string, body?: unknown): string {
 }
 
 /** Called with the status, or 0 if the connection broke. */
-type Answered = (status: number) => void;
+type OnResponse = (status: number) => void;
 
 class Connection {
   readonly #socket: Socket;
   readonly #idle: (connection: Connection) => void;
-  #answered: Answered | null = null;
+  #onResponse: OnResponse | null = null;
   #text = "";
   isOpen = true;
 
@@ -35,8 +35,8 @@ class Connection {
     });
   }
 
-  send(bytes: string, answered: Answered): void {
-    this.#answered = answered;
+  send(bytes: string, onResponse: OnResponse): void {
+    this.#onResponse = onResponse;
     this.#socket.write(bytes);
   }
 
@@ -62,10 +62,10 @@ class Connection {
   }
 
   #end(status: number): void {
-    const answered = this.#answered;
-    this.#answered = null;
-    answered?.(status);
-    if (this.isOpen && answered !== null) this.#idle(this);
+    const onResponse = this.#onResponse;
+    this.#onResponse = null;
+    onResponse?.(status);
+    if (this.isOpen && onResponse !== null) this.#idle(this);
   }
 }
 
@@ -86,12 +86,12 @@ export class Pool {
   }
 
   /** Returns false and sends nothing if all connections are busy. */
-  send(bytes: string, answered: Answered): boolean {
+  send(bytes: string, onResponse: OnResponse): boolean {
     const connection = this.#take();
     if (connection === null) return false;
     connection.send(bytes, (status) => {
       if (status === 0) this.#all.delete(connection);
-      answered(status);
+      onResponse(status);
     });
     return true;
   }

@@ -35,48 +35,48 @@ const opening = Buffer.concat([connectionPreface, callHeaders(1, streamPath)]);
 
 function request(
   typeUrl: string,
-  answered: { readonly nonce: string; readonly versionInfo: string },
+  previous: { readonly nonce: string; readonly versionInfo: string },
 ): Buffer {
   const node = { id: "bench", locality: { zone: "z1" } };
   const message = discoveryRequest.encode({
     typeUrl,
     resourceNames: [service],
-    responseNonce: answered.nonce,
-    versionInfo: answered.versionInfo,
-    ...(answered.nonce === "" && { node }),
+    responseNonce: previous.nonce,
+    versionInfo: previous.versionInfo,
+    ...(previous.nonce === "" && { node }),
   });
   return frame(frameTypes.data, 0, 1, withPrefix(message));
 }
 
 const requests = Buffer.concat(types.map((type) => request(type, { nonce: "", versionInfo: "" })));
 
-/** The last answer and its acknowledgement: most programs get the same bytes. */
-let last: { readonly answer: Buffer; readonly acknowledgement: Buffer } = {
-  answer: Buffer.alloc(0),
+/** The last response and its acknowledgement: most programs get the same bytes. */
+let last: { readonly response: Buffer; readonly acknowledgement: Buffer } = {
+  response: Buffer.alloc(0),
   acknowledgement: Buffer.alloc(0),
 };
 
-function acknowledgementOf(answer: Buffer): Buffer {
-  if (!last.answer.equals(answer)) {
-    const { typeUrl, nonce, versionInfo } = discoveryResponse.decode(answer.subarray(prefixBytes));
-    last = { answer: Buffer.from(answer), acknowledgement: request(typeUrl, { nonce, versionInfo }) };
+function acknowledgementOf(response: Buffer): Buffer {
+  if (!last.response.equals(response)) {
+    const { typeUrl, nonce, versionInfo } = discoveryResponse.decode(response.subarray(prefixBytes));
+    last = { response: Buffer.from(response), acknowledgement: request(typeUrl, { nonce, versionInfo }) };
   }
   return last.acknowledgement;
 }
 
 class Program {
-  answers = 0;
+  responses = 0;
   readonly #socket: Socket;
 
-  constructor(port: number, answered: () => void) {
+  constructor(port: number, onResponse: () => void) {
     this.#socket = connect({ host: "127.0.0.1", port, noDelay: true });
     this.#socket.write(Buffer.concat([opening, requests]));
     const frames = new FrameReader(({ type, payload }) => {
       if (type !== frameTypes.data) return;
-      for (const answer of messagesIn(payload)) {
-        this.answers += 1;
-        answered();
-        this.#socket.write(acknowledgementOf(answer));
+      for (const response of messagesIn(payload)) {
+        this.responses += 1;
+        onResponse();
+        this.#socket.write(acknowledgementOf(response));
       }
     });
     this.#socket.on("data", (chunk: Buffer) => frames.take(chunk));
@@ -119,7 +119,7 @@ async function run(member: MemberProcess, port: number, count: number, seconds: 
   const toAll = new Latencies();
   let changedAtMs: number | null = null;
   let reached = 0;
-  const answered = (): void => {
+  const onResponse = (): void => {
     if (changedAtMs === null) return;
     toEach.add(performance.now() - changedAtMs);
     reached += 1;
@@ -130,10 +130,10 @@ async function run(member: MemberProcess, port: number, count: number, seconds: 
   while (programs.length < count) {
     const added = Array.from(
       { length: Math.min(connecting, count - programs.length) },
-      () => new Program(port, answered),
+      () => new Program(port, onResponse),
     );
     programs.push(...added);
-    await waitFor(() => added.every(({ answers }) => answers === types.length), {
+    await waitFor(() => added.every(({ responses }) => responses === types.length), {
       what: "the programs have their first answers",
       withinMs: 30_000,
     });

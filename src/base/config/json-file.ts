@@ -71,7 +71,7 @@ export function parseJsonFile(text: string): JsonFile {
   };
 }
 
-/** Of properties with the same name, keeps the last one, as JSON.parse does. Returns the names of the others. */
+/** Keeps the last of several properties with the same name, as JSON.parse does. Returns the names of the others. */
 function dropRepeated({ type, children = [] }: Node): readonly Node[] {
   const dropped: Node[] = [];
   if (type === "object") {

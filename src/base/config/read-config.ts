@@ -13,7 +13,7 @@ export interface ConfigSources {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The config file; null for none. */
   readonly file: { readonly path: string; readonly text: string } | null;
-  /** Is told what in the file is probably not meant. */
+  /** Receives a warning for each likely mistake in the file. */
   readonly doubt?: (doubt: string) => void;
 }
 

@@ -29,7 +29,7 @@ export function readSecret(path: string, what = "peer secret file"): string {
   return secret;
 }
 
-/** The access tokens that the file lists. `doubt` is told what in it is probably not meant. */
+/** The access tokens that the file lists. `doubt` receives a warning for each likely mistake. */
 export function readTokensFile(path: string, doubt?: (doubt: string) => void): readonly AccessToken[] {
   return readTokens({ path, text: readNamedFile(`The token file ${path}`, path), doubt });
 }

@@ -27,7 +27,7 @@ export function readTokens({
 }: {
   readonly path: string;
   readonly text: string;
-  /** Is told what is probably not meant. */
+  /** Receives a warning for each likely mistake. */
   readonly doubt?: ((doubt: string) => void) | undefined;
 }): readonly AccessToken[] {
   const problems: string[] = [];

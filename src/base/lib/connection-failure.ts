@@ -26,7 +26,7 @@ export function connectionFailure(error: unknown): string {
     readonly code?: string;
     readonly message?: string;
   };
-  // OpenSSL's name for an answer that is not TLS.
+  // OpenSSL's name for a response that is not TLS.
   if (message.includes("wrong version number"))
     return "it answers without TLS; its address begins with http://";
   return reasons[code] ?? message;

@@ -36,7 +36,7 @@ export function decode<Value>(bytes: Uint8Array, what: string, read: (fields: Fi
 }
 
 /**
- * The first byte of a value tells its type. For small values it also holds the length, or the value itself.
+ * The first byte of a value gives its type. For small values it also holds the length, or the value itself.
  */
 const type = {
   positiveEnd: 0x80,

@@ -1,5 +1,5 @@
 /**
- * The rules for names. Those of members and namespaces are short and plain. Those of services and instances come from
+ * The rules for names. Names of members and namespaces are short and plain. Names of services and instances come from
  * programs that were written for other registries, so any printable text will do.
  */
 

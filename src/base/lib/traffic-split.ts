@@ -1,5 +1,5 @@
 /**
- * How the calls of a service are shared among the versions of its instances. An operator sets the split. Those who
+ * How the calls of a service are shared among the versions of its instances. An operator sets the split. Clients that
  * choose instances for calls follow it: our own client, and gRPC and Envoy through xDS.
  */
 

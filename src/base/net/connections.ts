@@ -10,7 +10,7 @@ import type { Writable } from "node:stream";
 export class Connections {
   readonly #max: number;
   readonly #closed: () => void;
-  /** The number of unanswered requests of each connection. */
+  /** The number of open requests of each connection. */
   readonly #open = new Map<Socket, number>();
   /** Connections without a request, the longest idle first. */
   readonly #idle = new Set<Socket>();

@@ -68,7 +68,7 @@ export class FrameReader<Value> implements AsyncIterableIterator<Value, void> {
     return { value: undefined, done: true };
   }
 
-  /** The answer may still be under way when the caller wants no more messages, so the stream stays open. */
+  /** The response may still be under way when the caller wants no more messages, so the stream stays open. */
   async return(): Promise<IteratorResult<Value, void>> {
     this.#finish(null);
     return { value: undefined, done: true };
@@ -83,7 +83,7 @@ export class FrameReader<Value> implements AsyncIterableIterator<Value, void> {
     } catch (error) {
       this.#finish(error as Error);
     }
-    // Most clients wait for an answer before they send the next one.
+    // Most clients wait for a response before they send the next one.
     if (this.#messages.length > 1) this.#stream.pause();
     if (this.#messages.length > 0) this.#wake();
   };

@@ -1,4 +1,4 @@
-/** Reads a whole HTTP body, of a request or of an answer, with bounds on its size and time. */
+/** Reads a whole HTTP body, of a request or of a response, with bounds on its size and time. */
 
 import type { Readable } from "node:stream";
 

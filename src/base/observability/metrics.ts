@@ -252,7 +252,7 @@ export class Metrics {
     readonly method: string;
     /** Protocols without HTTP's statuses give the nearest one. */
     readonly status: number;
-    /** Until it was answered, or began to wait for a change. */
+    /** Until it had its response, or began to wait for a change. */
     readonly ms: number;
   }): void {
     const { protocol, route, method, status, ms } = request;
@@ -360,7 +360,7 @@ export class Metrics {
     return this.#registry.contentType;
   }
 
-  /** The text that `/metrics` answers. `problems`: of the members and of all services. */
+  /** The body of `/metrics`. `problems`: of the members and of all services. */
   render(problems: readonly Verdict[] = []): Promise<string> {
     this.#takeProblems(problems);
     this.#logLinesDropped.reset();

@@ -1,7 +1,7 @@
 /**
  * Assertions that stay on in production.
  *
- * When an invariant is broken, this member can no longer be trusted, and the only safe answer is to stop it. Bad
+ * When an invariant is broken, this member can no longer be trusted, and the only safe choice is to stop it. Bad
  * input from the network does not break an invariant: it is ignored, and an event reports it.
  */
 

@@ -37,7 +37,7 @@ export class PreCandidate {
     if (this.#node.timer.tick()) this.#transitions.becomePreCandidate();
   }
 
-  /** Everything but the answers to our question belongs to other roles. */
+  /** Everything but the replies to our pre-vote belongs to other roles. */
   receive(message: Message): void {
     if (message.type === "preVoteReply") this.#reply(message);
     if (message.type === "readIndex") refuseRead(this.#node, message);
@@ -48,7 +48,7 @@ export class PreCandidate {
     // Nothing is promised at this stage.
   }
 
-  /** A grant repeats the term that we asked about. Any other one answers an earlier question. */
+  /** A grant repeats the term that we asked about. Any other grant belongs to an earlier pre-vote. */
   #reply(message: PreVoteReply): void {
     if (message.granted && message.term !== this.#node.term + 1) return;
     this.#count(message.from, message.granted);

@@ -50,10 +50,10 @@ export class Follower {
       case "timeoutNow":
         return this.#timeoutNow(message);
       case "readIndexReply":
-        return this.#reads.answer(message.id, message.index);
+        return this.#reads.onReply(message.id, message.index);
       case "removed":
         return this.#node.heardOfRemoval(message.membershipIndex);
-      // Another follower takes us for the leader. This tells it to look for the real one.
+      // Another follower takes us for the leader. This makes it look for the real one.
       case "readIndex":
         return this.#node.send({
           ...this.#node.to(message.from),
@@ -61,7 +61,7 @@ export class Follower {
           id: message.id,
           index: null,
         });
-      // Vote requests were answered before. Replies are for a role that we have left.
+      // Vote requests were handled before. Replies are for a role that we have left.
       case "preVote":
       case "preVoteReply":
       case "vote":
@@ -159,12 +159,8 @@ export class Follower {
   }
 
   /** Not `lastIndex`: a longer tail of ours may not be the leader's. And not before the disk has it. */
-  #accept(
-    answered: { readonly from: NodeId; readonly previousIndex: Index },
-    index: Index,
-    seq: number,
-  ): void {
-    const { from, previousIndex } = answered;
+  #accept(append: { readonly from: NodeId; readonly previousIndex: Index }, index: Index, seq: number): void {
+    const { from, previousIndex } = append;
     const recovering = this.#node.recovery.isRecovering;
     this.#node.send(
       {
@@ -181,7 +177,7 @@ export class Follower {
   }
 
   /**
-   * We do not have `previous`. The answer names the last place where the logs may agree, so that the leader
+   * We do not have `previous`. The reply names the last place where the logs may agree, so that the leader
    * can skip whole terms.
    */
   #reject(message: Append): void {
@@ -201,7 +197,7 @@ export class Follower {
     });
   }
 
-  /** The leader is alive and tells what we may commit: only what it knows us to have. */
+  /** The leader is alive and says what we may commit: only what it knows us to have. */
   #heartbeat(message: Heartbeat): void {
     const { log, recovery, staleness, unreadSinceMs } = this.#node;
     if (message.commit > log.lastIndex && !recovery.isRecovering) this.#entriesLost(message.commit);

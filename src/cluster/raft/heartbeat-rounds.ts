@@ -1,12 +1,12 @@
 /**
- * Numbered heartbeat rounds. When a quorum has answered a round, this member was the leader when it *sent*
- * that round, and its commit index covered everything that any client had been told was committed. Reads and
+ * Numbered heartbeat rounds. When a quorum has acknowledged a round, this member was the leader when it *sent*
+ * that round, and its commit index covered everything that any client knew to be committed. Reads and
  * staleness rely on this proof (thesis §6.4).
  */
 
 import type { Index } from "./types.ts";
 
-/** Unanswered rounds that are remembered. A leader that gets no answers steps down long before. */
+/** How many unacknowledged rounds are kept. A leader that gets no replies steps down long before. */
 const unconfirmedMax = 1024;
 
 interface Round {
@@ -23,7 +23,7 @@ interface Round {
 export class HeartbeatRounds {
   #newest = 0;
   #confirmed = 0;
-  /** Rounds that no quorum has answered, oldest first. */
+  /** Rounds that no quorum has acknowledged, oldest first. */
   #unconfirmed: Round[] = [];
   #provenAtMs: number | null = null;
 
@@ -35,7 +35,7 @@ export class HeartbeatRounds {
     return this.#confirmed;
   }
 
-  /** When the newest round was sent that a quorum answered and that proves something; null before any. */
+  /** When the newest round was sent that a quorum acknowledged and that proves something; null before any. */
   get provenAtMs(): number | null {
     return this.#provenAtMs;
   }
@@ -47,7 +47,7 @@ export class HeartbeatRounds {
     return this.#newest;
   }
 
-  /** A quorum has answered rounds up to `number`. Returns the newest proof among them, if there is news. */
+  /** A quorum has acknowledged rounds up to `number`. Returns the newest proof among them, if there is news. */
   confirm(number: number): Round | null {
     if (number <= this.#confirmed) return null;
     this.#confirmed = number;

@@ -1,5 +1,5 @@
 /**
- * The leader's heartbeats, and what the answers prove: that it still leads, so that reads may be served, and
+ * The leader's heartbeats, and what the replies prove: that it still leads, so that reads may be served, and
  * how old the state of each member can be (thesis §6.4).
  */
 
@@ -51,7 +51,7 @@ export class Heartbeats {
     const { log, nowMs, knowsCommits } = this.#node;
     const round = this.rounds.start({ sentAtMs: nowMs, commitIndex: log.commitIndex, isProof: knowsCommits });
     if (knowsCommits) this.reads.sendWith(round);
-    // A sole voter needs no answers.
+    // A sole voter needs no replies.
     this.#maybeConfirm();
     for (const peer of this.#replication.peers()) this.#send(peer, round);
   }

@@ -3,7 +3,7 @@
  * `takeEffects`.
  *
  * The driver must carry out effects in the order given, and must hold back each `send` until everything up to
- * its `afterSeq` is durable. Persisting is asynchronous: the driver answers with `stored`, and until then the
+ * its `afterSeq` is durable. Persisting is asynchronous: the driver responds with `stored`, and until then the
  * core counts nothing as written.
  */
 
@@ -39,7 +39,7 @@ export type Input =
       readonly unreadSinceMs?: number;
       readonly message: Message;
     }
-  /** Appends one command entry. Answered by `proposalAppended` or `proposalRejected` with the same `ctx`. */
+  /** Appends one command entry. Ends in `proposalAppended` or `proposalRejected`, with the same `ctx`. */
   | {
       readonly kind: "propose";
       readonly nowMs: number;
@@ -54,9 +54,9 @@ export type Input =
        */
       readonly priority?: "high" | "unlimited";
     }
-  /** Asks for a linearizable read. Answered by `readReady` or `readFailed` with the same `ctx`. */
+  /** Asks for a linearizable read. Ends in `readReady` or `readFailed`, with the same `ctx`. */
   | { readonly kind: "read"; readonly nowMs: number; readonly ctx: number; readonly id: string }
-  /** Asks for a change of membership. Answered as a proposal is. */
+  /** Asks for a change of membership. Ends as a proposal does. */
   | {
       readonly kind: "changeMembership";
       readonly nowMs: number;
@@ -130,7 +130,7 @@ export type RejectReason =
   | "notReady"
   | "changeInProgress"
   | "notCaughtUp"
-  /** Most of the voters that would remain do not answer. */
+  /** Most of the voters that would remain do not respond. */
   | "noQuorumAnswers"
   | "invalidChange"
   | "stopped";
@@ -149,7 +149,7 @@ export type Effect =
     }
   /** Deliver once everything up to `afterSeq` is durable; 0 for at once. */
   | { readonly kind: "send"; readonly message: Message; readonly afterSeq: number }
-  /** Committed and durable here: apply in order, then answer with `applied`. */
+  /** Committed and durable here: apply in order, then respond with `applied`. */
   | { readonly kind: "apply"; readonly entries: readonly Entry[] }
   | { readonly kind: "proposalAppended"; readonly ctx: number; readonly entry: EntryId }
   | { readonly kind: "proposalRejected"; readonly ctx: number; readonly reason: RejectReason }
@@ -162,7 +162,7 @@ export type Effect =
    * same offer again.
    */
   | { readonly kind: "sendSnapshot"; readonly to: NodeId; readonly term: Term }
-  /** Follower: fetch and durably install this snapshot, then answer with `snapshotInstalled`. */
+  /** Follower: fetch and durably install this snapshot, then respond with `snapshotInstalled`. */
   | { readonly kind: "fetchSnapshot"; readonly from: NodeId; readonly meta: SnapshotMeta }
   /**
    * Drop the log up to and including `base.last`; `base` is what a restart begins from. Comes after the write
@@ -170,7 +170,7 @@ export type Effect =
    */
   | { readonly kind: "compactLog"; readonly seq: number; readonly base: LogBase }
   /**
-   * This member has recovered and may vote again: record that durably, as the write `seq`, and answer with
+   * This member has recovered and may vote again: record that durably, as the write `seq`, and respond with
    * `stored`.
    */
   | { readonly kind: "recovered"; readonly seq: number }
@@ -215,7 +215,7 @@ export interface PeerStatus {
   readonly appliedIndex: Index;
   readonly recentlyActive: boolean;
   /** It has replied within the shortest election timeout. */
-  readonly answersNow: boolean;
+  readonly isResponsive: boolean;
   readonly recovering: boolean;
   /** Milliseconds since the last reply of this term; null before any. */
   readonly lastContactMs: number | null;

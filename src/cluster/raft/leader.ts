@@ -158,7 +158,7 @@ export class Leader {
       case "snapshotOffer":
       case "timeoutNow":
         return this.#node.ignore(message, "we lead this term");
-      // Answers to questions that the election settled; and votes, which were answered before.
+      // These replies no longer matter to a leader, and vote requests were handled before.
       case "preVote":
       case "preVoteReply":
       case "vote":
@@ -398,7 +398,7 @@ export class Leader {
       nextIndex,
       appliedIndex,
       recentlyActive: isRecentlyActive,
-      answersNow: this.replication.answersNow(id),
+      isResponsive: this.replication.isResponsive(id),
       recovering: isRecovering,
       lastContactMs: sinceContactMs,
     };

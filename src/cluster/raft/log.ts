@@ -263,7 +263,7 @@ export class RaftLog {
   }
 
   /**
-   * The state machine has applied everything up to `index`. A late answer, after a snapshot was installed,
+   * The state machine has applied everything up to `index`. A late reply, after a snapshot was installed,
    * changes nothing.
    */
   applied(index: Index): void {

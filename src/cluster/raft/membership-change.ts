@@ -5,7 +5,7 @@
  * of an earlier leader may be committed without the leader knowing, and two changes that each overlap the
  * membership between them need not overlap each other (Ongaro's correction of 2015 to thesis §4.1).
  *
- * A change of voters also needs a majority of the new voters that answers now. Otherwise the change could
+ * A change of voters also needs a majority of the new voters that responds now. Otherwise the change could
  * never be committed, and there would be no leader to take it back.
  */
 
@@ -31,7 +31,7 @@ export function planChange(
   if (next === null) return { refused: "invalidChange" };
   if (change.kind === "promote" && !isCaughtUp(node, replication, change.id))
     return { refused: "notCaughtUp" };
-  if (isJoint(next) && !hasQuorum(next, (id) => replication.answersNow(id)))
+  if (isJoint(next) && !hasQuorum(next, (id) => replication.isResponsive(id)))
     return { refused: "noQuorumAnswers" };
   return { membership: next };
 }

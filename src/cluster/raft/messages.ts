@@ -2,7 +2,7 @@
  * Every message that members exchange for consensus, and why it exists.
  *
  * Messages may be lost, repeated, delayed and reordered; nothing relies on pairing a reply with its request,
- * so replies repeat what they answer. `term` is the sender's term except where a comment says otherwise.
+ * so replies repeat parts of their requests. `term` is the sender's term except where a comment says otherwise.
  */
 
 import type { Entry, EntryId, Index, NodeId, SnapshotMeta, Term } from "./types.ts";
@@ -23,7 +23,7 @@ export interface PreVote extends MessageHeader {
 }
 
 /**
- * A grant repeats the term that was asked about, because the asker would drop its answer as stale otherwise. A
+ * A grant repeats the term that was asked about, because the asker would drop its reply as stale otherwise. A
  * refusal carries the sender's own term.
  */
 export interface PreVoteReply extends MessageHeader {
@@ -58,13 +58,13 @@ export interface Append extends MessageHeader {
 }
 
 /**
- * Answers Append. Accepted: the sender's log equals the leader's up to `index`, durably. Rejected: `index`
+ * The reply to Append. Accepted: the sender's log equals the leader's up to `index`, durably. Rejected: `index`
  * and `hintTerm` name the largest entry of the sender with index <= the refused `previous.index` and term <=
  * `previous.term`, so that one reply skips a whole term.
  */
 export interface AppendReply extends MessageHeader {
   readonly type: "appendReply";
-  /** The `previous.index` of the Append that this answers. */
+  /** The `previous.index` of the Append that this replies to. */
   readonly previousIndex: Index;
   readonly accepted: boolean;
   readonly index: Index;

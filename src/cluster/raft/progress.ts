@@ -76,7 +76,7 @@ export class Progress {
   #matchIndex: Index = 0;
   /** The next entry to send; always above #matchIndex. */
   #nextIndex: Index;
-  /** Probe: one Append was sent. The next one waits for its answer, or for the next heartbeat reply. */
+  /** Probe: one Append was sent. The next one waits for its reply, or for the next heartbeat reply. */
   #isPaused = false;
   /** The commit index in the newest Append. The follower needs to hear of a higher one. */
   sentCommit: Index = 0;
@@ -84,7 +84,7 @@ export class Progress {
   isRetryDue = false;
   /** Any reply since the last quorum check. */
   isRecentlyActive = false;
-  /** The highest heartbeat round that the follower answered. */
+  /** The highest heartbeat round that the follower acknowledged. */
   ackedRound = 0;
   appliedIndex: Index = 0;
   lastContactMs: number | null = null;
@@ -155,13 +155,13 @@ export class Progress {
     this.#nextIndex = Math.max(nextIndex, this.#matchIndex + 1);
   }
 
-  /** Sends nothing more until the follower answers again. */
+  /** Sends nothing more until the follower replies again. */
   becomePaused(): void {
     if (this.#state !== "probe") this.becomeProbe(this.#nextIndex);
     this.#isPaused = true;
   }
 
-  /** The follower has answered. */
+  /** The follower has replied. */
   resume(): void {
     this.#isPaused = false;
   }

@@ -19,7 +19,7 @@ import { RaftNode } from "./node.ts";
 import type { RaftNodeOptions } from "./node.ts";
 import type { Transitions } from "./role.ts";
 import type { Entry, EntryId, Index, Membership, NodeId, SnapshotMeta, Term } from "./types.ts";
-import { answerPreVote, answerVote, isDisturbance, tellIfRemoved } from "./voting.ts";
+import { respondToPreVote, respondToVote, isDisturbance, notifyIfRemoved } from "./voting.ts";
 
 type AnyRole = Follower | PreCandidate | Candidate | Leader;
 type InputOf<K extends Input["kind"]> = Extract<Input, { kind: K }>;
@@ -103,7 +103,7 @@ export class RaftCore implements Transitions {
     }
   }
 
-  /** Every request gets an answer, even a refusal. */
+  /** Every request gets a response, even a refusal. */
   #refuse(input: Input, reason: RejectReason): void {
     const { outbox } = this.#node;
     if (input.kind === "propose" || input.kind === "changeMembership")
@@ -113,15 +113,15 @@ export class RaftCore implements Transitions {
 
   #propose(input: InputOf<"propose">): void {
     if (this.#role.role !== "leader") return this.#refuse(input, "notLeader");
-    this.#answerProposal(input, this.#role.propose(input));
+    this.#respondToProposal(input, this.#role.propose(input));
   }
 
   #changeMembership(input: InputOf<"changeMembership">): void {
     if (this.#role.role !== "leader") return this.#refuse(input, "notLeader");
-    this.#answerProposal(input, this.#role.changeMembership(input.change));
+    this.#respondToProposal(input, this.#role.changeMembership(input.change));
   }
 
-  #answerProposal(input: InputOf<"propose" | "changeMembership">, outcome: EntryId | RejectReason): void {
+  #respondToProposal(input: InputOf<"propose" | "changeMembership">, outcome: EntryId | RejectReason): void {
     if (typeof outcome === "string") return this.#refuse(input, outcome);
     this.#node.outbox.push({ kind: "proposalAppended", ctx: input.ctx, entry: outcome });
   }
@@ -199,10 +199,10 @@ export class RaftCore implements Transitions {
     if (node.term > 0 && message.term > node.term + termsAheadMax)
       return node.ignore(message, `its term ${message.term} is too far ahead of ours, ${node.term}`);
     // Asking about an election changes nothing, whatever the term.
-    if (message.type === "preVote") return answerPreVote(node, message);
+    if (message.type === "preVote") return respondToPreVote(node, message);
     if (message.type === "preVoteReply" && message.granted) return this.#role.receive(message);
     if (message.term > node.term && !this.#adoptTerm(message)) return;
-    if (message.term < node.term) return this.#answerStale(message);
+    if (message.term < node.term) return this.#respondToStale(message);
     if (message.type === "vote") return this.#vote(message);
     this.#makeWayForLeader(message);
     this.#role.receive(message);
@@ -214,7 +214,7 @@ export class RaftCore implements Transitions {
    */
   #adoptTerm(message: Message): boolean {
     if (message.type === "vote" && isDisturbance(this.#node, message)) {
-      tellIfRemoved(this.#node, message);
+      notifyIfRemoved(this.#node, message);
       return false;
     }
     this.becomeFollower({ term: message.term, leader: null, reason: `${message.from} is in a later term` });
@@ -222,16 +222,16 @@ export class RaftCore implements Transitions {
   }
 
   /**
-   * Any answer tells a sender that is behind our term. An old leader must learn it to step down, and a
-   * candidate to catch up. Stale replies need no answer.
+   * Any reply carries our term to a sender that is behind. An old leader must learn it to step down, and a
+   * candidate to catch up. Stale replies need no reply.
    */
-  #answerStale(message: Message): void {
+  #respondToStale(message: Message): void {
     const node = this.#node;
     const head = node.to(message.from);
     switch (message.type) {
       case "vote":
         node.send({ ...head, type: "voteReply", granted: false });
-        return tellIfRemoved(node, message);
+        return notifyIfRemoved(node, message);
       case "append":
       case "heartbeat":
       case "snapshotOffer": {
@@ -246,7 +246,7 @@ export class RaftCore implements Transitions {
       }
       case "readIndex":
         return node.send({ ...head, type: "readIndexReply", id: message.id, index: null });
-      // A refusal still answers our question, even from a member with an earlier term.
+      // A refusal still counts for our pre-vote, even from a member with an earlier term.
       case "preVoteReply":
         return this.#role.receive(message);
       case "preVote":
@@ -262,7 +262,7 @@ export class RaftCore implements Transitions {
 
   /** A pre-candidate that has voted for another member waits for that election. */
   #vote(message: Vote): void {
-    const granted = answerVote(this.#node, message);
+    const granted = respondToVote(this.#node, message);
     if (granted && this.#role.role === "preCandidate") {
       this.becomeFollower({ term: message.term, leader: null, reason: `voted for ${message.from}` });
     }
@@ -328,7 +328,7 @@ export class RaftCore implements Transitions {
     leader.start();
   }
 
-  /** Reads that wait in this role cannot be answered in the next one. */
+  /** Reads that wait in this role cannot be served in the next one. */
   #leaveRole(reason: RejectReason): void {
     if (this.#role.role === "leader" || this.#role.role === "follower") this.#role.leave(reason);
   }

@@ -1,9 +1,9 @@
 /**
  * Linearizable reads without writing (thesis §6.4).
  *
- * A read is answered with an index that covers everything committed before the read was asked for. Any member
+ * A read gets an index that covers everything committed before the read was asked for. Any member
  * that has applied that index may serve it. The leader must first prove that it still leads: it sends a
- * heartbeat round that begins after the read arrived, and waits for a quorum to answer that round. The leader
+ * heartbeat round that begins after the read arrived, and waits for a quorum to acknowledge that round. The leader
  * numbers the rounds, not the caller, or an old acknowledgement with an equal number would confirm a new
  * read.
  */
@@ -27,7 +27,7 @@ interface PendingRead {
 /** The leader's side: reads waiting for proof. */
 export class PendingReads {
   readonly #node: RaftNode;
-  /** In order of arrival; those with a proof, and the lower rounds, come first. */
+  /** Oldest first, so reads with a proof, and those of lower rounds, come first. */
   #reads: PendingRead[] = [];
   #tick = 0;
 
@@ -64,10 +64,10 @@ export class PendingReads {
     for (const read of this.#reads) read.proof ??= proof;
   }
 
-  /** A quorum has answered `round`, so we were the leader when it was sent. */
+  /** A quorum has acknowledged `round`, so we were the leader when it was sent. */
   confirm(round: number): void {
     for (let read = this.#reads[0]; read?.proof && read.proof.round <= round; read = this.#reads[0]) {
-      this.#answer(read.origin, read.proof.index);
+      this.#respond(read.origin, read.proof.index);
       this.#reads.shift();
     }
   }
@@ -88,7 +88,7 @@ export class PendingReads {
     this.#reads = [];
   }
 
-  #answer(origin: ReadOrigin, index: Index): void {
+  #respond(origin: ReadOrigin, index: Index): void {
     if (origin.kind === "local") this.#node.outbox.push({ kind: "readReady", ctx: origin.ctx, index });
     else this.#node.send({ ...this.#node.to(origin.from), type: "readIndexReply", id: origin.id, index });
   }
@@ -118,8 +118,8 @@ export class ForwardedReads {
     this.#node.send({ ...this.#node.to(leader), type: "readIndex", id });
   }
 
-  /** The leader's answer. If no read waits for it any more it is dropped: ids are never used twice. */
-  answer(id: string, index: Index | null): void {
+  /** The leader's reply. If no read waits for it any more it is dropped: ids are never used twice. */
+  onReply(id: string, index: Index | null): void {
     const read = this.#reads.get(id);
     if (read === undefined) return;
     this.#reads.delete(id);
@@ -128,7 +128,7 @@ export class ForwardedReads {
   }
 
   /**
-   * Question or answer may be lost: gives up after an election timeout. A map keeps the order of insertion,
+   * Request or reply may be lost: gives up after an election timeout. A map keeps the order of insertion,
    * so the oldest come first.
    */
   tick(): void {

@@ -45,7 +45,7 @@ export class Replication {
     return quorumValue(this.#node.log.membership, (id) => this.#heldBy(id));
   }
 
-  /** The highest heartbeat round that a quorum answered; we answer each at once. */
+  /** The highest heartbeat round that a quorum acknowledged. This member acknowledges each at once. */
   quorumRound(newestRound: number): number {
     return quorumValue(this.#node.log.membership, (id) =>
       id === this.#node.id ? newestRound : (this.#counting(id)?.ackedRound ?? 0),
@@ -57,7 +57,7 @@ export class Replication {
   }
 
   /** Whether the member counts and has replied within the shortest election timeout. */
-  answersNow(id: NodeId): boolean {
+  isResponsive(id: NodeId): boolean {
     if (id === this.#node.id) return true;
     const lastContactMs = this.#counting(id)?.lastContactMs ?? null;
     const { electionTicks, tickMs } = this.#node.config;
@@ -122,7 +122,7 @@ export class Replication {
   }
 
   /**
-   * The log no longer has the entries that the follower needs. A follower that does not answer would not take
+   * The log no longer has the entries that the follower needs. A follower that does not respond would not take
    * a snapshot either.
    */
   #sendSnapshot(peer: Progress): void {
@@ -170,13 +170,13 @@ export class Replication {
     peer.refused(reply.previousIndex, this.#node.log.findByTerm(reply.index, reply.hintTerm));
   }
 
-  /** A heartbeat was sent. Entries that its answer shows to be missing are sent again, once. */
+  /** A heartbeat was sent. Entries that its reply shows to be missing are sent again, once. */
   allowRetries(): void {
     for (const peer of this.#peers.values()) peer.isRetryDue = true;
   }
 
   /**
-   * The follower answers. If it lacks entries, they may have been lost on the way. If it does not commit what
+   * The follower replies. If it lacks entries, they may have been lost on the way. If it does not commit what
    * it could, it may have restarted: then it must compare its log with ours again, and nothing else may tell
    * us of the restart.
    */
@@ -199,7 +199,7 @@ export class Replication {
   }
 
   /**
-   * The transfer of a snapshot succeeded or failed. Either way, the answer to the next heartbeat shows where the
+   * The transfer of a snapshot succeeded or failed. Either way, the reply to the next heartbeat shows where the
    * follower stands.
    */
   onSnapshotSent(id: NodeId, ok: boolean): void {

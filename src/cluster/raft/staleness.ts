@@ -26,7 +26,7 @@ interface Knowledge {
 export class Staleness {
   /** When the applied state was last known to be complete; null for never. */
   #asOfMs: number | null = null;
-  /** In order of arrival. */
+  /** Oldest first. */
   #pending: Knowledge[] = [];
 
   /** Learns that all that was committed at `asOfMs` is in the log up to `index`. */

@@ -1,7 +1,7 @@
 /**
  * Leadership transfer, for maintenance or shutdown (thesis §3.10).
  *
- * The leader takes no proposals meanwhile, lets the target catch up, and then tells it to campaign at once.
+ * The leader takes no proposals meanwhile, lets the target catch up, and then asks it to campaign at once.
  * If that has not worked after an election timeout, the leader goes on as before.
  */
 

@@ -1,5 +1,5 @@
 /**
- * How a member answers requests for votes and pre-votes. The same in every role.
+ * How a member responds to requests for votes and pre-votes. The same in every role.
  */
 
 import { memberOf } from "./membership.ts";
@@ -16,10 +16,10 @@ export function isDisturbance(node: RaftNode, message: PreVote | Vote): boolean 
 }
 
 /**
- * "Could I win an election in this term?" (thesis §9.6) Answering promises nothing: no term, vote or timer
+ * "Could I win an election in this term?" (thesis §9.6) A reply promises nothing: no term, vote or timer
  * changes. A refusal carries our own term, so that an asker whose term is behind can catch up.
  */
-export function answerPreVote(node: RaftNode, message: PreVote): void {
+export function respondToPreVote(node: RaftNode, message: PreVote): void {
   const granted =
     message.term > node.term &&
     node.mayVote &&
@@ -27,19 +27,19 @@ export function answerPreVote(node: RaftNode, message: PreVote): void {
     !isDisturbance(node, message);
   const term = granted ? message.term : node.term;
   node.send({ ...node.to(message.from), type: "preVoteReply", term, granted });
-  if (!granted) tellIfRemoved(node, message);
+  if (!granted) notifyIfRemoved(node, message);
 }
 
 /**
  * A request for our vote in the current term (paper §5.2, §5.4.1). At most one candidate per term gets it,
  * and it again if it asks again, since the first reply may be lost. Returns whether it was granted.
  */
-export function answerVote(node: RaftNode, message: Vote): boolean {
+export function respondToVote(node: RaftNode, message: Vote): boolean {
   const isFree = node.vote === null ? node.leader === null : node.vote === message.from;
   const granted = isFree && node.mayVote && node.log.isUpToDate(message.last);
   if (granted) grantVote(node, message);
   node.send({ ...node.to(message.from), type: "voteReply", granted }, granted ? node.hardStateSeq : 0);
-  if (!granted) tellIfRemoved(node, message);
+  if (!granted) notifyIfRemoved(node, message);
   return granted;
 }
 
@@ -55,10 +55,10 @@ function grantVote(node: RaftNode, message: Vote): void {
 }
 
 /**
- * A removed member cannot know of its removal, because nobody sends it entries any more. Only tells of
+ * A removed member cannot know of its removal, because nobody sends it entries any more. Only reports
  * committed memberships.
  */
-export function tellIfRemoved(node: RaftNode, message: PreVote | Vote): void {
+export function notifyIfRemoved(node: RaftNode, message: PreVote | Vote): void {
   const { membership, membershipIndex, commitIndex } = node.log;
   if (
     membershipIndex === 0 ||

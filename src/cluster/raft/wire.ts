@@ -2,7 +2,7 @@
  * Messages, entries and memberships as arrays of fields, and back, for the write-ahead log and the network. Storage
  * and transport turn the arrays into bytes.
  *
- * The first field is a number that tells the kind. Numbers and positions are never reused: what is written today must
+ * The first field is a number for the kind. Numbers and positions are never reused: what is written today must
  * be readable by every later version. Every `read` function throws a DecodeError for invalid input.
  */
 

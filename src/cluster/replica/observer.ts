@@ -32,7 +32,7 @@ export interface ReplicaObserver {
   /** A request that this member took has led to an entry of the audit trail. */
   audited(entry: AuditEntry): void;
   applied(index: Index): void;
-  /** A client's write was answered. */
+  /** A client's write got its response. */
   writeEnded(kind: CommandKind, outcome: WriteOutcome, durationMs: number): void;
   /** Raft's state, with this many log entries, became durable. */
   persisted(entries: number, durationMs: number): void;
@@ -40,7 +40,7 @@ export interface ReplicaObserver {
   compacted(index: Index): void;
   snapshotOffered(to: NodeId, index: Index): void;
   snapshotInstalled(from: NodeId, index: Index, durationMs: number): void;
-  /** A member that is to be added does not answer, or is not one. */
+  /** A member that is to be added does not respond, or is not one. */
   newcomerNotFound(id: NodeId, reason: string): void;
   storageFailed(part: "log" | "snapshot", failure: StorageFailure): void;
   /** Free disk space became short, or is enough again. `freeBytes`: null when it cannot be measured. */
@@ -57,7 +57,7 @@ export interface ReplicaObserver {
   fatal(error: unknown): void;
 }
 
-/** For tests. It throws the errors that it is told of. */
+/** For tests. It throws the errors that are reported to it. */
 export const silentObserver: ReplicaObserver = {
   raft: () => {},
   registryEvents: () => {},

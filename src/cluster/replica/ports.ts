@@ -106,11 +106,11 @@ export type PeerRequest =
   | { readonly kind: "transfer"; readonly to: NodeId | null }
   /** The leader's view of all members. */
   | { readonly kind: "clusterStatus" }
-  /** Answered when every watch open at the receiver has been sent `revision`, or after `budgetMs`. */
+  /** The response comes when every watch open at the receiver has been sent `revision`, or after `budgetMs`. */
   | { readonly kind: "awaitWatches"; readonly revision: number; readonly budgetMs: number }
-  /** Answered with the clients that the receiver has seen. */
+  /** The response has the clients that the receiver has seen. */
   | { readonly kind: "clients"; readonly query: ClientsQuery }
-  /** Answered with the receiver's own report. The asker's is read by members of the first release only. */
+  /** The response has the receiver's own report. The asker's is read by members of the first release only. */
   | { readonly kind: "report"; readonly report: MemberReport };
 
 /** The report on its own health that each member regularly sends to the others. */
@@ -147,7 +147,7 @@ export interface Checkpoint {
   readonly hash: string;
 }
 
-export type PeerReply =
+export type PeerResponse =
   /** Committed at this index; one result for each envelope of the batch. */
   | {
       readonly kind: "committed";
@@ -160,7 +160,7 @@ export type PeerReply =
       readonly kind: "rejected";
       readonly reason: RejectReason | "expired" | "malformed";
       readonly leader: NodeId | null;
-      /** For `noQuorumAnswers`: the voters that would remain and do not answer. */
+      /** For `noQuorumAnswers`: the voters that would remain and do not respond. */
       readonly silent?: readonly NodeId[];
     }
   /** It may still take effect. */
@@ -197,9 +197,9 @@ export interface PeerView {
   readonly version: string | null;
 }
 
-/** `notSent`: it never left this member. `broken`: it may have taken effect, but no answer came. */
+/** `notSent`: it never left this member. `broken`: it may have taken effect, but no response came. */
 export type PeerOutcome =
-  | { readonly kind: "reply"; readonly reply: PeerReply }
+  | { readonly kind: "response"; readonly response: PeerResponse }
   | { readonly kind: "notSent"; readonly reason: string }
   | { readonly kind: "broken"; readonly reason: string };
 
@@ -233,7 +233,7 @@ export interface PeerConnection {
   readonly commandVersion: number | null;
 }
 
-/** Which commands a member has to know, and which it knows. Members tell each other when they connect. */
+/** Which commands a member has to know, and which it knows. Members exchange this when they connect. */
 export interface CommandVersions {
   /** In force in its cluster: a member that does not know this version could not read the log. */
   readonly inForce: number;
@@ -245,7 +245,7 @@ export interface CommandVersions {
 export interface PeerHandler {
   readonly commandVersions: CommandVersions;
   receive(message: Message): void;
-  answer(from: NodeId, request: PeerRequest, reply: (reply: PeerReply) => void): void;
+  handleRequest(from: NodeId, request: PeerRequest, respond: (response: PeerResponse) => void): void;
   /** A chunk of an offered snapshot; null after the last one, undefined when it is no longer offered. */
   readSnapshot(id: string, position: number, done: (chunk: Uint8Array | null | undefined) => void): void;
   streamLost(id: NodeId): void;

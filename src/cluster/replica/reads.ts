@@ -1,5 +1,5 @@
 /**
- * Decides when this member may answer a read with the requested consistency. The read itself only looks into memory.
+ * Decides when this member may serve a read with the requested consistency. The read itself only looks into memory.
  *
  * `local` needs no leader. `linearizable` waits for a read index that a majority has confirmed after the request
  * came, and until this member has applied that index (thesis §6.4). A caller must read the registry in the same turn

@@ -114,19 +114,19 @@ export interface RegistryMember {
    */
   renewLease(id: string, timeoutMs: number): Promise<RenewalResult>;
   /**
-   * Resolves when this member may answer a read at this level. Rejects with a RollcallError when it cannot.
+   * Resolves when this member may serve a read at this level. Rejects with a RollcallError when it cannot.
    */
   read(options: ReadOptions): Promise<void>;
 
   /** Called once for each applied entry that changed something, in order of revision. Returns how to stop. */
   onEvents(listener: EventListener): () => void;
 
-  /** `progress` tells whether every watch open on this member has been sent a revision. */
+  /** `progress` reports whether every watch open on this member has been sent a revision. */
   setWatchProgress(progress: WatchProgress): void;
   /** Resolves with the members where some watch was not sent `revision` within `budgetMs`. */
   awaitWatches(revision: number, budgetMs: number): Promise<readonly NodeId[]>;
 
-  /** `local` tells the clients that this member has seen. */
+  /** `local` returns the clients that this member has seen. */
   setLocalClients(local: LocalClients): void;
   /** Asks every member. */
   clients(query: ClientsQuery): Promise<ClientsByMember>;

@@ -1,5 +1,5 @@
 /**
- * One running member: builds its parts, runs their turns, and answers HTTP and the other members.
+ * One running member: builds its parts, runs their turns, and serves HTTP and the other members.
  *
  * Nothing in here starts by itself. `tick`, requests, messages and the callbacks of the ports drive everything, and
  * the parts use callbacks instead of promises. So the simulator controls the order of all events, and runs this code
@@ -45,7 +45,7 @@ import type {
   ClientsQuery,
   CommandVersions,
   PeerHandler,
-  PeerReply,
+  PeerResponse,
   PeerRequest,
   PeerView,
 } from "./ports.ts";
@@ -342,7 +342,7 @@ export class Replica implements RegistryMember, PeerHandler {
     return this.#driver.isReplaying || this.snapshotWriter.isReplayUnwritten || !isHashCheap(this.registry);
   }
 
-  /** Requests that were accepted and not answered yet. */
+  /** Requests that were accepted and have no response yet. */
   waiting(): { readonly writes: number; readonly renewals: number } {
     return { writes: this.writes.openCount, renewals: this.renewals.openCount };
   }
@@ -368,8 +368,8 @@ export class Replica implements RegistryMember, PeerHandler {
   submit(command: Command, options: WriteOptions): Promise<CommandResult> {
     if (this.#stateHashes.isWrong) return Promise.reject(stateDiffers());
     return new Promise((resolve, reject) => {
-      this.writes.submit(command, options, (answer) =>
-        answer.kind === "result" ? resolve(answer.result) : reject(answer.error),
+      this.writes.submit(command, options, (response) =>
+        response.kind === "result" ? resolve(response.result) : reject(response.error),
       );
     });
   }
@@ -450,7 +450,7 @@ export class Replica implements RegistryMember, PeerHandler {
       ports.scheduler.after(settings.newcomerWaitMs, () => resolve(null)),
     );
     const asked = ports.newcomers.identity(request).then((outcome) => {
-      if (outcome.kind === "answer") return outcome.answer;
+      if (outcome.kind === "response") return outcome.response;
       observer.newcomerNotFound(request.id, outcome.reason);
       return timeout;
     });
@@ -514,21 +514,21 @@ export class Replica implements RegistryMember, PeerHandler {
     this.#driver.enqueue({ kind: "unreachable", id });
   }
 
-  answer(_from: NodeId, request: PeerRequest, reply: (reply: PeerReply) => void): void {
+  handleRequest(_from: NodeId, request: PeerRequest, respond: (response: PeerResponse) => void): void {
     switch (request.kind) {
       case "propose":
-        return this.#driver.inTurn(() => this.writes.proposeForwarded(request, reply));
+        return this.#driver.inTurn(() => this.writes.proposeForwarded(request, respond));
       case "changeMembership":
       case "transfer":
       case "clusterStatus":
-        return this.admin.answer(request, reply);
+        return this.admin.handleRequest(request, respond);
       case "report":
-        return reply({ kind: "report", report: this.#health.report() });
+        return respond({ kind: "report", report: this.#health.report() });
       case "clients":
-        return reply({ kind: "clients", clients: this.#clients.local(request.query) });
+        return respond({ kind: "clients", clients: this.#clients.local(request.query) });
       case "awaitWatches":
         return this.#watches.local(request.revision, request.budgetMs, (reached) =>
-          reply({ kind: "watches", reached }),
+          respond({ kind: "watches", reached }),
         );
     }
   }

@@ -50,10 +50,10 @@ export interface ReplicaSettings {
   readonly commandVersion: number;
 
   // Renewals
-  /** The longest time that renewals are collected into one batch while the one before is unanswered. */
+  /** The longest time that renewals are collected into one batch while the one before is in flight. */
   readonly renewalWindowMs: number;
   readonly renewalsPerCommandMax: number;
-  /** Beyond this many unanswered renewals, new ones are refused. */
+  /** Beyond this many pending renewals, new ones are refused. */
   readonly openRenewalsMax: number;
 
   // Writes
@@ -61,7 +61,7 @@ export interface ReplicaSettings {
   readonly entryCommandsMax: number;
   /** Bytes of the commands in one log entry. A single larger command still makes an entry. */
   readonly entryBytesMax: number;
-  /** Beyond this many unanswered writes, new ones are refused. */
+  /** Beyond this many pending writes, new ones are refused. */
   readonly pendingWritesMax: number;
   /** The same in bytes. */
   readonly pendingBytesMax: number;

@@ -18,7 +18,7 @@ export interface Lag {
 
 interface Listener {
   readonly fromMs: number;
-  readonly tell: (lag: Lag) => void;
+  readonly report: (lag: Lag) => void;
 }
 
 export class EventLoopMonitor {
@@ -28,11 +28,11 @@ export class EventLoopMonitor {
   #cpuMs = 0;
 
   /**
-   * Calls `tell` after each probe with a lag of `fromMs` or more; 0 for every probe, about a hundred times a
+   * Calls `report` after each probe with a lag of `fromMs` or more; 0 for every probe, about a hundred times a
    * second. Returns how to stop.
    */
-  onLag(fromMs: number, tell: (lag: Lag) => void): () => void {
-    const listener = { fromMs, tell };
+  onLag(fromMs: number, report: (lag: Lag) => void): () => void {
+    const listener = { fromMs, report };
     if (this.#timer === null) this.#start();
     this.#listeners.add(listener);
     return () => {
@@ -69,7 +69,7 @@ export class EventLoopMonitor {
     const lag = { lagMs, workMs: Math.min(lagMs, cpuMs - this.#cpuMs), elapsedMs };
     this.#probedAtMs = nowMs;
     this.#cpuMs = cpuMs;
-    for (const { fromMs, tell } of this.#listeners) if (lagMs >= fromMs) tell(lag);
+    for (const { fromMs, report } of this.#listeners) if (lagMs >= fromMs) report(lag);
   }
 }
 

@@ -31,7 +31,7 @@ export function* nextTurn(scheduler: Scheduler): DiskSteps {
   yield* wait((done) => scheduler.soon(() => done(null)));
 }
 
-/** Runs the steps to their end, and tells what they returned or threw. */
+/** Runs the steps to their end, and reports what they returned or threw. */
 export function run<Result>(
   steps: DiskSteps<Result>,
   done: (error: Error | null, result: Result | null) => void,

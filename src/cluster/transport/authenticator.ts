@@ -1,7 +1,7 @@
 /**
  * Both sides prove that they know the peer secret, before anything else they send is decoded.
  *
- * The asker signs its handshake, method, path and a random nonce. The answerer signs its handshake and the
+ * The asker signs its handshake, method, path and a random nonce. The responder signs its handshake and the
  * same nonce. Bodies are not signed, and somebody who can read the network could repeat a request. So the
  * secret keeps out strangers and misconfigured members, but not an attacker on the network. TLS does.
  */
@@ -37,12 +37,12 @@ export class Authenticator {
     return this.#accepts(headers, ["request", method, path, nonce], handshake);
   }
 
-  /** The headers of the answer to a request with this nonce. */
-  answerHeaders(handshake: Handshake, nonce: string): Record<string, string> {
+  /** The headers of the response to a request with this nonce. */
+  responseHeaders(handshake: Handshake, nonce: string): Record<string, string> {
     return { ...handshakeHeaders(handshake), ...this.#proof(["answer", nonce], handshake) };
   }
 
-  acceptsAnswer(headers: IncomingHttpHeaders, handshake: Handshake, nonce: string): boolean {
+  acceptsResponse(headers: IncomingHttpHeaders, handshake: Handshake, nonce: string): boolean {
     return this.#accepts(headers, ["answer", nonce], handshake);
   }
 

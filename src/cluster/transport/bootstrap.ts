@@ -1,6 +1,6 @@
 /**
  * The questions that members ask each other before they belong to a cluster (`cluster/replica/bootstrap/bootstrap-port.ts`):
- * the client and the routes. A member also answers them while it belongs to a cluster.
+ * the client and the routes. A member also responds to them while it belongs to a cluster.
  */
 
 import type { Agent } from "node:http";
@@ -12,7 +12,7 @@ import type {
   BootstrapIdentity,
   BootstrapOutcome,
   BootstrapPeer,
-  PromiseAnswer,
+  PromiseResponse,
   PromiseQuestion,
 } from "../replica/bootstrap/bootstrap-port.ts";
 import { readBody } from "../../base/net/read-body.ts";
@@ -23,22 +23,22 @@ import type { PeerRoute } from "./peer-server.ts";
 import {
   bootstrapBytesMax,
   encodeIdentity,
-  encodePromiseAnswer,
+  encodePromiseResponse,
   encodePromiseQuestion,
   identityPath,
   promisePath,
   readIdentity,
-  readPromiseAnswer,
+  readPromiseResponse,
   readPromiseQuestion,
 } from "./wire/bootstrap-wire.ts";
 
 // ------------------------------------------------------------------ asking
 
-interface BootstrapRequest<Answer> {
+interface BootstrapRequest<Body> {
   readonly path: string;
   /** Null: a GET. */
   readonly body: Buffer | null;
-  readonly read: (bytes: Buffer) => Answer;
+  readonly read: (bytes: Buffer) => Body;
 }
 
 export class HttpBootstrapClient implements BootstrapClient {
@@ -56,16 +56,16 @@ export class HttpBootstrapClient implements BootstrapClient {
     return this.#ask(peer, { path: identityPath, body: null, read: readIdentity });
   }
 
-  promise(peer: BootstrapPeer, question: PromiseQuestion): Promise<BootstrapOutcome<PromiseAnswer>> {
+  promise(peer: BootstrapPeer, question: PromiseQuestion): Promise<BootstrapOutcome<PromiseResponse>> {
     const body = encodePromiseQuestion(question);
-    return this.#ask(peer, { path: promisePath, body, read: readPromiseAnswer });
+    return this.#ask(peer, { path: promisePath, body, read: readPromiseResponse });
   }
 
-  #ask<Answer>(
+  #ask<Body>(
     peer: BootstrapPeer,
-    { path, body, read }: BootstrapRequest<Answer>,
-  ): Promise<BootstrapOutcome<Answer>> {
-    // The other side writes to its disk before it answers.
+    { path, body, read }: BootstrapRequest<Body>,
+  ): Promise<BootstrapOutcome<Body>> {
+    // The other side writes to its disk before it responds.
     const timeoutMs = this.#limits.bodyTimeoutMs;
     const question = {
       target: { id: peer.id, incarnation: null, url: peer.peerUrl },
@@ -78,10 +78,10 @@ export class HttpBootstrapClient implements BootstrapClient {
     } as const;
     return new Promise((resolve) => {
       this.#dialer.ask(question, {
-        onAnswer: (answer) => {
-          readBody(answer, { bytesMax: bootstrapBytesMax, timeoutMs }, (failure, bytes) => {
+        onResponse: (response) => {
+          readBody(response, { bytesMax: bootstrapBytesMax, timeoutMs }, (failure, bytes) => {
             if (failure === null) return resolve(parse(bytes, read, peer));
-            answer.destroy();
+            response.destroy();
             resolve(unreachable(peer, `its response broke off (${failure})`));
           });
         },
@@ -92,13 +92,13 @@ export class HttpBootstrapClient implements BootstrapClient {
   }
 }
 
-function parse<Answer>(
+function parse<Body>(
   bytes: Buffer,
-  read: (bytes: Buffer) => Answer,
+  read: (bytes: Buffer) => Body,
   peer: BootstrapPeer,
-): BootstrapOutcome<Answer> {
+): BootstrapOutcome<Body> {
   try {
-    return { kind: "answer", answer: read(bytes) };
+    return { kind: "response", response: read(bytes) };
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     return unreachable(peer, `its response cannot be read: ${error.message}`);
@@ -112,7 +112,7 @@ function unreachable(
   return { kind: "unreachable", reason: `${peer.id} at ${peer.peerUrl}: ${what}` };
 }
 
-// ------------------------------------------------------------------ answering
+// ------------------------------------------------------------------ responding
 
 export interface BootstrapRoutesOptions {
   readonly limits: TransportLimits;
@@ -126,7 +126,7 @@ const notReady = { status: 503, code: "not_ready", detail: "it is starting" } as
 export function bootstrapRoutes(options: BootstrapRoutesOptions): readonly PeerRoute[] {
   const { limits, logger, handler } = options;
 
-  const tellIdentity = (exchange: PeerExchange): void => {
+  const sendIdentity = (exchange: PeerExchange): void => {
     const current = handler();
     if (current === null) exchange.refuse(notReady);
     else exchange.end(encodeIdentity(current.identity()));
@@ -135,7 +135,7 @@ export function bootstrapRoutes(options: BootstrapRoutesOptions): readonly PeerR
   const promise = async (exchange: PeerExchange, body: Buffer): Promise<void> => {
     const current = handler();
     if (current === null) return exchange.refuse(notReady);
-    exchange.end(encodePromiseAnswer(await current.promise(readPromiseQuestion(body))));
+    exchange.end(encodePromiseResponse(await current.promise(readPromiseQuestion(body))));
   };
 
   const takeQuestion = (exchange: PeerExchange): void => {
@@ -151,7 +151,7 @@ export function bootstrapRoutes(options: BootstrapRoutesOptions): readonly PeerR
   };
 
   return [
-    { method: "GET", path: identityPath, sameCluster: false, handle: tellIdentity },
+    { method: "GET", path: identityPath, sameCluster: false, handle: sendIdentity },
     { method: "POST", path: promisePath, sameCluster: false, handle: takeQuestion },
   ];
 }

@@ -1,6 +1,6 @@
 /**
- * Sends one HTTP request to another member, and checks the handshake of the answer. It decides whether a failed
- * request may have had an effect. The caller reads the body of the answer.
+ * Sends one HTTP request to another member, and checks the handshake of the response. It decides whether a failed
+ * request may have had an effect. The caller reads the body of the response.
  */
 
 import { ADDRCONFIG, type LookupAddress } from "node:dns";
@@ -14,7 +14,7 @@ import type { TlsCredentials } from "../../base/lib/tls-credentials.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { readBody } from "../../base/net/read-body.ts";
 import {
-  checkAnswerer,
+  checkResponder,
   headerNames,
   readHandshake,
   type ExpectedMember,
@@ -35,9 +35,9 @@ export interface DialRequest {
   readonly path: string;
   readonly body: Uint8Array | null;
   readonly agent: Agent;
-  /** Whether the answerer must belong to this member's cluster. */
+  /** Whether the responder must belong to this member's cluster. */
   readonly sameCluster: boolean;
-  /** Until the head of the answer has arrived, milliseconds. */
+  /** Until the head of the response has arrived, milliseconds. */
   readonly timeoutMs: number;
 }
 
@@ -45,7 +45,7 @@ export interface DialFailure {
   /**
    * `unreached`: there was no connection, so the request had no effect. `refused`: it was not handled, so it
    * had no effect either. `notReady`: the same, but a later attempt may succeed. `broken`: it was sent, and
-   * may have been handled. `distrusted`: another process than the expected member answered, and may have done
+   * may have been handled. `distrusted`: another process than the expected member responded, and may have done
    * anything with it.
    */
   readonly kind: "unreached" | "refused" | "notReady" | "broken" | "distrusted";
@@ -60,12 +60,12 @@ export interface DialFailure {
 /** One of the two is called, once, and never within `ask`. */
 export interface DialCallbacks {
   /** The handshake has been checked. The caller must read or destroy the body. */
-  onAnswer(answer: IncomingMessage, answerer: Handshake): void;
+  onResponse(response: IncomingMessage, responder: Handshake): void;
   onFailure(failure: DialFailure): void;
 }
 
 export interface PendingDial {
-  /** Fails the request with this reason; after `onAnswer`, cuts off the body. */
+  /** Fails the request with this reason; after `onResponse`, cuts off the body. */
   cancel(reason: string): void;
 }
 
@@ -98,14 +98,14 @@ export class Dialer {
     this.#tls = tls;
   }
 
-  ask(question: DialRequest, answered: DialCallbacks): PendingDial {
+  ask(question: DialRequest, callbacks: DialCallbacks): PendingDial {
     const { target, method, path, body } = question;
     const scheme = this.#tls === null ? "http" : "https";
     const address = parseAddress(target.url, scheme);
     if (address === null) {
       const reason = `${target.id} cannot be reached: its address ${JSON.stringify(target.url)} is not of the form ${scheme}://HOST:PORT`;
       setImmediate(() =>
-        answered.onFailure({ kind: "unreached", reason, url: target.url, reusedConnection: false }),
+        callbacks.onFailure({ kind: "unreached", reason, url: target.url, reusedConnection: false }),
       );
       return { cancel: () => {} };
     }
@@ -130,7 +130,7 @@ export class Dialer {
         ? httpRequest(options)
         : httpsRequest({ ...options, ...this.#tls, ca: this.#tls.ca ?? undefined });
     const nonce = headers[headerNames.nonce] ?? "";
-    const dialled = this.#listen(request, { question, address, nonce }, answered);
+    const dialled = this.#listen(request, { question, address, nonce }, callbacks);
     request.end(body ?? undefined);
     return dialled;
   }
@@ -138,7 +138,7 @@ export class Dialer {
   #listen(
     request: ClientRequest,
     asked: { readonly question: DialRequest; readonly address: Address; readonly nonce: string },
-    answered: DialCallbacks,
+    callbacks: DialCallbacks,
   ): PendingDial {
     const { question, address, nonce } = asked;
     const name = `${question.target.id} at ${address.text}`;
@@ -152,7 +152,7 @@ export class Dialer {
       clearTimeout(timer);
       // Whatever the failure: another program may have taken over the address.
       this.#resolver.refresh(address.hostname);
-      answered.onFailure({ kind, reason, url: question.target.url, reusedConnection: request.reusedSocket });
+      callbacks.onFailure({ kind, reason, url: question.target.url, reusedConnection: request.reusedSocket });
     };
     const cancel = (reason: string): void => {
       cancelled ??= reason;
@@ -173,20 +173,20 @@ export class Dialer {
       if (connected) fail("broken", `the connection to ${name} broke: ${why}`);
       else fail("unreached", `${name} cannot be reached: ${why}`);
     });
-    request.on("response", (answer) => {
+    request.on("response", (response) => {
       clearTimeout(timer);
       // Without a listener, a broken body would be an uncaught error.
-      answer.on("error", () => {});
-      if (decided || cancelled !== null) return answer.destroy();
-      const ok = answer.statusCode === 200 || answer.statusCode === 204;
-      if (!ok) return this.#readRefusal(answer, name, fail);
-      const checked = this.#checkHead(answer, question, nonce);
+      response.on("error", () => {});
+      if (decided || cancelled !== null) return response.destroy();
+      const ok = response.statusCode === 200 || response.statusCode === 204;
+      if (!ok) return this.#readRefusal(response, name, fail);
+      const checked = this.#checkHead(response, question, nonce);
       if (typeof checked === "string") {
-        answer.destroy();
+        response.destroy();
         return fail("distrusted", `${name} is not the expected member: ${checked}`);
       }
       decided = true;
-      answered.onAnswer(answer, checked);
+      callbacks.onResponse(response, checked);
     });
     request.on("close", () =>
       fail("broken", `the connection to ${name} broke: ${cancelled ?? "it was closed"}`),
@@ -194,15 +194,15 @@ export class Dialer {
     return { cancel };
   }
 
-  /** The handshake of the answerer, or what is wrong with it. */
-  #checkHead(answer: IncomingMessage, question: DialRequest, nonce: string): Handshake | string {
-    const answerer = readHandshake(answer.headers);
-    if (answerer === null) return "the process that answered there is not a member";
-    if (!this.#authenticator.acceptsAnswer(answer.headers, answerer, nonce)) {
+  /** The handshake of the responder, or what is wrong with it. */
+  #checkHead(response: IncomingMessage, question: DialRequest, nonce: string): Handshake | string {
+    const responder = readHandshake(response.headers);
+    if (responder === null) return "the process that answered there is not a member";
+    if (!this.#authenticator.acceptsResponse(response.headers, responder, nonce)) {
       return "it did not prove that it knows the peer secret: all members must have the same secret, or none";
     }
     const expected = { ...question.target, sameCluster: question.sameCluster };
-    return checkAnswerer(answerer, this.#self(), expected) ?? answerer;
+    return checkResponder(responder, this.#self(), expected) ?? responder;
   }
 
   /**
@@ -210,13 +210,13 @@ export class Dialer {
    * an effect.
    */
   #readRefusal(
-    answer: IncomingMessage,
+    response: IncomingMessage,
     name: string,
     fail: (kind: DialFailure["kind"], reason: string) => void,
   ): void {
-    const status = answer.statusCode ?? 0;
-    readBody(answer, { bytesMax: refusalBytesMax, timeoutMs: refusalTimeoutMs }, (failure, body) => {
-      if (failure !== null) answer.destroy();
+    const status = response.statusCode ?? 0;
+    readBody(response, { bytesMax: refusalBytesMax, timeoutMs: refusalTimeoutMs }, (failure, body) => {
+      if (failure !== null) response.destroy();
       const detail = failure === null ? readDetail(body) : null;
       const why = detail ?? `status ${status}, without a reason`;
       if (status >= 400 && status < 500) fail("refused", `refused by ${name}: ${why}`);
@@ -277,15 +277,15 @@ export class Resolver {
 
   /** For the `lookup` option of Node's sockets. */
   readonly lookup: LookupFunction = (hostname, options, done) => {
-    const answer = (addresses: Addresses): void => {
+    const deliver = (addresses: Addresses): void => {
       const first = addresses[0];
       if (options.all === true) done(null, [...addresses]);
       else done(null, first?.address ?? "", first?.family ?? 0);
     };
     const known = this.#known.get(hostname);
-    // Sockets expect the answer in a later turn.
-    if (known !== undefined) return process.nextTick(answer, known);
-    this.#lookUp(hostname).then(answer, (error: NodeJS.ErrnoException) => done(error, []));
+    // Sockets expect the addresses in a later turn.
+    if (known !== undefined) return process.nextTick(deliver, known);
+    this.#lookUp(hostname).then(deliver, (error: NodeJS.ErrnoException) => done(error, []));
   };
 
   /** After a failed request: the name may have another address by now. */

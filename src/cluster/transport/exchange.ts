@@ -1,5 +1,5 @@
 /**
- * One request of another member, and the ways to answer it. Every answer carries this member's handshake and
+ * One request of another member, and the ways to respond to it. Every response carries this member's handshake and
  * proof.
  */
 
@@ -29,17 +29,17 @@ export class PeerExchange {
     this.response = exchanged.response;
     this.query = exchanged.url.searchParams;
     this.asker = asker;
-    const answerer: Handshake = { ...self, toId: asker.id, toIncarnation: asker.incarnation };
+    const responder: Handshake = { ...self, toId: asker.id, toIncarnation: asker.incarnation };
     const nonce = readWord(this.request.headers, headerNames.nonce) ?? "";
-    this.#headers = authenticator.answerHeaders(answerer, nonce);
+    this.#headers = authenticator.responseHeaders(responder, nonce);
   }
 
-  /** Whether the asker no longer waits for an answer. */
+  /** Whether the asker no longer waits for a response. */
   get isAbandoned(): boolean {
     return isCallerGone(this);
   }
 
-  /** Begins an answer with a body of unknown length. */
+  /** Begins a response with a body of unknown length. */
   begin(headers: Readonly<Record<string, string>> = {}): ServerResponse {
     this.response.writeHead(200, {
       ...this.#headers,
@@ -66,7 +66,7 @@ export class PeerExchange {
     if (!this.isAbandoned) sendReason(this.response, refusal, this.#headers);
   }
 
-  /** The request was handled, at least in part, but there is no answer, so the asker does not know the outcome. */
+  /** The request was handled, at least in part, but there is no response, so the asker does not know the outcome. */
   fail(detail: string): void {
     if (!this.isAbandoned) sendReason(this.response, { status: 500, code: "failed", detail }, this.#headers);
   }

@@ -1,18 +1,18 @@
 /**
- * The writes that a follower forwards to the leader, and their replies. They travel on the streams for log entries,
+ * The writes that a follower forwards to the leader, and their responses. They travel on the streams for log entries,
  * because a request of its own for each batch costs more than the batch.
  *
  * What is written here is never dropped from a queue. So only the end of a stream, or of the time, leaves a forwarded
- * batch without a reply, and then it may have been applied.
+ * batch without a response, and then it may have been applied.
  */
 
 import { randomInt } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import { Bag, type InBag } from "../../base/lib/bag.ts";
-import type { PeerOutcome, PeerReply, PeerRequest } from "../replica/ports.ts";
+import type { PeerOutcome, PeerResponse, PeerRequest } from "../replica/ports.ts";
 import type { TransportLimits } from "./limits.ts";
 import { frameHeaderBytes } from "./wire/frames.ts";
-import { replyFrame, requestFrame } from "./wire/stream-frames.ts";
+import { responseFrame, requestFrame } from "./wire/stream-frames.ts";
 
 /** The first version of the protocol with these frames. With an older member, requests of their own are used. */
 const firstProtocol = 2;
@@ -26,7 +26,7 @@ interface Pending extends InBag {
 export class ForwardedWrites {
   readonly #limits: TransportLimits;
   readonly #pending = new Bag<Pending>();
-  /** Begins anywhere, so that a late reply to an earlier process of this member finds no request here. */
+  /** Begins anywhere, so that a late response to an earlier process of this member finds no request here. */
   #lastNumber = randomInt(2 ** 47);
   /** To the peer; null while there is none, or the peer does not know these frames. */
   #stream: ServerResponse | null = null;
@@ -48,7 +48,7 @@ export class ForwardedWrites {
 
   /**
    * Returns false if the request cannot go this way. Otherwise it calls `done` exactly once, never within this call.
-   * Only while the stream for the reply is open.
+   * Only while the stream for the response is open.
    */
   ask(request: PeerRequest, timeoutMs: number, done: (outcome: PeerOutcome) => void): boolean {
     const { frameBytesMax, queueBytesMax, requestsInFlightMax } = this.#limits;
@@ -65,16 +65,16 @@ export class ForwardedWrites {
     return true;
   }
 
-  /** A reply of the peer. Its request may have ended before. */
-  answered(number: number, reply: PeerReply): void {
-    this.#end(number, { kind: "reply", reply });
+  /** A response of the peer. Its request may have ended before. */
+  onResponse(number: number, response: PeerResponse): void {
+    this.#end(number, { kind: "response", response });
   }
 
-  /** Answers a request of the peer. */
-  reply(number: number, reply: PeerReply): void {
-    const frame = replyFrame(number, reply);
-    const isTooLarge = frame.byteLength - frameHeaderBytes > this.#limits.replyBytesMax;
-    this.#write(isTooLarge ? replyFrame(number, { kind: "unknown" }) : frame);
+  /** Responds to a request of the peer. */
+  respond(number: number, response: PeerResponse): void {
+    const frame = responseFrame(number, response);
+    const isTooLarge = frame.byteLength - frameHeaderBytes > this.#limits.responseBytesMax;
+    this.#write(isTooLarge ? responseFrame(number, { kind: "unknown" }) : frame);
   }
 
   /** At the end of this turn, as messages do: Node then sends both with one system call. */
@@ -83,7 +83,7 @@ export class ForwardedWrites {
     queueMicrotask(() => stream?.write(frame));
   }
 
-  /** No reply comes any more. */
+  /** No response comes any more. */
   endAll(reason: string): void {
     for (const { number } of this.#pending) setImmediate(() => this.#end(number, broken(reason)));
   }

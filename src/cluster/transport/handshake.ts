@@ -1,5 +1,5 @@
 /**
- * The headers by which two members identify themselves in every request and answer, and the rules by which they
+ * The headers by which two members identify themselves in every request and response, and the rules by which they
  * accept each other. Because it is in the headers, a stranger is refused before a body is read.
  */
 
@@ -153,7 +153,7 @@ export type Party = Pick<PeerIdentity, "incarnation" | "membershipAt">;
 /**
  * Whether `judge` accepts `other`, although its membership may hold another incarnation (`known`) under the
  * same id. A member with an older membership accepts it: otherwise it would refuse the very leader that could
- * tell it about the replacement. README.md, "Replaced members", explains why a wrong member is never
+ * notify it of the replacement. README.md, "Replaced members", explains why a wrong member is never
  * accepted.
  */
 export function acceptsIncarnation(judge: Party, known: string | null, other: Party): boolean {
@@ -195,26 +195,26 @@ export function checkAsker(asker: Handshake, self: PeerIdentity, expected: Expec
   return null;
 }
 
-/** The member that should answer. */
+/** The member that should respond. */
 export interface ExpectedMember {
   readonly id: NodeId;
   /** Null if it is not known. */
   readonly incarnation: string | null;
 }
 
-/** Why the member that answered is the wrong one, as in `Refusal.detail`; null if it is the expected one. */
-export function checkAnswerer(
-  answerer: Handshake,
+/** Why the member that responded is the wrong one, as in `Refusal.detail`; null if it is the expected one. */
+export function checkResponder(
+  responder: Handshake,
   self: PeerIdentity,
   expected: ExpectedMember & { readonly sameCluster: boolean },
 ): string | null {
-  // The same rules, as if this member had asked the answerer by its expected name.
+  // The same rules, as if this member had asked the responder by its expected name.
   const mirrored: Handshake = {
     ...self,
     toId: expected.id,
     toIncarnation: expected.incarnation,
   };
-  const refusal = checkAsker(mirrored, answerer, {
+  const refusal = checkAsker(mirrored, responder, {
     sameCluster: expected.sameCluster,
     knownIncarnation: null,
   });

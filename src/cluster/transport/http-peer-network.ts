@@ -1,7 +1,7 @@
 /**
  * The connections to the other members, over HTTP on a port of their own.
  *
- * Life: `listen`, `answerBootstrap`, `start` (messages and requests flow from now on), `stop`.
+ * Life: `listen`, `serveBootstrap`, `start` (messages and requests flow from now on), `stop`.
  */
 
 import { Agent, type AgentOptions } from "node:http";
@@ -51,7 +51,7 @@ export interface PeerNetworkOptions {
   readonly tls?: TlsCredentials | null;
   readonly logger: Logger;
   readonly limits?: Partial<TransportLimits>;
-  /** Paths such as /peer/stream that this member answers with 405, as a proxy might. For tests. */
+  /** Paths such as /peer/stream that this member refuses with 405, as a proxy might. For tests. */
   readonly blockedPaths?: ReadonlySet<string>;
   /** For tests of upgrades. */
   readonly protocol?: ProtocolRange;
@@ -156,10 +156,10 @@ export class HttpPeerNetwork implements PeerNetwork {
   }
 
   /**
-   * From now on, `handler` answers members that start for the first time. Until then they are told to ask
+   * From now on, `handler` serves members that start for the first time. Until then they are asked to try
    * again.
    */
-  answerBootstrap(handler: BootstrapHandler): void {
+  serveBootstrap(handler: BootstrapHandler): void {
     this.#bootstrapHandler = handler;
   }
 
@@ -272,7 +272,7 @@ export class HttpPeerNetwork implements PeerNetwork {
     const wanted = new Map(this.#wantedPeers().map((peer) => [peer.id, peer]));
     for (const [id, link] of this.#links) {
       const peer = wanted.get(id);
-      // An unknown member that was connected before is still answered.
+      // An unknown member that was connected before still gets responses.
       if (peer === undefined ? link.target === null : link.isOf(peer.incarnation)) continue;
       link.close();
       this.#links.delete(id);
@@ -315,7 +315,7 @@ export class HttpPeerNetwork implements PeerNetwork {
 
   /**
    * Unknown members of the same cluster are accepted: this member's membership may be old, and a removed
-   * member has to be told.
+   * member has to be notified.
    */
   #linkOfAsker(id: NodeId): PeerLink | null {
     const link = this.#links.get(id);

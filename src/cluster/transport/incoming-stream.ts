@@ -1,8 +1,8 @@
 /**
- * The messages of one peer on one channel: the answer to a long-lived GET. It is opened again whenever it
+ * The messages of one peer on one channel: the response to a long-lived GET. It is opened again whenever it
  * ends.
  *
- * The receiver opens it, because an answer in Node may last forever, while servers and proxies cut off a
+ * The receiver opens it, because a response in Node may last forever, while servers and proxies cut off a
  * request that does.
  */
 
@@ -21,7 +21,7 @@ export const streamPath = "/peer/stream";
 export interface StreamOwner {
   /** Where to dial now. */
   dialTarget(): DialTarget;
-  streamOpened(channel: Channel, answerer: Handshake): void;
+  streamOpened(channel: Channel, responder: Handshake): void;
   /** Throws DecodeError for a frame after which the stream must end. */
   receive(frame: Buffer): void;
   /** An open stream has ended, and not by `stop`. It is being opened again already. */
@@ -31,7 +31,7 @@ export interface StreamOwner {
 
 interface OpenState {
   readonly kind: "open";
-  readonly answer: IncomingMessage;
+  readonly response: IncomingMessage;
   /** Link heartbeats since the last byte. */
   silentTicks: number;
 }
@@ -73,7 +73,7 @@ export class IncomingStream {
     this.#state = { kind: "stopped" };
     this.#backoff.stop();
     if (state.kind === "dialling") state.dialled.cancel("it is no longer wanted");
-    if (state.kind === "open") state.answer.destroy();
+    if (state.kind === "open") state.response.destroy();
   }
 
   /** The peer has just shown that it is up: try again soon. */
@@ -90,7 +90,7 @@ export class IncomingStream {
     this.#state.silentTicks += 1;
     const { silenceHeartbeatsMax, linkHeartbeatMs } = this.#limits;
     if (this.#state.silentTicks > silenceHeartbeatsMax)
-      this.#lose(this.#state.answer, `no data for ${silenceHeartbeatsMax * linkHeartbeatMs} ms`);
+      this.#lose(this.#state.response, `no data for ${silenceHeartbeatsMax * linkHeartbeatMs} ms`);
   }
 
   #dial(): void {
@@ -101,12 +101,12 @@ export class IncomingStream {
       body: null,
       agent: this.#agent,
       sameCluster: true,
-      timeoutMs: this.#limits.answerTimeoutMs,
+      timeoutMs: this.#limits.responseTimeoutMs,
     } as const;
     const dialled = this.#dialer.ask(question, {
-      onAnswer: (answer, answerer) => {
-        if (this.#isDialling(dialled)) this.#open(answer, answerer);
-        else answer.destroy();
+      onResponse: (response, responder) => {
+        if (this.#isDialling(dialled)) this.#open(response, responder);
+        else response.destroy();
       },
       onFailure: (failure) => {
         if (!this.#isDialling(dialled)) return;
@@ -121,26 +121,26 @@ export class IncomingStream {
     return this.#state.kind === "dialling" && this.#state.dialled === dialled;
   }
 
-  #open(answer: IncomingMessage, answerer: Handshake): void {
-    const { frameBytesMax, replyBytesMax } = this.#limits;
-    // Replies to forwarded writes come with the log entries.
-    const decoder = new FrameDecoder(this.#channel === "append" ? replyBytesMax : frameBytesMax);
-    this.#state = { kind: "open", answer, silentTicks: 0 };
-    answer.on("data", (chunk: Buffer) => this.#take(answer, decoder, chunk));
-    answer.on("close", () =>
-      this.#lose(answer, answer.complete ? "the peer closed it" : "the connection broke"),
+  #open(response: IncomingMessage, responder: Handshake): void {
+    const { frameBytesMax, responseBytesMax } = this.#limits;
+    // Responses to forwarded writes come with the log entries.
+    const decoder = new FrameDecoder(this.#channel === "append" ? responseBytesMax : frameBytesMax);
+    this.#state = { kind: "open", response, silentTicks: 0 };
+    response.on("data", (chunk: Buffer) => this.#take(response, decoder, chunk));
+    response.on("close", () =>
+      this.#lose(response, response.complete ? "the peer closed it" : "the connection broke"),
     );
-    this.#owner.streamOpened(this.#channel, answerer);
+    this.#owner.streamOpened(this.#channel, responder);
   }
 
-  #take(answer: IncomingMessage, decoder: FrameDecoder, chunk: Buffer): void {
-    const state = this.#openOn(answer);
+  #take(response: IncomingMessage, decoder: FrameDecoder, chunk: Buffer): void {
+    const state = this.#openOn(response);
     if (state === null) return;
     state.silentTicks = 0;
     try {
       decoder.push(chunk, (frame) => {
         // The frame before may have ended this stream.
-        if (this.#openOn(answer) === null) return;
+        if (this.#openOn(response) === null) return;
         this.#owner.receive(frame);
         // Not before a frame has arrived: a peer that accepts and closes at once is not dialled without a
         // pause.
@@ -148,19 +148,19 @@ export class IncomingStream {
       });
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
-      this.#lose(answer, error.message);
+      this.#lose(response, error.message);
     }
   }
 
   /** The state of this very stream; null if it is over. */
-  #openOn(answer: IncomingMessage): OpenState | null {
-    return this.#state.kind === "open" && this.#state.answer === answer ? this.#state : null;
+  #openOn(response: IncomingMessage): OpenState | null {
+    return this.#state.kind === "open" && this.#state.response === response ? this.#state : null;
   }
 
   /** Does something once for each open stream. */
-  #lose(answer: IncomingMessage, reason: string): void {
-    if (this.#openOn(answer) === null) return;
-    answer.destroy();
+  #lose(response: IncomingMessage, reason: string): void {
+    if (this.#openOn(response) === null) return;
+    response.destroy();
     this.#wait();
     this.#owner.streamLost(this.#channel, reason);
   }

@@ -4,10 +4,10 @@ export interface TransportLimits {
   /** The largest message, request or snapshot chunk, bytes. The same on all members. */
   readonly frameBytesMax: number;
   /**
-   * The largest reply, bytes. It has the results of a whole log entry: see `commandCount` in
+   * The largest response, bytes. It has the results of a whole log entry: see `commandCount` in
    * `state/machine/command-facts.ts`.
    */
-  readonly replyBytesMax: number;
+  readonly responseBytesMax: number;
   /**
    * The size of one message queue (there are two for each peer), in messages and bytes. When it is full, the oldest
    * messages are dropped.
@@ -28,8 +28,8 @@ export interface TransportLimits {
   readonly linkHeartbeatMs: number;
   /** A stream is dead when nothing comes, or nothing can be written, for this number of link heartbeats. */
   readonly silenceHeartbeatsMax: number;
-  /** The longest wait for the head of an answer, milliseconds. */
-  readonly answerTimeoutMs: number;
+  /** The longest wait for the head of a response, milliseconds. */
+  readonly responseTimeoutMs: number;
   /** The longest time to receive a body, milliseconds. */
   readonly bodyTimeoutMs: number;
   /** The first and the longest pause between two attempts to reach a peer, milliseconds. See `Backoff`. */
@@ -43,7 +43,7 @@ export interface TransportLimits {
 
 export const defaultTransportLimits: TransportLimits = {
   frameBytesMax: 8 * 1024 * 1024,
-  replyBytesMax: 40 * 1024 * 1024,
+  responseBytesMax: 40 * 1024 * 1024,
   queueMessagesMax: 4096,
   queueBytesMax: 16 * 1024 * 1024,
   writeBytesMax: 256 * 1024,
@@ -52,7 +52,7 @@ export const defaultTransportLimits: TransportLimits = {
   unknownMembersMax: 16,
   linkHeartbeatMs: 1000,
   silenceHeartbeatsMax: 3,
-  answerTimeoutMs: 2000,
+  responseTimeoutMs: 2000,
   bodyTimeoutMs: 10_000,
   backoffFirstMs: 50,
   backoffMaxMs: 1000,

@@ -13,7 +13,7 @@ import type { DialFailure } from "./dialer.ts";
 import type { TransportLimits } from "./limits.ts";
 
 /**
- * Two channels in each direction, so that heartbeats, votes and replies never wait behind log entries. Each
+ * Two channels in each direction, so that heartbeats, votes and their replies never wait behind log entries. Each
  * keeps the order of its messages.
  */
 export const channels = ["control", "append"] as const;

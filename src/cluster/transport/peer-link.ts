@@ -2,7 +2,7 @@
  * Everything between this member and one peer: two streams from it, and two channels to it.
  *
  * A link without an address stands for a member that the membership does not hold, yet or any more. Such a
- * member can be answered on the streams that it opens.
+ * member can get responses on the streams that it opens.
  */
 
 import type { Agent, ServerResponse } from "node:http";
@@ -10,7 +10,7 @@ import { DecodeError } from "../../base/lib/message-pack.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import type { Message } from "../raft/messages.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { PeerHandler, PeerOutcome, PeerReply, PeerRequest } from "../replica/ports.ts";
+import type { PeerHandler, PeerOutcome, PeerResponse, PeerRequest } from "../replica/ports.ts";
 import type { Dialer, DialFailure, DialTarget } from "./dialer.ts";
 import { ForwardedWrites } from "./forwarded-writes.ts";
 import { commonProtocol, type Handshake, type ProtocolRange } from "./handshake.ts";
@@ -167,8 +167,8 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   receive(body: Buffer): void {
     const frame = readStreamFrame(body);
     if (frame.kind === "linkHeartbeat") return this.#receiveHeartbeat(frame.heartbeat);
-    if (frame.kind === "request") return this.#answer(frame.number, frame.request);
-    if (frame.kind === "reply") return this.#forwarded.answered(frame.number, frame.reply);
+    if (frame.kind === "request") return this.#handleRequest(frame.number, frame.request);
+    if (frame.kind === "response") return this.#forwarded.onResponse(frame.number, frame.response);
     const { message } = frame;
     if (message.from !== this.id || message.to !== this.#options.self) {
       const detail = `a ${message.type} from ${message.from} to ${message.to} came from ${this.id} to ${this.#options.self}`;
@@ -177,14 +177,14 @@ export class PeerLink implements StreamOwner, ChannelOwner {
     this.#options.handler.receive(message);
   }
 
-  #answer(number: number, request: PeerRequest): void {
+  #handleRequest(number: number, request: PeerRequest): void {
     const { limits, handler } = this.#options;
-    const tell = (reply: PeerReply): void => this.#forwarded.reply(number, reply);
+    const respond = (response: PeerResponse): void => this.#forwarded.respond(number, response);
     // After a pause in which the peer has given up this member, the sockets still hold its old writes.
     const pauseMsMax = limits.silenceHeartbeatsMax * limits.linkHeartbeatMs;
     const wasPaused = performance.now() - this.#tickedAt > pauseMsMax;
-    if (wasPaused) tell({ kind: "rejected", reason: "expired", leader: null });
-    else handler.answer(this.id, request, tell);
+    if (wasPaused) respond({ kind: "rejected", reason: "expired", leader: null });
+    else handler.handleRequest(this.id, request, respond);
   }
 
   /** Once per link heartbeat. */
@@ -257,11 +257,11 @@ export class PeerLink implements StreamOwner, ChannelOwner {
       body,
       agent: agents.messages,
       sameCluster: true,
-      timeoutMs: limits.answerTimeoutMs,
+      timeoutMs: limits.responseTimeoutMs,
     } as const;
     dialer.ask(question, {
-      onAnswer: (answer) => {
-        answer.resume();
+      onResponse: (response) => {
+        response.resume();
         done(null);
       },
       onFailure: done,
@@ -286,7 +286,7 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   }
 
   /**
-   * Tells the handler once per turn, and never from within `send`, because it may be in the middle of its own
+   * Notifies the handler once per turn, and never from within `send`, because it may be in the middle of its own
    * work.
    */
   #planUnreachable(): void {
@@ -333,7 +333,7 @@ export class PeerAddresses {
     this.#urls = unique;
   }
 
-  /** No member, or another one, answers at `url`: the next address is tried. */
+  /** No member, or another one, responds at `url`: the next address is tried. */
   failed(url: string): void {
     if (url === this.current && this.#urls.length > 0)
       this.#position = (this.#position + 1) % this.#urls.length;

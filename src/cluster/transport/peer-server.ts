@@ -31,7 +31,7 @@ export interface PeerServerOptions {
   readonly limits: TransportLimits;
   readonly problems: Problems;
   readonly routes: readonly PeerRoute[];
-  /** Paths that are answered with 405, as a proxy might. For tests of the fallback. */
+  /** Paths that are refused with 405, as a proxy might. For tests of the fallback. */
   readonly blockedPaths: ReadonlySet<string>;
   /** The incarnation of a member by this member's membership; null if it does not know the member. */
   readonly knownIncarnation: (id: string) => string | null;

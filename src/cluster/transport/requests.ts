@@ -13,7 +13,7 @@ import type { PeerExchange } from "./exchange.ts";
 import type { TransportLimits } from "./limits.ts";
 import type { PeerRoute } from "./peer-server.ts";
 import { frameHeaderBytes } from "./wire/frames.ts";
-import { decodeReply, decodeRequest, encodeReply, encodeRequest } from "./wire/request-wire.ts";
+import { decodeResponse, decodeRequest, encodeResponse, encodeRequest } from "./wire/request-wire.ts";
 
 const requestPath = "/peer/request";
 
@@ -60,7 +60,7 @@ export class RequestClient {
   }
 
   #ask(target: DialTarget, body: Buffer, timeoutMs: number, done: (outcome: PeerOutcome) => void): void {
-    const { replyBytesMax } = this.#limits;
+    const { responseBytesMax } = this.#limits;
     let cancelledFor: string | null = null;
     const pending: Pending = {
       to: target.id,
@@ -74,7 +74,7 @@ export class RequestClient {
       clearTimeout(timer);
       done(outcome);
     };
-    // The dialer's timeout ends with the head of the answer. This one covers the body too.
+    // The dialer's timeout ends with the head of the response. This one covers the body too.
     const timer = setTimeout(() => pending.cancel(`no answer within ${Math.round(timeoutMs)} ms`), timeoutMs);
     this.#pending.add(pending);
 
@@ -88,11 +88,11 @@ export class RequestClient {
       timeoutMs: timeoutMs + 1000,
     } as const;
     const dialled: PendingDial = this.#dialer.ask(question, {
-      onAnswer: (answer) => {
-        const bytesMax = replyBytesMax + frameHeaderBytes;
-        readBody(answer, { bytesMax, timeoutMs: null }, (failure, bytes) => {
-          if (failure === null) return end(readOutcome(bytes, replyBytesMax, target));
-          answer.destroy();
+      onResponse: (response) => {
+        const bytesMax = responseBytesMax + frameHeaderBytes;
+        readBody(response, { bytesMax, timeoutMs: null }, (failure, bytes) => {
+          if (failure === null) return end(readOutcome(bytes, responseBytesMax, target));
+          response.destroy();
           end({ kind: "broken", reason: `the reply of ${target.id} broke off: ${cancelledFor ?? failure}` });
         });
       },
@@ -104,22 +104,22 @@ export class RequestClient {
   }
 }
 
-function readOutcome(bytes: Buffer, replyBytesMax: number, target: DialTarget): PeerOutcome {
+function readOutcome(bytes: Buffer, responseBytesMax: number, target: DialTarget): PeerOutcome {
   try {
-    return { kind: "reply", reply: decodeReply(bytes, replyBytesMax) };
+    return { kind: "response", response: decodeResponse(bytes, responseBytesMax) };
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     return { kind: "broken", reason: `the reply of ${target.id} cannot be read: ${error.message}` };
   }
 }
 
-// ------------------------------------------------------------------ answering
+// ------------------------------------------------------------------ responding
 
 /** `handler`: null while this member starts or stops. */
 export function requestRoute(limits: TransportLimits, handler: () => PeerHandler | null): PeerRoute {
-  const { frameBytesMax, replyBytesMax, bodyTimeoutMs } = limits;
+  const { frameBytesMax, responseBytesMax, bodyTimeoutMs } = limits;
 
-  const answer = (exchange: PeerExchange, body: Buffer): void => {
+  const handleBody = (exchange: PeerExchange, body: Buffer): void => {
     const current = handler();
     if (current === null)
       return exchange.refuse({ status: 503, code: "not_ready", detail: "it is starting or stopping" });
@@ -131,17 +131,17 @@ export function requestRoute(limits: TransportLimits, handler: () => PeerHandler
       const detail = `the request cannot be read: ${error.message}`;
       return exchange.refuse({ status: 400, code: "malformed", detail });
     }
-    current.answer(exchange.asker.id, request, (reply) => {
-      const bytes = encodeReply(reply);
-      if (bytes.byteLength - frameHeaderBytes <= replyBytesMax) exchange.end(bytes);
-      else exchange.fail(`its reply of ${bytes.byteLength} bytes is over the limit of ${replyBytesMax}`);
+    current.handleRequest(exchange.asker.id, request, (response) => {
+      const bytes = encodeResponse(response);
+      if (bytes.byteLength - frameHeaderBytes <= responseBytesMax) exchange.end(bytes);
+      else exchange.fail(`its reply of ${bytes.byteLength} bytes is over the limit of ${responseBytesMax}`);
     });
   };
 
   const handle = (exchange: PeerExchange): void => {
     exchange.readBody({ bytesMax: frameBytesMax + frameHeaderBytes, timeoutMs: bodyTimeoutMs }, (body) => {
       void wasCallerGone(exchange).then((isGone) => {
-        if (!isGone) answer(exchange, body);
+        if (!isGone) handleBody(exchange, body);
       });
     });
   };

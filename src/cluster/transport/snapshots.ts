@@ -1,6 +1,6 @@
 /**
  * Snapshots between members. The receiver pulls the chunks it lacks and continues after a broken connection.
- * The sender limits the rate of all transfers together. A frame without a body ends the snapshot; an answer
+ * The sender limits the rate of all transfers together. A frame without a body ends the snapshot; a response
  * that ends without one was cut off.
  *
  * Each chunk is compressed if the receiver asks for it (`chunks=gzip`) and the sender says that it does (the header
@@ -46,7 +46,7 @@ export class SnapshotFetch {
   #isTaking = false;
   #isDone = false;
   #dialled: PendingDial | null = null;
-  #answer: IncomingMessage | null = null;
+  #response: IncomingMessage | null = null;
   /** Link heartbeats without a byte, while one is expected. */
   #silentTicks = 0;
 
@@ -69,76 +69,76 @@ export class SnapshotFetch {
       body: null,
       agent,
       sameCluster: true,
-      // The answer begins with the first chunk, which may have to be read from a busy disk.
-      timeoutMs: limits.answerTimeoutMs * 5,
+      // The response begins with the first chunk, which may have to be read from a busy disk.
+      timeoutMs: limits.responseTimeoutMs * 5,
     } as const;
     this.#dialled = dialer.ask(question, {
-      onAnswer: (answer) => this.#read(answer),
+      onResponse: (response) => this.#read(response),
       onFailure: (failure) => this.#attemptFailed(failure),
     });
   }
 
   /** Once per link heartbeat. */
   tick(): void {
-    if (this.#answer === null || this.#isTaking) return;
+    if (this.#response === null || this.#isTaking) return;
     this.#silentTicks += 1;
     if (this.#silentTicks > this.#options.limits.silenceHeartbeatsMax)
-      this.#cut(this.#answer, "the sender fell silent");
+      this.#cut(this.#response, "the sender fell silent");
   }
 
   stop(reason: string): void {
     this.#finish({ message: reason });
   }
 
-  #read(answer: IncomingMessage): void {
-    if (this.#isDone) return void answer.destroy();
+  #read(response: IncomingMessage): void {
+    if (this.#isDone) return void response.destroy();
     const decoder = new FrameDecoder(this.#options.limits.frameBytesMax);
-    this.#answer = answer;
+    this.#response = response;
     this.#silentTicks = 0;
-    answer.on("data", (bytes: Buffer) => {
-      if (this.#answer !== answer) return;
+    response.on("data", (bytes: Buffer) => {
+      if (this.#response !== response) return;
       this.#silentTicks = 0;
       const chunks: Buffer[] = [];
       try {
         decoder.push(bytes, (chunk) => chunks.push(chunk));
       } catch (error) {
         if (!(error instanceof DecodeError)) throw error;
-        return this.#cut(answer, error.message);
+        return this.#cut(response, error.message);
       }
-      this.#takeAll(answer, chunks);
+      this.#takeAll(response, chunks);
     });
-    answer.on("close", () => {
+    response.on("close", () => {
       // While a chunk is being taken, the transfer continues after it.
-      if (!this.#isTaking) this.#cut(answer, "the connection broke");
+      if (!this.#isTaking) this.#cut(response, "the connection broke");
     });
   }
 
   /** Passes on one chunk after the other, and pauses the connection meanwhile. */
-  #takeAll(answer: IncomingMessage, chunks: readonly Buffer[]): void {
+  #takeAll(response: IncomingMessage, chunks: readonly Buffer[]): void {
     const [chunk, ...rest] = chunks;
     if (chunk === undefined) {
-      answer.resume();
-      if (answer.destroyed) this.#cut(answer, "the connection broke");
+      response.resume();
+      if (response.destroyed) this.#cut(response, "the connection broke");
       return;
     }
     if (chunk.byteLength === 0) return this.#finish(null);
-    answer.pause();
+    response.pause();
     this.#isTaking = true;
-    this.#unpack(answer, chunk, (bytes) => this.#take(answer, bytes, rest));
+    this.#unpack(response, chunk, (bytes) => this.#take(response, bytes, rest));
   }
 
   /** Calls `take` with the chunk as it was before the sender compressed it. */
-  #unpack(answer: IncomingMessage, chunk: Buffer, take: (bytes: Uint8Array) => void): void {
-    if (answer.headers[chunksHeader] !== "gzip") return take(new Uint8Array(chunk));
+  #unpack(response: IncomingMessage, chunk: Buffer, take: (bytes: Uint8Array) => void): void {
+    if (response.headers[chunksHeader] !== "gzip") return take(new Uint8Array(chunk));
     gunzip(chunk, { maxOutputLength: this.#options.limits.frameBytesMax }, (error, bytes) => {
       if (this.#isDone) return;
       if (error === null) return take(new Uint8Array(bytes));
       this.#isTaking = false;
-      this.#cut(answer, `a chunk is not valid gzip: ${error.message}`);
+      this.#cut(response, `a chunk is not valid gzip: ${error.message}`);
     });
   }
 
-  #take(answer: IncomingMessage, bytes: Uint8Array, rest: readonly Buffer[]): void {
+  #take(response: IncomingMessage, bytes: Uint8Array, rest: readonly Buffer[]): void {
     this.#options.onChunk(bytes, (failure) => {
       this.#isTaking = false;
       if (this.#isDone) return;
@@ -147,7 +147,7 @@ export class SnapshotFetch {
       this.#position += 1;
       this.#failedAttempts = 0;
       this.#backoff.reset();
-      if (this.#answer === answer) this.#takeAll(answer, rest);
+      if (this.#response === response) this.#takeAll(response, rest);
     });
   }
 
@@ -158,10 +158,10 @@ export class SnapshotFetch {
     this.#retry(reason);
   }
 
-  #cut(answer: IncomingMessage, reason: string): void {
-    if (this.#isDone || this.#answer !== answer) return;
-    this.#answer = null;
-    answer.destroy();
+  #cut(response: IncomingMessage, reason: string): void {
+    if (this.#isDone || this.#response !== response) return;
+    this.#response = null;
+    response.destroy();
     this.#retry(reason);
   }
 
@@ -178,8 +178,8 @@ export class SnapshotFetch {
     this.#isDone = true;
     this.#backoff.stop();
     this.#dialled?.cancel("the snapshot transfer has ended");
-    this.#answer?.destroy();
-    this.#answer = null;
+    this.#response?.destroy();
+    this.#response = null;
     this.#options.done(failure);
   }
 }

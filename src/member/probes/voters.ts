@@ -10,7 +10,7 @@ export const staleMsMax = 10_000;
 const behindMsMax = staleMsMax / 2;
 
 export class Voters {
-  /** Empty until the leader has told them. */
+  /** Empty until the leader has reported them. */
   ids: readonly string[] = [];
   readonly #member: RegistryMember;
   #askAtMs = -Infinity;

@@ -1,4 +1,4 @@
-/** Who changed what: the newest entries of each kind, each with its record. */
+/** The audit trail: the newest entries of each kind, each with its record. */
 
 import { AgedMap } from "../../base/lib/aged-map.ts";
 import { auditActions, kindOfAction } from "../../base/lib/audit.ts";

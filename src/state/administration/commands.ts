@@ -13,7 +13,7 @@ export const administrationLimits = {
   /** Ten years: the longest life of a token that expires, and of its previous secret. */
   tokenMsMax: 315_360_000_000,
   quotas: 20_000,
-  /** Of each kind; written and deleted keys are two kinds. */
+  /** The limit for each kind of entry. Written and deleted keys are two kinds. */
   auditEntries: 5_000,
   auditTextChars: 512,
   /** A command that writes or deletes more keys gets one entry for all of them. */

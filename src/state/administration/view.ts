@@ -16,7 +16,7 @@ export interface Token {
   readonly grants: readonly Grant[];
   /** Wall clock, ms since 1970. */
   readonly createdAt: number;
-  /** Of each new secret. */
+  /** The lifetime of each new secret. */
   readonly lifetimeMs: number | null;
   readonly secret: Secret;
   /** The secret before the last rotation. */

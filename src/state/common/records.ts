@@ -29,7 +29,7 @@ import { isInForce } from "./versions.ts";
 export interface StateChanges {
   readonly puts: readonly StateRecord[];
   readonly deletes: readonly string[];
-  /** Of all records of the state, with these changes. */
+  /** The totals of all records of the state, with these changes. */
   readonly totals: Totals;
 }
 

@@ -12,7 +12,7 @@ import { Quotas } from "./quotas.ts";
 
 const recordVersion = 2;
 
-/** More members than a cluster ever has. Renewals through later ones do not tell the member. */
+/** More members than a cluster ever has. Renewals through later ones do not record the member. */
 const membersMax = 65_535;
 
 export class Counters extends Recorded {
@@ -115,7 +115,7 @@ export interface Origin {
   readonly address: string;
 }
 
-/** Who sent a command. */
+/** The sender of a command. */
 export interface Sender {
   /** The member that took the request. */
   readonly member: string;

@@ -5,7 +5,7 @@
 
 export interface Amount {
   readonly instances: number;
-  /** Of instances and keys, as `bytesOfInstance` and `bytesOf` count them. */
+  /** The size of instances and keys, as `bytesOfInstance` and `bytesOf` count them. */
   readonly bytes: number;
 }
 
@@ -28,12 +28,12 @@ type OpenAccount = { -readonly [Field in keyof Account]: Account[Field] };
 export const nothing: Amount = { instances: 0, bytes: 0 };
 
 export interface UsageView {
-  /** Of all instances, without keys. */
+  /** The size of all instances, without keys. */
   readonly instanceBytes: number;
-  /** Of the histories of all services. They count for no namespace and no token. */
+  /** The size of the histories of all services. They count for no namespace and no token. */
   readonly historyBytes: number;
   of(scope: Scope, name: string): Amount;
-  /** Those that have stored something, in no order. */
+  /** The accounts that have stored something, in no order. */
   accounts(scope: Scope): Iterable<Account>;
 }
 

@@ -64,7 +64,7 @@ export const ruleVersions = {
   writerLimits: 7,
   /** A configuration that is too large as JSON is stored with its content unescaped. */
   unescapedConfigurations: 7,
-  /** Members tell each other how much memory they have left. */
+  /** Members report to each other how much memory they have left. */
   memoryReports: 7,
   /** Members ask each other for their clients. */
   clientReports: 7,
@@ -81,7 +81,7 @@ export const ruleVersions = {
   historyBudget: 8,
   /** One entry passes a node's status or a service's check to only so many instances, and expires only so many keys. */
   boundedEntries: 8,
-  /** The window of events counts the overrides and health rules of instances, and parked overrides have a size limit. */
+  /** The window of events counts overrides and health rules of instances, and retained overrides have a size limit. */
   overridesCount: 8,
   /** Every command in the log was decoded before it was appended, so its integers are safe integers. */
   checkedCommands: 8,

@@ -18,7 +18,7 @@ export class KeyLease extends Recorded {
   via = 0;
   /** The names of its keys. Not in the record: each key names its lease. */
   readonly keys = new Set<string>();
-  /** Those of them that have registered an instance. */
+  /** The keys that have registered an instance. */
   readonly describing = new Set<string>();
   /** The size of its keys, as `bytesOf` counts it. */
   bytes = 0;

@@ -8,7 +8,7 @@
 
 import type { Declaration, InstanceKey } from "../registry/model.ts";
 
-/** Every key and every lease of a protocol begins with its root. `members`: what members tell each other. */
+/** Every key and every lease of a protocol begins with its root. `members`: what members share with each other. */
 export const keyRoots = {
   etcd: "etcd/",
   consul: "consul/",

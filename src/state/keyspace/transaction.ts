@@ -82,7 +82,7 @@ class Run {
   /** Which branches are taken. */
   readonly #succeeded = new Map<TransactionParts, boolean>();
   #visits = 0;
-  #answerBytes = 0;
+  #resultBytes = 0;
 
   constructor(context: KeyspaceContext, changes: KeyChanges, limits: WriterLimits | undefined) {
     this.#context = context;
@@ -138,7 +138,7 @@ class Run {
     if (put.lease !== undefined && lease !== "" && this.#keyspace.lease(lease) === null)
       throw new Refused(failure("not_found", `there is no lease ${JSON.stringify(lease)}; grant one`));
     this.#mustBeAllowed(before, put.lease);
-    const shown = put.withBefore === true && before !== null ? this.#answer(before) : null;
+    const shown = put.withBefore === true && before !== null ? this.#addToResult(before) : null;
     const counts = isInForce("everyPutCounts", this.#context.state.counters);
     if (!counts && before !== null && isRenewal(put, before, lease)) {
       this.#changes.renew(lease);
@@ -175,7 +175,7 @@ class Run {
       this.#mustBeAllowed(key);
       this.#changes.delete(key);
     }
-    const before = operation.withBefore === true ? deleted.map((key) => this.#answer(key)) : [];
+    const before = operation.withBefore === true ? deleted.map((key) => this.#addToResult(key)) : [];
     return { kind: "delete", count: deleted.length, before };
   }
 
@@ -185,7 +185,7 @@ class Run {
     let count = 0;
     for (const key of this.#range(operation)) {
       count += 1;
-      if (count <= limit) keys.push(this.#answer(key));
+      if (count <= limit) keys.push(this.#addToResult(key));
     }
     return { kind: "read", keys, count };
   }
@@ -212,9 +212,9 @@ class Run {
     );
   }
 
-  #answer(key: Key): Key {
-    this.#answerBytes += bytesOf(key);
-    if (this.#answerBytes > keyspaceLimits.transactionBytes)
+  #addToResult(key: Key): Key {
+    this.#resultBytes += bytesOf(key);
+    if (this.#resultBytes > keyspaceLimits.transactionBytes)
       throw new Refused(
         failure(
           "too_large",

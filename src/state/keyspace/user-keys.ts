@@ -1,5 +1,5 @@
 /**
- * Tells the keys that users have written from those that gateways keep for themselves, for usage, quotas and the audit
+ * Separates the keys that users have written from the gateways' own keys, for usage, quotas and the audit
  * trail. This is part of the state machine: a change needs a rule in state/common/versions.ts.
  */
 

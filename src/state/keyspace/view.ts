@@ -1,4 +1,4 @@
-/** Queries on keys and their leases. All answers are from the applied state in memory. */
+/** Queries on keys and their leases. All results are from the applied state in memory. */
 
 import type { Instance } from "../registry/model.ts";
 import type { Key, KeyRange, Lease, KeyRoot } from "./model.ts";
@@ -41,7 +41,7 @@ export interface KeyspaceUse {
 export interface KeyspaceView {
   /** The revision of the newest change, of a key or of an instance. */
   readonly revision: number;
-  /** The oldest revision that `keys` can answer for. */
+  /** The oldest revision that `keys` can read at. */
   readonly compactedRevision: number;
   /** The approximate memory of all keys. `keyspaceBytes` in limits.ts bounds it. */
   readonly keyBytes: number;

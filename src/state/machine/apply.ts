@@ -93,7 +93,7 @@ function refuseUnknown(batch: CommandBatch): void {
 }
 
 /**
- * A repeat with the same idempotency key gets the first result again, even a failure: the client was told of
+ * A repeat with the same idempotency key gets the first result again, even a failure: the client has seen
  * it.
  */
 function applyOnce(context: EntryContext): CommandResult {
@@ -206,7 +206,7 @@ function removeOldData({ registry: state, events, keptResults }: MachineState): 
   const limit = registryLimits.tidiedPerEntry;
   if (!isInForce("eventsOfAnyAge", state.counters)) events.dropOld(state.now, limit);
   keptResults.tidy(state.now, limit);
-  state.parkedOverrides.tidy(state.now, limit);
+  state.retainedOverrides.tidy(state.now, limit);
   state.leases.tidy(state.now, limit);
   forgetEmptyServices(state, limit);
 }

@@ -130,7 +130,7 @@ function operationsOf({ success, failure }: TransactionParts): readonly Operatio
 
 /**
  * How many commands it counts as in a log entry, which holds up to `entryCommandsMax`. A transaction can return keys
- * of 4 MiB, and a follower gets the results of an entry in one reply. So an entry has at most 8 of those that return
+ * of 4 MiB, and a follower gets the results of an entry in one response. So an entry has at most 8 of those that return
  * keys.
  */
 export function commandCount(command: Command, entryCommandsMax: number): number {

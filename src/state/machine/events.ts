@@ -106,12 +106,12 @@ export class EventWindow {
     while (this.size > 0) this.#dropOldest();
   }
 
-  /** The oldest revision that `since` answers for. `newest`: the registry's revision. */
+  /** The oldest revision that `since` accepts. `newest`: the registry's revision. */
   compactedRevision(newest: number): number {
     return newest - this.size;
   }
 
-  /** The newest revision at this cluster time, or the oldest that `since` answers for. */
+  /** The newest revision at this cluster time, or the oldest that `since` accepts. */
   revisionAt(time: number, newest: number): number {
     let low = this.compactedRevision(newest);
     let high = newest;

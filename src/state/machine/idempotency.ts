@@ -130,7 +130,7 @@ function sizeOf(value: unknown): number {
   return value.reduce<number>((sum, item) => sum + sizeOf(item), 32);
 }
 
-/** Tells a repeat from another command under the same key. */
+/** Distinguishes a repeat from another command under the same key. */
 export function commandFingerprint(command: Command): string {
   return fingerprintText(fingerprint(command.kind, commandToArray(command)));
 }

@@ -17,7 +17,7 @@ import { FollowUp } from "../registry/data/backlog.ts";
 import { HistoryLine, readHistoryEvent } from "../registry/data/history.ts";
 import { ServiceChange } from "../registry/data/service-change.ts";
 import { KeptResult } from "./idempotency.ts";
-import { ParkedOverride } from "../registry/data/parked-overrides.ts";
+import { RetainedOverride } from "../registry/data/retained-overrides.ts";
 import { Registration } from "../registry/data/registration.ts";
 import type { Service } from "../registry/data/service.ts";
 import type { RegistryEvent } from "./commands.ts";
@@ -126,9 +126,9 @@ class Loading {
       case "idempotency":
         return null;
       case "override": {
-        const parked = decode(value, key, (fields) => ParkedOverride.read(Number(namespace), fields));
-        state.registry.parkedOverrides.load(parked);
-        return parked;
+        const retained = decode(value, key, (fields) => RetainedOverride.read(Number(namespace), fields));
+        state.registry.retainedOverrides.load(retained);
+        return retained;
       }
       case "follow-up": {
         const followUp = decode(value, key, (fields) => FollowUp.read(fields));

@@ -1,6 +1,6 @@
 /**
  * The replicated state machine: instances and keys. It applies committed entries, returns their results and
- * events, and answers queries.
+ * events, and serves queries.
  *
  * It is deterministic: the same entries in the same order give the same state, records and hash on every member.
  */

@@ -1,5 +1,5 @@
 /**
- * Results as arrays of fields, and back, for replies to other members and for results that are kept for
+ * Results as arrays of fields, and back, for responses to other members and for results that are kept for
  * repeated writes.
  */
 

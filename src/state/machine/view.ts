@@ -19,7 +19,7 @@ export interface MachineView extends RegistryView, KeyspaceView {
   readonly revision: number;
   /** The version of the commands that is in force. Commands of a later one must not be written yet. */
   readonly commandVersion: number;
-  /** The oldest revision that `eventsSince` answers for. */
+  /** The oldest revision that `eventsSince` accepts. */
   readonly compactedRevision: number;
   eventsSince(revision: number): EventsSince;
   /** The revision of this many milliseconds ago, or `compactedRevision` if that is newer. */

@@ -130,7 +130,7 @@ export interface PresenceChange {
   readonly kind: "presence";
   readonly change: "attach" | "break";
   readonly instances: readonly (InstanceKey & { readonly incarnation: number })[];
-  /** For a break: the connection's number, which the result of `attach` told. 0 for `attach`. */
+  /** For a break: the connection's number, which the result of `attach` gave. 0 for `attach`. */
   readonly connection: number;
   readonly lingerMs: number;
 }
@@ -197,7 +197,7 @@ export type DeleteReason = "deregistered" | "expired";
 export type ServiceEvent =
   | { readonly type: "put"; readonly revision: number; readonly instance: Instance }
   | ({ readonly type: "delete"; readonly revision: number; readonly reason: DeleteReason } & InstanceKey)
-  /** A change of the service itself: its settings or its protection. It tells how both are now. */
+  /** A change of the service itself: its settings or its protection. It carries the new state of both. */
   | {
       readonly type: "service";
       readonly revision: number;

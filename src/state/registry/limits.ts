@@ -58,8 +58,8 @@ export const registryLimits = {
   emptyServiceKeptMs: 86_400_000,
   emptyServicesKept: 5_000,
   /** Overrides kept for instances that are gone. */
-  overridesParked: 10_000,
-  overridesParkedBytes: 8 * 1024 * 1024,
+  overridesRetained: 10_000,
+  overridesRetainedBytes: 8 * 1024 * 1024,
   /** How far ahead an override may end. */
   overrideEndsInMsMax: 31_536_000_000,
   /** How long an instance may outlive its broken connection. */

@@ -89,7 +89,7 @@ export interface Instance extends InstanceKey {
   readonly incarnation: number;
   readonly revision: number;
   /**
-   * Chosen once by each client process. Tells a renewal by the same process from a takeover by another. Never
+   * Chosen once by each client process. Distinguishes a renewal by the same process from a takeover by another. Never
    * shown.
    */
   readonly session: string | null;

@@ -30,7 +30,7 @@ export function overrideBytes(override: Override | null): number {
   return (override.tags ?? []).reduce((sum, tag) => sum + 32 + tag.length, 128 + override.reason.length);
 }
 
-/** Of the instance that the command makes. */
+/** The size of the instance that the command makes. */
 export function bytesToRegister({ declared, monitoring }: Register): number {
   return bytesOfInstance({ declared, checks: monitoring?.checks });
 }

@@ -1,5 +1,5 @@
 /**
- * Queries on the registry. All answers are from the applied state in memory.
+ * Queries on the registry. All results are from the applied state in memory.
  */
 
 import type { DeleteReason } from "./commands.ts";

@@ -7,7 +7,7 @@ import { RollcallError } from "../../../src/base/lib/errors.ts";
 import type { Command, CommandResult } from "../../../src/state/machine/commands.ts";
 import type { Declaration, InstanceKey } from "../../../src/state/registry/model.ts";
 import type { ReadOptions, RenewalResult } from "../../../src/cluster/replica/registry-member.ts";
-import type { WriteAnswer } from "../../../src/cluster/replica/writes/write-queue.ts";
+import type { WriteResponse } from "../../../src/cluster/replica/writes/write-queue.ts";
 import type { VirtualTime } from "../../support/virtual-time.ts";
 import type { Checkers } from "../checkers/checkers.ts";
 import type { Random } from "../random.ts";
@@ -117,7 +117,7 @@ export class Client {
     // A member that was paused may answer when this client already sends another write.
     const firstSent = this.#firstSent;
     checkers.outcomes.begun(name, isRepeatable(task));
-    gateway.call<WriteAnswer>(
+    gateway.call<WriteResponse>(
       name,
       task.command.kind,
       member,
@@ -136,7 +136,7 @@ export class Client {
   }
 
   /** Called in the member's process, at the moment of the answer. */
-  #writeEnded(name: string, member: SimMember, end: WriteAnswer): void {
+  #writeEnded(name: string, member: SimMember, end: WriteResponse): void {
     const { checkers } = this.#options;
     checkers.stepped(member);
     if (end.kind === "error") return checkers.outcomes.refused(name, end.error);
@@ -150,7 +150,7 @@ export class Client {
   }
 
   /** The answer to a registration contains what was declared. */
-  #checkDeclared(name: string, command: Command, end: WriteAnswer): void {
+  #checkDeclared(name: string, command: Command, end: WriteResponse): void {
     if (end.kind !== "result" || !end.result.ok || end.result.kind !== "register") return;
     if (command.kind !== "register" || !this.#options.hasLabels) return;
     const { declared } = end.result.instance;
@@ -166,7 +166,7 @@ export class Client {
     attempt: number,
     beganMs: number,
     mayBeApplied: boolean,
-    end: CallEnd<WriteAnswer>,
+    end: CallEnd<WriteResponse>,
   ): void {
     const { history, time, workload } = this.#options;
     const call = {

@@ -203,9 +203,9 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a write is answered before this member has applied it",
     file: "cluster/replica/writes/writes.ts",
-    find: `answer(false);`,
-    replace: `answer(false);
-    answer(true);`,
+    find: `respond(false);`,
+    replace: `respond(false);
+    respond(true);`,
   },
   {
     name: "a write whose time is over stays in the queue",

@@ -11,7 +11,7 @@ import type {
   PeerHandler,
   PeerNetwork,
   PeerOutcome,
-  PeerReply,
+  PeerResponse,
   PeerRequest,
   StorageDone,
 } from "../../../src/cluster/replica/ports.ts";
@@ -284,17 +284,17 @@ export class SimNetwork {
       open = { to: target, breakOff: () => end({ kind: "broken", reason: "connection reset" }) };
       if (!isOver) this.#openRequests.add(open);
       this.#hooks.arrived(`ask ${request.kind}`, self.id, to, null, 0);
-      const reply = (answer: PeerReply): void => this.#reply(target, self, answer, end);
-      target.process.run(() => target.handler.answer(self.id, request, reply));
+      const reply = (answer: PeerResponse): void => this.#reply(target, self, answer, end);
+      target.process.run(() => target.handler.handleRequest(self.id, request, reply));
     });
   }
 
-  #reply(target: Endpoint, self: Endpoint, answer: PeerReply, end: (outcome: PeerOutcome) => void): void {
+  #reply(target: Endpoint, self: Endpoint, answer: PeerResponse, end: (outcome: PeerOutcome) => void): void {
     if (this.#isLost(target.id, self.id)) return;
     this.#time.plan(this.#delayMs(target.id, self.id), () => {
       if (this.links.isCut(target.id, self.id)) return;
       this.#hooks.arrived(`answer ${answer.kind}`, target.id, self.id, null, 0);
-      end({ kind: "reply", reply: answer });
+      end({ kind: "response", response: answer });
     });
   }
 

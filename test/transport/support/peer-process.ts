@@ -37,7 +37,7 @@ const identity = {
   promisedClusterId: null,
 };
 const { port } = await network.listen();
-network.answerBootstrap({
+network.serveBootstrap({
   identity: () => ({ ...identity, membership: null, membershipIndex: 0 }),
   promise: () => Promise.resolve({ promised: true, incarnation }),
 });
@@ -48,7 +48,7 @@ network.start(clusterId, {
   readSnapshot: (_id, _position, done) => done(undefined),
   streamLost: () => {},
   unreachable: () => {},
-  answer: (from, request, reply) => {
+  handleRequest: (from, request, reply) => {
     process.stdout.write(`asked by ${from}: ${request.kind}\n`);
     // Whoever asks for watches waits for ever.
     if (request.kind !== "awaitWatches") reply({ kind: "unknown" });

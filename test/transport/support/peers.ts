@@ -9,7 +9,7 @@ import type {
   CommandVersions,
   PeerHandler,
   PeerOutcome,
-  PeerReply,
+  PeerResponse,
   PeerRequest,
 } from "../../../src/cluster/replica/ports.ts";
 import {
@@ -25,7 +25,7 @@ export const quickLimits: Partial<TransportLimits> = {
   linkHeartbeatMs: 50,
   backoffFirstMs: 5,
   backoffMaxMs: 40,
-  answerTimeoutMs: 60_000,
+  responseTimeoutMs: 60_000,
 };
 
 /** Writes down what comes; answers what it was told to. */
@@ -35,7 +35,7 @@ export class RecordingHandler implements PeerHandler {
   readonly lost: NodeId[] = [];
   readonly unreachables: NodeId[] = [];
   readonly requests: { readonly from: NodeId; readonly request: PeerRequest }[] = [];
-  onRequest: (request: PeerRequest, reply: (reply: PeerReply) => void) => void = (_, reply) =>
+  onRequest: (request: PeerRequest, reply: (reply: PeerResponse) => void) => void = (_, reply) =>
     reply({ kind: "unknown" });
   onReadSnapshot: PeerHandler["readSnapshot"] = (_id, _position, done) => done(undefined);
 
@@ -43,7 +43,7 @@ export class RecordingHandler implements PeerHandler {
     this.messages.push(message);
   }
 
-  answer(from: NodeId, request: PeerRequest, reply: (reply: PeerReply) => void): void {
+  handleRequest(from: NodeId, request: PeerRequest, reply: (reply: PeerResponse) => void): void {
     this.requests.push({ from, request });
     this.onRequest(request, reply);
   }
@@ -105,7 +105,7 @@ export async function startPeer(id: NodeId, settings: PeerSettings = {}): Promis
   running.add(network);
   onTestFinished(stopAll);
   const { port } = await network.listen();
-  network.answerBootstrap(settings.bootstrap ?? emptyBootstrap(id, incarnation));
+  network.serveBootstrap(settings.bootstrap ?? emptyBootstrap(id, incarnation));
   const handler = new RecordingHandler();
   if (settings.commands !== undefined) handler.commandVersions = settings.commands;
   const cluster = settings.clusterId === undefined ? clusterId : settings.clusterId;

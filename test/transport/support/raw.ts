@@ -88,7 +88,7 @@ export async function startImpostor(
     const nonce = String(request.headers[headerNames.nonce]);
     response.on("error", () => {});
     request.resume();
-    response.writeHead(200, new Authenticator(null).answerHeaders(handshakeOf({ ...as, ...asker }), nonce));
+    response.writeHead(200, new Authenticator(null).responseHeaders(handshakeOf({ ...as, ...asker }), nonce));
     act(request.url ?? "", response);
   });
   onTestFinished(() => {

@@ -1,4 +1,4 @@
-// Runs a member, and tells at a port of its own the longest turn of its event loop since the last question. A turn is
+// Runs a member, and reports at a port of its own the longest turn of its event loop since the last question. A turn is
 // measured in processor time of the main thread, so a busy machine matters little.
 
 import { createServer, type ServerResponse } from "node:http";
@@ -26,7 +26,7 @@ function endTurn(): void {
   turnBegan = ended;
 }
 
-/** V8 tells only the wall time of its pauses. They get the same share of the turn's processor time. */
+/** V8 reports only the wall time of its pauses. They get the same share of the turn's processor time. */
 function ownMsOf([began, ended]: readonly [Moment, Moment]): number {
   const within = collections.filter(({ startTime }) => startTime >= began.wallMs && startTime < ended.wallMs);
   const share = within.reduce((sum, { duration }) => sum + duration, 0) / (ended.wallMs - began.wallMs);
@@ -35,10 +35,10 @@ function ownMsOf([began, ended]: readonly [Moment, Moment]): number {
 
 new PerformanceObserver((list) => collections.push(...list.getEntries())).observe({ type: "gc" });
 setInterval(endTurn, 2).unref();
-async function answer(response: ServerResponse): Promise<void> {
+async function respond(response: ServerResponse): Promise<void> {
   endTurn();
   const ended = turns.splice(0);
-  // Observers are told later.
+  // Observers are notified later.
   await nextTurn();
   await nextTurn();
   const longestMs = Math.max(0, ...ended.map(ownMsOf));
@@ -49,7 +49,7 @@ async function answer(response: ServerResponse): Promise<void> {
   asked = turnBegan = now();
 }
 
-createServer((_, response) => void answer(response))
+createServer((_, response) => void respond(response))
   .listen(Number(process.env["TURNS_PORT"]), "127.0.0.1")
   .unref();
 

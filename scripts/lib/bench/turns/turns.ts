@@ -24,7 +24,7 @@ const turnMsMax = 100;
 /** The processor time of an idle member in two seconds, with a margin. */
 const idleMsMax = 200;
 
-/** Of the main thread, since the last question. */
+/** The turns of the main thread since the last request. */
 interface Turns {
   /** Without the pauses of the garbage collector, which depend on the heap and not on the request. */
   readonly longestMs: number;

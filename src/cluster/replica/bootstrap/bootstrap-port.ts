@@ -3,7 +3,7 @@
  * join the cluster that I am creating?". `bootstrap-rules.ts` explains why that is enough. The transport
  * implements both sides.
  *
- * An answer can get lost, so every question can come again and must get the same answer again.
+ * A response can get lost, so every question can come again and must get the same response again.
  */
 
 import type { Index, Membership, NodeId } from "../../raft/types.ts";
@@ -39,23 +39,23 @@ export interface PromiseQuestion {
   readonly members: readonly { readonly id: NodeId; readonly peerUrl: string }[];
 }
 
-export type PromiseAnswer =
+export type PromiseResponse =
   /** The promise is durable. */
   | { readonly promised: true; readonly incarnation: string }
   /** `reason`: for the operator. */
   | { readonly promised: false; readonly reason: string };
 
-/** The answering side. A rejection is answered with status 500. */
+/** The responding side. A rejection becomes status 500. */
 export interface BootstrapHandler {
   identity(): BootstrapIdentity;
-  promise(question: PromiseQuestion): Promise<PromiseAnswer>;
+  promise(question: PromiseQuestion): Promise<PromiseResponse>;
 }
 
-export type BootstrapOutcome<Answer> =
-  | { readonly kind: "answer"; readonly answer: Answer }
-  /** No answer, or not ready to answer: ask again. */
+export type BootstrapOutcome<Body> =
+  | { readonly kind: "response"; readonly response: Body }
+  /** No response, or not ready to respond: ask again. */
   | { readonly kind: "unreachable"; readonly reason: string }
-  /** Another member answers at that address, or one with another secret or protocol version. */
+  /** Another member responds at that address, or one with another secret or protocol version. */
   | { readonly kind: "refused"; readonly reason: string };
 
 /** One member of the `--members` list. */
@@ -67,5 +67,5 @@ export interface BootstrapPeer {
 /** The asking side. Never rejects. */
 export interface BootstrapClient {
   identity(peer: BootstrapPeer): Promise<BootstrapOutcome<BootstrapIdentity>>;
-  promise(peer: BootstrapPeer, question: PromiseQuestion): Promise<BootstrapOutcome<PromiseAnswer>>;
+  promise(peer: BootstrapPeer, question: PromiseQuestion): Promise<BootstrapOutcome<PromiseResponse>>;
 }

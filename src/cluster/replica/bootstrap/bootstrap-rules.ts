@@ -32,8 +32,8 @@ export interface OwnIdentity {
   readonly promisedClusterId: string | null;
 }
 
-/** The answer of one member. */
-export interface MemberAnswer {
+/** The response of one member. */
+export interface MemberResponse {
   readonly peer: BootstrapPeer;
   readonly outcome: BootstrapOutcome<BootstrapIdentity>;
 }
@@ -42,8 +42,8 @@ export interface Round {
   readonly own: OwnIdentity;
   /** The `--members` list, this member included, in the operator's order; empty with `--join`. */
   readonly list: readonly BootstrapPeer[];
-  /** The answers of all other members of the list, or of the cluster to join. */
-  readonly seen: readonly MemberAnswer[];
+  /** The responses of all other members of the list, or of the cluster to join. */
+  readonly seen: readonly MemberResponse[];
   /** The promise that each member had made when this member drew its cluster id. */
   readonly replacedPromises: ReadonlyMap<NodeId, string | null>;
 }
@@ -69,31 +69,33 @@ export type Step =
   /**
    * The cluster knows another incarnation of this member, whose disk is lost. An operator has to replace it.
    */
-  | { readonly kind: "wiped"; readonly answer: BootstrapIdentity }
+  | { readonly kind: "wiped"; readonly response: BootstrapIdentity }
   /** The cluster does not know this member. */
-  | { readonly kind: "notMember"; readonly answer: BootstrapIdentity };
+  | { readonly kind: "notMember"; readonly response: BootstrapIdentity };
 
 export function nextStep(round: Round): Step {
-  const answers = round.seen.flatMap(({ outcome }) => (outcome.kind === "answer" ? [outcome.answer] : []));
-  const running = answers.filter((answer) => answer.clusterId !== null);
+  const responses = round.seen.flatMap(({ outcome }) =>
+    outcome.kind === "response" ? [outcome.response] : [],
+  );
+  const running = responses.filter((response) => response.clusterId !== null);
   if (running.length > 0) return joinRunning(round.own, running);
 
   const { list } = round;
   if (list.length === 0) return { kind: "wait", why: "no member of the cluster answers" };
-  const missing = round.seen.flatMap(({ outcome }) => (outcome.kind === "answer" ? [] : [outcome.reason]));
+  const missing = round.seen.flatMap(({ outcome }) => (outcome.kind === "response" ? [] : [outcome.reason]));
   if (missing.length > 0) {
     const why = `${list.length - missing.length} of ${list.length} members are up: ${missing.join("; ")}`;
     return { kind: "wait", why };
   }
   const founder = list[0]?.id;
-  if (founder === round.own.memberId) return createTogether(round, answers);
+  if (founder === round.own.memberId) return createTogether(round, responses);
   return {
     kind: "wait",
     why: `all ${list.length} members are up: waiting for ${founder} to create the cluster`,
   };
 }
 
-/** This member is the founder, and all listed members answered and are new. */
+/** This member is the founder, and all listed members responded and are new. */
 function createTogether(round: Round, others: readonly BootstrapIdentity[]): Step {
   const { own, replacedPromises } = round;
   /** It has promised something that this member did not see when it drew its cluster id. */
@@ -103,7 +105,7 @@ function createTogether(round: Round, others: readonly BootstrapIdentity[]): Ste
     other.promisedClusterId !== replacedPromises.get(other.memberId);
   const drawsId = own.promisedClusterId === null || others.some(hasOtherPromise);
   const questions = round.seen.flatMap(({ peer, outcome }) => {
-    const replaces = outcome.kind === "answer" ? outcome.answer.promisedClusterId : null;
+    const replaces = outcome.kind === "response" ? outcome.response.promisedClusterId : null;
     return drawsId || replaces !== own.promisedClusterId ? [{ peer, replaces }] : [];
   });
   if (drawsId || questions.length > 0) return { kind: "ask", drawsId, questions };
@@ -124,7 +126,7 @@ function firstMembership(
   return { voters: members.map(({ id }) => id), outgoing: [], learners: [], members };
 }
 
-/** `running`: those that answered and belong to a cluster, so none is created any more. */
+/** `running`: the members that responded and belong to a cluster, so none is created any more. */
 function joinRunning(own: OwnIdentity, running: readonly BootstrapIdentity[]): Step {
   const clusters = new Set(running.map((one) => one.clusterId));
   if (clusters.size > 1) {
@@ -137,12 +139,12 @@ function joinRunning(own: OwnIdentity, running: readonly BootstrapIdentity[]): S
   const informed = running.filter((one) => one.membership !== null);
   const entryOf = (one: BootstrapIdentity): Member | undefined =>
     one.membership?.members.find((member) => member.id === own.memberId);
-  // One answer that holds this incarnation is enough: the other members may be behind.
-  const answer = informed.find((one) => entryOf(one)?.incarnation === own.incarnation);
-  if (answer !== undefined) return join(own, answer);
+  // One response that holds this incarnation is enough: the other members may be behind.
+  const response = informed.find((one) => entryOf(one)?.incarnation === own.incarnation);
+  if (response !== undefined) return join(own, response);
   const [first] = informed;
   if (first === undefined) return { kind: "wait", why: "the members of the cluster are still starting" };
-  return { kind: informed.some(entryOf) ? "wiped" : "notMember", answer: first };
+  return { kind: informed.some(entryOf) ? "wiped" : "notMember", response: first };
 }
 
 function join(

@@ -1,6 +1,6 @@
 /**
  * Makes a new member part of a cluster. It asks the listed members in rounds, and does what `bootstrap-rules.ts`
- * says, until it belongs to one. It answers the same questions from other members, even later, while the cluster
+ * says, until it belongs to one. It responds to the same questions from other members, even later, while the cluster
  * runs.
  *
  * Every change is durable before other members learn of it. After a crash, a member continues from the state on its
@@ -13,7 +13,7 @@ import type {
   BootstrapHandler,
   BootstrapIdentity,
   BootstrapPeer,
-  PromiseAnswer,
+  PromiseResponse,
   PromiseQuestion,
 } from "./bootstrap-port.ts";
 import {
@@ -22,7 +22,7 @@ import {
   type OwnIdentity,
   type Question,
   type Round,
-  type MemberAnswer,
+  type MemberResponse,
   type Step,
 } from "./bootstrap-rules.ts";
 import type { Scheduler } from "../ports.ts";
@@ -97,7 +97,7 @@ export class Bootstrap implements BootstrapHandler {
     this.#own = { memberId, peerUrl, clientUrl, ...options.store.read() };
   }
 
-  /** From now on, answers to other members include the membership that this replica knows. */
+  /** From now on, responses to other members include the membership that this replica knows. */
   setReplica(replica: MembershipSource): void {
     this.#replica = replica;
   }
@@ -109,10 +109,10 @@ export class Bootstrap implements BootstrapHandler {
     return { ...this.#own, membership, membershipIndex: isKnown ? status.membershipIndex : 0 };
   }
 
-  promise(question: PromiseQuestion): Promise<PromiseAnswer> {
+  promise(question: PromiseQuestion): Promise<PromiseResponse> {
     return this.#change(async () => {
       const { clusterId, promisedClusterId, incarnation } = this.#own;
-      // The same question again, because its answer was lost.
+      // The same question again, because its response was lost.
       const isKept = (clusterId ?? promisedClusterId) === question.clusterId;
       const reason = isKept ? null : refusal(this.#own, this.#options.list, question);
       if (reason !== null) return { promised: false, reason };
@@ -147,7 +147,7 @@ export class Bootstrap implements BootstrapHandler {
     }
     peers = peers.filter((peer) => peer.id !== this.#own.memberId);
     const outcomes = await Promise.all(peers.map((peer) => client.identity(peer)));
-    const seen: readonly MemberAnswer[] = outcomes.flatMap((outcome, index) => {
+    const seen: readonly MemberResponse[] = outcomes.flatMap((outcome, index) => {
       const peer = peers[index];
       return peer === undefined ? [] : [{ peer, outcome }];
     });
@@ -170,13 +170,13 @@ export class Bootstrap implements BootstrapHandler {
         await this.#join(step.clusterId, step.first);
         return true;
       case "wiped": {
-        const { clusterId, clientUrl } = step.answer;
+        const { clusterId, clientUrl } = step.response;
         const why = `cluster ${clusterId} has a member ${this.#own.memberId} with another data folder: this folder is new`;
         this.#report({ kind: "wiped", why, serverUrl: clientUrl });
         return false;
       }
       case "notMember": {
-        const { clusterId, clientUrl } = step.answer;
+        const { clusterId, clientUrl } = step.response;
         const why = `${this.#own.memberId} is not a member of cluster ${clusterId}`;
         const refusal = await this.#askToBeAdded();
         this.#report({
@@ -221,8 +221,8 @@ export class Bootstrap implements BootstrapHandler {
       ),
     );
     const problems = outcomes.flatMap((outcome) => {
-      if (outcome.kind !== "answer") return [outcome.reason];
-      return outcome.answer.promised ? [] : [outcome.answer.reason];
+      if (outcome.kind !== "response") return [outcome.reason];
+      return outcome.response.promised ? [] : [outcome.response.reason];
     });
     if (problems.length === 0) return true;
     this.#report({ kind: "waiting", why: problems.join("; "), serverUrl: null });

@@ -6,11 +6,11 @@
 import type { BootstrapClient, BootstrapPeer } from "./bootstrap-port.ts";
 import type { Scheduler } from "../ports.ts";
 
-/** How long to wait for answers. Members that are down must not delay the start. */
-const answerMs = 500;
+/** How long to wait for responses. Members that are down must not delay the start. */
+const responseTimeoutMs = 500;
 
 /**
- * The cluster of the other members, if a majority answers, all answers agree, and it is not `clusterId`. Null
+ * The cluster of the other members, if a majority responds, all responses agree, and it is not `clusterId`. Null
  * otherwise.
  */
 export async function foreignCluster(
@@ -25,10 +25,11 @@ export async function foreignCluster(
   const found: string[] = [];
   const asked = others.map(async (peer) => {
     const outcome = await client.identity(peer);
-    if (outcome.kind === "answer" && outcome.answer.clusterId !== null) found.push(outcome.answer.clusterId);
+    if (outcome.kind === "response" && outcome.response.clusterId !== null)
+      found.push(outcome.response.clusterId);
   });
   await new Promise<void>((resolve) => {
-    const cancel = scheduler.after(answerMs, resolve);
+    const cancel = scheduler.after(responseTimeoutMs, resolve);
     void Promise.all(asked).then(() => {
       cancel();
       resolve();

@@ -4,7 +4,7 @@ import { connectionFailure } from "../../../base/lib/connection-failure.ts";
 import type { JoinTarget } from "./bootstrap.ts";
 import type { BootstrapPeer } from "./bootstrap-port.ts";
 
-const answerMs = 5_000;
+const responseTimeoutMs = 5_000;
 
 export class JoinClient implements JoinTarget {
   readonly #url: string;
@@ -41,7 +41,7 @@ export class JoinClient implements JoinTarget {
           "content-type": "application/json",
           ...(this.#token !== null && { authorization: `Bearer ${this.#token}` }),
         },
-        signal: AbortSignal.timeout(answerMs),
+        signal: AbortSignal.timeout(responseTimeoutMs),
         ...(body === null ? {} : { body: JSON.stringify(body) }),
       });
     } catch (error) {
@@ -49,9 +49,8 @@ export class JoinClient implements JoinTarget {
       const why = connectionFailure((error as Error).cause ?? error);
       throw new Error(`the cluster to join cannot be reached at ${this.#url}: ${why}`, { cause: error });
     }
-    const answer = (await response.json().catch(() => ({}))) as { readonly detail?: string };
-    if (!response.ok)
-      throw new Error(`${this.#url} refused: ${answer.detail ?? `status ${response.status}`}`);
-    return answer;
+    const json = (await response.json().catch(() => ({}))) as { readonly detail?: string };
+    if (!response.ok) throw new Error(`${this.#url} refused: ${json.detail ?? `status ${response.status}`}`);
+    return json;
   }
 }

@@ -86,7 +86,7 @@ export class Applier {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Applies a page of entries and tells Raft. Only from within a turn. */
+  /** Applies a page of entries and reports that to Raft. Only from within a turn. */
   apply(entries: readonly Entry[]): void {
     for (const entry of entries) {
       const results = this.#applyOne(entry);
@@ -100,7 +100,7 @@ export class Applier {
     if (this.#driver.core.hasMoreToApply) this.#driver.enqueue({ kind: "applied", index });
     else this.#driver.step({ kind: "applied", index });
     this.#options.observer.applied(index);
-    this.#tellWaiters();
+    this.#notifyWaiters();
   }
 
   /** Continues from an installed snapshot. The outcome of proposals below it is then unknown. */
@@ -110,7 +110,7 @@ export class Applier {
     this.#base = base;
     this.#stateHashes.loaded(base.last.index, registry);
     this.#proposals.jumpedTo(base.last.index);
-    this.#tellWaiters();
+    this.#notifyWaiters();
     const hasTooMany = registry.revision - before > eventsAtOnceMax;
     this.#publish(hasTooMany ? [] : (registry.eventsSince(before) ?? []));
   }
@@ -146,26 +146,26 @@ export class Applier {
   }
 
   #publish(events: readonly RegistryEvent[]): void {
-    this.#tell(this.#tellObserver, events);
-    for (const listener of this.#listeners) this.#tell(listener, events);
+    this.#notify(this.#notifyObserver, events);
+    for (const listener of this.#listeners) this.#notify(listener, events);
   }
 
   /** All members apply the same entry, and apply it again after a restart: an error let through would end them all. */
-  #tell(listener: EventListener, events: readonly RegistryEvent[]): void {
+  #notify(listener: EventListener, events: readonly RegistryEvent[]): void {
     try {
-      const told = listener(events);
-      if (told instanceof Promise) told.catch(this.#listenerFailed);
+      const returned = listener(events);
+      if (returned instanceof Promise) returned.catch(this.#listenerFailed);
     } catch (error) {
       this.#listenerFailed(error);
     }
   }
 
-  readonly #tellObserver: EventListener = (events) =>
+  readonly #notifyObserver: EventListener = (events) =>
     this.#options.observer.registryEvents(events, this.#driver.isReplaying);
 
   readonly #listenerFailed = (error: unknown): void => this.#options.observer.listenerFailed(error);
 
-  #tellWaiters(): void {
+  #notifyWaiters(): void {
     this.appliedIndex.advance(this.#base.last.index);
     this.revision.advance(this.#registry.revision);
   }

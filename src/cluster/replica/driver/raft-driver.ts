@@ -23,7 +23,7 @@ export class RaftDriver {
   readonly core: RaftCore;
   readonly #options: ReplicaOptions;
   readonly #turn: () => void;
-  /** Unlike that of any earlier process, so that late replies to that one are not taken for ours. */
+  /** Unlike that of any earlier process, so that late responses to that one are not taken for ours. */
   readonly #processId: string;
   #idCount = 0;
   #inputs: TimelessInput[] = [];

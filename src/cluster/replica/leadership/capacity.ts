@@ -73,8 +73,8 @@ export class Capacity {
     }
     const nowMs = ports.clock.monotonicMs();
     for (const [id, { atMs }] of this.#members) if (nowMs - atMs > reportValidMs) this.#members.delete(id);
-    this.#tell("memory", this.own?.level ?? "ok");
-    this.#tell("keys", keyspaceLevel(this.keyspace));
+    this.#reportLevel("memory", this.own?.level ?? "ok");
+    this.#reportLevel("keys", keyspaceLevel(this.keyspace));
   }
 
   received(from: NodeId, report: MemoryReport): void {
@@ -126,7 +126,7 @@ export class Capacity {
     return { member, level: known.level, kind, usedBytes, limitBytes };
   }
 
-  #tell(what: "memory" | "keys", level: Level): void {
+  #reportLevel(what: "memory" | "keys", level: Level): void {
     if (level === this.#reportedLevels[what]) return;
     this.#reportedLevels[what] = level;
     this.#options.observer.capacityChanged(what, level);

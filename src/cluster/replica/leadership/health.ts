@@ -95,7 +95,7 @@ export class Health {
   }
 
   /**
-   * Only answers to this member's own questions count. They come from the address in the membership, while a
+   * Only responses to this member's own questions count. They come from the address in the membership, while a
    * question can come from anybody who claims to be a member, and false state hashes would end this member.
    */
   #ask(id: NodeId): void {
@@ -105,8 +105,8 @@ export class Health {
     const request = { kind: "report", report: this.report() } as const;
     ports.peers.request(id, request, settings.reportIntervalMs, (outcome) => {
       this.#asked.delete(id);
-      if (outcome.kind === "reply" && outcome.reply.kind === "report")
-        this.#received(id, outcome.reply.report);
+      if (outcome.kind === "response" && outcome.response.kind === "report")
+        this.#received(id, outcome.response.report);
     });
   }
 

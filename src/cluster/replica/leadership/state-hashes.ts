@@ -33,7 +33,7 @@ export const encodedPerTurn = 2_000;
 /** With more unencoded records than this, asking for the hash would hold up the event loop. */
 const unencodedMax = 10_000;
 
-/** How many checkpoints are kept and sent: members are seldom further apart. */
+/** How many checkpoints are kept and sent. Members are seldom further apart. */
 const checkpointsMax = 8;
 
 /** Enough for the hashes of several seconds. */
@@ -48,10 +48,11 @@ const intervalsBeforeEnd = 2;
 export class StateHashes {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
+  /** The hashes after the entries at which all members take one. These are sent to the others. */
   #checkpoints: readonly Checkpoint[] = [];
   /** The newest applied entry. The state is that after this entry. */
   #last: { readonly index: Index; readonly registry: Machine } | null = null;
-  /** The hashes that this member has taken, by index. A member that differs stops at an index that this member soon passes. */
+  /** Every recent hash by index, not only those of checkpoints: a member that differs stops between two checkpoints. */
   readonly #recent = new Map<Index, string>();
   /** Whether each member had this member's hash at the newest index that they have in common. */
   readonly #isSame = new Map<NodeId, boolean>();

@@ -1,6 +1,6 @@
 /**
  * The requests of operators: the status of the cluster, a leadership transfer, a membership change. The leader
- * answers; the other members forward the request to it.
+ * responds. The other members forward the request to it.
  */
 
 import { RollcallError } from "../../../base/lib/errors.ts";
@@ -8,7 +8,7 @@ import type { MembershipChange, PeerStatus, RejectReason } from "../../raft/io.t
 import type { RaftCore } from "../../raft/raft-core.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
-import type { PeerOutcome, PeerReply, PeerRequest, PeerView } from "../ports.ts";
+import type { PeerOutcome, PeerResponse, PeerRequest, PeerView } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import type { Proposals } from "../writes/proposals.ts";
 
@@ -29,13 +29,13 @@ export class Admin {
     this.#proposals = proposals;
   }
 
-  /** All members as the leader sees them, or as this member does when no leader answers. */
+  /** All members as the leader sees them, or as this member does when no leader responds. */
   clusterStatus(done: (views: readonly PeerView[]) => void): void {
     const { leader } = this.#core;
     if (leader === null || this.#driver.isLeader) return done(this.#views());
     this.#options.ports.peers.request(leader, { kind: "clusterStatus" }, clusterStatusWaitMs, (outcome) => {
-      const reply = outcome.kind === "reply" ? outcome.reply : null;
-      done(reply?.kind === "clusterStatus" ? reply.members : this.#views());
+      const response = outcome.kind === "response" ? outcome.response : null;
+      done(response?.kind === "clusterStatus" ? response.members : this.#views());
     });
   }
 
@@ -64,18 +64,18 @@ export class Admin {
     this.#askLeader(what, { kind: "changeMembership", budgetMs: timeoutMs, change }, timeoutMs, done);
   }
 
-  /** Answers another member that takes this one for the leader. */
-  answer(
+  /** Handles a request of a member that takes this one for the leader. */
+  handleRequest(
     request: Extract<PeerRequest, { kind: "transfer" | "changeMembership" | "clusterStatus" }>,
-    reply: (reply: PeerReply) => void,
+    respond: (response: PeerResponse) => void,
   ): void {
     switch (request.kind) {
       case "clusterStatus":
-        return reply({ kind: "clusterStatus", members: this.#views() });
+        return respond({ kind: "clusterStatus", members: this.#views() });
       case "transfer":
-        return this.#transfer(request.to, reply);
+        return this.#transfer(request.to, respond);
       case "changeMembership":
-        return this.#changeMembership(request.change, request.budgetMs, reply);
+        return this.#changeMembership(request.change, request.budgetMs, respond);
     }
   }
 
@@ -141,17 +141,18 @@ export class Admin {
       return done(new RollcallError("no_leader", detail, { retryAfterMs: 1000 }));
     }
     const ended = (outcome: PeerOutcome): void => done(errorOf(what, outcome));
-    if (this.#driver.isLeader) this.answer(request, (reply) => ended({ kind: "reply", reply }));
+    if (this.#driver.isLeader)
+      this.handleRequest(request, (response) => ended({ kind: "response", response }));
     else this.#options.ports.peers.request(leader, request, timeoutMs, ended);
   }
 
-  /** Replies when another member leads, or when Raft has given up the transfer. */
-  #transfer(to: NodeId | null, reply: (reply: PeerReply) => void): void {
+  /** Responds when another member leads, or when Raft has given up the transfer. */
+  #transfer(to: NodeId | null, respond: (response: PeerResponse) => void): void {
     const { ports, settings } = this.#options;
     const { leader, membership } = this.#core;
-    if (!this.#driver.isLeader) return reply({ kind: "rejected", reason: "notLeader", leader });
+    if (!this.#driver.isLeader) return respond({ kind: "rejected", reason: "notLeader", leader });
     if (to !== null && !membership.voters.includes(to))
-      return reply({ kind: "rejected", reason: "invalidChange", leader });
+      return respond({ kind: "rejected", reason: "invalidChange", leader });
     this.#driver.enqueue({ kind: "transfer", to });
     const isGivenUp = (): boolean => this.#driver.isLeader && this.#core.status.transferringTo === null;
     // Raft begins the transfer in the next turn.
@@ -161,51 +162,58 @@ export class Admin {
         this.#nowMs + settings.transferWaitMs,
         (isOver) => {
           const { leader, status } = this.#core;
-          if (isGivenUp()) reply({ kind: "rejected", reason: "notCaughtUp", leader });
-          else if (!isOver) reply({ kind: "unknown" });
-          else if (to === null || leader === to) reply({ kind: "done", index: status.commitIndex });
-          else reply({ kind: "rejected", reason: "notLeader", leader });
+          if (isGivenUp()) respond({ kind: "rejected", reason: "notCaughtUp", leader });
+          else if (!isOver) respond({ kind: "unknown" });
+          else if (to === null || leader === to) respond({ kind: "done", index: status.commitIndex });
+          else respond({ kind: "rejected", reason: "notLeader", leader });
         },
       ),
     );
   }
 
   /**
-   * Raft refuses a change that leaves too few voters that answer. So first each of them gets the time to
-   * answer.
+   * Raft refuses a change that leaves too few voters that respond. So each of them first gets time to respond.
    */
-  #changeMembership(change: MembershipChange, timeoutMs: number, reply: (reply: PeerReply) => void): void {
-    const propose = (): void => this.#proposeMembership(change, timeoutMs, reply);
+  #changeMembership(
+    change: MembershipChange,
+    timeoutMs: number,
+    respond: (response: PeerResponse) => void,
+  ): void {
+    const propose = (): void => this.#proposeMembership(change, timeoutMs, respond);
     const changesVoters = change.kind === "promote" || change.kind === "remove";
     if (!this.#driver.isLeader || !changesVoters) return propose();
     const startedMs = this.#nowMs;
-    const hasAnswered = ({ lastContactMs }: PeerStatus): boolean =>
+    const hasResponded = ({ lastContactMs }: PeerStatus): boolean =>
       lastContactMs !== null && this.#driver.nowMs - lastContactMs > startedMs;
     const { electionTicks, tickMs } = this.#options.settings.raft;
     this.#until(
-      () => this.#core.status.peers.every(hasAnswered),
+      () => this.#core.status.peers.every(hasResponded),
       startedMs + (electionTicks + 1) * tickMs,
       propose,
     );
   }
 
-  #proposeMembership(change: MembershipChange, timeoutMs: number, reply: (reply: PeerReply) => void): void {
+  #proposeMembership(
+    change: MembershipChange,
+    timeoutMs: number,
+    respond: (response: PeerResponse) => void,
+  ): void {
     const ctx = this.#proposals.open({
       deadlineMs: this.#nowMs + timeoutMs,
       decided: (outcome) => {
-        if (outcome.kind === "committed") reply({ kind: "done", index: outcome.entry.index });
-        else if (outcome.kind === "rejected") reply(this.#rejection(change, outcome.reason));
-        else reply({ kind: "unknown" });
+        if (outcome.kind === "committed") respond({ kind: "done", index: outcome.entry.index });
+        else if (outcome.kind === "rejected") respond(this.#rejection(change, outcome.reason));
+        else respond({ kind: "unknown" });
       },
     });
     this.#driver.enqueue({ kind: "changeMembership", ctx, change });
   }
 
-  #rejection(change: MembershipChange, reason: RejectReason): PeerReply {
+  #rejection(change: MembershipChange, reason: RejectReason): PeerResponse {
     const { leader, peers, membership } = this.#core.status;
     const rejection = { kind: "rejected", reason, leader } as const;
     if (reason !== "noQuorumAnswers") return rejection;
-    const silent = peers.filter(({ id, answersNow }) => !answersNow && id !== change.id);
+    const silent = peers.filter(({ id, isResponsive }) => !isResponsive && id !== change.id);
     return {
       ...rejection,
       silent: silent.map(({ id }) => id).filter((id) => membership.voters.includes(id)),
@@ -239,9 +247,9 @@ function errorOf(what: string, outcome: PeerOutcome): RollcallError | null {
     return new RollcallError("unavailable", detail, { retryAfterMs: 500 });
   }
   if (outcome.kind === "broken") return undecided(what, outcome.reason);
-  const { reply } = outcome;
-  if (reply.kind === "done") return null;
-  if (reply.kind === "rejected") return refusal(what, reply);
+  const { response } = outcome;
+  if (response.kind === "done") return null;
+  if (response.kind === "rejected") return refusal(what, response);
   return undecided(what, "it was not committed in time");
 }
 
@@ -250,7 +258,10 @@ function undecided(what: string, why: string): RollcallError {
   return new RollcallError("commit_timeout", detail, { outcome: "unknown" });
 }
 
-function refusal(what: string, { reason, silent }: Extract<PeerReply, { kind: "rejected" }>): RollcallError {
+function refusal(
+  what: string,
+  { reason, silent }: Extract<PeerResponse, { kind: "rejected" }>,
+): RollcallError {
   switch (reason) {
     case "noQuorumAnswers": {
       const names = silent === undefined || silent.length === 0 ? "some of them" : silent.join(" and ");
@@ -290,7 +301,7 @@ function refusal(what: string, { reason, silent }: Extract<PeerReply, { kind: "r
   }
 }
 
-/** The leader clears `recentlyActive` of all peers now and then, to see who replies after that. */
-export function isReachable({ recentlyActive, answersNow }: PeerStatus): boolean {
-  return recentlyActive || answersNow;
+/** The leader clears `recentlyActive` of all peers now and then, to see who responds after that. */
+export function isReachable({ recentlyActive, isResponsive }: PeerStatus): boolean {
+  return recentlyActive || isResponsive;
 }

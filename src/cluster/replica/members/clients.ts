@@ -39,7 +39,9 @@ export class ClusterClients {
         ports.peers.request(id, { kind: "clients", query }, budgetMs, (outcome) =>
           add(
             id,
-            outcome.kind === "reply" && outcome.reply.kind === "clients" ? outcome.reply.clients : null,
+            outcome.kind === "response" && outcome.response.kind === "clients"
+              ? outcome.response.clients
+              : null,
           ),
         );
     }

@@ -21,22 +21,25 @@ export class ClusterWatchProgress {
     this.#driver = driver;
   }
 
-  /** `waitingFor`: the members that were not done, or did not answer, within `budgetMs`. Sorted by id. */
+  /** `waitingFor`: the members that were not done, or did not respond, within `budgetMs`. Sorted by id. */
   await(revision: number, budgetMs: number, done: (waitingFor: readonly NodeId[]) => void): void {
     const { self, ports } = this.#options;
     const others = this.#driver.core.membership.members.map(({ id }) => id).filter((id) => id !== self.id);
     const waitingFor = new Set([self.id, ...others]);
     let open = waitingFor.size;
-    const answered = (id: NodeId, isReached: boolean): void => {
+    const onResponse = (id: NodeId, isReached: boolean): void => {
       open -= 1;
       if (isReached) waitingFor.delete(id);
       if (open === 0) done([...waitingFor].sort());
     };
     for (const id of others) {
       ports.peers.request(id, { kind: "awaitWatches", revision, budgetMs }, budgetMs, (outcome) => {
-        answered(id, outcome.kind === "reply" && outcome.reply.kind === "watches" && outcome.reply.reached);
+        onResponse(
+          id,
+          outcome.kind === "response" && outcome.response.kind === "watches" && outcome.response.reached,
+        );
       });
     }
-    this.local(revision, budgetMs, (isReached) => answered(self.id, isReached));
+    this.local(revision, budgetMs, (isReached) => onResponse(self.id, isReached));
   }
 }

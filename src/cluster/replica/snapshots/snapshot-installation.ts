@@ -3,7 +3,7 @@
  * it in the place of its own, and continues from there (paper §7). The leader's side is `snapshot-offers.ts`.
  *
  * The new state is built beside the old one, a part in each turn. Meanwhile the member goes on with the old state: it
- * hears its leader, appends, applies and answers. Then log, registry and Raft core switch in one turn, so that they
+ * hears its leader, appends, applies and responds. Then log, registry and Raft core switch in one turn, so that they
  * do so at the same place in the order of writes. Nothing is written to the new snapshot before the log on disk
  * begins after it: a crash in between would leave a log that ends before its snapshot.
  */

@@ -133,7 +133,7 @@ export class SnapshotWriter {
 
   /**
    * The log has all of a replay, so becoming ready comes first. The batch after it is the largest of all: it
-   * waits one more interval, so that clients who waited for the member are answered before.
+   * waits one more interval, so that clients who waited for the member are served first.
    */
   #mayWait(nowMs: number): boolean {
     const { replayRecordsMax, flushIntervalMs } = this.#options.settings;

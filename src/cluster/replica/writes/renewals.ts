@@ -1,7 +1,7 @@
 /**
  * Renews leases. Renewals that arrive within a few milliseconds are replicated together, as one command that holds
- * only incarnations. While a batch is unanswered, the next one collects for up to `renewalWindowMs`, and otherwise for
- * 1 ms. So a busy member sends few and large ones, and an idle one answers fast.
+ * only incarnations. While a batch is in flight, the next one collects for up to `renewalWindowMs`, and otherwise for
+ * 1 ms. So a busy member sends few and large ones, and an idle one responds fast.
  *
  * This member looks up each incarnation in its own registry. A renewal without a valid one is sent by the instance's
  * name instead, because only the registry, when it applies the command, can say whether the instance is gone or was
@@ -14,16 +14,16 @@ import type { Command, CommandResult, Renew } from "../../../state/machine/comma
 import type { Applier } from "../driver/applier.ts";
 import type { Renewal, RenewalResult } from "../registry-member.ts";
 import type { ReplicaOptions } from "../settings.ts";
-import type { WriteAnswer } from "./write-queue.ts";
+import type { WriteResponse } from "./write-queue.ts";
 import type { Writes } from "./writes.ts";
 import { isInForce } from "../../../state/common/versions.ts";
 
-/** A renewal that was not answered yet. It is sent together with others, but has its own deadline. */
+/** A renewal that has no response yet. It is sent together with others, but has its own deadline. */
 interface OpenRenewal extends InBag {
   readonly renewal: Renewal | LeaseRenewal;
   readonly startedMs: number;
   readonly deadlineMs: number;
-  readonly answer: (result: RenewalResult) => void;
+  readonly respond: (result: RenewalResult) => void;
 }
 
 /** A renewal of a lease that does not belong to an instance. */
@@ -36,7 +36,7 @@ interface CollectedRenewal {
   readonly open: OpenRenewal;
 }
 
-/** How long a batch grows when none is unanswered: the clients of the last one renew at about the same time. */
+/** How long a batch grows when none is in flight: the clients of the last one renew at about the same time. */
 const gatherMs = 1;
 
 export class Renewals {
@@ -57,12 +57,12 @@ export class Renewals {
     return this.#open.size;
   }
 
-  /** Renews one lease. `answer` is called once, when the renewal is committed or its time is over. */
-  renew(renewal: Renewal | LeaseRenewal, timeoutMs: number, answer: (result: RenewalResult) => void): void {
+  /** Renews one lease. `respond` is called once, when the renewal is committed or its time is over. */
+  renew(renewal: Renewal | LeaseRenewal, timeoutMs: number, respond: (result: RenewalResult) => void): void {
     const startedMs = this.#options.ports.clock.monotonicMs();
-    const open = { renewal, startedMs, deadlineMs: startedMs + timeoutMs, answer, place: -1 };
+    const open = { renewal, startedMs, deadlineMs: startedMs + timeoutMs, respond, place: -1 };
     if (this.#open.size >= this.#options.settings.openRenewalsMax)
-      return this.#tell(open, failedRenewal(tooManyOpen(this.#open.size)));
+      return this.#finish(open, failedRenewal(tooManyOpen(this.#open.size)));
     this.#open.add(open);
     const incarnation = this.#incarnationOf(renewal);
     if (incarnation === null) this.#renewByName(open);
@@ -83,7 +83,7 @@ export class Renewals {
     for (const open of this.#open) {
       if (open.deadlineMs > nowMs) continue;
       const detail = "the renewal was not committed in time; it may still be. Renew again";
-      this.#answer(open, failedRenewal(new RollcallError("commit_timeout", detail, { outcome: "unknown" })));
+      this.#respond(open, failedRenewal(new RollcallError("commit_timeout", detail, { outcome: "unknown" })));
     }
   }
 
@@ -110,9 +110,9 @@ export class Renewals {
     const deadlineMs = collected.reduce((latest, { open }) => Math.max(latest, open.deadlineMs), 0);
     const incarnations = collected.map(({ incarnation }) => incarnation);
     const command: Command = { kind: "renew", incarnations, ...this.#loadsOf(collected) };
-    this.#submit(command, deadlineMs, (answer) => {
+    this.#submit(command, deadlineMs, (response) => {
       this.#batchesUnderWay -= 1;
-      this.#batchAnswered(collected, answer);
+      this.#batchEnded(collected, response);
       if (this.#batchesUnderWay === 0 && this.#collected.length > 0) this.#submitWithin(gatherMs);
     });
   }
@@ -121,55 +121,55 @@ export class Renewals {
     const loadPercents = collected.map(({ open: { renewal } }) =>
       "lease" in renewal ? null : (renewal.loadPercent ?? null),
     );
-    return this.#canTellLoad && loadPercents.some((load) => load !== null) ? { loadPercents } : {};
+    return this.#canReportLoad && loadPercents.some((load) => load !== null) ? { loadPercents } : {};
   }
 
   /** Older members cannot read it, and a renewal must not wait for their upgrade. */
-  get #canTellLoad(): boolean {
+  get #canReportLoad(): boolean {
     return isInForce("loadInRenewals", this.#applier.registry);
   }
 
-  #batchAnswered(collected: readonly CollectedRenewal[], answer: WriteAnswer): void {
-    if (answer.kind === "error") {
-      for (const { open } of collected) this.#answer(open, failedRenewal(answer.error));
+  #batchEnded(collected: readonly CollectedRenewal[], response: WriteResponse): void {
+    if (response.kind === "error") {
+      for (const { open } of collected) this.#respond(open, failedRenewal(response.error));
       return;
     }
-    const ttls = ttlsOf(answer.result);
+    const ttls = ttlsOf(response.result);
     collected.forEach(({ incarnation, open }, position) => {
       const ttlMs = ttls[position] ?? 0;
-      if (ttlMs > 0) this.#answer(open, { ok: true, incarnation, ttlMs });
+      if (ttlMs > 0) this.#respond(open, { ok: true, incarnation, ttlMs });
       else if (this.#open.has(open)) this.#renewByName(open);
     });
   }
 
   #renewByName(open: OpenRenewal): void {
     const command = this.#byName(open.renewal);
-    this.#submit(command, open.deadlineMs, (answer) => this.#answer(open, renewalResult(answer)));
+    this.#submit(command, open.deadlineMs, (response) => this.#respond(open, renewalResult(response)));
   }
 
   #byName(renewal: Renewal | LeaseRenewal): Command {
     if ("lease" in renewal) return { kind: "renewLease", id: renewal.lease };
     const { key, incarnation, status, loadPercent } = renewal;
-    const load = this.#canTellLoad && loadPercent !== undefined ? { loadPercent } : {};
+    const load = this.#canReportLoad && loadPercent !== undefined ? { loadPercent } : {};
     return { kind: "renewOne", ...key, incarnation, status, ...load };
   }
 
-  #submit(command: Command, deadlineMs: number, answer: (answer: WriteAnswer) => void): void {
+  #submit(command: Command, deadlineMs: number, respond: (response: WriteResponse) => void): void {
     const timeoutMs = deadlineMs - this.#options.ports.clock.monotonicMs();
     const options = { timeoutMs, idempotencyKey: null, by: null, isClientWrite: false };
-    this.#writes.submit(command, options, answer);
+    this.#writes.submit(command, options, respond);
   }
 
-  /** Answers a renewal, unless its time was over before. */
-  #answer(open: OpenRenewal, result: RenewalResult): void {
-    if (this.#open.delete(open)) this.#tell(open, result);
+  /** Responds to a renewal, unless its time was over before. */
+  #respond(open: OpenRenewal, result: RenewalResult): void {
+    if (this.#open.delete(open)) this.#finish(open, result);
   }
 
-  #tell(open: OpenRenewal, result: RenewalResult): void {
+  #finish(open: OpenRenewal, result: RenewalResult): void {
     const { observer, ports } = this.#options;
     const durationMs = ports.clock.monotonicMs() - open.startedMs;
     observer.writeEnded("renew", result.ok ? "committed" : "failed", durationMs);
-    open.answer(result);
+    open.respond(result);
   }
 }
 
@@ -177,9 +177,9 @@ function ttlsOf(result: CommandResult): readonly number[] {
   return result.ok && result.kind === "renew" ? result.ttlsMs : [];
 }
 
-function renewalResult(answer: WriteAnswer): RenewalResult {
-  if (answer.kind === "error") return failedRenewal(answer.error);
-  const { result } = answer;
+function renewalResult(response: WriteResponse): RenewalResult {
+  if (response.kind === "error") return failedRenewal(response.error);
+  const { result } = response;
   if (!result.ok) return failedRenewal(new RollcallError(result.code, result.detail));
   if (result.kind === "renewOne" || result.kind === "renewLease")
     return { ok: true, incarnation: result.incarnation, ttlMs: result.ttlMs };

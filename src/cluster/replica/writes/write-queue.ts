@@ -12,7 +12,7 @@ import type { CommandResult, Envelope } from "../../../state/machine/commands.ts
 import { commandCount, hasPriority } from "../../../state/machine/command-facts.ts";
 
 /** An error's `outcome` says whether the write may still take effect. */
-export type WriteAnswer =
+export type WriteResponse =
   | { readonly kind: "result"; readonly result: CommandResult }
   | { readonly kind: "error"; readonly error: RollcallError };
 
@@ -24,14 +24,14 @@ export interface PendingWrite extends InBag {
   readonly deadlineMs: number;
   readonly startedMs: number;
   /**
-   * Whether a client waits for it. It is answered when this member has applied the change, so that the client
+   * Whether a client waits for it. It gets its response when this member has applied the change, so that the client
    * reads its own writes here.
    */
   readonly isClientWrite: boolean;
-  /** An earlier attempt may have taken effect, so no answer may say that it was not applied. */
+  /** An earlier attempt may have taken effect, so no response may say that it was not applied. */
   mayBeApplied: boolean;
   /** Called exactly once. */
-  readonly answer: (answer: WriteAnswer) => void;
+  readonly respond: (response: WriteResponse) => void;
 }
 
 export interface WriteQueueLimits {
@@ -89,7 +89,7 @@ export class WriteQueue {
     return true;
   }
 
-  /** To be called once for each added write, when it was answered. */
+  /** To be called once for each added write, when it has its response. */
   release({ envelope, bytes }: PendingWrite): void {
     this.#openWrites -= 1;
     this.#openBytes -= bytes;

@@ -1,5 +1,5 @@
 /**
- * Writes, from submission to answer: proposed here when this member leads, forwarded to the leader as one
+ * Writes, from submission to response: proposed here when this member leads, forwarded to the leader as one
  * batch when another member does, and kept waiting while there is no leader.
  *
  * A batch that was certainly not applied goes back into the queue and finds the next leader while its writes
@@ -19,7 +19,7 @@ import type { Capacity } from "../leadership/capacity.ts";
 import type { Health } from "../leadership/health.ts";
 import type { WriteOptions } from "../registry-member.ts";
 import type { WriteOutcome } from "../observer.ts";
-import type { PeerOutcome, PeerReply, PeerRequest } from "../ports.ts";
+import type { PeerOutcome, PeerResponse, PeerRequest } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import {
   addsAnything,
@@ -31,7 +31,7 @@ import {
   withShortOutputs,
 } from "../../../state/machine/command-facts.ts";
 import type { ProposalOutcome, Proposals } from "./proposals.ts";
-import { byPriority, WriteQueue, type PendingWrite, type WriteAnswer } from "./write-queue.ts";
+import { byPriority, WriteQueue, type PendingWrite, type WriteResponse } from "./write-queue.ts";
 import { rollcall } from "../../../base/lib/own-command.ts";
 
 /**
@@ -54,7 +54,7 @@ export class Writes {
   readonly #capacity: Capacity;
   readonly #upgrades: Upgrades;
   readonly #queue: WriteQueue;
-  /** Proposed or forwarded, and not answered yet. */
+  /** Writes that were proposed or forwarded, and have no response yet. */
   readonly #sent = new Bag<PendingWrite>();
   #forwardsInflight = 0;
   /** After a refusal nothing is sent until then, so that retries do not flood the leader. */
@@ -84,7 +84,7 @@ export class Writes {
     this.#queue = new WriteQueue(options.settings);
   }
 
-  /** Writes that were accepted and not answered yet. */
+  /** Writes that were accepted and have no response yet. */
   get openCount(): number {
     return this.#queue.openWrites;
   }
@@ -101,8 +101,8 @@ export class Writes {
 
   // ------------------------------------------------------------------ submission
 
-  /** `answer` is called once, at the latest when `timeoutMs` is over. */
-  submit(given: Command, options: SubmitOptions, answer: (answer: WriteAnswer) => void): void {
+  /** `respond` is called once, at the latest when `timeoutMs` is over. */
+  submit(given: Command, options: SubmitOptions, respond: (response: WriteResponse) => void): void {
     const command =
       given.kind === "reportChecks" && this.#capacity.shortage?.isExhausted === true
         ? withShortOutputs(given)
@@ -124,12 +124,12 @@ export class Writes {
       isClientWrite: options.isClientWrite ?? true,
       mayBeApplied: false,
       place: -1,
-      answer,
+      respond,
     };
     const refusal = measured.ok ? this.#refusalOf(write) : new RollcallError(measured.code, measured.detail);
-    if (refusal !== null) this.#tell(write, { kind: "error", error: refusal });
+    if (refusal !== null) this.#finish(write, { kind: "error", error: refusal });
     else if (this.#queue.add(write)) this.#driver.wake();
-    else this.#tell(write, { kind: "error", error: overloaded(this.openCount) });
+    else this.#finish(write, { kind: "error", error: overloaded(this.openCount) });
   }
 
   #refusalOf({ envelope: { command }, bytes }: PendingWrite): RollcallError | null {
@@ -187,7 +187,7 @@ export class Writes {
     this.#forwardsInflight += 1;
     peers.request(leader, { kind: "propose", term, budgetMs, payload }, budgetMs, (outcome) => {
       this.#forwardsInflight -= 1;
-      this.#forwardAnswered(writes, leader, outcome);
+      this.#forwardEnded(writes, leader, outcome);
       this.#driver.wake();
     });
   }
@@ -200,12 +200,12 @@ export class Writes {
   /** Proposes a batch that another member has forwarded to this one. Only from within a turn. */
   proposeForwarded(
     { term, budgetMs, payload }: Extract<PeerRequest, { kind: "propose" }>,
-    reply: (reply: PeerReply) => void,
+    respond: (response: PeerResponse) => void,
   ): void {
     const { core, isLeader } = this.#driver;
     const { leader } = core;
     const reject = (reason: "notLeader" | "termChanged" | "expired" | "malformed"): void =>
-      reply({ kind: "rejected", reason, leader });
+      respond({ kind: "rejected", reason, leader });
     if (!isLeader) return reject("notLeader");
     if (core.term !== term) return reject("termChanged");
     if (budgetMs <= 0) return reject("expired");
@@ -213,7 +213,7 @@ export class Writes {
     if (batch === null) return reject("malformed");
     const ctx = this.#proposals.open({
       deadlineMs: this.#options.ports.clock.monotonicMs() + budgetMs,
-      decided: (outcome) => reply(replyTo(outcome, leader)),
+      decided: (outcome) => respond(responseTo(outcome, leader)),
     });
     this.#driver.step({ kind: "propose", ctx, payload, ifTerm: term, ...priorityOf(batch) });
   }
@@ -234,31 +234,31 @@ export class Writes {
     else this.#unknown(writes, "its leader lost touch with the majority before it was committed");
   }
 
-  #forwardAnswered(writes: readonly PendingWrite[], leader: NodeId, outcome: PeerOutcome): void {
+  #forwardEnded(writes: readonly PendingWrite[], leader: NodeId, outcome: PeerOutcome): void {
     if (outcome.kind === "notSent") return this.#notApplied(writes, outcome.reason);
     if (outcome.kind === "broken")
       return this.#unknown(writes, `the connection to the leader ${leader} broke: ${outcome.reason}`);
-    const { reply } = outcome;
-    const isWhole = reply.kind === "committed" && reply.results.length === writes.length;
-    if (isWhole) return this.#committed(writes, reply.results, reply.index);
-    if (reply.kind === "rejected") return this.#notApplied(writes, reply.reason);
+    const { response } = outcome;
+    const isWhole = response.kind === "committed" && response.results.length === writes.length;
+    if (isWhole) return this.#committed(writes, response.results, response.index);
+    if (response.kind === "rejected") return this.#notApplied(writes, response.reason);
     this.#unknown(writes, `the leader ${leader} could not tell whether it was committed`);
   }
 
   #committed(writes: readonly PendingWrite[], results: readonly CommandResult[], index: number): void {
     if (this.#isLeaderOverloaded)
       this.#isLeaderOverloaded = writes.every(({ envelope }) => hasPriority(envelope.command));
-    const answer = (isClientWrite: boolean): void => {
+    const respond = (isClientWrite: boolean): void => {
       writes.forEach((write, position) => {
         const result = results[position];
         if (result === undefined) throw new Error(`entry ${index} has too few results`);
-        if (write.isClientWrite === isClientWrite) this.#answerSent(write, { kind: "result", result });
+        if (write.isClientWrite === isClientWrite) this.#respondToSent(write, { kind: "result", result });
       });
     };
-    answer(false);
-    // Clients read their own writes here. Those that this member applies too late end at their own deadlines.
+    respond(false);
+    // Clients read their own writes here. A write that this member applies too late ends at its deadline.
     this.#applier.appliedIndex.wait(index, latestDeadline(writes), (isReached) => {
-      if (isReached) answer(true);
+      if (isReached) respond(true);
     });
   }
 
@@ -269,7 +269,7 @@ export class Writes {
       const why = "the leader could not read it; do all members run the same version?";
       for (const write of open) {
         const detail = `the ${nameOf(write.envelope.command)} was not applied: ${why}`;
-        this.#answerUnapplied(write, new RollcallError("internal", detail));
+        this.#respondUnapplied(write, new RollcallError("internal", detail));
       }
       return;
     }
@@ -286,10 +286,10 @@ export class Writes {
     for (const write of repeatable) write.mayBeApplied = true;
     this.#queue.putBack(repeatable);
     for (const write of open)
-      if (!isRepeatable(write)) this.#answer(write, { kind: "error", error: unknownOutcome(write, why) });
+      if (!isRepeatable(write)) this.#respond(write, { kind: "error", error: unknownOutcome(write, why) });
   }
 
-  // ------------------------------------------------------------------ answers
+  // ------------------------------------------------------------------ responses
 
   /** Ends writes whose time is over. */
   expire(nowMs: number): void {
@@ -297,48 +297,48 @@ export class Writes {
     for (const write of this.#sent) {
       if (write.deadlineMs > nowMs) continue;
       const error = unknownOutcome(write, "this member has not applied it in time");
-      this.#answerSent(write, { kind: "error", error });
+      this.#respondToSent(write, { kind: "error", error });
     }
   }
 
   /** Ends all writes. `why`: as in "this member is stopping". */
   close(why: string): void {
-    for (const write of this.#queue.takeAll()) this.#answerUnapplied(write, closed(why));
+    for (const write of this.#queue.takeAll()) this.#respondUnapplied(write, closed(why));
     for (const write of this.#sent)
-      this.#answerSent(write, { kind: "error", error: unknownOutcome(write, why) });
+      this.#respondToSent(write, { kind: "error", error: unknownOutcome(write, why) });
   }
 
   #endExpiredInQueue(nowMs: number): void {
     const hasLeader = this.#driver.core.leader !== null;
     for (const write of this.#queue.takeExpired(nowMs))
-      this.#answerUnapplied(write, notAcceptedInTime(write, nowMs, hasLeader));
+      this.#respondUnapplied(write, notAcceptedInTime(write, nowMs, hasLeader));
   }
 
-  /** This attempt was not applied. The answer also depends on the attempts before it. */
-  #answerUnapplied(write: PendingWrite, error: RollcallError): void {
-    this.#answer(write, {
+  /** This attempt was not applied. The response also depends on the attempts before it. */
+  #respondUnapplied(write: PendingWrite, error: RollcallError): void {
+    this.#respond(write, {
       kind: "error",
       error: write.mayBeApplied ? unknownOutcome(write, error.message) : error,
     });
   }
 
-  /** Answers a write that was sent, unless its time was over before. */
-  #answerSent(write: PendingWrite, answer: WriteAnswer): void {
-    if (this.#sent.delete(write)) this.#answer(write, answer);
+  /** Responds to a write that was sent, unless its time was over before. */
+  #respondToSent(write: PendingWrite, response: WriteResponse): void {
+    if (this.#sent.delete(write)) this.#respond(write, response);
   }
 
-  #answer(write: PendingWrite, answer: WriteAnswer): void {
+  #respond(write: PendingWrite, response: WriteResponse): void {
     this.#queue.release(write);
     if (this.#queue.length > 0) this.#driver.wake();
-    this.#tell(write, answer);
+    this.#finish(write, response);
   }
 
-  #tell(write: PendingWrite, answer: WriteAnswer): void {
+  #finish(write: PendingWrite, response: WriteResponse): void {
     const { observer, ports } = this.#options;
     const { command } = write.envelope;
     if (write.isClientWrite)
-      observer.writeEnded(command.kind, outcomeOf(answer), ports.clock.monotonicMs() - write.startedMs);
-    write.answer(answer);
+      observer.writeEnded(command.kind, outcomeOf(response), ports.clock.monotonicMs() - write.startedMs);
+    write.respond(response);
   }
 }
 
@@ -363,7 +363,7 @@ function priorityOf({ envelopes }: CommandBatch): { readonly priority?: "high" }
   return envelopes.every(({ command }) => hasPriority(command)) ? { priority: "high" } : {};
 }
 
-function replyTo(outcome: ProposalOutcome, leader: NodeId | null): PeerReply {
+function responseTo(outcome: ProposalOutcome, leader: NodeId | null): PeerResponse {
   if (outcome.kind === "committed") {
     const { entry, results } = outcome;
     return { kind: "committed", term: entry.term, index: entry.index, results };
@@ -372,9 +372,9 @@ function replyTo(outcome: ProposalOutcome, leader: NodeId | null): PeerReply {
   return { kind: "unknown" };
 }
 
-function outcomeOf(answer: WriteAnswer): WriteOutcome {
-  if (answer.kind === "result") return answer.result.ok ? "committed" : "failed";
-  return answer.error.outcome === "unknown" ? "unknown" : "rejected";
+function outcomeOf(response: WriteResponse): WriteOutcome {
+  if (response.kind === "result") return response.result.ok ? "committed" : "failed";
+  return response.error.outcome === "unknown" ? "unknown" : "rejected";
 }
 
 // ------------------------------------------------------------------ errors

@@ -20,7 +20,7 @@ export async function syncPath(path: string): Promise<void> {
  * Creates the folder and missing parents, for this user only. Existing folders that this user could have
  * created are synced too: a process may have been killed before its own sync.
  *
- * Not with Node's recursive `mkdir`, which never ends on a file system that answers ENOENT, such as /proc.
+ * Not with Node's recursive `mkdir`, which never ends on a file system that returns ENOENT, such as /proc.
  */
 export async function makeDurablePath(path: string): Promise<void> {
   const folder = resolve(path);

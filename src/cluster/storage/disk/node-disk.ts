@@ -33,7 +33,7 @@ function ending(done: DiskDone, path?: string): (error?: NodeError | null) => vo
   return (error) => done(error === null || error === undefined ? null : diskErrorOf(error, path));
 }
 
-/** Reading what does not exist has an answer; every other error is thrown. */
+/** A missing file or folder is not an error. Every other error is thrown. */
 function orIfMissing<T>(read: () => T, missing: T): T {
   try {
     return read();
@@ -56,7 +56,7 @@ class NodeFile implements DiskFile {
     fs.write(this.#handle, bytes, 0, bytes.length, position, (error, written) => {
       if (error !== null) return done(diskErrorOf(error, this.#path));
       // The system may take less than it was given, for example just before the disk is full. Writing the
-      // rest tells why.
+      // rest shows why.
       if (written === bytes.length) return done(null);
       this.write(position + written, bytes.subarray(written), done);
     });

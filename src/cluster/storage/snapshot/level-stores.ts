@@ -83,7 +83,7 @@ export class LevelStores implements RecordStores {
     finish("removing a state snapshot", both, done);
   }
 
-  /** LevelDB does not tell what it has synced, so every file is synced again before the name counts. */
+  /** LevelDB does not report what it has synced, so every file is synced again before the name counts. */
   async #publish(number: number): Promise<void> {
     const temporary = this.#temporary(number);
     for (const name of await fs.readdir(temporary)) await syncPath(join(temporary, name));
@@ -106,7 +106,7 @@ class LevelStore implements RecordStore {
   readonly #database: Database;
   /** The newest of LevelDB's log files whose name is durable. */
   #newestLog = "";
-  /** Of large records, until the next compaction. Infinity while one runs. */
+  /** Bytes of large records that may be written before the next compaction. Infinity while one runs. */
   #bytesToCompaction: number = compaction.afterBytesMin;
 
   constructor(folder: string, database: Database) {

@@ -1,5 +1,5 @@
 /**
- * Reads the whole log of a data folder and verifies every record. Tells what can be trusted, whether the last
+ * Reads the whole log of a data folder and verifies every record. Reports what can be trusted, whether the last
  * group is incomplete, and what is damaged. Changes nothing.
  *
  * A crash can only interrupt the last group. Everything else that cannot be read was durable once, and was

@@ -1,5 +1,5 @@
 /**
- * The questions and answers of a cluster's first start as bytes, and back. Every `read` function throws a
+ * The questions and responses of a cluster's first start as bytes, and back. Every `read` function throws a
  * DecodeError.
  */
 
@@ -7,7 +7,7 @@ import { decode, encode } from "../../../base/lib/message-pack.ts";
 import { membershipToArray, readMembership } from "../../raft/wire.ts";
 import type {
   BootstrapIdentity,
-  PromiseAnswer,
+  PromiseResponse,
   PromiseQuestion,
 } from "../../replica/bootstrap/bootstrap-port.ts";
 
@@ -60,11 +60,11 @@ export function readPromiseQuestion(bytes: Buffer): PromiseQuestion {
   }));
 }
 
-export function encodePromiseAnswer(answer: PromiseAnswer): Buffer {
-  return encode([answer.promised, answer.promised ? answer.incarnation : answer.reason]);
+export function encodePromiseResponse(response: PromiseResponse): Buffer {
+  return encode([response.promised, response.promised ? response.incarnation : response.reason]);
 }
 
-export function readPromiseAnswer(bytes: Buffer): PromiseAnswer {
+export function readPromiseResponse(bytes: Buffer): PromiseResponse {
   return decode(bytes, "promise answer", (fields) =>
     fields.boolean()
       ? { promised: true, incarnation: fields.text() }

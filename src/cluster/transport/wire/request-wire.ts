@@ -1,28 +1,28 @@
 /**
- * Requests between members and their replies as frames, and back. Each is an array of a kind and its fields.
+ * Requests between members and their responses as frames, and back. Each is an array of a kind and its fields.
  * Every `decode` and `read` function throws a DecodeError for bytes that make no sense.
  */
 
 import { decode, DecodeError, encode, type FieldReader } from "../../../base/lib/message-pack.ts";
 import type { MembershipChange } from "../../raft/io.ts";
 import { readResult, resultToArray } from "../../../state/machine/result-codec.ts";
-import type { MemberReport, PeerReply, PeerRequest, PeerView, SeenClient } from "../../replica/ports.ts";
+import type { MemberReport, PeerResponse, PeerRequest, PeerView, SeenClient } from "../../replica/ports.ts";
 import { decodeFrames, encodeFrame } from "./frames.ts";
 
 export function encodeRequest(request: PeerRequest): Buffer {
   return encodeFrame(encode(requestToArray(request)));
 }
 
-export function encodeReply(reply: PeerReply): Buffer {
-  return encodeFrame(encode(replyToArray(reply)));
+export function encodeResponse(response: PeerResponse): Buffer {
+  return encodeFrame(encode(responseToArray(response)));
 }
 
 export function decodeRequest(bytes: Buffer, frameBytesMax: number): PeerRequest {
   return decode(singleFrame(bytes, frameBytesMax), "request", readRequest);
 }
 
-export function decodeReply(bytes: Buffer, frameBytesMax: number): PeerReply {
-  return decode(singleFrame(bytes, frameBytesMax), "reply", readReply);
+export function decodeResponse(bytes: Buffer, frameBytesMax: number): PeerResponse {
+  return decode(singleFrame(bytes, frameBytesMax), "reply", readResponse);
 }
 
 function singleFrame(bytes: Buffer, frameBytesMax: number): Buffer {
@@ -91,36 +91,36 @@ function readChange(fields: FieldReader): MembershipChange {
   return { kind, id, incarnation: fields.text(), peerUrl: fields.text(), clientUrl: fields.text() };
 }
 
-// ------------------------------------------------------------------ replies
+// ------------------------------------------------------------------ responses
 
-export function replyToArray(reply: PeerReply): readonly unknown[] {
-  return [reply.kind, ...replyFields(reply)];
+export function responseToArray(response: PeerResponse): readonly unknown[] {
+  return [response.kind, ...responseFields(response)];
 }
 
-function replyFields(reply: PeerReply): readonly unknown[] {
-  switch (reply.kind) {
+function responseFields(response: PeerResponse): readonly unknown[] {
+  switch (response.kind) {
     case "committed":
-      return [reply.term, reply.index, reply.results.map(resultToArray)];
+      return [response.term, response.index, response.results.map(resultToArray)];
     case "rejected":
       // Older members read the list only where it is needed.
-      return [reply.reason, reply.leader, ...(reply.silent === undefined ? [] : [reply.silent])];
+      return [response.reason, response.leader, ...(response.silent === undefined ? [] : [response.silent])];
     case "unknown":
       return [];
     case "done":
-      return [reply.index];
+      return [response.index];
     case "clusterStatus":
-      return [reply.members.map(viewFields)];
+      return [response.members.map(viewFields)];
     case "watches":
-      return [reply.reached];
+      return [response.reached];
     case "clients":
-      return [reply.clients.map(clientFields)];
+      return [response.clients.map(clientFields)];
     case "report":
-      return [reportFields(reply.report)];
+      return [reportFields(response.report)];
   }
 }
 
-export function readReply(fields: FieldReader): PeerReply {
-  const kind = fields.text() as PeerReply["kind"];
+export function readResponse(fields: FieldReader): PeerResponse {
+  const kind = fields.text() as PeerResponse["kind"];
   switch (kind) {
     case "committed": {
       const [term, index] = [fields.integer(0), fields.integer(0)];
@@ -155,7 +155,7 @@ export function readReply(fields: FieldReader): PeerReply {
   }
 }
 
-type PeerRejectReason = (PeerReply & { kind: "rejected" })["reason"];
+type PeerRejectReason = (PeerResponse & { kind: "rejected" })["reason"];
 
 /** Complete by type: a reason without a line here does not compile. */
 const rejectReasons = Object.keys({

@@ -1,14 +1,14 @@
 /**
- * The frames of a stream between members: a Raft message, a forwarded write or its reply, or a link heartbeat that
+ * The frames of a stream between members: a Raft message, a forwarded write or its response, or a link heartbeat that
  * keeps the stream alive and measures the round trip.
  */
 
 import { decode, encode, type FieldReader } from "../../../base/lib/message-pack.ts";
 import type { Message } from "../../raft/messages.ts";
 import { messageToArray, readMessage } from "../../raft/wire.ts";
-import type { PeerReply, PeerRequest } from "../../replica/ports.ts";
+import type { PeerResponse, PeerRequest } from "../../replica/ports.ts";
 import { encodeFrame } from "./frames.ts";
-import { readReply, readRequest, replyToArray, requestToArray } from "./request-wire.ts";
+import { readResponse, readRequest, responseToArray, requestToArray } from "./request-wire.ts";
 
 /**
  * Times are milliseconds of the monotonic clock of the member that wrote them: they mean nothing to others.
@@ -25,12 +25,12 @@ export interface LinkHeartbeat {
 export type StreamFrame =
   | { readonly kind: "message"; readonly message: Message }
   | { readonly kind: "linkHeartbeat"; readonly heartbeat: LinkHeartbeat }
-  /** The reply has the number of the request. */
+  /** The response has the number of the request. */
   | { readonly kind: "request"; readonly number: number; readonly request: PeerRequest }
-  | { readonly kind: "reply"; readonly number: number; readonly reply: PeerReply };
+  | { readonly kind: "response"; readonly number: number; readonly response: PeerResponse };
 
 /** Members that speak only version 1 of the protocol do not know the last two. */
-const kinds = { linkHeartbeat: 0, message: 1, request: 2, reply: 3 } as const;
+const kinds = { linkHeartbeat: 0, message: 1, request: 2, response: 3 } as const;
 
 export function messageFrame(message: Message): Buffer {
   return encodeFrame(encode([kinds.message, messageToArray(message)]));
@@ -40,8 +40,8 @@ export function requestFrame(number: number, request: PeerRequest): Buffer {
   return encodeFrame(encode([kinds.request, number, requestToArray(request)]));
 }
 
-export function replyFrame(number: number, reply: PeerReply): Buffer {
-  return encodeFrame(encode([kinds.reply, number, replyToArray(reply)]));
+export function responseFrame(number: number, response: PeerResponse): Buffer {
+  return encodeFrame(encode([kinds.response, number, responseToArray(response)]));
 }
 
 export function linkHeartbeatFrame({ sentAt, echo }: LinkHeartbeat): Buffer {
@@ -61,8 +61,12 @@ export function readStreamFrame(body: Uint8Array): StreamFrame {
         return { kind: "linkHeartbeat", heartbeat: readLinkHeartbeat(fields) };
       case kinds.request:
         return { kind: "request", number: fields.integer(0), request: fields.nested("request", readRequest) };
-      case kinds.reply:
-        return { kind: "reply", number: fields.integer(0), reply: fields.nested("reply", readReply) };
+      case kinds.response:
+        return {
+          kind: "response",
+          number: fields.integer(0),
+          response: fields.nested("reply", readResponse),
+        };
       default:
         return fields.refuse(`${kind} is not a frame type`);
     }

@@ -21,7 +21,7 @@ export interface KeyNames {
 export interface Consumers {
   /** The beginning of the keys that they read, up to the service. */
   readonly base: RegExp;
-  /** The end of the key, after the service, and its value. `id`: of the instance. */
+  /** The end of the key, after the service, and its value. `id` is the instance's id. */
   readonly write: (
     declared: Declaration,
     id: string,
@@ -78,7 +78,7 @@ const curatorInstance = z.object({
   address: z.string(),
   port: z.number().nullish(),
   sslPort: z.number().nullish(),
-  // That of Spring Cloud and Dubbo.
+  // The payload that Spring Cloud and Dubbo write.
   payload: z.object({ metadata: texts }).nullish().catch(null),
 });
 

@@ -8,7 +8,7 @@ import type { Readable } from "node:stream";
 import { FrameReader } from "../../../base/net/frame-reader.ts";
 import { GrpcError } from "./errors.ts";
 
-/** Each message comes after a byte that tells whether it is compressed, and its length in four bytes. */
+/** Each message comes after a byte that says whether it is compressed, and its length in four bytes. */
 export const prefixBytes = 5;
 
 /** An encoded message, whole or in parts. */

@@ -13,7 +13,7 @@ interface Kind<Value> {
   /** The value of a field that was not sent. */
   readonly absent: Value;
   readonly isRepeated?: true;
-  /** Of an embedded message. */
+  /** The type of an embedded message. */
   readonly type?: () => Message<unknown>;
   read(reader: BinaryReader): Value;
   write(writer: BinaryWriter, value: Value): void;
@@ -46,7 +46,7 @@ export interface Message<Value> {
   encodeInSteps(value: Sendable<Value>): Steps<Uint8Array>;
   /** Appends the fields to a larger message. */
   write(writer: BinaryWriter, value: Sendable<Value>): void;
-  /** The same from and to JSON. Answers leave out fields with their default value. */
+  /** The same from and to JSON. Responses leave out fields with their default value. */
   fromJson(json: unknown): Value;
   toJson(value: Sendable<Value>): Readonly<Record<string, unknown>>;
 }

@@ -16,7 +16,7 @@ import {
 } from "../model.ts";
 import { HistoryLine } from "../data/history.ts";
 import { inheritedFrom, oldestOf } from "../data/nodes.ts";
-import { ParkedOverride } from "../data/parked-overrides.ts";
+import { RetainedOverride } from "../data/retained-overrides.ts";
 import { keyText, type Registration } from "../data/registration.ts";
 import type { Service } from "../data/service.ts";
 import { ServiceChange } from "../data/service-change.ts";
@@ -175,7 +175,7 @@ export function removeInstance(
   const drain = (note.mayReturn ?? reason === "expired") ? instance.drain : null;
   if (override !== null || drain !== null) {
     const decisions = { override, drain, session };
-    state.parkedOverrides.park(new ParkedOverride(keyText(instance), decisions, state.now, revision));
+    state.retainedOverrides.retain(new RetainedOverride(keyText(instance), decisions, state.now, revision));
   }
   const { namespace, service: name, id } = instance;
   const event = { type: "delete", revision, reason, namespace, service: name, id } as const;

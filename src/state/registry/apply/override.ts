@@ -1,4 +1,4 @@
-/** An operator's override: set, cleared, or ended by time. It does not tell whether the instance is alive. */
+/** An operator's override: set, cleared, or ended by time. It does not say whether the instance is alive. */
 
 import { hasAtMost } from "../../../base/lib/characters.ts";
 import type { RegistryResult, SetOverride } from "../commands.ts";

@@ -119,7 +119,7 @@ function registerNew(context: Context, command: Register, declared: Declaration)
   const { state, envelope } = context;
   const service = state.catalog.ensure(command.namespace, command.service);
   const { checks, hasLease, node } = command.monitoring ?? leaseOnly;
-  const parked = state.parkedOverrides.claim(command, state.now);
+  const retained = state.retainedOverrides.claim(command, state.now);
   const instance = firstInstance(state, {
     // The service's own strings, so that instances do not each hold a copy of its name.
     namespace: service.namespace,
@@ -127,7 +127,7 @@ function registerNew(context: Context, command: Register, declared: Declaration)
     id: command.id,
     session: command.session,
     declared,
-    override: parked?.override ?? null,
+    override: retained?.override ?? null,
     registeredAt: envelope.at,
     suspect: false,
     health: command.health ?? null,
@@ -135,7 +135,7 @@ function registerNew(context: Context, command: Register, declared: Declaration)
     node,
     checks: checksFor(context, service, { declared, checks }, null),
     lapsed: false,
-    drain: drainAfter(parked, command),
+    drain: drainAfter(retained, command),
   });
   const registration = new Registration(
     instance,

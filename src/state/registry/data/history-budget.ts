@@ -17,7 +17,7 @@ import type { Service } from "./service.ts";
 export class HistoryBudget {
   readonly #changed: ChangedRecords;
   readonly #usage: Usage;
-  /** Those with a history, by their `historySlot`. */
+  /** The services with a history, by their `historySlot`. */
   readonly #services: (Service | null)[] = [];
   readonly #freeSlots: number[] = [];
   /** Among equally long histories, the one with the oldest line is first. */

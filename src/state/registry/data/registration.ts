@@ -26,7 +26,7 @@ export const never = 2 ** 52;
 const noDeadlines: readonly number[] = [];
 
 export class Registration extends Recorded {
-  /** Never changed but replaced at every visible change, so that answers and events may keep the old one. */
+  /** Never changed but replaced at every visible change, so that responses and events may keep the old one. */
   instance: Instance;
   /**
    * Its lease: which slot it has, the cluster time at which it ends, and the number of the member that
@@ -50,7 +50,7 @@ export class Registration extends Recorded {
    */
   change: ServiceChange | null = null;
   /**
-   * The load in its last renewal, 0 to 100; null for unknown. Only for answers to clients: it is in no record and in
+   * The load in its last renewal, 0 to 100; null for unknown. Only for responses to clients: it is in no record and in
    * no hash, because no command may depend on it. After a restart it is unknown until the next renewal.
    */
   loadPercent: number | null = null;

@@ -6,13 +6,13 @@ import { Backlog } from "./backlog.ts";
 import { Catalog } from "./catalog.ts";
 import { HistoryBudget } from "./history-budget.ts";
 import { InstancesByNode } from "./nodes.ts";
-import { ParkedOverrides } from "./parked-overrides.ts";
+import { RetainedOverrides } from "./retained-overrides.ts";
 import { never, type Registration } from "./registration.ts";
 
 export class RegistryState extends SharedState {
   readonly catalog = new Catalog(this.usage);
   readonly histories = new HistoryBudget(this.changed, this.usage);
-  readonly parkedOverrides = new ParkedOverrides(this.changed);
+  readonly retainedOverrides = new RetainedOverrides(this.changed);
   /** The slots of instances whose override has an end, by that time. */
   readonly overrideEnds = new DueHeap(
     (left, right) => this.leases.incarnationOf(left) - this.leases.incarnationOf(right),

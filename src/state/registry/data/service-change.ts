@@ -26,7 +26,7 @@ interface ChangedInstance extends Recorded {
  */
 type KeptEvent = ServiceEvent | "stored" | null;
 
-interface ToldChange {
+interface ChangeParts {
   /** Cluster time. */
   readonly at: number;
   readonly line: HistoryEvent;
@@ -45,7 +45,7 @@ export class ServiceChange extends Recorded implements HistoryEntry {
 
   constructor(
     service: { readonly namespace: string; readonly name: string },
-    { at, line, event }: ToldChange,
+    { at, line, event }: ChangeParts,
     partOf: ChangedInstance | null,
   ) {
     super();

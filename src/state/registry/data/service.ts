@@ -56,7 +56,7 @@ export class Service extends Recorded {
   /** Instances with a check that mass-expiry protection holds. */
   #heldCount = 0;
   readonly #counts: MutableCounts = { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0 };
-  /** Of its instances, as `bytesOfInstance` counts them. */
+  /** The size of its instances, as `bytesOfInstance` counts them. */
   bytes = 0;
   readonly #usage: Usage;
 

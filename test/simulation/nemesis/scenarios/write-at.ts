@@ -1,4 +1,4 @@
-import type { WriteAnswer } from "../../../../src/cluster/replica/writes/write-queue.ts";
+import type { WriteResponse } from "../../../../src/cluster/replica/writes/write-queue.ts";
 import type { SimMember } from "../../world/member.ts";
 import type { NemesisWorld } from "../nemesis.ts";
 
@@ -18,7 +18,7 @@ export function writeAt(world: NemesisWorld, member: SimMember, name: string, ti
     id: name,
     incarnation: null,
   } as const;
-  const ended = (end: WriteAnswer): void => {
+  const ended = (end: WriteResponse): void => {
     checkers.stepped(member);
     if (end.kind === "error") checkers.outcomes.refused(name, end.error);
     else checkers.outcomes.answered(name, end.result);

@@ -3,7 +3,7 @@
  * deregisters and comes back must not lose what an operator has set for it. The drain of an instance that
  * has expired waits here too, for registryLimits.drainKeptMs.
  *
- * They are kept as long as empty services, within registryLimits.overridesParked and overridesParkedBytes.
+ * They are kept as long as empty services, within registryLimits.overridesRetained and overridesRetainedBytes.
  */
 
 import type { FieldReader } from "../../../base/lib/message-pack.ts";
@@ -23,19 +23,19 @@ export interface Decisions {
   readonly session: string | null;
 }
 
-export class ParkedOverride extends Recorded {
+export class RetainedOverride extends Recorded {
   readonly key: string;
   readonly decisions: Decisions;
   /** Cluster time at which the instance was removed. */
-  readonly parkedAt: number;
+  readonly retainedAt: number;
   /** The revision at which it was removed. */
   readonly revision: number;
 
-  constructor(key: string, decisions: Decisions, parkedAt: number, revision: number) {
+  constructor(key: string, decisions: Decisions, retainedAt: number, revision: number) {
     super();
     this.key = key;
     this.decisions = decisions;
-    this.parkedAt = parkedAt;
+    this.retainedAt = retainedAt;
     this.revision = revision;
   }
 
@@ -51,70 +51,70 @@ export class ParkedOverride extends Recorded {
   override recordValue(): readonly unknown[] {
     const { override, drain, session } = this.decisions;
     const drained = drain === null ? [] : [drain.reason, session];
-    return [this.key, this.parkedAt, override && overrideFields(override), ...drained];
+    return [this.key, this.retainedAt, override && overrideFields(override), ...drained];
   }
 
-  static read(revision: number, fields: FieldReader): ParkedOverride {
+  static read(revision: number, fields: FieldReader): RetainedOverride {
     const key = fields.text();
-    const parkedAt = fields.integer();
+    const retainedAt = fields.integer();
     const override = fields.nestedOrNull("override", readOverride);
     const drain = fields.hasMore() ? { reason: fields.text() } : null;
     const session = drain === null ? null : fields.textOrNull();
-    return new ParkedOverride(key, { override, drain, session }, parkedAt, revision);
+    return new RetainedOverride(key, { override, drain, session }, retainedAt, revision);
   }
 }
 
-export class ParkedOverrides {
+export class RetainedOverrides {
   readonly #changed: ChangedRecords;
-  readonly #byKey = new AgedMap<string, ParkedOverride>();
+  readonly #byKey = new AgedMap<string, RetainedOverride>();
   #bytes = 0;
 
   constructor(changed: ChangedRecords) {
     this.#changed = changed;
   }
 
-  park(parked: ParkedOverride): void {
-    this.load(parked);
-    this.#changed.put(parked);
+  retain(retained: RetainedOverride): void {
+    this.load(retained);
+    this.#changed.put(retained);
     const oldest = this.#byKey.oldest();
-    if (this.#byKey.size > registryLimits.overridesParked && oldest !== null) this.#drop(oldest);
+    if (this.#byKey.size > registryLimits.overridesRetained && oldest !== null) this.#drop(oldest);
     if (!isInForce("overridesCount", this.#changed)) return;
     // An earlier release may have left more. Then this only keeps it from growing, and age does the rest.
-    const bytesMax = Math.max(registryLimits.overridesParkedBytes, this.#bytes - parked.bytes);
+    const bytesMax = Math.max(registryLimits.overridesRetainedBytes, this.#bytes - retained.bytes);
     while (this.#bytes > bytesMax) this.#drop(this.#byKey.oldest()!);
   }
 
   /** Takes the decisions for an instance that comes back, without those that have ended meanwhile. */
   claim(key: InstanceKey, now: number): Decisions | null {
     if (this.#byKey.size === 0) return null;
-    const parked = this.#byKey.get(keyText(key));
-    if (parked === null) return null;
-    this.#drop(parked);
-    const { override, drain, session } = parked.decisions;
+    const retained = this.#byKey.get(keyText(key));
+    if (retained === null) return null;
+    this.#drop(retained);
+    const { override, drain, session } = retained.decisions;
     const endsAt = override?.endsAt ?? null;
-    const isOver = isTooOld(parked, now) || (endsAt !== null && endsAt <= now);
-    const isDrainOver = parked.parkedAt <= now - registryLimits.drainKeptMs;
+    const isOver = isTooOld(retained, now) || (endsAt !== null && endsAt <= now);
+    const isDrainOver = retained.retainedAt <= now - registryLimits.drainKeptMs;
     return { override: isOver ? null : override, drain: isDrainOver ? null : drain, session };
   }
 
   /** At load: in order of revision. */
-  load(parked: ParkedOverride): void {
-    this.#byKey.set(parked.key, parked);
-    this.#bytes += parked.bytes;
+  load(retained: RetainedOverride): void {
+    this.#byKey.set(retained.key, retained);
+    this.#bytes += retained.bytes;
   }
 
   /** Drops up to `limit` overrides that are too old. */
   tidy(now: number, limit: number): void {
-    for (const parked of this.#byKey.tooOld(limit, (oldest) => isTooOld(oldest, now))) this.#drop(parked);
+    for (const retained of this.#byKey.tooOld(limit, (oldest) => isTooOld(oldest, now))) this.#drop(retained);
   }
 
-  #drop(parked: ParkedOverride): void {
-    this.#byKey.delete(parked.key);
-    this.#bytes -= parked.bytes;
-    this.#changed.remove(parked);
+  #drop(retained: RetainedOverride): void {
+    this.#byKey.delete(retained.key);
+    this.#bytes -= retained.bytes;
+    this.#changed.remove(retained);
   }
 }
 
-function isTooOld(parked: ParkedOverride, now: number): boolean {
-  return parked.parkedAt <= now - registryLimits.emptyServiceKeptMs;
+function isTooOld(retained: RetainedOverride, now: number): boolean {
+  return retained.retainedAt <= now - registryLimits.emptyServiceKeptMs;
 }
