@@ -1,6 +1,6 @@
 /**
- * Separates the keys that users have written from the gateways' own keys, for usage, quotas and the audit
- * trail. This is part of the state machine: a change needs a rule in state/common/versions.ts.
+ * Separates the keys that users have written from the gateways' own keys, for usage, quotas and the audit trail.
+ * This is part of the state machine: a change needs a rule in state/common/versions.ts.
  */
 
 import { keyRoots } from "./model.ts";
