@@ -9,7 +9,7 @@ import type { Logger } from "../base/observability/logger.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
 import type { Register } from "../state/registry/commands.ts";
 import type { IncomingRequest } from "./request.ts";
-import type { Changing } from "./changes.ts";
+import type { Changing } from "./follow/cursor.ts";
 import type { Clients } from "./clients.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
 import type {

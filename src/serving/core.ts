@@ -12,7 +12,7 @@ import type { IncomingRequest } from "./request.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
 import { Clients } from "./clients.ts";
 import type { Caller, Core } from "./contract.ts";
-import type { Changing } from "./changes.ts";
+import type { Changing } from "./follow/cursor.ts";
 import {
   defaultPresenceLimits,
   defaultWatchLimits,

@@ -1,7 +1,7 @@
 /** A running member, with its subscribers. It notices when it has lost the majority, and sends them elsewhere. */
 
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
-import { Changes } from "./changes.ts";
+import { Changes } from "./follow/cursor.ts";
 import type { Core } from "./contract.ts";
 import { whenSent, type Publisher } from "./propagation.ts";
 import { Subscriptions } from "./subscriptions.ts";

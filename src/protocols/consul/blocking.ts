@@ -9,7 +9,7 @@ import { joinNames } from "../../base/lib/names.ts";
 import { json, type HttpResponse, type ResponseHeaders } from "../../serving/listeners/http/response.ts";
 import { encodedOnce, type Piece } from "../../serving/listeners/http/response-cache.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
-import type { Changing } from "../../serving/changes.ts";
+import type { Changing } from "../../serving/follow/cursor.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { timeouts } from "../../serving/timeouts.ts";
 import { instancesNamed } from "../common/services.ts";

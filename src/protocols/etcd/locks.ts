@@ -3,7 +3,7 @@
 import type { Key } from "../../state/keyspace/model.ts";
 import { isBlocked, type GrpcCall, type Stream } from "../../serving/listeners/grpc/method.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
-import { KeyWatch } from "../common/keys/key-watch.ts";
+import { KeyWatch } from "../common/keys/key-selection.ts";
 import { etcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
 import { deleteRange } from "./writes.ts";

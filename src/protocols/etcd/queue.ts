@@ -6,7 +6,7 @@
 
 import type { Key, KeyRange } from "../../state/keyspace/model.ts";
 import type { GrpcCall } from "../../serving/listeners/grpc/method.ts";
-import { KeyWatch } from "../common/keys/key-watch.ts";
+import { KeyWatch } from "../common/keys/key-selection.ts";
 import { etcdError } from "./errors.ts";
 import { grant } from "./leases.ts";
 import { mustSeeRange } from "./rights.ts";

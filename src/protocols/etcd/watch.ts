@@ -5,7 +5,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import type { Caller } from "../../serving/contract.ts";
 import type { TrackedStream } from "../../serving/propagation.ts";
 import { readKeys } from "../common/keys/consumer-keys.ts";
-import { allWatchesTold, KeyWatch, toldRevision } from "../common/keys/key-watch.ts";
+import { allWatchesTold, KeyWatch, toldRevision } from "../common/keys/key-selection.ts";
 import { drained, isBlocked, type GrpcCall, type Stream } from "../../serving/listeners/grpc/method.ts";
 import { tooManyNames, WatchedNames } from "../../serving/watched-names.ts";
 import { firstWatchable } from "./compaction.ts";

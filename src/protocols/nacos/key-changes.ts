@@ -1,7 +1,7 @@
 /** Tells a listener that one key may have changed. Nacos' clients then read it, so they need no more than that. */
 
 import type { Core } from "../../serving/contract.ts";
-import { KeyWatch } from "../common/keys/key-watch.ts";
+import { KeyWatch } from "../common/keys/key-selection.ts";
 
 /** Returns how to stop. */
 export function onKeyChange(core: Core, name: string, listener: () => void): () => void {

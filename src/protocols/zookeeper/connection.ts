@@ -13,7 +13,7 @@ import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
 import type { Caller, Core, Subscription } from "../../serving/contract.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { timeouts } from "../../serving/timeouts.ts";
-import { allWatchesTold } from "../common/keys/key-watch.ts";
+import { allWatchesTold } from "../common/keys/key-selection.ts";
 import { hasPermission, permissions } from "./access-lists.ts";
 import type { Client } from "./client.ts";
 import { answerCommand, type Figures } from "./commands.ts";

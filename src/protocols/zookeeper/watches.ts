@@ -8,7 +8,7 @@ import type { Key } from "../../state/keyspace/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
 import type { ListChange } from "../common/keys/drained-providers.ts";
-import { KeyWatch } from "../common/keys/key-watch.ts";
+import { KeyWatch } from "../common/keys/key-selection.ts";
 import { allNodes, parentOf, pathOf, rpcxRange } from "./tree.ts";
 
 export const watchEvents = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const;

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { describedInstance } from "../../../src/protocols/common/keys/described-instance.ts";
-import { allWatchesTold, KeyWatch, type KeyWatcher } from "../../../src/protocols/common/keys/key-watch.ts";
+import { allWatchesTold, KeyWatch, type KeyWatcher } from "../../../src/protocols/common/keys/key-selection.ts";
 import { readKeys } from "../../../src/protocols/common/keys/consumer-keys.ts";
 import { deregister, register } from "../../support/commands.ts";
 import { servedMember, type ServedMember } from "./served-member.ts";

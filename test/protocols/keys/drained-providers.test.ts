@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { readKeys } from "../../../src/protocols/common/keys/consumer-keys.ts";
 import { describedInstance } from "../../../src/protocols/common/keys/described-instance.ts";
 import { stillDrained } from "../../../src/protocols/common/keys/drained-providers.ts";
-import { allWatchesTold, KeyWatch } from "../../../src/protocols/common/keys/key-watch.ts";
+import { allWatchesTold, KeyWatch } from "../../../src/protocols/common/keys/key-selection.ts";
 import { effective, type InstanceStatus } from "../../../src/state/registry/model.ts";
 import { servedMember, type ServedMember } from "./served-member.ts";
 import { bytes, put, transaction } from "../../keyspace/keys.ts";

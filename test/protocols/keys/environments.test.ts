@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { readKeys } from "../../../src/protocols/common/keys/consumer-keys.ts";
 import { describedInstance } from "../../../src/protocols/common/keys/described-instance.ts";
-import { allWatchesTold, KeyWatch } from "../../../src/protocols/common/keys/key-watch.ts";
+import { allWatchesTold, KeyWatch } from "../../../src/protocols/common/keys/key-selection.ts";
 import type { KeyRange } from "../../../src/state/keyspace/model.ts";
 import { bytes, put, transaction } from "../../keyspace/keys.ts";
 import { deregister, register } from "../../support/commands.ts";

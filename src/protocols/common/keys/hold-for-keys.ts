@@ -3,7 +3,7 @@
 import type { KeyRange } from "../../../state/keyspace/model.ts";
 import type { WaitEnd } from "../../../serving/contract.ts";
 import type { GatewayCall } from "../call.ts";
-import { KeyWatch } from "./key-watch.ts";
+import { KeyWatch } from "./key-selection.ts";
 
 /**
  * Holds a request until a key in one of the ranges changes, or until it is `waitMs` old. It also ends when the client

@@ -1,9 +1,9 @@
 /** Finds the watches that an event can concern, at a cost that does not depend on how many others there are. */
 
-import type { KeyRange } from "../../../state/keyspace/model.ts";
-import type { RegistryEvent } from "../../../state/machine/commands.ts";
-import type { MachineView } from "../../../state/machine/view.ts";
-import { shownService } from "./consumer-keys.ts";
+import type { KeyRange } from "../../state/keyspace/model.ts";
+import type { RegistryEvent } from "../../state/machine/commands.ts";
+import type { MachineView } from "../../state/machine/view.ts";
+import { shownService } from "../../protocols/common/keys/consumer-keys.ts";
 
 /** Most watches have the same range as others. */
 export interface SameRange<Watch> {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { allWatchesTold, KeyWatch } from "../../../src/protocols/common/keys/key-watch.ts";
+import { allWatchesTold, KeyWatch } from "../../../src/protocols/common/keys/key-selection.ts";
 import type { KeyRange } from "../../../src/state/keyspace/model.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { put, transaction } from "../../keyspace/keys.ts";

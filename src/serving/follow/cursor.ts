@@ -1,8 +1,8 @@
 /** Tells listeners when a service changes. It runs after the turn in which the member applied the change. */
 
-import { joinNames } from "../base/lib/names.ts";
-import { isOfService, type RegistryEvent } from "../state/machine/commands.ts";
-import type { RegistryMember } from "../cluster/replica/registry-member.ts";
+import { joinNames } from "../../base/lib/names.ts";
+import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
+import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
 
 /** A service; with an empty name, any service in the namespace; or `others`: anything that is not a service. */
 export type Changing = { readonly namespace: string; readonly service: string } | "others";

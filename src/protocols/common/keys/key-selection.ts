@@ -18,7 +18,7 @@ import { describedByKey } from "./described-instance.ts";
 import { isDrained, type ListChange } from "./drained-providers.ts";
 import { environmentIn } from "./environments.ts";
 import { visibleChanges } from "./visible-keys.ts";
-import { WatchIndex } from "./watch-index.ts";
+import { WatchIndex } from "../../../serving/follow/follower-index.ts";
 
 export interface KeyWatcher {
   /** The changes of one transaction within the range. If it returns a promise, everything later waits for that. */
