@@ -31,6 +31,7 @@ import type {
   WaitEnd,
   WriteLimits,
 } from "./contract.ts";
+import type { Following, Selection, Sink } from "./follow/selection.ts";
 import { mayUseLease, withWriterLimits } from "./lease-owners.ts";
 import type { Policy } from "./policy.ts";
 import { clusterResource, resourceInWords, Rights, serviceResource, type Resource } from "./rights.ts";
@@ -243,7 +244,20 @@ export class AdmittedCaller implements Caller {
     return this.#host.running().subscriptions.open(this, options);
   }
 
-  waitFor(wait: Wait, isMet: () => boolean): Promise<WaitEnd> {
+  follow<Change>(selection: Selection<Change>, sink: Sink<Change>, from?: number): Following {
+    const { cursor, member } = this.#host.running();
+    const consumed = this === this.core.own ? [] : selection.consumed;
+    for (const one of consumed) if ("service" in one) this.must("see", serviceResource(one));
+    const uses = consumed.map((one) => this.core.clients.subscribes(this, one));
+    const start = { selection, sink, rights: this.rights, from: from ?? member.registry.revision + 1 };
+    return cursor.follow(start, uses);
+  }
+
+  keysDelivered(): Promise<void> {
+    return this.#host.running().cursor.whenRead();
+  }
+
+  waitFor(wait: Wait, isMet?: () => boolean): Promise<WaitEnd> {
     return waitFor(this, wait, isMet);
   }
 }

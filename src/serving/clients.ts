@@ -77,7 +77,7 @@ export class Clients {
     }
   }
 
-  /** `reads` for a subscription. Returns how to end it. Feeds and long polls call it themselves. */
+  /** `reads` for a subscription. Returns how to end it. `follow` and feeds call it, so protocols do not. */
   subscribes(who: Who, consumed: Consumed): () => void {
     const client = this.#clientOf(who);
     const uses = [client, ...this.#usesOf(client, who.rights, consumed)];

@@ -3,13 +3,13 @@
 import type { ReadinessCheck } from "../api/types.ts";
 import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
 import type { RollcallError } from "../base/lib/errors.ts";
-import type { Command, CommandResult, RegistryEvent } from "../state/machine/commands.ts";
+import type { Command, CommandResult } from "../state/machine/commands.ts";
 import type { MachineView } from "../state/machine/view.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
 import type { Register } from "../state/registry/commands.ts";
 import type { IncomingRequest } from "./request.ts";
-import type { Changing } from "./follow/cursor.ts";
+import type { Following, Selection, Sink } from "./follow/selection.ts";
 import type { Clients } from "./clients.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
 import type {
@@ -24,7 +24,7 @@ import type {
 } from "./member.ts";
 import type { Overload } from "./overload/overload.ts";
 import type { Policy } from "./policy.ts";
-import type { Publisher, TrackedStream } from "./propagation.ts";
+import type { TrackedStream } from "./propagation.ts";
 import type { Resource, Rights } from "./rights.ts";
 import type { Identity } from "./tokens.ts";
 
@@ -63,17 +63,6 @@ export interface Core {
   /** Throws `unavailable` until the member runs, with what it waits for. */
   mustBeRunning(): void;
 
-  /** Calls `listener` after each turn in which one of these has changed. Returns how to stop. */
-  onChange(awaited: readonly Changing[], listener: () => void): () => void;
-  /** The listeners of `onChange` have been told every change up to this revision. */
-  readonly toldRevision: number;
-  /**
-   * Calls `listener` for each applied entry that changed something, until the member stops. It runs while the member
-   * applies entries, so it must be quick. After a snapshot from the leader, revisions are missing.
-   */
-  onEvents(listener: (events: readonly RegistryEvent[]) => void | Promise<void>): void;
-  /** From now on a drain waits for it, before it waits for the subscribers. */
-  addPublisher(publisher: Publisher): void;
   /** The one object of this class for this member, such as an index of a gateway. It is made at its first use. */
   shared<Part>(Part: new (core: Core) => Part): Part;
 
@@ -167,14 +156,27 @@ export interface Caller {
    * RollcallError if the member has too many, or stops.
    */
   subscribe(options?: SubscriptionOptions): Subscription;
-  /** For a long poll. Resolves when `isMet`, or with why it ends earlier. Throws if the token is removed meanwhile. */
-  waitFor(wait: Wait, isMet: () => boolean): Promise<WaitEnd>;
+  /**
+   * Delivers the selected changes that the token covers, from the revision `from` on (default: the next one), until it
+   * is closed. Meanwhile the client counts as a consumer. Throws `forbidden` if the token lacks a named service.
+   */
+  follow<Change>(selection: Selection<Change>, sink: Sink<Change>, from?: number): Following;
+  /**
+   * Resolves when all followers of keys at this member have been given every change. Code that awaits it continues before the
+   * next change is applied.
+   */
+  keysDelivered(): Promise<void>;
+  /**
+   * For a long poll. Resolves when `isMet`, without it at the first change, or with why it ends earlier. Throws if the
+   * token is removed meanwhile.
+   */
+  waitFor(wait: Wait, isMet?: () => boolean): Promise<WaitEnd>;
 }
 
 export interface SubscriptionOptions {
   /** Presence connections have a limit of their own, so that watches cannot keep them out. Default: `watch`. */
   readonly kind?: "watch" | "presence";
-  /** For a protocol whose clients are told the age of their data, or have asked to stay without a leader. */
+  /** For a protocol whose clients get the age of their data, or have asked to stay without a leader. */
   readonly staysWithoutLeader?: boolean;
 }
 
@@ -196,15 +198,16 @@ export interface Subscription {
   bind(caller: Caller): void;
 }
 
+/** A service, any service of the namespace if the name is empty, or a selection of keys. */
+export type Changing = { readonly namespace: string; readonly service: string } | Selection<unknown>;
+
 export interface Wait {
   /** The condition is checked at each change of these. */
   readonly awaited: readonly Changing[];
   readonly waitMs: number;
   /** The condition is checked this often too, for state that changes without an event. Milliseconds. */
   readonly lookEveryMs?: number;
-  /** Ends the wait as `met`, for a condition that something else watches. */
-  readonly signal?: AbortSignal;
 }
 
-/** `sentAway`: the member stops or has lost the majority, so the client should ask another member next. */
+/** `sentAway`: the member stops or has lost the majority, so the connection closes after the response. */
 export type WaitEnd = "met" | "timeout" | "sentAway" | "clientGone";

@@ -4,7 +4,6 @@ import type { ReadinessCheck } from "../api/types.ts";
 import { startChecks } from "../api/diagnosis/member.ts";
 import type { AccessToken } from "../base/lib/access-token.ts";
 import { RollcallError } from "../base/lib/errors.ts";
-import type { RegistryEvent } from "../state/machine/commands.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
 import { RecentPause } from "../cluster/runtime/recent-pause.ts";
@@ -12,7 +11,6 @@ import type { IncomingRequest } from "./request.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
 import { Clients } from "./clients.ts";
 import type { Caller, Core } from "./contract.ts";
-import type { Changing } from "./follow/cursor.ts";
 import {
   defaultPresenceLimits,
   defaultWatchLimits,
@@ -22,7 +20,6 @@ import {
 import { unknownStaleMs, type MemberFacts } from "./member.ts";
 import { Overload, type OverloadOptions } from "./overload/overload.ts";
 import { policies, type Policy } from "./policy.ts";
-import type { Publisher } from "./propagation.ts";
 import { RunningMember } from "./running-member.ts";
 import { anonymous, Tokens, unlimited, type Identity } from "./tokens.ts";
 import { RefusalLog } from "./refusals.ts";
@@ -61,7 +58,6 @@ export class MemberCore implements Core {
   readonly own: Caller;
   readonly #host: CallerHost;
   readonly #warnings: () => readonly ReadinessCheck[];
-  readonly #publishers = new Set<Publisher>();
   readonly #parts = new Map<unknown, unknown>();
   /** Null once stopped. */
   #atStop: (() => void)[] | null = [];
@@ -131,24 +127,6 @@ export class MemberCore implements Core {
     if (error.code !== "unavailable")
       this.#host.refusals.add(request, token?.name ?? null, error.code, error.message);
     return error;
-  }
-
-  // ------------------------------------------------------------------ changes
-
-  onChange(awaited: readonly Changing[], listener: () => void): () => void {
-    return this.#mustRun().changes.listen(awaited, listener);
-  }
-
-  get toldRevision(): number {
-    return this.#mustRun().changes.revision;
-  }
-
-  onEvents(listener: (events: readonly RegistryEvent[]) => void | Promise<void>): void {
-    this.onStop(this.#mustRun().member.onEvents(listener));
-  }
-
-  addPublisher(publisher: Publisher): void {
-    this.#publishers.add(publisher);
   }
 
   shared<Part>(Part: new (core: Core) => Part): Part {
@@ -223,7 +201,7 @@ export class MemberCore implements Core {
   /** From now on this member serves requests. */
   setMember(member: RegistryMember): void {
     this.#running?.stop();
-    this.#running = new RunningMember(this, member, this.#publishers, this.#tokens);
+    this.#running = new RunningMember(this, member, this.#tokens);
   }
 
   /** They are valid from the next request on. Whatever a removed or changed token has open ends now. */

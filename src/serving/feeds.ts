@@ -6,8 +6,10 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { joinNames } from "../base/lib/names.ts";
 import type { MachineView } from "../state/machine/view.ts";
-import type { Caller, Core } from "./contract.ts";
+import type { Caller } from "./contract.ts";
+import type { Selection } from "./follow/selection.ts";
 import { serviceResource } from "./rights.ts";
+import { followAll } from "./wait.ts";
 
 export interface Topic<Value> {
   readonly namespace: string;
@@ -15,6 +17,8 @@ export interface Topic<Value> {
   readonly service: string;
   /** Whatever else decides the value, such as a filter. Topics that agree in these three share one feed. */
   readonly variant: string;
+  /** Keys that also decide the value. */
+  readonly keys?: Selection<unknown>;
   /** Changes within this time after a push are sent together, milliseconds. */
   readonly gatherMs: number;
   /**
@@ -38,14 +42,6 @@ const subscribersPerTurn = 500;
 /** The feeds of one protocol. */
 export class Feeds<Value> {
   readonly #byKey = new Map<string, Feed<Value>>();
-  /** The feeds that have not pushed their last change yet, and the revision before that change. */
-  readonly #behind = new Map<Feed<Value>, number>();
-
-  constructor(core: Core) {
-    core.addPublisher({
-      hasTold: (revision) => [...this.#behind.values()].every((told) => told >= revision),
-    });
-  }
 
   /** Throws `forbidden` unless the token covers the service. The subscriber starts with the feed's `value`. */
   subscribe(caller: Caller, topic: Topic<Value>, subscriber: FeedSubscriber<Value>): Feed<Value> {
@@ -53,7 +49,7 @@ export class Feeds<Value> {
     if (!isOfAll) caller.must("see", serviceResource(topic));
     const key = joinNames(topic.namespace, topic.service, topic.variant, isOfAll ? caller.rights.scope : "");
     const reader = isOfAll ? caller : caller.core.own;
-    const feed = this.#byKey.get(key) ?? new Feed(reader, topic, this.#behind, () => this.#byKey.delete(key));
+    const feed = this.#byKey.get(key) ?? new Feed(reader, topic, () => this.#byKey.delete(key));
     this.#byKey.set(key, feed);
     const { namespace, service } = topic;
     feed.add(subscriber, isOfAll ? null : caller.core.clients.subscribes(caller, { namespace, service }));
@@ -64,8 +60,7 @@ export class Feeds<Value> {
 export class Feed<Value> {
   readonly #reader: Caller;
   readonly #topic: Topic<Value>;
-  readonly #behind: Map<Feed<Value>, number>;
-  /** Each with what to call when it leaves. */
+  /** Each subscriber, with the function to call when it leaves. */
   readonly #subscribers = new Map<FeedSubscriber<Value>, (() => void) | null>();
   readonly #close: () => void;
   #value: Value;
@@ -74,20 +69,21 @@ export class Feed<Value> {
 
   #isUnread = false;
   #isReading = false;
-  #isDue = false;
+  /** Resolves when the changes since the start of the last push have been pushed. Null if there are none. */
+  #due: PromiseWithResolvers<void> | null = null;
   #isPushing = false;
 
-  constructor(reader: Caller, topic: Topic<Value>, behind: Map<Feed<Value>, number>, forget: () => void) {
+  constructor(reader: Caller, topic: Topic<Value>, forget: () => void) {
     this.#reader = reader;
     this.#topic = topic;
-    this.#behind = behind;
     this.#value = this.#read(null);
     this.#pushed = this.#value;
-    const stopListening = reader.core.onChange([topic], () => this.refresh());
+    const { keys } = topic;
+    const followed = followAll(reader.core.own, keys ? [topic, keys] : [topic], () => this.refresh());
     this.#close = () => {
-      stopListening();
+      for (const following of followed) following.close();
       forget();
-      behind.delete(this);
+      this.#due?.resolve();
       topic.close?.();
     };
   }
@@ -120,29 +116,23 @@ export class Feed<Value> {
     if (this.#subscribers.delete(subscriber) && this.#subscribers.size === 0) this.#close();
   }
 
-  /** Reads again, and pushes a difference. Call it when the value depends on more than the service. */
-  refresh(): void {
-    if (this.#subscribers.size === 0) return;
-    const told = this.#reader.core.toldRevision;
+  /** Reads again, and resolves once a difference is pushed. Call it when the value depends on more than the topic. */
+  refresh(): Promise<void> {
+    if (this.#subscribers.size === 0) return Promise.resolve();
     this.#isUnread = true;
-    this.#isDue = true;
-    if (!this.#behind.has(this)) this.#behind.set(this, told);
+    const { promise } = (this.#due ??= Promise.withResolvers());
     if (!this.#isPushing) void this.#pushWhileDue();
+    return promise;
   }
 
   async #pushWhileDue(): Promise<void> {
     this.#isPushing = true;
-    try {
-      while (this.#isDue && this.#subscribers.size > 0) {
-        this.#isDue = false;
-        const { revision } = this.#reader.view;
-        await this.#push();
-        if (this.#isDue && this.#subscribers.size > 0) this.#behind.set(this, revision);
-        else this.#behind.delete(this);
-        await sleep(this.#topic.gatherMs, null, { ref: false });
-      }
-    } catch (error) {
-      this.#lose([...this.#subscribers.keys()], error);
+    while (this.#due !== null && this.#subscribers.size > 0) {
+      const { resolve } = this.#due;
+      this.#due = null;
+      await this.#push().catch((error: unknown) => this.#lose([...this.#subscribers.keys()], error));
+      resolve();
+      await sleep(this.#topic.gatherMs, null, { ref: false });
     }
     this.#isPushing = false;
   }

@@ -13,30 +13,30 @@ export interface TrackedStream {
   hasFlushed(mark: number): boolean;
 }
 
-/** Something that passes changes on to many subscribers, some time after they were applied. */
-export interface Publisher {
-  /** Whether it has handed every change up to this revision to its subscribers. */
-  hasTold(revision: number): boolean;
-}
-
 type OpenStream = TrackedStream & { readonly isOver: boolean };
 
 const checkEveryMs = 10;
 
 /**
- * Calls `done` once: with true when all publishers have told `revision`, and all subscribers of that moment have been
+ * Calls `done` once: with true when the cursor has delivered `revision`, and all subscribers of that moment have been
  * sent it, or with false after `budgetMs`.
  */
 export function whenSent(
-  open: { readonly publishers: ReadonlySet<Publisher>; streams(): Iterable<OpenStream> },
+  {
+    cursor,
+    subscriptions,
+  }: {
+    readonly cursor: { hasDelivered(revision: number): boolean };
+    readonly subscriptions: { tracked(): Iterable<OpenStream> };
+  },
   { revision, budgetMs }: { readonly revision: number; readonly budgetMs: number },
   done: (reached: boolean) => void,
 ): void {
   const deadlineMs = performance.now() + budgetMs;
   let marks: Map<OpenStream, number | null> | null = null;
   const check = (): void => {
-    if (marks === null && [...open.publishers].every((publisher) => publisher.hasTold(revision)))
-      marks = new Map([...open.streams()].map((stream) => [stream, null]));
+    if (marks === null && cursor.hasDelivered(revision))
+      marks = new Map([...subscriptions.tracked()].map((stream) => [stream, null]));
     if (marks !== null) dropFinished(marks, revision);
     if (marks?.size === 0) return done(true);
     if (performance.now() >= deadlineMs) return done(false);

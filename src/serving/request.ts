@@ -6,6 +6,8 @@ import type { Credentials } from "./tokens.ts";
 /** The response or the connection. It closes when the client has its response, or has gone. */
 export interface Output {
   readonly destroyed: boolean;
+  /** Set to false, it makes an HTTP/1.1 response close its connection. */
+  shouldKeepAlive?: boolean;
   on(event: "close", listener: () => void): unknown;
 }
 

@@ -1,9 +1,9 @@
 /** A running member, with its subscribers. It notices when it has lost the majority, and sends them elsewhere. */
 
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
-import { Changes } from "./follow/cursor.ts";
+import { Cursor } from "./follow/cursor.ts";
 import type { Core } from "./contract.ts";
-import { whenSent, type Publisher } from "./propagation.ts";
+import { whenSent } from "./propagation.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import type { Tokens } from "./tokens.ts";
 
@@ -12,7 +12,7 @@ const checkEveryMs = 250;
 export class RunningMember {
   readonly member: RegistryMember;
   readonly subscriptions: Subscriptions;
-  readonly changes: Changes;
+  readonly cursor: Cursor;
   readonly #core: Core;
   readonly #tokens: Tokens;
   readonly #timer: NodeJS.Timeout;
@@ -21,16 +21,14 @@ export class RunningMember {
   #sendAwayAtMs: number;
   #turnedAway = { addresses: new Set<string>() as ReadonlySet<string>, untilMs: 0 };
 
-  constructor(core: Core, member: RegistryMember, publishers: Set<Publisher>, tokens: Tokens) {
+  constructor(core: Core, member: RegistryMember, tokens: Tokens) {
     this.#core = core;
     this.#tokens = tokens;
     this.member = member;
     this.subscriptions = new Subscriptions(core.limits, core.metrics, tokens);
-    this.changes = new Changes(member, (error) => core.reportBug("a change could not be told", error));
-    this.#stopEvents = member.onEvents((events) => this.changes.collect(events));
-    publishers.add({ hasTold: (revision) => this.changes.revision >= revision });
-    const open = { publishers, streams: () => this.subscriptions.tracked() };
-    member.setWatchProgress((revision, budgetMs, done) => whenSent(open, { revision, budgetMs }, done));
+    this.cursor = new Cursor(core, member);
+    this.#stopEvents = member.onEvents(() => this.cursor.wake());
+    member.setWatchProgress((revision, budgetMs, done) => whenSent(this, { revision, budgetMs }, done));
     member.setLocalClients((query) => core.clients.list(query));
     const { withoutLeaderMsMax } = core.limits.watch;
     this.#sendAwayAtMs = performance.now() + withoutLeaderMsMax;
@@ -53,7 +51,7 @@ export class RunningMember {
    * moment. Clients that find no better member come back, read what this one has, and are sent away again later.
    */
   #check(): void {
-    this.changes.tell();
+    this.cursor.wake();
     if (this.#tokens.haveChanged()) this.subscriptions.endRevoked();
     const nowMs = performance.now();
     const { withoutLeaderMsMax, turnedAwayMs } = this.#core.limits.watch;

@@ -1,20 +1,19 @@
 /** Long polls: requests that wait for a change, in any protocol. */
 
-import type { Caller, Wait, WaitEnd } from "./contract.ts";
+import type { Caller, Changing, Wait, WaitEnd } from "./contract.ts";
+import { selectServices, type Following } from "./follow/selection.ts";
+import { serviceResource } from "./rights.ts";
 
-export async function waitFor(caller: Caller, wait: Wait, isMet: () => boolean): Promise<WaitEnd> {
-  const { awaited, waitMs, lookEveryMs, signal } = wait;
-  if (signal?.aborted === true || isMet()) return "met";
+export async function waitFor(caller: Caller, wait: Wait, isMet?: () => boolean): Promise<WaitEnd> {
+  const { awaited, waitMs, lookEveryMs } = wait;
+  if (isMet?.() === true) return "met";
   const subscription = caller.subscribe();
   const { promise, resolve, reject } = Promise.withResolvers<WaitEnd>();
   let isResponding = false;
-  const met = (): void => {
-    isResponding = true;
-    resolve("met");
-  };
   const look = (): void => {
     try {
-      if (isMet()) met();
+      isResponding ||= isMet?.() ?? true;
+      if (isResponding) resolve("met");
     } catch (error) {
       reject(error);
     }
@@ -24,19 +23,39 @@ export async function waitFor(caller: Caller, wait: Wait, isMet: () => boolean):
     if (end.cause === "revoked") reject(end.error);
     else resolve(end.cause === "closed" ? "clientGone" : "sentAway");
   });
-  const stopListening = caller.core.onChange(awaited, look);
-  const named = awaited.filter((one) => one !== "others").filter(({ service }) => service !== "");
-  const uses = named.map((service) => caller.core.clients.subscribes(caller, service));
+  const followed = followAll(caller, awaited, look);
   const timeout = setTimeout(() => resolve("timeout"), waitMs);
   const looking = lookEveryMs === undefined ? undefined : setInterval(look, lookEveryMs);
-  signal?.addEventListener("abort", met);
   try {
-    return await promise;
+    const end = await promise;
+    // Behind a load balancer, only a new connection can reach another member.
+    if (end === "sentAway") caller.request.output.shouldKeepAlive = false;
+    return end;
   } finally {
-    stopListening();
-    for (const end of uses) end();
+    for (const following of followed) following.close();
     clearTimeout(timeout);
     clearInterval(looking);
-    signal?.removeEventListener("abort", met);
   }
+}
+
+/**
+ * Calls `changed` when one of these may have changed. The client is a consumer only of the named services that its
+ * token covers. The member follows the others, such as Consul's nodes, for it: `changed` gets no data.
+ */
+export function followAll(
+  caller: Caller,
+  awaited: readonly Changing[],
+  changed: () => void | Promise<void>,
+): readonly Following[] {
+  const services = awaited.filter((one) => "service" in one);
+  const { named = [], others = [] } = Object.groupBy(services, (one) =>
+    one.service !== "" && caller.rights.sees(serviceResource(one)) ? "named" : "others",
+  );
+  const wide = others.map((one) => (one.service === "" ? { namespace: one.namespace, prefix: "" } : one));
+  const sink = { changed: () => changed() };
+  return [
+    ...awaited.flatMap((one) => ("service" in one ? [] : caller.follow(one, sink))),
+    ...(named.length === 0 ? [] : [caller.follow(selectServices(named), sink)]),
+    ...(wide.length === 0 ? [] : [caller.core.own.follow(selectServices(wide), sink)]),
+  ];
 }

@@ -150,7 +150,7 @@ const local = [
   [
     "Changes that wait for delivery to watches",
     "those from which a watch resumes",
-    "protocols/native/watch/hub.ts",
+    "serving/follow/cursor.ts",
   ],
   ["Encoded lists", size(answerCacheBytesMax), "serving/listeners/http/response-cache.ts"],
   ["Long lists that wait to be built", count(longJobsMax), "serving/long-work.ts"],

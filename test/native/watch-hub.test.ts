@@ -150,7 +150,7 @@ test("a watch that missed more than missedChangesMax gets a snapshot", async () 
 });
 
 test("changes that wait for their delivery are given up for a snapshot once the window has dropped them", async () => {
-  const { core, member } = aHub();
+  const { core, member } = aHub({ syncEveryMs: 1 });
   const watching = watch(core, null);
   const tags = Array.from({ length: 8 }, (_, i) => String(i).padEnd(16_384));
   for (let weight = 0; weight < 600; weight += 1) member.commit(register("a", { tags, weight }));

@@ -23,7 +23,7 @@ function aSubscriber(): FeedSubscriber<string> & { readonly heard: string[] } {
 
 test("a change is read once for all subscribers, and changes of other services not at all", async () => {
   const { core, member } = localCore();
-  const feeds = new Feeds<string>(core);
+  const feeds = new Feeds<string>();
   let reads = 0;
   const subscribers = [aSubscriber(), aSubscriber()];
   for (const one of subscribers)
@@ -41,7 +41,7 @@ test("a change is read once for all subscribers, and changes of other services n
 
 test("a drain waits for a change that is being gathered, and a new subscriber starts with it", async () => {
   const { core, member } = localCore();
-  const feeds = new Feeds<string>(core);
+  const feeds = new Feeds<string>();
   const subscriber = aSubscriber();
   feeds.subscribe(core.own, idsOf("web", 600_000), subscriber);
   member.commit(register("a"));
@@ -57,7 +57,7 @@ test("a subscriber that throws is the only one that is lost", async () => {
   const { core, member } = localCore({
     logger: { ...silentLogger, error: (fields: object) => void bugs.push(fields) },
   });
-  const feeds = new Feeds<string>(core);
+  const feeds = new Feeds<string>();
   const [broken, sound] = [aSubscriber(), aSubscriber()];
   broken.changed = () => {
     throw new Error("broken");
@@ -70,7 +70,7 @@ test("a subscriber that throws is the only one that is lost", async () => {
 
 test("a token cannot join the feed of a service that it does not cover", () => {
   const { core } = localCore({ tokens: [aToken("a", { read: ["services:a-"] })] });
-  const feeds = new Feeds<string>(core);
+  const feeds = new Feeds<string>();
   feeds.subscribe(core.own, idsOf("web"), aSubscriber());
   const caller = core.identify(anArrival(new PassThrough(), "a"), policies.readService);
   expect(() => feeds.subscribe(caller, idsOf("web"), aSubscriber())).toThrow(
@@ -87,7 +87,7 @@ test("a long read is not begun twice at a time, and a drain waits for one that h
     return new Promise((resolve) => ends.push(() => resolve(ids)));
   };
   const subscriber = aSubscriber();
-  const feed = new Feeds<Promise<string>>(core).subscribe(core.own, { ...quick, read }, subscriber);
+  const feed = new Feeds<Promise<string>>().subscribe(core.own, { ...quick, read }, subscriber);
   member.commit(register("a"));
   expect(await member.awaitWatches(1, 50)).toEqual(["n1"]);
   const first = feed.value;

@@ -12,7 +12,7 @@ export interface Region {
 }
 
 /** Any change of a link is a change of this. */
-export const allLinks = { namespace: linksNamespace, service: "" } as const;
+export const allLinks = { namespace: linksNamespace, prefix: "" } as const;
 
 /** The regions whose instances of this namespace are here. A cluster has few links. */
 export function regionsOf({ own: { view } }: Core, namespace: string): readonly Region[] {

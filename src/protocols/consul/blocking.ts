@@ -9,7 +9,7 @@ import { joinNames } from "../../base/lib/names.ts";
 import { json, type HttpResponse, type ResponseHeaders } from "../../serving/listeners/http/response.ts";
 import { encodedOnce, type Piece } from "../../serving/listeners/http/response-cache.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
-import type { Changing } from "../../serving/follow/cursor.ts";
+import type { Changing } from "../../serving/contract.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { timeouts } from "../../serving/timeouts.ts";
 import { instancesNamed } from "../common/services.ts";
@@ -183,6 +183,5 @@ export async function waitUntil(
   lookEveryMs?: number,
 ): Promise<void> {
   const wait = { awaited, waitMs: waitMsOf(call), ...(lookEveryMs && { lookEveryMs }) };
-  // The next request then gets a new connection, which a load balancer gives to another member.
-  if ((await call.caller.waitFor(wait, isMet)) === "sentAway") call.exchange.response.shouldKeepAlive = false;
+  await call.caller.waitFor(wait, isMet);
 }

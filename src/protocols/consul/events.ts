@@ -8,6 +8,7 @@ import { z } from "zod";
 import { keyRoots, type Key } from "../../state/keyspace/model.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
+import { anyKey } from "../../serving/follow/selection.ts";
 import { readBytes } from "../../serving/listeners/http/body.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Resource } from "../../serving/rights.ts";
@@ -110,7 +111,7 @@ export async function listEvents(call: ConsulCall): Promise<HttpResponse> {
   const all = (): readonly Event[] => eventsIn(caller.core.own.view.key(key));
   const index = (): string => indexOf(all().findLast(isMeant));
   const seen = query.get("index") ?? "";
-  if (!["", "0"].includes(seen)) await waitUntil(call, ["others"], () => index() !== seen);
+  if (!["", "0"].includes(seen)) await waitUntil(call, [anyKey], () => index() !== seen);
   return json(200, all().filter(isMeant), { ...queryHeaders(call, 0), "X-Consul-Index": index() });
 }
 

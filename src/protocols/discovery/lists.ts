@@ -50,11 +50,8 @@ export async function polls(call: GatewayCall): Promise<Reply> {
   while (lists.length === 0) {
     const waitMs = Math.max(0, Math.ceil(untilMs - performance.now()));
     const end = await caller.waitFor({ awaited, waitMs }, () => changed().length > 0);
-    if (end === "sentAway") {
-      // Behind a load balancer, only a new connection can reach another member.
-      call.exchange.response.setHeader("Connection", "close");
+    if (end === "sentAway")
       throw new RollcallError("unavailable", "This member is stopping or has no leader. Ask another member.");
-    }
     if (end !== "met") return { code: -304 };
     for (const service of changed()) {
       const latest_timestamp = timestampOf(call, service);

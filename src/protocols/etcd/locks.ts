@@ -3,7 +3,7 @@
 import type { Key } from "../../state/keyspace/model.ts";
 import { isBlocked, type GrpcCall, type Stream } from "../../serving/listeners/grpc/method.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
-import { KeyWatch } from "../common/keys/key-selection.ts";
+import { selectKeys } from "../common/keys/key-selection.ts";
 import { etcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
 import { deleteRange } from "./writes.ts";
@@ -93,22 +93,21 @@ export async function observe(call: GrpcCall, stream: Stream<LeaderRequest, Lead
   for await (const { name } of stream.requests) {
     await call.caller.read({ consistency: "linearizable" });
     const range = rangeBelow(name);
-    let told: Key | undefined;
-    const tell = (): void => {
+    let sent: Key | undefined;
+    const sendLeader = (): void => {
       const first = firstIn(call, range);
-      if (first === undefined || isBlocked(stream) || first.modRevision === told?.modRevision) return;
-      told = first;
+      if (first === undefined || isBlocked(stream) || first.modRevision === sent?.modRevision) return;
+      sent = first;
       stream.send({ header: headerOf(caller, first.modRevision), kv: keyValueOf(first) });
     };
     const ended = Promise.withResolvers<void>();
-    const watch = new KeyWatch(caller, range, caller.view.revision + 1, {
-      changed: tell,
+    const watch = caller.follow(selectKeys(range), {
+      changed: sendLeader,
       lost: (_, bug) => ended.reject(bug ?? etcdError("compacted")),
     });
-    tell();
-    output.on("drain", tell);
+    sendLeader();
+    output.on("drain", sendLeader);
     call.stayOpen().onEnd(() => ended.resolve());
-    watch.start();
     await ended.promise;
     watch.close();
     return;

@@ -6,7 +6,7 @@
 
 import type { Key, KeyRange } from "../../state/keyspace/model.ts";
 import type { GrpcCall } from "../../serving/listeners/grpc/method.ts";
-import { KeyWatch } from "../common/keys/key-selection.ts";
+import { selectKeys } from "../common/keys/key-selection.ts";
 import { etcdError } from "./errors.ts";
 import { grant } from "./leases.ts";
 import { mustSeeRange } from "./rights.ts";
@@ -110,11 +110,10 @@ async function untilFirst(call: GrpcCall, range: KeyRange, { key, revision }: Pl
       watch.close();
       settle();
     };
-    const watch = new KeyWatch(call.caller, range, call.caller.view.revision + 1, {
+    const watch = call.caller.follow(selectKeys(range), {
       changed: look,
       lost: (_, bug) => (bug === undefined ? giveUp() : end(() => reject(bug))),
     });
-    watch.start();
     subscription.onEnd((over) => (over.cause === "closed" ? giveUp() : end(() => reject(over.error))));
   });
 }

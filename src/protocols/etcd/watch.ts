@@ -3,9 +3,10 @@
 import type { Key, KeyChange, KeyRange } from "../../state/keyspace/model.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Caller } from "../../serving/contract.ts";
+import type { Following, Sink } from "../../serving/follow/selection.ts";
 import type { TrackedStream } from "../../serving/propagation.ts";
 import { readKeys } from "../common/keys/consumer-keys.ts";
-import { allWatchesTold, KeyWatch, toldRevision } from "../common/keys/key-selection.ts";
+import { selectKeys } from "../common/keys/key-selection.ts";
 import { drained, isBlocked, type GrpcCall, type Stream } from "../../serving/listeners/grpc/method.ts";
 import { tooManyNames, WatchedNames } from "../../serving/watched-names.ts";
 import { firstWatchable } from "./compaction.ts";
@@ -62,7 +63,7 @@ interface Watch {
   readonly range: KeyRange;
   readonly request: WatchCreateRequest;
   /** Null while the client reads too slowly. */
-  source: KeyWatch | null;
+  source: Following | null;
   /** The first revision that the client has not received. Used while there is no source. */
   next: number;
   /** Not sent yet. Null when the watch has reached the present. */
@@ -84,13 +85,13 @@ class PastEvents {
   }
 }
 
-/** The id in answers that are about all watches of a stream, or about none. */
+/** The id in responses that are about all watches of a stream, or about none. */
 const noWatch = -1;
 
 /** How often a client that wants to know the revision gets it, if there is no change. As in etcd. */
 const progressEveryMs = 600_000;
 
-/** Larger answers are divided if the client asks for that. As in etcd. */
+/** Larger responses are divided if the client asks for that. As in etcd. */
 const fragmentBytes = 1.5 * 1024 * 1024;
 
 /** The most watches on one stream. */
@@ -166,18 +167,17 @@ class Watches implements TrackedStream {
 
   askProgress(): void {
     this.#isProgressDue = true;
-    void this.#answerProgress();
+    void this.#respondWithProgress();
   }
 
   /** The client has read what was sent, so stopped watches continue. */
   resume(): void {
     for (const watch of this.#open.values()) if (watch.source === null) this.#start(watch);
-    void this.#answerProgress();
+    if (this.#isProgressDue) void this.#respondWithProgress();
   }
 
-  mark(revision: number): number | null {
-    const isBehind = [...this.#open.values()].some(({ source, past }) => source === null || past !== null);
-    return isBehind || toldRevision(this.#caller.core) < revision ? null : 0;
+  mark(): number | null {
+    return this.#open.values().some(({ source, past }) => source === null || past !== null) ? null : 0;
   }
 
   hasFlushed(): boolean {
@@ -193,18 +193,15 @@ class Watches implements TrackedStream {
     const first = firstWatchable(this.#caller);
     if (watch.next < first) return this.#lose(watch, first);
     watch.past = new PastEvents();
-    watch.source = new KeyWatch(this.#caller, watch.range, watch.next, {
+    const sink: Sink<KeyChange> = {
       changed: (revision, changes) => this.#changed(watch, revision, changes),
-      pastTold: () => {
+      caughtUp: () => {
         if (watch.past !== null) this.#sendPast(watch, watch.past);
         watch.past = null;
       },
-      lost: (first, bug) => {
-        if (bug !== undefined) this.#caller.core.reportBug("an etcd watch failed", bug);
-        this.#lose(watch, first);
-      },
-    });
-    watch.source.start();
+      lost: (first) => this.#lose(watch, first),
+    };
+    watch.source = this.#caller.follow(selectKeys(watch.range), sink, watch.next);
   }
 
   /** From the revision `compactRevision` on, the client can watch again. */
@@ -245,15 +242,15 @@ class Watches implements TrackedStream {
   }
 
   /** Only when every watch is up to date. */
-  async #answerProgress(): Promise<void> {
-    await allWatchesTold(this.#caller.core);
-    if (!this.#isProgressDue || [...this.#open.values()].some(({ source }) => source === null)) return;
+  async #respondWithProgress(): Promise<void> {
+    await this.#caller.keysDelivered();
+    if (!this.#isProgressDue || this.#open.values().some(({ source }) => source === null)) return;
     this.#isProgressDue = false;
     this.#send({ watchId: noWatch });
   }
 
   async #notifyProgress(): Promise<void> {
-    await allWatchesTold(this.#caller.core);
+    await this.#caller.keysDelivered();
     for (const { id, request, source } of this.#open.values())
       if (request.progressNotify && source !== null) this.#send({ watchId: id });
   }
@@ -269,7 +266,7 @@ function deleted(key: Key | null, modRevision: number): KeyValue {
   return { ...nothing, key: bytesOf(key?.name ?? ""), modRevision };
 }
 
-/** Divides events into answers that a client can take. */
+/** Divides events into responses that a client can take. */
 function fragments(events: readonly Event[]): readonly (readonly Event[])[] {
   const parts: Event[][] = [];
   let bytes = fragmentBytes;

@@ -11,7 +11,7 @@ import { GrpcError } from "../../serving/listeners/grpc/errors.ts";
 import { frameOf } from "../../serving/listeners/grpc/framing.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
 import { nameOf, type GivenName } from "./configuration-fields.ts";
-import { onKeyChange } from "./key-changes.ts";
+import { selectKeys } from "../common/keys/key-selection.ts";
 import { registryPlace, serviceOf, type Place } from "./names.ts";
 import { messageOf, type PayloadStream } from "./payload.ts";
 import { ProvidedService } from "./provided-service.ts";
@@ -99,7 +99,8 @@ export class Client implements PresentClient {
     if (this.#subscriptions.has(topic)) return;
     const notify = (): void =>
       this.pushes.push(topic, notificationOf("ConfigChangeNotifyRequest", { ...given, module: "config" }));
-    this.#keep(topic, onKeyChange(this.#core, configurationKeyName(nameOf(caller, given)), notify));
+    const key = selectKeys({ name: configurationKeyName(nameOf(caller, given)) });
+    this.#keep(topic, caller.follow(key, { changed: notify }).close);
   }
 
   ignore(given: GivenName): void {

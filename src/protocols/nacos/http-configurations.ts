@@ -5,7 +5,7 @@ import { configurationKeyName, type ConfigurationName } from "../../state/keyspa
 import { RollcallError } from "../../base/lib/errors.ts";
 import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { holdForKeys } from "../common/keys/hold-for-keys.ts";
+import { selectKeys } from "../common/keys/key-selection.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
 import { listenedMax, readName, readPublication } from "./configuration-fields.ts";
 import { always, findConfiguration, hasChanged, ifCasMd5, publish, remove } from "./configurations.ts";
@@ -100,7 +100,8 @@ export async function waitForChange(call: HttpCall): Promise<HttpResponse> {
     const ranges = awaited.map(({ name }) => ({ name: configurationKeyName(name) }));
     const [watched, names] = [caller.core.shared(WatchedNames), ranges.map(({ name }) => name)];
     watched.mustTake(names);
-    const held = holdForKeys(call, ranges, { after: caller.view.revision, waitMs });
+    const leftMs = exchange.startedAtMs + waitMs - performance.now();
+    const held = caller.waitFor({ awaited: ranges.map(selectKeys), waitMs: leftMs });
     const end = await held.finally(() => watched.giveBack(names));
     // After a 503, clients poll another member.
     if (end === "sentAway")

@@ -12,6 +12,7 @@ import { joinNames } from "../../base/lib/names.ts";
 import type { RegistryEvent } from "../../state/machine/commands.ts";
 import type { Declaration, Instance, InstanceKey } from "../../state/registry/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
+import { selectServices } from "../../serving/follow/selection.ts";
 import type { PresentInstance } from "../../serving/presence.ts";
 import { factOf, facts } from "./instances.ts";
 import { deregister, isOfConnection, register } from "./registrations.ts";
@@ -29,8 +30,8 @@ export class ProvidedAddresses {
 
   constructor(core: Core) {
     this.own = core.own;
-    core.onEvents((events) => {
-      if (this.#byKey.size > 0) for (const event of events) this.#tell(event);
+    this.own.follow(selectServices(), {
+      changed: (_, events) => events.forEach((event) => this.#restore(event)),
     });
   }
 
@@ -46,7 +47,7 @@ export class ProvidedAddresses {
     else this.#byKey.delete(key);
   }
 
-  #tell(event: RegistryEvent): void {
+  #restore(event: RegistryEvent): void {
     if (event.type !== "put" && event.type !== "delete") return;
     for (const address of this.#byKey.get(keyText(event.type === "put" ? event.instance : event)) ?? [])
       address.restore();
@@ -123,7 +124,7 @@ export class ProvidedAddress {
     const declared = this.#declared;
     const isNeeded = (present: Instance | null): boolean => this.#needsRegistration(present);
     if (declared === null || this.#restoring !== null || !isNeeded(this.#present)) return;
-    // The member may still be applying entries.
+    // `#restoring` must be set before the registration begins.
     this.#restoring = Promise.resolve()
       .then(() => this.#register(this.#all.own, declared, isNeeded))
       .finally(() => (this.#restoring = null))

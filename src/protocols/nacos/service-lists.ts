@@ -9,9 +9,9 @@ import type { Steps } from "../../base/lib/steps.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { bodyOf } from "../../serving/listeners/http/long-response.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
-import { Feeds, type Feed, type FeedSubscriber } from "../../serving/feeds.ts";
+import { Feeds, type Feed, type FeedSubscriber, type Topic } from "../../serving/feeds.ts";
 import { ownWorkInTurns } from "../../serving/long-work.ts";
-import { onKeyChange } from "./key-changes.ts";
+import { selectKeys } from "../common/keys/key-selection.ts";
 import { listTime } from "./list-clock.ts";
 import { registryPlace } from "./names.ts";
 import { partsOf, type EncodeFields } from "./payload.ts";
@@ -77,11 +77,10 @@ function withField(fields: object, name: string, value: readonly Uint8Array[]): 
 
 export class ServiceLists {
   readonly #core: Core;
-  readonly #feeds: Feeds<Promise<ServiceList>>;
+  readonly #feeds = new Feeds<Promise<ServiceList>>();
 
   constructor(core: Core) {
     this.#core = core;
-    this.#feeds = new Feeds(core);
   }
 
   /** Throws `forbidden` unless the token covers the service. */
@@ -90,15 +89,15 @@ export class ServiceLists {
     wanted: Wanted,
     subscriber: FeedSubscriber<Promise<ServiceList>>,
   ): Feed<Promise<ServiceList>> {
-    let stopListening: (() => void) | undefined;
-    const read = (registry: MachineView, before: Promise<ServiceList> | null): Promise<ServiceList> => {
+    const topic: Topic<Promise<ServiceList>> = {
+      ...registryPlace(wanted),
+      variant: wanted.clusters,
       // The protection threshold is in this key.
-      stopListening ??= onKeyChange(this.#core, serviceKeyName(wanted), () => feed.refresh());
-      return this.#build(registry, wanted, before);
+      keys: selectKeys({ name: serviceKeyName(wanted) }),
+      gatherMs,
+      read: (registry, before) => this.#build(registry, wanted, before),
     };
-    const topic = { ...registryPlace(wanted), variant: wanted.clusters, gatherMs, read };
-    const feed = this.#feeds.subscribe(caller, { ...topic, close: () => stopListening?.() }, subscriber);
-    return feed;
+    return this.#feeds.subscribe(caller, topic, subscriber);
   }
 
   /** Resolves with the list of `before` if subscribers would see no difference. */

@@ -25,11 +25,10 @@ interface Shared {
 
 export class Assignments {
   readonly #shared: Shared;
-  readonly #feeds: Feeds<Assignment>;
+  readonly #feeds = new Feeds<Assignment>();
 
   constructor(core: Core) {
     this.#shared = { core, answers: core.shared(Answers), lookups: new HostNames() };
-    this.#feeds = new Feeds(core);
   }
 
   /** Throws `forbidden` unless the token covers the service. */
@@ -53,20 +52,26 @@ class AssignmentTopic implements Topic<Assignment> {
   readonly gatherMs = 50;
   readonly #shared: Shared;
   readonly #filter: Wanted["filter"];
-  readonly #refresh: () => void;
-  readonly #otherRegions: OtherRegions;
+  readonly #refresh: () => Promise<void>;
+  readonly #lookupChanged = (): void => void this.#refresh();
+  /** Made by the first read, because a topic whose feed exists already is neither read nor closed. */
+  #otherRegions: OtherRegions | null = null;
   #hostNames: ReadonlySet<string> = new Set();
   /** Since when responses wait for lookups. Null if they do not. */
   #heldSinceMs: number | null = null;
 
-  constructor(shared: Shared, name: string, { namespace, service, filter }: Wanted, refresh: () => void) {
+  constructor(
+    shared: Shared,
+    name: string,
+    { namespace, service, filter }: Wanted,
+    refresh: () => Promise<void>,
+  ) {
     this.namespace = namespace;
     this.service = service;
     this.variant = name;
     this.#shared = shared;
     this.#filter = filter;
     this.#refresh = refresh;
-    this.#otherRegions = new OtherRegions(shared.core, { namespace, service, filter }, refresh);
   }
 
   read(registry: MachineView): Assignment {
@@ -74,6 +79,11 @@ class AssignmentTopic implements Topic<Assignment> {
     const instances = registry.instances(namespace, service, this.#filter);
     // A client that asks for one version gets only that version.
     const split = this.#filter.version === null ? registry.settings(namespace, service).trafficSplit : [];
+    this.#otherRegions ??= new OtherRegions(
+      this.#shared.core,
+      { namespace, service, filter: this.#filter },
+      this.#refresh,
+    );
     const far = this.#otherRegions.instances;
     // One pass, because a large service is spread over much memory.
     const [hosts, zones] = [new Set<string>(), new Set<string | null>()];
@@ -95,7 +105,7 @@ class AssignmentTopic implements Topic<Assignment> {
 
   close(): void {
     this.#watch(new Set());
-    this.#otherRegions.close();
+    this.#otherRegions?.close();
   }
 
   /** A steady stream of new names must not hold back responses for ever. */
@@ -108,8 +118,8 @@ class AssignmentTopic implements Topic<Assignment> {
 
   #watch(names: ReadonlySet<string>): void {
     const { lookups } = this.#shared;
-    for (const name of this.#hostNames) if (!names.has(name)) lookups.unwatch(name, this.#refresh);
-    for (const name of names) if (!this.#hostNames.has(name)) lookups.watch(name, this.#refresh);
+    for (const name of this.#hostNames) if (!names.has(name)) lookups.unwatch(name, this.#lookupChanged);
+    for (const name of names) if (!this.#hostNames.has(name)) lookups.watch(name, this.#lookupChanged);
     this.#hostNames = names;
   }
 }

@@ -3,6 +3,7 @@
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import type { Instance } from "../../state/registry/model.ts";
 import type { Core } from "../../serving/contract.ts";
+import { selectServices, type Following } from "../../serving/follow/selection.ts";
 import { allLinks, regionsOf } from "../common/regions.ts";
 import type { Wanted } from "./names.ts";
 
@@ -17,11 +18,11 @@ export class OtherRegions {
   instances: readonly FarInstance[] = [];
   readonly #core: Core;
   readonly #wanted: Wanted;
-  readonly #changed: () => void;
-  #stopListening = (): void => {};
+  readonly #changed: () => Promise<void>;
+  #following: Following | null = null;
 
   /** `changed` is called only when `instances` has changed, and not for every report of a link. */
-  constructor(core: Core, wanted: Wanted, changed: () => void) {
+  constructor(core: Core, wanted: Wanted, changed: () => Promise<void>) {
     this.#core = core;
     this.#wanted = wanted;
     this.#changed = changed;
@@ -29,7 +30,7 @@ export class OtherRegions {
   }
 
   close(): void {
-    this.#stopListening();
+    this.#following?.close();
   }
 
   #read(): void {
@@ -41,15 +42,17 @@ export class OtherRegions {
         return rank > 0 ? [{ instance, region: region.name, rank }] : [];
       }),
     );
-    this.#stopListening();
+    this.#following?.close();
     const awaited = [allLinks, ...regions.map((region) => ({ namespace: region.namespace, service }))];
-    this.#stopListening = this.#core.onChange(awaited, () => {
-      const before = this.instances;
-      this.#read();
-      const isSame =
-        before.length === this.instances.length &&
-        before.every(({ instance }, i) => instance === this.instances[i]?.instance);
-      if (!isSame) this.#changed();
-    });
+    this.#following = this.#core.own.follow(selectServices(awaited), { changed: () => this.#readAgain() });
+  }
+
+  #readAgain(): Promise<void> | undefined {
+    const before = this.instances;
+    this.#read();
+    const isSame =
+      before.length === this.instances.length &&
+      before.every(({ instance }, i) => instance === this.instances[i]?.instance);
+    return isSame ? undefined : this.#changed();
   }
 }

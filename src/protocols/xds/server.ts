@@ -24,7 +24,7 @@ function remembered<Value>(type: Message<Value>): Message<Value> {
 
 export function xdsServer(shared: SharedServer): ProtocolServer {
   const { core } = shared;
-  const feeds: XdsFeeds = { assignments: new Assignments(core), services: new Feeds(core) };
+  const feeds: XdsFeeds = { assignments: new Assignments(core), services: new Feeds() };
   const stream = streaming(connect, remembered(discoveryRequest), discoveryResponse, (call, opened) =>
     discover(feeds, call, opened),
   );

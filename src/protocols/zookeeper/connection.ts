@@ -13,7 +13,6 @@ import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
 import type { Caller, Core, Subscription } from "../../serving/contract.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { timeouts } from "../../serving/timeouts.ts";
-import { allWatchesTold } from "../common/keys/key-selection.ts";
 import { hasPermission, permissions } from "./access-lists.ts";
 import type { Client } from "./client.ts";
 import { answerCommand, type Figures } from "./commands.ts";
@@ -230,7 +229,7 @@ export class Connection implements Watcher {
     if (code === undefined) throw thrown;
     if (code === zooKeeperErrors.sessionExpired || code === zooKeeperErrors.authFailed) this.#isEnding = true;
     // ZooKeeper promises that a client is notified of a change before it can read it.
-    await allWatchesTold(this.#core);
+    await this.#caller.keysDelivered();
     const answer = new JuteWriter().int(number).long(this.#core.own.view.revision).int(code);
     this.#send(code === 0 ? answer.append(body) : answer);
   }
@@ -300,7 +299,7 @@ export class Connection implements Watcher {
     const consistency = operation === operations.sync ? "linearizable" : "local";
     await caller.read({ consistency, waitMs: timeouts.writeMsDefault, maxStaleMs: staleMsMax });
     // A new watch is only for changes that the client does not see now.
-    await allWatchesTold(this.#core);
+    await this.#caller.keysDelivered();
     const reader = { ...this.#clientOf(caller, session), watches: this.#watches, watcher: this };
     if (operation === operations.multiRead) readTogether(reader, new JuteReader(bytes), answer);
     else answerRead(reader, operation, new JuteReader(bytes), answer);

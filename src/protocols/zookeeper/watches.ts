@@ -3,12 +3,13 @@
  * https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkWatches
  */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Steps } from "../../base/lib/steps.ts";
 import type { Key } from "../../state/keyspace/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
+import type { Following } from "../../serving/follow/selection.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
 import type { ListChange } from "../common/keys/drained-providers.ts";
-import { KeyWatch } from "../common/keys/key-selection.ts";
+import { selectKeys } from "../common/keys/key-selection.ts";
 import { allNodes, parentOf, pathOf, rpcxRange } from "./tree.ts";
 
 export const watchEvents = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const;
@@ -35,17 +36,13 @@ const concerned: Readonly<Record<WatchEvent, number>> = {
 };
 const once = watched.data | watched.children;
 
-/** How many clients are notified of a change before other work gets its turn. */
-const clientsPerTurn = 500;
-
 export class Watches {
   readonly #own: Caller;
   readonly #names: WatchedNames;
   readonly #byPath = new Map<string, Map<Watcher, number>>();
   readonly #byWatcher = new Map<Watcher, Set<string>>();
   /** The watched paths where consumers of rpcx may look for instances. */
-  readonly #ofRpcx = new Map<string, KeyWatch>();
-  #notified = 0;
+  readonly #rpcxPaths = new Map<string, Following>();
 
   constructor(core: Core) {
     this.#own = core.own;
@@ -54,17 +51,14 @@ export class Watches {
   }
 
   #follow(): void {
-    const next = this.#own.view.revision + 1;
-    const watcher = {
-      changed: (revision: number, changes: readonly ListChange[]) =>
+    this.#own.follow(selectKeys(allNodes), {
+      changed: (revision, changes) =>
         this.#byPath.size === 0 ? undefined : this.#nodesChanged(changes, revision),
-      lost: (_: number, bug?: Error) => {
-        if (bug !== undefined) this.#report(bug);
+      lost: () => {
         for (const client of this.#byWatcher.keys()) client.lost();
         this.#follow();
       },
-    };
-    new KeyWatch(this.#own, allNodes, next, watcher).start();
+    });
   }
 
   /** False if the member has no room for it. */
@@ -73,7 +67,7 @@ export class Watches {
     const watchers = this.#byPath.get(path) ?? new Map<Watcher, number>();
     watchers.set(watcher, (watchers.get(watcher) ?? 0) | what);
     this.#byPath.set(path, watchers);
-    if (this.#ofRpcx.get(path)?.isClosed !== false) this.#followInstances(path);
+    if (!this.#rpcxPaths.has(path)) this.#followInstances(path);
     const paths = this.#byWatcher.get(watcher) ?? new Set();
     this.#byWatcher.set(watcher, paths.add(path));
     return true;
@@ -99,8 +93,8 @@ export class Watches {
     watchers?.delete(watcher);
     if (watchers?.size === 0) {
       this.#byPath.delete(path);
-      this.#ofRpcx.get(path)?.close();
-      this.#ofRpcx.delete(path);
+      this.#rpcxPaths.get(path)?.close();
+      this.#rpcxPaths.delete(path);
     }
     if (this.#byWatcher.get(watcher)?.delete(path) === true) this.#names.giveBack([path]);
   }
@@ -110,66 +104,59 @@ export class Watches {
     this.#byWatcher.delete(watcher);
   }
 
-  async #nodesChanged(changes: readonly ListChange[], revision: number): Promise<void> {
-    for (const change of changes) await this.#nodeChanged(change, revision);
+  *#nodesChanged(changes: readonly ListChange[], revision: number): Steps<void> {
+    for (const change of changes) yield* this.#nodeChanged(change, revision);
   }
 
-  async #nodeChanged({ before, after, isOnlyInLists }: ListChange, revision: number): Promise<void> {
+  *#nodeChanged({ before, after, isOnlyInLists }: ListChange, revision: number): Steps<void> {
     const path = pathOf((after ?? before)!.name);
     const isNew = before === null || (after !== null && after.createRevision !== before.createRevision);
     const { created, deleted, dataChanged, childrenChanged } = watchEvents;
     const event = after === null ? deleted : isNew ? created : dataChanged;
-    if (isOnlyInLists !== true) await this.#tell(event, path, revision);
-    await this.#tellAbove(event, (after ?? before)!, revision);
-    if (event !== dataChanged) await this.#tell(childrenChanged, parentOf(path), revision);
+    if (isOnlyInLists !== true) yield* this.#trigger(event, path, revision);
+    yield* this.#triggerAbove(event, (after ?? before)!, revision);
+    if (event !== dataChanged) yield* this.#trigger(childrenChanged, parentOf(path), revision);
   }
 
-  async #tell(event: WatchEvent, path: string, revision: number): Promise<void> {
+  *#trigger(event: WatchEvent, path: string, revision: number): Steps<void> {
     for (const [watcher, what] of this.#byPath.get(path) ?? []) {
       if ((what & concerned[event]) === 0) continue;
       this.remove(watcher, path, concerned[event] & once);
-      await this.#notify(watcher, event, path, revision);
+      yield this.#notify(watcher, event, path, revision);
     }
   }
 
   /** For watches of whole trees. */
-  async #tellAbove(event: WatchEvent, node: Key, revision: number): Promise<void> {
+  *#triggerAbove(event: WatchEvent, node: Key, revision: number): Steps<void> {
     const path = pathOf(node.name);
     for (let above = path; above !== "/";) {
       above = parentOf(above);
       for (const [watcher, what] of this.#byPath.get(above) ?? [])
         if ((what & watched.tree) !== 0 && watcher.sees(node))
-          await this.#notify(watcher, event, path, revision);
+          yield this.#notify(watcher, event, path, revision);
     }
   }
 
-  async #notify(watcher: Watcher, event: WatchEvent, path: string, revision: number): Promise<void> {
+  #notify(watcher: Watcher, event: WatchEvent, path: string, revision: number): undefined {
     try {
       watcher.notify(event, path, revision);
     } catch (bug) {
-      this.#report(bug);
+      this.#own.core.reportBug("a ZooKeeper watch failed", bug);
       watcher.lost();
     }
-    this.#notified += 1;
-    if (this.#notified % clientsPerTurn === 0) await nextTurn();
-  }
-
-  #report(bug: unknown): void {
-    this.#own.core.reportBug("a ZooKeeper watch failed", bug);
   }
 
   /** rpcx consumers see all instances as children of `/rpcx.../SERVICE`. */
   #followInstances(path: string): void {
     const range = rpcxRange(path);
     if (range === null) return;
-    const watch = new KeyWatch(this.#own, range, this.#own.view.revision + 1, {
-      changed: (revision) => this.#tell(watchEvents.childrenChanged, path, revision),
-      lost: (_, bug) => {
-        if (bug !== undefined) this.#report(bug);
+    const watch = this.#own.follow(selectKeys(range), {
+      changed: (revision) => this.#trigger(watchEvents.childrenChanged, path, revision),
+      lost: () => {
+        this.#rpcxPaths.delete(path);
         for (const client of this.#byPath.get(path)?.keys() ?? []) client.lost();
       },
     });
-    this.#ofRpcx.set(path, watch);
-    watch.start();
+    this.#rpcxPaths.set(path, watch);
   }
 }

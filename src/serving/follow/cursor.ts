@@ -1,74 +1,278 @@
-/** Tells listeners when a service changes. It runs after the turn in which the member applied the change. */
+/**
+ * The one reader of the member's events for all protocols. It delivers each change to its followers, in order and
+ * without a gap. That can take longer than a heartbeat may wait, so it happens after the turn in which the member has
+ * applied the change, and in slices of a few milliseconds.
+ *
+ * Reading notifies the followers of keys at once, and collects batches for the others. Flushing delivers the batches.
+ * Each has its own slice of a turn, so that ZooKeeper's responses never wait for thousands of streams.
+ */
 
-import { joinNames } from "../../base/lib/names.ts";
-import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
+import type { Steps } from "../../base/lib/steps.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
+import type { RegistryEvent } from "../../state/machine/commands.ts";
+import type { Core } from "../contract.ts";
+import type { Rights } from "../rights.ts";
+import { FollowerIndex, type Group } from "./follower-index.ts";
+import type { Following, Selection, Sink } from "./selection.ts";
 
-/** A service; with an empty name, any service in the namespace; or `others`: anything that is not a service. */
-export type Changing = { readonly namespace: string; readonly service: string } | "others";
+/** Other work gets its turn after this many milliseconds. */
+const sliceMs = 5;
 
-export class Changes {
+/**
+ * It also gets its turn after this many batches or steps of sinks. A write to a stream takes about 10 µs, most of it
+ * after the slice, when Node uncorks the socket.
+ */
+const stepsPerSlice = 500;
+
+interface Follower {
+  readonly selection: Selection<unknown>;
+  readonly sink: Sink<unknown>;
+  readonly rights: Rights;
+  /** The first revision to deliver. */
+  from: number;
+  isClosed: boolean;
+  close(): void;
+}
+
+interface Found {
+  readonly revision: number;
+  readonly changes: readonly unknown[];
+}
+
+type Batches = Map<Group<Follower>, Found[]>;
+
+export class Cursor {
+  readonly #core: Core;
   readonly #member: Pick<RegistryMember, "registry">;
-  readonly #reportBug: (error: unknown) => void;
-  readonly #listeners = new Map<string, Set<() => void>>();
-  #collected: RegistryEvent[] = [];
-  #revision: number;
+  readonly #current = new FollowerIndex<Follower>();
+  /** Followers that may need past changes before they join the current ones. */
+  readonly #joining = new Set<Follower>();
+  /** The promises that sinks have returned, each with the first revision that it stands for. */
+  readonly #unfinished = new Map<Promise<void>, number>();
+  readonly #waiters: (() => void)[] = [];
+  /** The events up to this revision have been read. */
+  #readRevision: number;
+  /** The batches up to this revision have been delivered too. */
+  #deliveredRevision: number;
+  #batches: Batches = new Map();
+  /** When the oldest change was applied that no flush has taken yet. */
+  #appliedAtMs: number | null = null;
+  #reading: Steps<void> | null = null;
+  #flushing: Steps<void> | null = null;
+  #isPlanned = false;
+  #sliceEndsMs = 0;
 
-  constructor(member: Pick<RegistryMember, "registry">, reportBug: (error: unknown) => void) {
+  constructor(core: Core, member: Pick<RegistryMember, "registry">) {
+    this.#core = core;
     this.#member = member;
-    this.#reportBug = reportBug;
-    this.#revision = member.registry.revision;
+    this.#readRevision = member.registry.revision;
+    this.#deliveredRevision = member.registry.revision;
   }
 
-  /** Listeners have been told every change up to this revision. */
-  get revision(): number {
-    return this.#revision;
-  }
-
-  /** Calls `listener` once for each turn in which one of these has changed. Returns how to stop. */
-  listen(awaited: readonly Changing[], listener: () => void): () => void {
-    const keys = awaited.map(keyOf);
-    for (const key of keys) this.#listeners.set(key, (this.#listeners.get(key) ?? new Set()).add(listener));
-    return () => {
-      for (const key of keys) {
-        const listeners = this.#listeners.get(key);
-        listeners?.delete(listener);
-        if (listeners?.size === 0) this.#listeners.delete(key);
-      }
+  /** `Caller.follow`, after its checks. Each of `atClose` is called once, however following ends. */
+  follow(
+    start: Pick<Follower, "selection" | "sink" | "rights" | "from">,
+    atClose: readonly (() => void)[],
+  ): Following {
+    const close = (): void => {
+      if (follower.isClosed) return;
+      follower.isClosed = true;
+      this.#joining.delete(follower);
+      this.#current.delete(follower);
+      for (const end of atClose) end();
     };
+    const follower = { ...start, isClosed: false, close };
+    if (start.from > this.#member.registry.revision && start.sink.caughtUp === undefined)
+      this.#current.add(follower);
+    else this.#joining.add(follower);
+    if (this.#joining.has(follower)) this.wake();
+    return { close, deliveredRevision: () => this.#deliveredRevision };
   }
 
-  /** The member is still applying entries. Their changes are told together, right afterwards. */
-  collect(events: readonly RegistryEvent[]): void {
-    if (this.#collected.length === 0) setImmediate(() => this.tell());
-    for (const event of events) this.#collected.push(event);
+  /** For drains: whether every sink has passed on every change up to this revision. */
+  hasDelivered(revision: number): boolean {
+    return (
+      this.#deliveredRevision >= revision && this.#unfinished.values().every((first) => first > revision)
+    );
   }
 
-  /** Call it regularly too: a snapshot from the leader changes the state without events. */
-  tell(): void {
+  /** See `Caller.keysDelivered`. */
+  whenRead(): Promise<void> {
+    if (this.#hasReadAll) return Promise.resolve();
+    this.wake();
+    return new Promise((resolve) => this.#waiters.push(resolve));
+  }
+
+  /** Call it whenever the state may have changed. It only plans the work, so the member may still be applying entries. */
+  wake(): void {
+    if (this.#readRevision !== this.#member.registry.revision) this.#appliedAtMs ??= performance.now();
+    const isDone =
+      this.#hasReadAll && this.#flushing === null && this.#deliveredRevision === this.#readRevision;
+    if (isDone || this.#isPlanned) return;
+    this.#isPlanned = true;
+    setImmediate(() => this.#takeTurn());
+  }
+
+  get #hasReadAll(): boolean {
     const { revision } = this.#member.registry;
-    const fresh = this.#collected.filter((event) => event.revision > this.#revision);
-    const isComplete = fresh.length === revision - this.#revision;
-    this.#collected = [];
-    const keys = this.#listeners.size > 0 && isComplete ? fresh.flatMap(keysOf) : this.#listeners.keys();
-    const listeners = new Set([...new Set(keys)].flatMap((key) => [...(this.#listeners.get(key) ?? [])]));
-    for (const listener of listeners) {
-      try {
-        listener();
-      } catch (error) {
-        this.#reportBug(error);
-      }
-    }
-    this.#revision = revision;
+    return this.#reading === null && this.#readRevision === revision && this.#joining.size === 0;
   }
-}
 
-function keyOf(changing: Changing): string {
-  return typeof changing === "string" ? changing : joinNames(changing.namespace, changing.service);
-}
+  get #isSliceOver(): boolean {
+    return performance.now() > this.#sliceEndsMs;
+  }
 
-function keysOf(event: RegistryEvent): readonly string[] {
-  if (!isOfService(event)) return [keyOf("others")];
-  const { namespace, service } = event.type === "put" ? event.instance : event;
-  return [keyOf({ namespace, service }), keyOf({ namespace, service: "" })];
+  #takeTurn(): void {
+    this.#isPlanned = false;
+    if (this.#runSlice((this.#reading ??= this.#read()))) this.#reading = null;
+    if (this.#reading === null) this.#flushing ??= this.#flush();
+    if (this.#flushing !== null && this.#runSlice(this.#flushing)) this.#flushing = null;
+    if (this.#hasReadAll) for (const resolve of this.#waiters.splice(0)) resolve();
+    this.wake();
+  }
+
+  /** Returns whether the work has ended. */
+  #runSlice(work: Steps<void>): boolean {
+    this.#sliceEndsMs = performance.now() + sliceMs;
+    for (let steps = 0; steps < stepsPerSlice; steps += 1) {
+      if (work.next().done === true) return true;
+      if (this.#isSliceOver) break;
+    }
+    return false;
+  }
+
+  *#read(): Steps<void> {
+    const { revision } = this.#member.registry;
+    try {
+      yield* this.#deliverNew();
+      if (this.#joining.size > 0) yield* this.#deliverPast(revision);
+    } catch (bug) {
+      this.#fail([...this.#current.all(), ...this.#joining], revision, bug);
+    }
+    this.#readRevision = revision;
+  }
+
+  *#flush(): Steps<void> {
+    const [batches, revision, appliedAtMs] = [this.#batches, this.#readRevision, this.#appliedAtMs];
+    [this.#batches, this.#appliedAtMs] = [new Map(), null];
+    for (const [group, batch] of batches) yield* this.#notify(group, batch);
+    this.#deliveredRevision = revision;
+    if (appliedAtMs !== null && !this.#current.isEmpty)
+      this.#core.metrics.changesDelivered(performance.now() - appliedAtMs);
+  }
+
+  *#deliverNew(): Steps<void> {
+    const events = this.#current.isEmpty ? [] : this.#member.registry.eventsSince(this.#readRevision);
+    if (events !== null) return yield* this.#deliver(this.#current, events, this.#batches);
+    // A gap: the member has installed a snapshot, or has compacted the events. Every follower joins again.
+    for (const follower of this.#current.all()) {
+      follower.from = Math.max(follower.from, this.#readRevision + 1);
+      this.#current.delete(follower);
+      this.#joining.add(follower);
+    }
+  }
+
+  /** For all followers together, because after a restart thousands continue from about the same revision. */
+  *#deliverPast(revision: number): Steps<void> {
+    const { registry } = this.#member;
+    const joining = [...this.#joining];
+    const oldest = registry.compactedRevision + 1;
+    const first = joining.reduce(
+      (min, { from }) => (from < oldest ? min : Math.min(min, from)),
+      revision + 1,
+    );
+    const events = registry.eventsSince(first - 1)?.filter((event) => event.revision <= revision);
+    const known = events === undefined ? Math.max(oldest, revision + 1) : oldest;
+    const index = new FollowerIndex<Follower>();
+    for (const follower of joining) {
+      if (follower.from >= known) index.add(follower);
+      else yield this.#lose(follower, known);
+    }
+    const batches: Batches = new Map();
+    yield* this.#deliver(index, events ?? [], batches);
+    for (const [group, batch] of batches) yield* this.#notify(group, batch);
+    for (const follower of joining) {
+      if (!this.#joining.delete(follower)) continue;
+      follower.from = Math.max(follower.from, revision + 1);
+      this.#current.add(follower);
+      try {
+        follower.sink.caughtUp?.();
+      } catch (bug) {
+        this.#fail([follower], revision, bug);
+      }
+      if (this.#isSliceOver) yield;
+    }
+  }
+
+  *#deliver(index: FollowerIndex<Follower>, events: readonly RegistryEvent[], batches: Batches): Steps<void> {
+    const { registry } = this.#member;
+    for (const event of events) {
+      const { revision } = event;
+      for (const group of index.near(event, registry)) {
+        if (this.#isSliceOver) yield;
+        try {
+          const found = { revision, changes: group.selection.changesIn(event, registry, events) };
+          if (found.changes.length === 0) continue;
+          if (!group.selection.isBatched) yield* this.#notify(group, [found]);
+          else if (batches.has(group)) batches.get(group)!.push(found);
+          else batches.set(group, [found]);
+        } catch (bug) {
+          this.#fail([...group.followers], revision, bug);
+        }
+      }
+      if (this.#isSliceOver) yield;
+    }
+  }
+
+  *#notify({ selection, followers }: Group<Follower>, batch: readonly Found[]): Steps<void> {
+    const [first, last] = [batch[0]!.revision, batch.at(-1)!.revision];
+    const since = (from: number): readonly unknown[] =>
+      batch.flatMap(({ revision, changes }) => (revision < from ? [] : changes));
+    const all = since(first);
+    const byRights = new Map<Rights, readonly unknown[]>();
+    for (const follower of followers) {
+      const { from, rights, sink } = follower;
+      if (follower.isClosed || from > last) continue;
+      try {
+        let changes = from > first ? since(from) : all;
+        if (rights.isLimited && changes === all)
+          byRights.set(rights, (changes = byRights.get(rights) ?? selection.visibleTo(rights, all)));
+        else if (rights.isLimited) changes = selection.visibleTo(rights, changes);
+        const work = changes.length === 0 ? undefined : sink.changed(last, changes);
+        if (work instanceof Iterator) yield* work as Steps<void>;
+        else this.#holdDrains(work, first);
+      } catch (bug) {
+        this.#fail([follower], last, bug);
+      }
+      if (selection.isBatched || this.#isSliceOver) yield;
+    }
+  }
+
+  #holdDrains(work: unknown, first: number): void {
+    if (!(work instanceof Promise) || this.#unfinished.has(work)) return;
+    this.#unfinished.set(work, first);
+    void work.catch((bug: unknown) => this.#report(bug)).then(() => this.#unfinished.delete(work));
+  }
+
+  /** Only these followers miss the changes up to `revision`, whatever is wrong with them. */
+  #fail(followers: readonly Follower[], revision: number, bug: unknown): void {
+    this.#report(bug);
+    for (const follower of followers) this.#lose(follower, revision + 1, bug as Error);
+  }
+
+  #lose(follower: Follower, from: number, bug?: Error): undefined {
+    if (follower.isClosed) return;
+    const { sink } = follower;
+    try {
+      if (sink.lost === undefined) this.#holdDrains(sink.changed(from - 1, []), follower.from);
+      else follower.close();
+      sink.lost?.(from, bug);
+    } catch (error) {
+      if (bug === undefined) this.#report(error);
+    }
+  }
+
+  #report(bug: unknown): void {
+    this.#core.reportBug("a change could not be delivered", bug);
+  }
 }

@@ -1,74 +1,56 @@
-/** Finds the watches that an event can concern, at a cost that does not depend on how many others there are. */
+/** Finds the followers that an event can concern, at a cost that does not depend on how many others there are. */
 
-import type { KeyRange } from "../../state/keyspace/model.ts";
-import type { RegistryEvent } from "../../state/machine/commands.ts";
+import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
 import type { MachineView } from "../../state/machine/view.ts";
-import { shownService } from "../../protocols/common/keys/consumer-keys.ts";
+import { serviceOf, servicePath, type Selection } from "./selection.ts";
 
-/** Most watches have the same range as others. */
-export interface SameRange<Watch> {
-  readonly range: KeyRange;
-  readonly watches: Set<Watch>;
+/** The followers with the same selection. Most followers share theirs with others. */
+export interface Group<Follower> {
+  readonly selection: Selection<unknown>;
+  readonly followers: Set<Follower>;
 }
 
-export class WatchIndex<Watch extends { readonly range: KeyRange }> {
-  readonly #ranges = new Map<string, SameRange<Watch>>();
-  /** By the prefix that all keys of the range have. */
-  readonly #byKey = new ByPrefix<SameRange<Watch>>();
-  /** The ranges in which consumers see instances, by the prefix of the services. */
-  readonly #byService = new ByPrefix<SameRange<Watch>>();
+export class FollowerIndex<Follower extends { readonly selection: Selection<unknown> }> {
+  readonly #groups = new Map<string, Group<Follower>>();
+  readonly #byKey = new ByPrefix<Group<Follower>>();
+  readonly #byService = new ByPrefix<Group<Follower>>();
 
   get isEmpty(): boolean {
-    return this.#ranges.size === 0;
+    return this.#groups.size === 0;
   }
 
-  *all(): Generator<Watch> {
-    for (const { watches } of this.#ranges.values()) yield* watches;
+  *all(): Generator<Follower> {
+    for (const { followers } of this.#groups.values()) yield* followers;
   }
 
-  add(watch: Watch): void {
-    const { range } = watch;
-    const known = this.#ranges.get(idOf(range));
-    if (known !== undefined) return void known.watches.add(watch);
-    const same = { range, watches: new Set([watch]) };
-    this.#ranges.set(idOf(range), same);
-    this.#byKey.add(commonPrefix(range), same);
-    const service = shownService(range);
-    if (service !== null) this.#byService.add(service, same);
+  add(follower: Follower): void {
+    const { selection } = follower;
+    const known = this.#groups.get(selection.id);
+    if (known !== undefined) return void known.followers.add(follower);
+    const group = { selection, followers: new Set([follower]) };
+    this.#groups.set(selection.id, group);
+    for (const prefix of selection.keyPrefixes) this.#byKey.add(prefix, group);
+    for (const prefix of selection.servicePrefixes) this.#byService.add(prefix, group);
   }
 
-  delete(watch: Watch): void {
-    const { range } = watch;
-    const same = this.#ranges.get(idOf(range));
-    if (same?.watches.delete(watch) !== true || same.watches.size > 0) return;
-    this.#ranges.delete(idOf(range));
-    this.#byKey.delete(commonPrefix(range), same);
-    const service = shownService(range);
-    if (service !== null) this.#byService.delete(service, same);
+  delete(follower: Follower): void {
+    const { selection } = follower;
+    const group = this.#groups.get(selection.id);
+    if (group?.followers.delete(follower) !== true || group.followers.size > 0) return;
+    this.#groups.delete(selection.id);
+    for (const prefix of selection.keyPrefixes) this.#byKey.delete(prefix, group);
+    for (const prefix of selection.servicePrefixes) this.#byService.delete(prefix, group);
   }
 
-  near(event: RegistryEvent, registry: MachineView): ReadonlySet<SameRange<Watch>> {
-    const found = new Set<SameRange<Watch>>();
-    if (event.type === "keys")
-      for (const { before, after } of event.changes) this.#byKey.collect((after ?? before)!.name, found);
-    else if (event.type === "delete") this.#byService.collect(event.service, found);
-    else if (event.type === "put") {
-      this.#byService.collect(event.instance.service, found);
-      const name = registry.keyNameOf(event.instance);
-      if (name !== null) this.#byKey.collect(name, found);
-    }
+  near(event: RegistryEvent, view: MachineView): ReadonlySet<Group<Follower>> {
+    const found = new Set<Group<Follower>>();
+    if (isOfService(event)) this.#byService.collect(servicePath(serviceOf(event)), found);
+    else for (const { before, after } of event.changes) this.#byKey.collect((after ?? before)!.name, found);
+    // A drain takes the key that announces the instance out of lists.
+    const announcing = event.type === "put" ? view.keyNameOf(event.instance) : null;
+    if (announcing !== null) this.#byKey.collect(announcing, found);
     return found;
   }
-}
-
-function idOf({ name, end }: KeyRange): string {
-  return JSON.stringify([name, end]);
-}
-
-function commonPrefix({ name, end = name }: KeyRange): string {
-  let length = 0;
-  while (length < name.length && name[length] === end[length]) length += 1;
-  return name.slice(0, length);
 }
 
 /** Longer prefixes are cut, which bounds the look-ups for one name. */

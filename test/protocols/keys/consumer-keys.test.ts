@@ -2,7 +2,9 @@
 
 import { expect, test } from "vitest";
 import { describedInstance } from "../../../src/protocols/common/keys/described-instance.ts";
-import { allWatchesTold, KeyWatch, type KeyWatcher } from "../../../src/protocols/common/keys/key-selection.ts";
+import type { Sink } from "../../../src/serving/follow/selection.ts";
+import type { ListChange } from "../../../src/protocols/common/keys/drained-providers.ts";
+import { selectKeys } from "../../../src/protocols/common/keys/key-selection.ts";
 import { readKeys } from "../../../src/protocols/common/keys/consumer-keys.ts";
 import { deregister, register } from "../../support/commands.ts";
 import { servedMember, type ServedMember } from "./served-member.ts";
@@ -66,19 +68,19 @@ test.for([
   const name = `etcd/${base}`;
   const list = { name, end: `${name.slice(0, -1)}0` };
   const told: string[] = [];
-  const watcher: KeyWatcher = {
+  const watcher: Sink<ListChange> = {
     changed: (_, changes) => {
       for (const { before, after } of changes)
         told.push(after === null ? `- ${before?.name}` : `+ ${after.name}`);
     },
     lost: () => {},
   };
-  new KeyWatch(member.core.own, list, 1, watcher).start();
+  member.core.own.follow(selectKeys(list), watcher, 1);
   member.commit(register("a1", other, service));
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(inWords(readKeys(member.registry, list)!.keys)).toEqual([`${name}${id}=${value}`]);
   member.commit(deregister("a1", service));
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(readKeys(member.registry, list)!.count).toBe(0);
   expect(told).toEqual([`+ ${name}${id}`, `- ${name}a1`]);
 });
@@ -91,21 +93,24 @@ test("a program that keeps its own keys below the name of a service sees no othe
 test("a watch of such keys tells when instances come and go", async () => {
   const member = withInstances();
   const told: string[] = [];
-  const watch = new KeyWatch(member.core.own, range, 5, {
-    changed: (_, changes) => {
-      told.push(
-        ...changes.map(({ before, after }) => (after === null ? `- ${before?.name}` : `+ ${after.name}`)),
-      );
+  member.core.own.follow(
+    selectKeys(range),
+    {
+      changed: (_, changes) => {
+        told.push(
+          ...changes.map(({ before, after }) => (after === null ? `- ${before?.name}` : `+ ${after.name}`)),
+        );
+      },
+      lost: () => {
+        told.push("lost");
+      },
     },
-    lost: () => {
-      told.push("lost");
-    },
-  });
-  watch.start();
+    5,
+  );
   member.commit(register("a4", { host: "h", port: 1 }, "Arith"));
   member.commit(register("b2", {}, "Other"));
   member.commit(deregister("a4", "Arith"));
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(told).toEqual(["+ etcd//rpcx_test/Arith/tcp@h:1", "- etcd//rpcx_test/Arith/a4"]);
 
   told.length = 0;
@@ -114,6 +119,6 @@ test("a watch of such keys tells when instances come and go", async () => {
   const instance = describedInstance(name, bytes(""));
   member.commit(transaction([put(name, "", { lease: "l", instance })]));
   member.advance(9_001);
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(told).toEqual([`+ ${name}`, `- ${name}`]);
 });

@@ -2,7 +2,9 @@ import { expect, test } from "vitest";
 import { readKeys } from "../../../src/protocols/common/keys/consumer-keys.ts";
 import { describedInstance } from "../../../src/protocols/common/keys/described-instance.ts";
 import { stillDrained } from "../../../src/protocols/common/keys/drained-providers.ts";
-import { allWatchesTold, KeyWatch } from "../../../src/protocols/common/keys/key-selection.ts";
+import type { Sink } from "../../../src/serving/follow/selection.ts";
+import type { ListChange } from "../../../src/protocols/common/keys/drained-providers.ts";
+import { selectKeys } from "../../../src/protocols/common/keys/key-selection.ts";
 import { effective, type InstanceStatus } from "../../../src/state/registry/model.ts";
 import { servedMember, type ServedMember } from "./served-member.ts";
 import { bytes, put, transaction } from "../../keyspace/keys.ts";
@@ -40,11 +42,11 @@ function watch(
   from = member.registry.revision + 1,
 ) {
   const told: string[] = [];
-  const changed: KeyWatch["watcher"]["changed"] = (revision, changes) => {
+  const changed: Sink<ListChange>["changed"] = (revision, changes) => {
     for (const { after } of changes)
       told.push(after === null ? `${revision} -` : `${revision} + ${after.modRevision}`);
   };
-  new KeyWatch(member.core.own, range, from, { changed, lost: () => {} }).start();
+  member.core.own.follow(selectKeys(range), { changed, lost: () => {} }, from);
   return told;
 }
 
@@ -57,21 +59,21 @@ test.for(active)("%s: a drained provider is in no list until the drain ends", as
 
   patch("draining");
   const drainedAt = member.registry.revision;
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(listed()).toBe(0);
   expect(ofConsumer).toEqual([`${drainedAt} -`]);
   expect(readKeys(member.registry, { name })?.count).toBe(1);
 
   // As rpcx does every minute.
   write();
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(status()).toBe("draining");
   expect(ofConsumer).toHaveLength(1);
   expect(ofProvider).toHaveLength(1);
 
   patch("up");
   const { revision } = member.registry;
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(listed()).toBe(1);
   expect(ofConsumer).toEqual([`${drainedAt} -`, `${revision} + ${revision}`]);
   expect(ofProvider).toHaveLength(1);
@@ -84,11 +86,11 @@ test("an override takes a provider out of lists, and its end brings it back", as
   expect(listed()).toBe(0);
   member.advance(2_001);
   expect(listed()).toBe(1);
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(told).toEqual(["3 -", "4 + 4"]);
   // A consumer that was away learns it too.
   const later = watch(member, list, 3);
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(later).toEqual(told);
 });
 

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { readKeys } from "../../../src/protocols/common/keys/consumer-keys.ts";
 import { describedInstance } from "../../../src/protocols/common/keys/described-instance.ts";
-import { allWatchesTold, KeyWatch } from "../../../src/protocols/common/keys/key-selection.ts";
+import { selectKeys } from "../../../src/protocols/common/keys/key-selection.ts";
 import type { KeyRange } from "../../../src/state/keyspace/model.ts";
 import { bytes, put, transaction } from "../../keyspace/keys.ts";
 import { deregister, register } from "../../support/commands.ts";
@@ -16,13 +16,17 @@ function below(folder: string): KeyRange {
 /** The changes that a watch from the first revision on receives. */
 function watch(member: ServedMember, range: KeyRange): readonly string[] {
   const told: string[] = [];
-  new KeyWatch(member.core.own, range, 1, {
-    changed: (_, changes) =>
-      void told.push(
-        ...changes.map(({ before, after }) => (after ? `+ ${after.name}` : `- ${before?.name}`)),
-      ),
-    lost: () => void told.push("lost"),
-  }).start();
+  member.core.own.follow(
+    selectKeys(range),
+    {
+      changed: (_, changes) =>
+        void told.push(
+          ...changes.map(({ before, after }) => (after ? `+ ${after.name}` : `- ${before?.name}`)),
+        ),
+      lost: () => void told.push("lost"),
+    },
+    1,
+  );
   return told;
 }
 
@@ -44,11 +48,11 @@ test.for([
   const range = below(`etcd/${folder}`);
   const live = watch(member, range);
   announce(member, key, value);
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(readKeys(member.registry, range)?.keys).toEqual([]);
   member.commit({ kind: "revokeLease", id: key });
   const replayed = watch(member, range);
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect([live, replayed]).toEqual([[], []]);
 });
 
@@ -82,10 +86,10 @@ test("instances of other namespaces reach neither reads nor watches", async () =
   const range = below("etcd/hello.rpc");
   const told = watch(member, range);
   member.commit({ ...register("a1", {}, "hello.rpc"), namespace: "staging" });
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(readKeys(member.registry, range)?.keys).toEqual([]);
   member.commit({ ...deregister("a1", "hello.rpc"), namespace: "staging" });
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(told).toEqual([]);
 });
 
@@ -95,7 +99,7 @@ test("Kitex consumers do not see an instance of weight 0, because they would rea
   const told = watch(member, range);
   member.commit(register("a1", { host: "h", port: 1 }, "hello"));
   member.commit(register("a1", { host: "h", port: 1, weight: 0 }, "hello"));
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(readKeys(member.registry, range)?.keys).toEqual([]);
   expect(told).toEqual([`+ ${range.name}h:1`, `- ${range.name}h:1`]);
 });

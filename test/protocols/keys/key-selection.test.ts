@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { allWatchesTold, KeyWatch } from "../../../src/protocols/common/keys/key-selection.ts";
+import { selectKeys } from "../../../src/protocols/common/keys/key-selection.ts";
 import type { KeyRange } from "../../../src/state/keyspace/model.ts";
 import { Machine } from "../../../src/state/machine/machine.ts";
 import { put, transaction } from "../../keyspace/keys.ts";
@@ -15,15 +15,18 @@ function watch(
   watched: KeyRange = range,
 ): { told: string[]; close: () => void } {
   const told: string[] = [];
-  const keyWatch = new KeyWatch(member.core.own, watched, from, {
-    changed: (revision, changes) => {
-      told.push(`${revision}: ${changes.map(({ before, after }) => (after ?? before)?.name).join(" ")}`);
+  const keyWatch = member.core.own.follow(
+    selectKeys(watched),
+    {
+      changed: (revision, changes) => {
+        told.push(`${revision}: ${changes.map(({ before, after }) => (after ?? before)?.name).join(" ")}`);
+      },
+      lost: (known) => {
+        told.push(`lost before ${known}`);
+      },
     },
-    lost: (known) => {
-      told.push(`lost before ${known}`);
-    },
-  });
-  keyWatch.start();
+    from,
+  );
   return { told, close: () => keyWatch.close() };
 }
 
@@ -35,16 +38,16 @@ test("a watch tells past and new changes of its range, each once and in order", 
   const ofOneKey = watch(member, 1, { name: "a2" });
   const fromFuture = watch(member, 5);
   member.commit(register("x"));
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   member.commit(transaction([put("a4", "")]));
   member.commit(transaction([{ kind: "delete", ...range }]));
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(fromPast.told).toEqual(["2: a2 a3", "4: a4", "5: a1 a2 a3 a4"]);
   expect(ofOneKey.told).toEqual(["2: a2", "5: a2"]);
   expect(fromFuture.told).toEqual(["5: a1 a2 a3 a4"]);
   fromPast.close();
   member.commit(transaction([put("a5", "")]));
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(fromPast.told).toHaveLength(3);
   expect(fromFuture.told).toHaveLength(2);
 });
@@ -53,14 +56,14 @@ test("a watch ends when changes are no longer known, such as after a restore, an
   const member = servedMember();
   member.commit(transaction([put("a1", "")]));
   const past = watch(member, 2);
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   const restored = Machine.load(member.registry.takeChanges().puts);
   restored.leapAhead();
   member.replaceRegistry(restored);
   const known = 2 ** 40 + 1;
   const next = watch(member, known);
   member.commit(transaction([put("a2", "")]));
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(past.told).toEqual([`lost before ${known}`]);
   expect(next.told).toEqual([`${known}: a2`]);
 });
@@ -72,7 +75,7 @@ test("a watch that fails ends alone, and says from where its client can continue
     const changed = (): never => {
       throw new Error("planted");
     };
-    new KeyWatch(member.core.own, range, 1, { changed, lost: (from, bug) => lost.push(from, bug) }).start();
+    member.core.own.follow(selectKeys(range), { changed, lost: (from, bug) => lost.push(from, bug) }, 1);
   };
   const before = watch(member, 1);
   failing(range);
@@ -80,7 +83,7 @@ test("a watch that fails ends alone, and says from where its client can continue
   const after = watch(member, 1);
   for (const name of ["a1", "a2"]) {
     member.commit(transaction([put(name, "")]));
-    await allWatchesTold(member.core);
+    await member.core.own.keysDelivered();
   }
   expect([before.told, after.told]).toEqual([
     ["1: a1", "2: a2"],
@@ -98,11 +101,10 @@ test("thousands of watches are told after the change is applied, and other work 
     told += 1;
   };
   const lost = (): void => {};
+  for (let i = 0; i < 5_000; i += 1) member.core.own.follow(selectKeys({ name: "a" }), { changed, lost }, 1);
   for (let i = 0; i < 5_000; i += 1)
-    new KeyWatch(member.core.own, { name: "a" }, 1, { changed, lost }).start();
-  for (let i = 0; i < 5_000; i += 1)
-    new KeyWatch(member.core.own, { name: "a", end: `b${i}` }, 1, { changed, lost }).start();
-  await allWatchesTold(member.core);
+    member.core.own.follow(selectKeys({ name: "a", end: `b${i}` }), { changed, lost }, 1);
+  await member.core.own.keysDelivered();
   member.commit(transaction([put("a", "")]));
   expect(told).toBe(0);
   let turns = 0;
@@ -111,7 +113,7 @@ test("thousands of watches are told after the change is applied, and other work 
     if (told < 10_000) setImmediate(countTurns);
   };
   countTurns();
-  await allWatchesTold(member.core);
+  await member.core.own.keysDelivered();
   expect(told).toBe(10_000);
   // They take at least 200 ms.
   expect(turns).toBeGreaterThan(20);

@@ -13,7 +13,7 @@ export function seesService(rights: Rights, service: string): boolean {
   return rights.sees(serviceResource({ namespace: "default", service }));
 }
 
-/** It parses the key, because the instance may be gone by the time that a watch is told. */
+/** It parses the key, because the instance may be gone by the time that a watch gets the change. */
 export function announcesVisibleService(rights: Rights, key: Key): boolean {
   const described = key.lease === "" ? undefined : describedByKey(key);
   return described !== undefined && seesService(rights, described.service);

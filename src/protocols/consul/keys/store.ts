@@ -8,7 +8,8 @@ import { isWithin } from "../../../state/keyspace/keys-before.ts";
 import { keyRoots, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
 import { changesForConsumers, recordConsumer } from "../../common/keys/consumer-keys.ts";
-import { holdForKeys } from "../../common/keys/hold-for-keys.ts";
+import { selectKeys } from "../../common/keys/key-selection.ts";
+import { anyKey } from "../../../serving/follow/selection.ts";
 import { queryHeaders, reaches, seenRevision, waitMsOf } from "../blocking.ts";
 import { hasFlag, type ConsulCall } from "../call.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
@@ -50,13 +51,13 @@ async function revisionAfter(call: ConsulCall, range: KeyRange): Promise<number>
   const keyRevision = (): number | null =>
     range.end === undefined ? (caller.view.key(range.name)?.modRevision ?? null) : null;
   const seen = seenRevision(call);
-  const isWaiting = seen !== null && (await reaches(call, ["others"], () => caller.view.revision >= seen));
+  const isWaiting = seen !== null && (await reaches(call, [anyKey], () => caller.view.revision >= seen));
   const revision = keyRevision();
   if (!isWaiting) return revision ?? caller.view.revision;
-  const after = Math.max(seen, caller.view.revision);
+  const waitMs = call.exchange.startedAtMs + waitMsOf(call) - performance.now();
   const hasChanged =
     (revision === null ? hasChangedSince(caller.view, range, seen) : revision > seen) ||
-    (await holdForKeys(call, [range], { after, waitMs: waitMsOf(call) })) === "met";
+    (await caller.waitFor({ awaited: [selectKeys(range)], waitMs })) === "met";
   return keyRevision() ?? (hasChanged ? caller.view.revision : seen);
 }
 

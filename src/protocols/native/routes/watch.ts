@@ -58,19 +58,11 @@ export const watchServices: Endpoint = watch({
     const afterRevision = revisionIn(member.clusterId, cursor);
     const { namespace = caller.namespace, service: services = [], prefix: prefixes = [] } = query;
     const filter = coveredBy(caller, { namespace, services, prefixes });
-    // Each `sync` event tells the client how old its data is.
+    // Each `sync` event shows the client how old its data is.
     const subscription = caller.subscribe({ staysWithoutLeader: true });
     const [watched, names] = [core.shared(WatchedNames), [...filter.services, ...filter.prefixes]];
     watched.mustTake(names);
     subscription.onEnd(() => watched.giveBack(names));
-    const followed = [
-      ...filter.services.map((service) => ({ namespace, service })),
-      ...(filter.services.length + filter.prefixes.length === 0 ? [""] : filter.prefixes).map((prefix) => ({
-        namespace,
-        prefix,
-      })),
-    ];
-    for (const one of followed) subscription.onEnd(core.clients.subscribes(caller, one));
     // The client may come from a member that was further ahead. It must not get anything older than it has.
     await caller.read({ minRevision: afterRevision, waitMs: core.limits.watch.behindWaitMs });
     return {

@@ -4,6 +4,7 @@ import { compareText } from "../../../base/lib/names.ts";
 import type { ServiceEvent } from "../../../state/registry/commands.ts";
 import type { RegistryView } from "../../../state/registry/view.ts";
 import type { Caller } from "../../../serving/contract.ts";
+import { selectServices, type Selection } from "../../../serving/follow/selection.ts";
 import { serviceResource, type Resource } from "../../../serving/rights.ts";
 
 /** The services named, and those with one of the prefixes. Without any: the whole namespace. */
@@ -28,29 +29,16 @@ export function coveredBy(caller: Caller, filter: WatchFilter): WatchFilter {
   return { namespace, services, prefixes };
 }
 
-/** The same text for every way to write the same filter. */
-export function watchFilterKey({ namespace, services, prefixes }: WatchFilter): string {
-  return JSON.stringify([namespace, sortedSet(services), sortedSet(prefixes)]);
-}
-
-function sortedSet(names: readonly string[]): string[] {
-  return [...new Set(names)].sort(compareText);
-}
-
 /** Whether the filter can match services that do not exist yet. */
 export function isOpenEnded(filter: WatchFilter): boolean {
   return filter.prefixes.length > 0 || filter.services.length === 0;
 }
 
-export function serviceOf(event: ServiceEvent): { readonly namespace: string; readonly service: string } {
-  return event.type === "put" ? event.instance : event;
-}
-
-export function matches(filter: WatchFilter, event: ServiceEvent): boolean {
-  const { namespace, service } = serviceOf(event);
-  if (namespace !== filter.namespace) return false;
-  if (filter.services.length === 0 && filter.prefixes.length === 0) return true;
-  return filter.services.includes(service) || filter.prefixes.some((prefix) => service.startsWith(prefix));
+export function selectionOf({ namespace, services, prefixes }: WatchFilter): Selection<ServiceEvent> {
+  return selectServices([
+    ...services.map((service) => ({ namespace, service })),
+    ...(services.length + prefixes.length === 0 ? [""] : prefixes).map((prefix) => ({ namespace, prefix })),
+  ]);
 }
 
 /** How many services are read from the registry at once. */

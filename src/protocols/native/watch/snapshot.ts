@@ -9,7 +9,7 @@ import { LRUCache } from "lru-cache";
 import type { Instance } from "../../../state/registry/model.ts";
 import type { RegistryView } from "../../../state/registry/view.ts";
 import { instanceJson } from "../schema/render.ts";
-import { servicesIn, watchFilterKey, type WatchFilter } from "./filter.ts";
+import { servicesIn, selectionOf, type WatchFilter } from "./filter.ts";
 import type { WatchFormat } from "./frames.ts";
 
 /** Roughly; a piece has at least one instance. */
@@ -32,7 +32,7 @@ export class Snapshot {
   constructor(format: WatchFormat, registry: RegistryView, filter: WatchFilter, cache: PieceCache) {
     const { revision } = registry;
     this.revision = revision;
-    this.#key = `${format} ${watchFilterKey(filter)} ${revision}`;
+    this.#key = `${format} ${selectionOf(filter).id} ${revision}`;
     this.#cache = cache;
     this.#parts.push(format === "sse" ? `id: ${revision}\nevent: snapshot\ndata: ` : "");
     this.#parts.push(`{"type":"snapshot","revision":${revision},"services":{`);

@@ -92,11 +92,11 @@ export class WatchStream {
     else this.#sendSnapshot();
   }
 
-  /** Tells the client the present revision, so that it can resume from there. */
-  sync(frame: Buffer, revision: number): void {
-    if (!this.#isLive || revision < this.#revision || this.#response.writableNeedDrain) return;
-    this.#revision = revision;
-    this.#write(frame);
+  /** Sends the revision from which the client can resume: `revision`, unless this stream is beyond it. */
+  sync(frameAt: (revision: number) => Buffer, revision: number): void {
+    if (!this.#isLive || this.#response.writableNeedDrain) return;
+    this.#revision = Math.max(revision, this.#revision);
+    this.#write(frameAt(this.#revision));
   }
 
   /**

@@ -1,0 +1,87 @@
+/** The arguments of `caller.follow`: which changes to deliver, and where to. */
+
+import type { Steps } from "../../base/lib/steps.ts";
+import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
+import type { MachineView } from "../../state/machine/view.ts";
+import type { ServiceEvent } from "../../state/registry/commands.ts";
+import type { Consumed } from "../clients.ts";
+import { serviceResource, type Rights } from "../rights.ts";
+
+/** Make one with `selectServices`, or with `selectKeys` in protocols/common/keys. */
+export interface Selection<Change> {
+  /** Selections with the same id share the work of finding their changes, and get the same array. */
+  readonly id: string;
+  /** Only events of keys and services with these prefixes reach `changesIn`. Services are named by `servicePath`. */
+  readonly keyPrefixes: readonly string[];
+  readonly servicePrefixes: readonly string[];
+  /** The follower counts as a consumer of these, and its token must cover the named ones. */
+  readonly consumed: readonly Consumed[];
+  /** Whether all changes that wait are delivered in one call. Otherwise each revision has its own call. */
+  readonly isBatched: boolean;
+  /** `round`: all events that are being delivered together with this one. */
+  changesIn(event: RegistryEvent, view: MachineView, round: readonly RegistryEvent[]): readonly Change[];
+  /** Leaves out the changes that a limited token may not see. */
+  visibleTo(rights: Rights, changes: readonly Change[]): readonly Change[];
+}
+
+export interface Sink<Change> {
+  /**
+   * The changes up to `revision`, in order. Long work returns its steps, and later changes wait for them. A sink that
+   * passes the changes on later returns a promise, and only drains wait for it.
+   */
+  changed(revision: number, changes: readonly Change[]): void | Steps<void> | Promise<void>;
+  /** The changes from before the call of `follow` have been delivered. */
+  caughtUp?(): void;
+  /**
+   * Following has ended, because the changes before `from` are no longer known or a bug prevented their delivery. The
+   * bug is logged already. A sink that needs only the newest state has no `lost`: it gets `changed` without changes
+   * instead, and following continues.
+   */
+  lost?(from: number, bug?: Error): void;
+}
+
+export interface Following {
+  /** The sink has been given every change from the call of `follow` up to this revision. */
+  readonly deliveredRevision: () => number;
+  readonly close: () => void;
+}
+
+/** The path of a prefix is the beginning of the paths of its services. No other path begins with that of a service. */
+export function servicePath(of: Consumed): string {
+  return "service" in of ? `${of.namespace}\n${of.service}\n` : `${of.namespace}\n${of.prefix}`;
+}
+
+export function serviceOf(event: ServiceEvent): { readonly namespace: string; readonly service: string } {
+  return event.type === "put" ? event.instance : event;
+}
+
+/** The events of these services, or without a list, of all services in all namespaces. */
+export function selectServices(consumed?: readonly Consumed[]): Selection<ServiceEvent> {
+  const paths = new Set(consumed?.map(servicePath) ?? [""]);
+  const prefixes = [...paths].filter((path) => !/\n.*\n/s.test(path));
+  const isSelected = (path: string): boolean =>
+    paths.has(path) || prefixes.some((prefix) => path.startsWith(prefix));
+  return {
+    id: `services ${JSON.stringify([...paths].sort())}`,
+    keyPrefixes: [],
+    servicePrefixes: [...paths],
+    consumed: consumed ?? [],
+    isBatched: true,
+    changesIn: (event) => (isOfService(event) && isSelected(servicePath(serviceOf(event))) ? [event] : []),
+    visibleTo: (rights, events) => {
+      const visible = events.filter((event) => rights.sees(serviceResource(serviceOf(event))));
+      return visible.length === events.length ? events : visible;
+    },
+  };
+}
+
+/** Reports that a key has changed, but not which one. */
+export const anyKey: Selection<null> = {
+  id: "any key",
+  keyPrefixes: [""],
+  servicePrefixes: [],
+  consumed: [],
+  isBatched: true,
+  changesIn: (event) => (isOfService(event) ? [] : [null]),
+  visibleTo: (_, changes) => changes,
+};
