@@ -16,7 +16,7 @@ import { snapshotBytesKept } from "../../src/protocols/native/watch/hub.ts";
 import { auditKinds } from "../../src/base/lib/audit.ts";
 import { measuredServicesMax } from "../../src/base/observability/service-metrics.ts";
 import { longJobsMax } from "../../src/serving/long-work.ts";
-import { answerCacheBytesMax } from "../../src/serving/listeners/http/response-cache.ts";
+import { answerCacheBytesMax } from "../../src/serving/listeners/http/encoded-lists.ts";
 import { connectionLimits } from "../../src/serving/listeners/http/http-server.ts";
 import { defaultReplicaSettings as replica } from "../../src/cluster/replica/settings.ts";
 import { emptyHeapBytes, heapLimitOfRegistry } from "../../src/cluster/runtime/memory.ts";
@@ -152,7 +152,7 @@ const local = [
     "those from which a watch resumes",
     "serving/follow/cursor.ts",
   ],
-  ["Encoded lists", size(answerCacheBytesMax), "serving/listeners/http/response-cache.ts"],
+  ["Encoded lists", size(answerCacheBytesMax), "serving/listeners/http/encoded-lists.ts"],
   ["Long lists that wait to be built", count(longJobsMax), "serving/long-work.ts"],
   [
     "Encoded snapshots; changes for watches",

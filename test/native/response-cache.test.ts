@@ -3,7 +3,7 @@ import { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
 import { gunzipSync } from "node:zlib";
 import type { Body } from "../../src/serving/listeners/http/response.ts";
-import { AnswerCache, type List } from "../../src/serving/listeners/http/response-cache.ts";
+import { AnswerCache, type List } from "../../src/serving/listeners/http/encoded-lists.ts";
 
 function accepting(encoding: string): IncomingMessage {
   const request = new IncomingMessage(new Socket());

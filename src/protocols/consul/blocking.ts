@@ -7,7 +7,7 @@ import { setTimeout } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import { joinNames } from "../../base/lib/names.ts";
 import { json, type HttpResponse, type ResponseHeaders } from "../../serving/listeners/http/response.ts";
-import { encodedOnce, type Piece } from "../../serving/listeners/http/response-cache.ts";
+import { encodedOnce, type Piece } from "../../serving/listeners/http/encoded-lists.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
 import type { Changing } from "../../serving/contract.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";

@@ -2,7 +2,7 @@
 
 import { compareText } from "../../base/lib/names.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
-import type { Piece } from "../../serving/listeners/http/response-cache.ts";
+import type { Piece } from "../../serving/listeners/http/encoded-lists.ts";
 import { checkStatuses } from "../../state/registry/checks.ts";
 import { nodesPlace, type Instance } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";

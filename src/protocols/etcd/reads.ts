@@ -5,7 +5,7 @@ import type { Caller } from "../../serving/contract.ts";
 import { LongResponse, type GrpcCall } from "../../serving/listeners/grpc/method.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
 import { consumedBy, readKeys, recordConsumer } from "../common/keys/consumer-keys.ts";
-import { ResponseCache } from "../common/keys/response-cache.ts";
+import { ResponseCache } from "../../serving/response-cache.ts";
 import { type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { firstReadable } from "./compaction.ts";

@@ -1,7 +1,7 @@
 /** Answers the reads of Eureka's clients: all applications, recent changes, one application, or one instance. */
 
 import { preferred } from "../../serving/listeners/http/accept.ts";
-import { encodedOnce, type Piece } from "../../serving/listeners/http/response-cache.ts";
+import { encodedOnce, type Piece } from "../../serving/listeners/http/encoded-lists.ts";
 import { text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { joinNames } from "../../base/lib/names.ts";

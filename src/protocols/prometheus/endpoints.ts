@@ -2,7 +2,7 @@
 
 import { onDemand } from "../common/on-demand.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
-import { encodedOnce, type Piece } from "../../serving/listeners/http/response-cache.ts";
+import { encodedOnce, type Piece } from "../../serving/listeners/http/encoded-lists.ts";
 import { read, type Endpoint, type EndpointCall } from "../../serving/listeners/http/endpoint.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { matches } from "../../state/registry/query.ts";

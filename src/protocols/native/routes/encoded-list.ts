@@ -1,7 +1,7 @@
 /** Responds with a list that is encoded once for each revision. */
 
 import type { HttpResponse } from "../../../serving/listeners/http/response.ts";
-import { encodedOnce, type List } from "../../../serving/listeners/http/response-cache.ts";
+import { encodedOnce, type List } from "../../../serving/listeners/http/encoded-lists.ts";
 import type { EndpointCall } from "../../../serving/listeners/http/endpoint.ts";
 import { clientHas } from "../../../serving/listeners/http/preconditions.ts";
 

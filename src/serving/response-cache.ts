@@ -3,8 +3,8 @@
  * Building and encoding a list of ten keys is a fifth of what its request costs.
  */
 
-import type { Consumed } from "../../../serving/clients.ts";
-import type { Caller } from "../../../serving/contract.ts";
+import type { Consumed } from "./clients.ts";
+import type { Caller } from "./contract.ts";
 
 /** Of one revision. Further responses are not kept. */
 const bytesMax = 4 * 1024 * 1024;
