@@ -1,48 +1,110 @@
 /**
- * Responses to reads of keys, encoded once for each revision: the consumers of a service all send the same request.
- * Building and encoding a list of ten keys is a fifth of what its request costs.
+ * The encoded responses of all protocols, because the consumers of a service all send the same request. An entry is valid
+ * for one revision. All share one bound in bytes, and the one that was not used for longest is dropped first.
  */
 
+import { LRUCache } from "lru-cache";
 import type { Consumed } from "./clients.ts";
-import type { Caller } from "./contract.ts";
+import type { Caller, Core } from "./contract.ts";
+import type { Rights } from "./rights.ts";
 
-/** Of one revision. Further responses are not kept. */
-const bytesMax = 4 * 1024 * 1024;
+export const responseCacheBytesMax = 64 * 1024 * 1024;
 
-interface Response {
-  readonly encoded: Uint8Array;
+/** What an entry costs beside its bytes and its name, roughly: its other fields and the map's own memory. */
+const entryOverheadBytes = 512;
+
+interface Entry {
+  readonly body: string | Uint8Array | readonly Uint8Array[];
+  readonly revision: number;
+}
+
+interface KeysResponse extends Entry {
+  readonly body: Uint8Array;
   /** Every caller that gets the response is recorded as a consumer of this. */
   readonly consumed: Consumed | null;
 }
 
+/** Get it with `core.shared`. */
 export class ResponseCache {
-  #responses = new Map<string, Response>();
-  #bytes = 0;
-  #revision = -1;
+  readonly bytesMax: number;
+  readonly #entries: LRUCache<string, Entry>;
+  readonly #building = new Map<string, Promise<Entry>>();
 
-  /** `request`: the protocol, and everything but the state and the token that the response depends on. */
-  find(caller: Caller, request: string): Uint8Array | null {
-    const { view, core } = caller;
-    if (view.revision !== this.#revision) {
-      if (this.#bytes > 0) this.#responses = new Map();
-      [this.#revision, this.#bytes] = [view.revision, 0];
+  constructor(_: Core | null, bytesMax = responseCacheBytesMax) {
+    this.bytesMax = bytesMax;
+    this.#entries = new LRUCache({
+      maxSize: bytesMax,
+      sizeCalculation: ({ body }, key) => costOf(key, body),
+    });
+  }
+
+  /**
+   * `name`: the kind of entry, and everything but the revision and the token that decides it. Tokens that see different
+   * things never share an entry.
+   */
+  get<Known extends Entry>(rights: Rights, name: string, revision: number): Known | null {
+    const known = this.#entries.get(keyOf(rights, name));
+    return known?.revision === revision ? (known as Known) : null;
+  }
+
+  /** An entry of a newer revision stays. */
+  set<Known extends Entry>(rights: Rights, name: string, entry: Known): void {
+    const key = keyOf(rights, name);
+    if ((this.#entries.peek(key)?.revision ?? 0) <= entry.revision) this.#entries.set(key, entry);
+  }
+
+  /** `get`, or else `build`, once at a time. All requests that come too late for one build share the next one. */
+  async getOrBuild<Known extends Entry>(
+    rights: Rights,
+    name: string,
+    revision: number,
+    build: () => Promise<Known>,
+  ): Promise<Known> {
+    const known = this.get<Known>(rights, name, revision);
+    if (known !== null) return known;
+    const key = keyOf(rights, name);
+    for (let other = this.#building.get(key); other !== undefined; other = this.#building.get(key)) {
+      const built = await other;
+      if (built.revision >= revision) return built as Known;
     }
-    const known = this.#responses.get(keyOf(caller, request));
-    if (known?.consumed) core.clients.reads(caller, known.consumed);
-    return known?.encoded ?? null;
+    const building = build().finally(() => this.#building.delete(key));
+    this.#building.set(key, building);
+    return building;
+  }
+
+  /** `get` for a read of keys. Building and encoding a list of ten keys is a fifth of what its request costs. */
+  find(caller: Caller, request: string): Uint8Array | null {
+    const known = this.get<KeysResponse>(caller.rights, request, caller.view.revision);
+    if (known?.consumed) caller.core.clients.reads(caller, known.consumed);
+    return known?.body ?? null;
   }
 
   /** After `find` has found nothing. `revision`: the one that the response was read at. Returns its bytes. */
-  keep(caller: Caller, request: string, revision: number, response: Response): Uint8Array {
-    if (response.consumed !== null) caller.core.clients.reads(caller, response.consumed);
-    if (revision !== this.#revision) return response.encoded;
-    const key = keyOf(caller, request);
-    this.#bytes += 128 + key.length + response.encoded.length;
-    if (this.#bytes <= bytesMax) this.#responses.set(key, response);
-    return response.encoded;
+  keep(
+    caller: Caller,
+    request: string,
+    revision: number,
+    { encoded, consumed }: { readonly encoded: Uint8Array; readonly consumed: Consumed | null },
+  ): Uint8Array {
+    if (consumed !== null) caller.core.clients.reads(caller, consumed);
+    this.set(caller.rights, request, { body: unpooled(encoded), revision, consumed });
+    return encoded;
   }
 }
 
-function keyOf({ rights }: Caller, request: string): string {
-  return `${rights.scope.length} ${rights.scope}${request}`;
+/** A copy outside the heap and outside Node's pool: a part of the pool would keep all of it in memory. */
+export function unpooled(content: string | Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafeSlow(Buffer.byteLength(content));
+  if (typeof content === "string") copy.write(content);
+  else copy.set(content);
+  return copy;
+}
+
+export function costOf(name: string, body: Entry["body"]): number {
+  const bytes = [body].flat().reduce((sum, part) => sum + Buffer.byteLength(part), 0);
+  return bytes + 2 * name.length + entryOverheadBytes;
+}
+
+function keyOf({ scope }: Rights, name: string): string {
+  return `${scope.length} ${scope}${name}`;
 }

@@ -12,11 +12,10 @@ import { clientLimits } from "../../src/serving/clients.ts";
 import { timeouts } from "../../src/serving/timeouts.ts";
 import { administrationLimits as administration } from "../../src/state/administration/commands.ts";
 import { framedBytesMax } from "../../src/protocols/native/watch/frames.ts";
-import { snapshotBytesKept } from "../../src/protocols/native/watch/hub.ts";
 import { auditKinds } from "../../src/base/lib/audit.ts";
 import { measuredServicesMax } from "../../src/base/observability/service-metrics.ts";
 import { longJobsMax } from "../../src/serving/long-work.ts";
-import { answerCacheBytesMax } from "../../src/serving/listeners/http/encoded-lists.ts";
+import { responseCacheBytesMax } from "../../src/serving/response-cache.ts";
 import { connectionLimits } from "../../src/serving/listeners/http/http-server.ts";
 import { defaultReplicaSettings as replica } from "../../src/cluster/replica/settings.ts";
 import { emptyHeapBytes, heapLimitOfRegistry } from "../../src/cluster/runtime/memory.ts";
@@ -152,12 +151,16 @@ const local = [
     "those from which a watch resumes",
     "serving/follow/cursor.ts",
   ],
-  ["Encoded lists", size(answerCacheBytesMax), "serving/listeners/http/encoded-lists.ts"],
+  [
+    "Encoded lists, reads of keys, and snapshots for watches",
+    size(responseCacheBytesMax),
+    "serving/response-cache.ts",
+  ],
   ["Long lists that wait to be built", count(longJobsMax), "serving/long-work.ts"],
   [
-    "Encoded snapshots; changes for watches",
-    `${size(snapshotBytesKept)}; those of ${size(framedBytesMax)} of changes`,
-    "http/watch/",
+    "Encoded changes for watches",
+    `those of ${size(framedBytesMax)} of changes`,
+    "protocols/native/watch/frames.ts",
   ],
   ["Record of clients and consumers", "[Teams](#teams)", "serving/clients.ts"],
   [
@@ -220,7 +223,7 @@ test("the windows and caches fit the smallest heap that the manual recommends, e
   const windows =
     eventLimits.bytes + registry.idempotencyBytes + registry.historyBytes + registry.overridesRetainedBytes;
   const ofState = emptyHeapBytes + windows + audit + registry.emptyServicesKept * 1024;
-  const caches = clientLimits.bytes + answerCacheBytesMax + 3 * framedBytesMax;
+  const caches = clientLimits.bytes + responseCacheBytesMax + 3 * framedBytesMax;
   expect(ofState).toBeLessThan(heapLimitOfRegistry(heapBytes));
   expect(ofState + caches).toBeLessThan(0.75 * heapBytes);
 });

@@ -1,9 +1,22 @@
 import { expect, test } from "vitest";
 import { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
+import { PassThrough } from "node:stream";
 import { gunzipSync } from "node:zlib";
 import type { Body } from "../../src/serving/listeners/http/response.ts";
-import { AnswerCache, type List } from "../../src/serving/listeners/http/encoded-lists.ts";
+import { encodedOnce, type List } from "../../src/serving/listeners/http/encoded-lists.ts";
+import { policies } from "../../src/serving/policy.ts";
+import { ResponseCache } from "../../src/serving/response-cache.ts";
+import { aToken } from "../guarantees/world.ts";
+import { anArrival, localCore } from "../support/local-core.ts";
+
+type Respond = (request: IncomingMessage, list: List) => ReturnType<typeof encodedOnce>;
+
+/** Encodes lists through a new cache of this size. */
+function aCache(bytesMax?: number): Respond {
+  const [caller, cache] = [localCore().core.own, new ResponseCache(null, bytesMax)];
+  return (request, list) => encodedOnce({ caller, exchange: { request } }, list, cache);
+}
 
 function accepting(encoding: string): IncomingMessage {
   const request = new IncomingMessage(new Socket());
@@ -21,11 +34,11 @@ function bytesOf({ body }: { readonly body: Body }): Buffer {
   return Buffer.concat([body].flat().map((chunk) => Buffer.from(chunk)));
 }
 
-test("an answer is encoded once for each query and revision", async () => {
-  const cache = new AnswerCache();
+test("a response is encoded once for each query and revision", async () => {
+  const respond = aCache();
   let encoded = 0;
   const ask = (query: string, revision: number) =>
-    cache.answer(
+    respond(
       plain,
       list(query, revision, () => `${query} at ${revision}, encoding ${(encoded += 1)}`),
     );
@@ -41,7 +54,7 @@ test("an answer is encoded once for each query and revision", async () => {
 test("the ETag depends on the bytes, so two clusters at the same revision have different ones", async () => {
   const tag = async (body: string) =>
     (
-      await new AnswerCache().answer(
+      await aCache()(
         plain,
         list("a", 7, () => body),
       )
@@ -50,11 +63,11 @@ test("the ETag depends on the bytes, so two clusters at the same revision have d
   expect(await tag("one")).not.toBe(await tag("other"));
 });
 
-test("a full cache drops the answer that was not used for longest, and never keeps one that is larger than the cache", async () => {
-  const cache = new AnswerCache(4_000);
+test("a full cache drops the response that was not used for longest, and never keeps one that is larger than the cache", async () => {
+  const respond = aCache(4_000);
   let encoded = 0;
   const ask = async (query: string, size = 1_000) => {
-    await cache.answer(
+    await respond(
       plain,
       list(query, 1, () => {
         encoded += 1;
@@ -70,11 +83,11 @@ test("a full cache drops the answer that was not used for longest, and never kee
   expect(await ask("b")).toBe(6);
 });
 
-test("a large answer is compressed once, and only for clients that accept it", async () => {
-  const cache = new AnswerCache();
+test("a large response is compressed once, and only for clients that accept it", async () => {
+  const respond = aCache();
   const large = "0123456789".repeat(10_000);
   const ask = (encoding: string) =>
-    cache.answer(
+    respond(
       accepting(encoding),
       list("a", 1, () => large),
     );
@@ -83,16 +96,16 @@ test("a large answer is compressed once, and only for clients that accept it", a
   expect(gunzipSync(bytesOf(compressed)).toString()).toBe(large);
   expect(await ask("br, gzip;q=0.5")).toBe(compressed);
   for (const encoding of ["", "identity", "gzip;q=0"]) {
-    const answer = await ask(encoding);
-    expect([answer.headers, bytesOf(answer).toString()], encoding).toEqual([
+    const response = await ask(encoding);
+    expect([response.headers, bytesOf(response).toString()], encoding).toEqual([
       { Vary: "Accept-Encoding" },
       large,
     ]);
-    expect(answer.etag).not.toBe(compressed.etag);
+    expect(response.etag).not.toBe(compressed.etag);
   }
   expect(
     (
-      await cache.answer(
+      await respond(
         accepting("gzip"),
         list("b", 1, () => "small"),
       )
@@ -104,17 +117,17 @@ test.each([0, 1])(
   "a list of several chunks is one gzip stream, with %i characters in its last chunk",
   async (last) => {
     const parts = ["ä".repeat(300_000), "b".repeat(300_000), "c".repeat(last)];
-    const answer = await new AnswerCache().answer(accepting("gzip"), {
+    const response = await aCache()(accepting("gzip"), {
       query: "a",
       revision: () => 1,
       encode: () => parts,
     });
-    expect(gunzipSync(bytesOf(answer)).toString()).toBe(parts.join(""));
+    expect(gunzipSync(bytesOf(response)).toString()).toBe(parts.join(""));
   },
 );
 
 test("requests that come too late for one build share the next one", async () => {
-  const cache = new AnswerCache();
+  const respond = aCache();
   let revision = 1;
   const built: number[] = [];
   const changing: List = {
@@ -122,19 +135,19 @@ test("requests that come too late for one build share the next one", async () =>
     revision: () => revision,
     encode: () => [String(built.push(revision))],
   };
-  const answers = [1, 1, 2, 3, 4].map((now) => {
+  const responses = [1, 1, 2, 3, 4].map((now) => {
     revision = now;
-    return cache.answer(plain, changing);
+    return respond(plain, changing);
   });
-  expect((await Promise.all(answers)).map((answer) => answer.revision)).toEqual([1, 1, 4, 4, 4]);
+  expect((await Promise.all(responses)).map((response) => response.revision)).toEqual([1, 1, 4, 4, 4]);
   expect(built).toEqual([1, 4]);
 });
 
 /** Resolves with the services that had to be encoded. */
-async function encodedOf(cache: AnswerCache, revisions: readonly number[]): Promise<number[]> {
+async function encodedOf(respond: Respond, revisions: readonly number[]): Promise<number[]> {
   const encoded: number[] = [];
   const textOf = (service: number): string => `${service} at ${revisions[service]}`.padEnd(1_000);
-  const answer = await cache.answer(plain, {
+  const response = await respond(plain, {
     query: "all",
     revision: () => Math.max(...revisions),
     encode: (piece) =>
@@ -145,18 +158,47 @@ async function encodedOf(cache: AnswerCache, revisions: readonly number[]): Prom
         }),
       ),
   });
-  expect(bytesOf(answer).toString()).toBe(revisions.map((_, service) => textOf(service)).join(""));
+  expect(bytesOf(response).toString()).toBe(revisions.map((_, service) => textOf(service)).join(""));
   return encoded;
 }
 
 test("a list encodes only the services that have changed", async () => {
-  const cache = new AnswerCache();
-  expect(await encodedOf(cache, [1, 2, 3])).toEqual([0, 1, 2]);
-  expect(await encodedOf(cache, [1, 4, 3])).toEqual([1]);
+  const respond = aCache();
+  expect(await encodedOf(respond, [1, 2, 3])).toEqual([0, 1, 2]);
+  expect(await encodedOf(respond, [1, 4, 3])).toEqual([1]);
 });
 
 test("a list that is larger than the cache keeps its first pieces", async () => {
-  const cache = new AnswerCache(6_000);
-  await encodedOf(cache, [1, 2, 3, 4, 5, 6]);
-  expect(await encodedOf(cache, [1, 2, 3, 4, 5, 7])).toEqual([3, 4, 5]);
+  const respond = aCache(6_000);
+  await encodedOf(respond, [1, 2, 3, 4, 5, 6]);
+  expect(await encodedOf(respond, [1, 2, 3, 4, 5, 7])).toEqual([3, 4, 5]);
+});
+
+test("tokens that see different things share no response, and each one that gets a cached response is a consumer", async () => {
+  const tokens = ["a", "twin", "b"].map((name) =>
+    aToken(name, { read: [name === "b" ? "services:w" : "services:web"] }),
+  );
+  const { core } = localCore({ tokens });
+  const callers = tokens.map(({ name }) =>
+    core.identify(anArrival(new PassThrough(), name), policies.readService),
+  );
+  const lists = [];
+  for (const caller of callers)
+    lists.push(
+      await encodedOnce(
+        { caller, exchange: { request: plain } },
+        list("all", 1, () => `for ${caller.name}`),
+      ),
+    );
+  expect(lists.map(({ body }) => body)).toEqual(["for a", "for a", "for b"]);
+
+  const cache = core.shared(ResponseCache);
+  const consumed = { namespace: "default", service: "web" };
+  cache.keep(callers[0]!, "keys", 0, { encoded: Buffer.from("for a"), consumed });
+  expect(callers.map((caller) => cache.find(caller, "keys")?.toString())).toEqual([
+    "for a",
+    "for a",
+    undefined,
+  ]);
+  expect(core.clients.list(consumed).map(({ token }) => token)).toEqual(["a", "twin"]);
 });

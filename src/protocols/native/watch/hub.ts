@@ -9,11 +9,12 @@ import type { ServiceEvent } from "../../../state/registry/commands.ts";
 import { selectionOf, type WatchFilter } from "./filter.ts";
 import { goawayFrame, RecentFrames, syncFrame, type WatchFormat } from "./frames.ts";
 import { loadsFor } from "./loads.ts";
-import { PieceCache, Snapshot } from "./snapshot.ts";
+import { Snapshot } from "./snapshot.ts";
 import { WatchStream, type Delivery, type StreamSource } from "./stream.ts";
 import type { Caller, Core, Subscription } from "../../../serving/contract.ts";
 import type { Following, Selection } from "../../../serving/follow/selection.ts";
 import type { WatchLimits } from "../../../serving/limits.ts";
+import { ResponseCache } from "../../../serving/response-cache.ts";
 
 /** The streams that get the same bytes. */
 interface Audience {
@@ -31,16 +32,12 @@ interface Audience {
 /** Sending `sync` to one stream takes about 10 µs. After this many, other work gets its turn. */
 const streamsPerTurn = 500;
 
-/** How many bytes of encoded snapshots are kept, for all filters together. */
-export const snapshotBytesKept = 32 * 1024 * 1024;
-
 export class WatchHub {
   readonly #core: Core;
   readonly #own: Caller;
   readonly #limits: WatchLimits;
   readonly #audiences = new Map<string, Audience>();
   readonly #frames = new RecentFrames();
-  readonly #snapshotPieces = new PieceCache(snapshotBytesKept);
 
   constructor(core: Core) {
     this.#core = core;
@@ -162,7 +159,12 @@ export class WatchHub {
   #snapshotOf(audience: Audience): Snapshot {
     const { view } = this.#own;
     if (audience.snapshot?.revision !== view.revision)
-      audience.snapshot = new Snapshot(audience.format, view, audience.filter, this.#snapshotPieces);
+      audience.snapshot = new Snapshot(
+        audience.format,
+        view,
+        audience.filter,
+        this.#core.shared(ResponseCache),
+      );
     return audience.snapshot;
   }
 

@@ -1,23 +1,25 @@
 /**
  * The registry at one revision, as the first event of a watch. It can be as large as the registry, and there
  * may be one for each filter. So it keeps no text: it shares the instances with the registry, and encodes
- * them piece by piece, as the clients read them. Measured with 400 watches of 8.5 MB each, whose clients read
+ * them chunk by chunk, as the clients read them. Measured with 400 watches of 8.5 MB each, whose clients read
  * nothing: the member takes 0.4 GB instead of 3.5 GB.
  */
 
-import { LRUCache } from "lru-cache";
 import type { Instance } from "../../../state/registry/model.ts";
 import type { RegistryView } from "../../../state/registry/view.ts";
+import { unpooled, type ResponseCache } from "../../../serving/response-cache.ts";
+import { Rights } from "../../../serving/rights.ts";
 import { instanceJson } from "../schema/render.ts";
 import { servicesIn, selectionOf, type WatchFilter } from "./filter.ts";
 import type { WatchFormat } from "./frames.ts";
 
-/** Roughly; a piece has at least one instance. */
-const pieceBytes = 64 * 1024;
+/** Roughly; a chunk has at least one instance. */
+const chunkBytes = 64 * 1024;
 
-export interface SnapshotPiece {
-  readonly bytes: Buffer;
-  /** Where the next piece begins; null after the last one. */
+export interface SnapshotChunk {
+  readonly body: Buffer;
+  readonly revision: number;
+  /** Where the next chunk begins; null after the last one. */
   readonly next: number | null;
 }
 
@@ -25,14 +27,14 @@ export class Snapshot {
   readonly revision: number;
   /** The event in order: text, and instances that are not encoded yet. */
   readonly #parts: (string | Instance)[] = [];
-  /** The same for all snapshots with the same text. */
+  /** The same for all snapshots with the same filter and format. The filter has only what the token covers. */
   readonly #key: string;
-  readonly #cache: PieceCache;
+  readonly #cache: ResponseCache;
 
-  constructor(format: WatchFormat, registry: RegistryView, filter: WatchFilter, cache: PieceCache) {
+  constructor(format: WatchFormat, registry: RegistryView, filter: WatchFilter, cache: ResponseCache) {
     const { revision } = registry;
     this.revision = revision;
-    this.#key = `${format} ${selectionOf(filter).id} ${revision}`;
+    this.#key = `snapshot ${format} ${selectionOf(filter).id}`;
     this.#cache = cache;
     this.#parts.push(format === "sse" ? `id: ${revision}\nevent: snapshot\ndata: ` : "");
     this.#parts.push(`{"type":"snapshot","revision":${revision},"services":{`);
@@ -49,36 +51,32 @@ export class Snapshot {
     this.#parts.push(format === "sse" ? "\n\n" : "\n");
   }
 
-  /** `from`: 0, or `next` of the piece before. */
-  piece(from: number): SnapshotPiece {
+  /**
+   * `from`: 0, or `next` of the chunk before. Chunks are cached, so watches that begin together, as after the loss of a
+   * member, cost the encoding of one.
+   */
+  chunk(from: number): SnapshotChunk {
     const key = `${this.#key} ${from}`;
-    const known = this.#cache.get(key);
-    if (known !== undefined) return known;
-    const piece = this.#encode(from);
-    this.#cache.set(key, piece);
-    return piece;
+    const known = this.#cache.get<SnapshotChunk>(Rights.all, key, this.revision);
+    if (known !== null) return known;
+    const chunk = this.#encode(from);
+    this.#cache.set(Rights.all, key, chunk);
+    return chunk;
   }
 
-  #encode(from: number): SnapshotPiece {
+  #encode(from: number): SnapshotChunk {
     let text = "";
     let position = from;
-    for (; position < this.#parts.length && text.length < pieceBytes; position += 1) {
+    for (; position < this.#parts.length && text.length < chunkBytes; position += 1) {
       const part = this.#parts[position];
       if (typeof part === "string") text += part;
       else if (part !== undefined)
         text += `${typeof this.#parts[position - 1] === "string" ? "" : ","}${JSON.stringify(instanceJson(part))}`;
     }
-    return { bytes: Buffer.from(text), next: position < this.#parts.length ? position : null };
-  }
-}
-
-/**
- * The newest pieces, of all snapshots together. Watches with the same filter that begin together, as after
- * the loss of a member, then cost the encoding of one.
- */
-export class PieceCache extends LRUCache<string, SnapshotPiece> {
-  constructor(bytesMax: number) {
-    // The key has the whole filter, and can be much larger than the piece.
-    super({ maxSize: bytesMax, sizeCalculation: ({ bytes }, key) => 512 + key.length + bytes.length });
+    return {
+      body: unpooled(text),
+      revision: this.revision,
+      next: position < this.#parts.length ? position : null,
+    };
   }
 }

@@ -8,8 +8,8 @@
  *    └─────────────────────── snapshot ◀──────────────────────────┘
  * ```
  *
- * Snapshots and missed changes are sent in pieces, as fast as the client reads. So a stream needs memory for
- * one buffer of changes or one piece at most.
+ * Snapshots and missed changes are sent in chunks, as fast as the client reads. So a stream needs memory for
+ * one buffer of changes or one chunk at most.
  */
 
 import type { ServerResponse } from "node:http";
@@ -17,12 +17,12 @@ import type { RegistryEvent } from "../../../state/machine/commands.ts";
 import type { EventsSince } from "../../../state/machine/view.ts";
 import type { WatchLimits } from "../../../serving/limits.ts";
 import type { EventFrames, WatchFormat } from "./frames.ts";
-import type { Snapshot, SnapshotPiece } from "./snapshot.ts";
+import type { Snapshot, SnapshotChunk } from "./snapshot.ts";
 
 type StreamLimits = Pick<WatchLimits, "bufferBytesMax" | "stalledMsMax">;
 
 /** What a stream sends, up to a revision. */
-interface Piece {
+interface Chunk {
   readonly bytes: Buffer;
   readonly revision: number;
 }
@@ -48,7 +48,7 @@ export class WatchStream {
   /** The client has been sent everything up to this revision. */
   #revision = 0;
   /** What the client has missed; null when it has everything. */
-  #missed: Generator<Piece, "live" | "gap"> | null = null;
+  #missed: Generator<Chunk, "live" | "gap"> | null = null;
   #isBehind = false;
   /** Writes to the connection, and those of them that have left this process. */
   #writes = 0;
@@ -188,26 +188,26 @@ export class WatchStream {
 }
 
 /** The snapshot, and the changes that came while it was sent. */
-function* snapshotAndChanges(source: StreamSource): Generator<Piece, "live" | "gap"> {
+function* snapshotAndChanges(source: StreamSource): Generator<Chunk, "live" | "gap"> {
   const snapshot = source.snapshot();
   const { revision } = snapshot;
   for (let from: number | null = 0; from !== null;) {
-    const piece: SnapshotPiece = snapshot.piece(from);
-    yield { bytes: piece.bytes, revision };
-    from = piece.next;
+    const chunk: SnapshotChunk = snapshot.chunk(from);
+    yield { bytes: chunk.body, revision };
+    from = chunk.next;
   }
   return yield* missedChanges(source, revision);
 }
 
-/** The size of a piece of missed changes, roughly. */
-const pieceBytes = 128 * 1024;
+/** The size of a chunk of missed changes, roughly. */
+const chunkBytes = 128 * 1024;
 
 /**
- * The changes after a revision, in pieces that are sent as fast as the client reads: all of them together may
+ * The changes after a revision, in chunks that are sent as fast as the client reads: all of them together may
  * be more than may be buffered. Ends with "live" when none is left, and with "gap" when some are no longer
  * known.
  */
-function* missedChanges(source: StreamSource, afterRevision: number): Generator<Piece, "live" | "gap"> {
+function* missedChanges(source: StreamSource, afterRevision: number): Generator<Chunk, "live" | "gap"> {
   let revision = afterRevision;
   for (;;) {
     const events = source.eventsSince(revision);
@@ -217,7 +217,7 @@ function* missedChanges(source: StreamSource, afterRevision: number): Generator<
     for (const event of events) {
       text += source.encode(event) ?? "";
       revision = event.revision;
-      if (text.length < pieceBytes) continue;
+      if (text.length < chunkBytes) continue;
       yield { bytes: Buffer.from(text), revision };
       text = "";
     }

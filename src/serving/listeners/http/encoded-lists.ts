@@ -1,7 +1,7 @@
 /**
  * Encoded lists: one for each query, valid while what it lists has the same revision. Large ones are compressed for
  * clients that accept it. A list of many services is built from pieces, each valid while its service has the same
- * revision. Lists and pieces share one bound in bytes, and the one that was not used for longest is dropped first.
+ * revision.
  *
  * Encoding each time would cost much more processor time a request: 110 µs instead of 40 for a list of 30
  * instances, 690 instead of 65 for 300.
@@ -9,13 +9,14 @@
 
 import { createHash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
-import { LRUCache } from "lru-cache";
 import type { LongText } from "../../../base/lib/long-text.ts";
 import type { Steps } from "../../../base/lib/steps.ts";
 import type { Caller } from "../../contract.ts";
 import { inTurns } from "../../long-work.ts";
+import { costOf, ResponseCache, unpooled } from "../../response-cache.ts";
+import { Rights } from "../../rights.ts";
 import { takesGzip } from "./accept.ts";
-import { lengthOf, type Body } from "./response.ts";
+import type { Body } from "./response.ts";
 import { bodyOf } from "./long-response.ts";
 
 export interface List {
@@ -44,56 +45,23 @@ interface EncodedPiece {
   readonly revision: number;
 }
 
-export const answerCacheBytesMax = 64 * 1024 * 1024;
-
-/** What an entry costs beside its bytes and its key, roughly: the tag and the map's own memory. */
-const entryOverheadBytes = 512;
-
 /** A piece is copied in one step. A service with a longer text is encoded each time. */
 const pieceCharsMax = 4 * 1024 * 1024;
 
-/** The list, compressed if the request accepts that. Tokens that see different services never share one. */
+/** The list, compressed if the request accepts that. */
 export function encodedOnce(
   { caller, exchange }: { readonly caller: Caller; readonly exchange: { readonly request: IncomingMessage } },
   list: List,
+  cache = caller.core.shared(ResponseCache),
 ): Promise<EncodedList> {
-  const { scope } = caller.rights;
-  const scoped = scope === "" ? list : { ...list, query: JSON.stringify([list.query, scope]) };
-  return caller.core.shared(AnswersOfMember).answer(exchange.request, scoped);
-}
-
-export class AnswerCache {
-  readonly #entries: LRUCache<string, EncodedList | EncodedPiece>;
-  readonly #building = new Map<string, Promise<EncodedList>>();
-
-  constructor(bytesMax = answerCacheBytesMax) {
-    this.#entries = new LRUCache({
-      maxSize: bytesMax,
-      sizeCalculation: ({ body }, key) => costOf(key, body),
-    });
-  }
-
-  /** A query is built once at a time. All requests that come too late for that build share the next one. */
-  async answer(request: IncomingMessage, list: List): Promise<EncodedList> {
-    const mayCompress = takesGzip(request);
-    const key = `${mayCompress ? "gzip" : "plain"} ${list.query}`;
-    const wanted = list.revision();
-    const known = this.#entries.get(key);
-    if (known?.revision === wanted) return known as EncodedList;
-    for (let other = this.#building.get(key); other !== undefined; other = this.#building.get(key)) {
-      const built = await other;
-      if (built.revision >= wanted) return built;
-    }
-    const building = inTurns(this.#build(key, list, mayCompress)).finally(() => this.#building.delete(key));
-    this.#building.set(key, building);
-    return building;
-  }
-
-  *#build(key: string, list: List, mayCompress: boolean): Steps<EncodedList> {
+  const { rights } = caller;
+  const mayCompress = takesGzip(exchange.request);
+  const name = `list ${mayCompress ? "gzip" : "plain"} ${list.query}`;
+  function* build(): Steps<EncodedList> {
     const revision = list.revision();
     // A list that is larger than the cache would otherwise push out each of its pieces before it needs it again.
-    const room = { bytes: this.#entries.maxSize * 0.75 };
-    const text = list.encode((name, at, encode) => this.#piece(`piece ${name}`, at, encode, room));
+    const room = { bytes: cache.bytesMax * 0.75 };
+    const text = list.encode((service, at, encode) => piece(cache, `piece ${service}`, at, encode, room));
     const { body, isCompressed } = yield* bodyOf(text, mayCompress);
     // The digest tells apart two clusters at the same address that have reached the same revision.
     const digest = createHash("sha256");
@@ -108,37 +76,32 @@ export class AnswerCache {
       revision,
     };
     // It does not push out its own pieces either.
-    if (costOf(key, body) <= room.bytes + this.#entries.maxSize * 0.25) this.#entries.set(key, encoded);
-    else this.#entries.delete(key);
+    if (costOf(name, body) <= room.bytes + cache.bytesMax * 0.25) cache.set(rights, name, encoded);
     return encoded;
   }
-
-  *#piece(key: string, revision: number, encode: () => LongText, room: { bytes: number }): LongText {
-    const known = this.#entries.get(key) as EncodedPiece | undefined;
-    if (known?.revision === revision) {
-      room.bytes -= costOf(key, known.body);
-      return yield known.body.toString();
-    }
-    let text = "";
-    for (const part of encode()) {
-      if (text.length <= pieceCharsMax) text += part ?? "";
-      yield part;
-    }
-    if (text.length > pieceCharsMax || text.length > room.bytes) return;
-    // Outside the heap, and not in a pool that would stay as long as any of its parts.
-    const body = Buffer.allocUnsafeSlow(Buffer.byteLength(text));
-    body.write(text);
-    room.bytes -= costOf(key, body);
-    this.#entries.set(key, { body, revision });
-  }
+  return cache.getOrBuild(rights, name, list.revision(), () => inTurns(build()));
 }
 
-class AnswersOfMember extends AnswerCache {
-  constructor() {
-    super(answerCacheBytesMax);
+/** All tokens share the pieces, because a token sees all of a service or nothing. */
+function* piece(
+  cache: ResponseCache,
+  name: string,
+  revision: number,
+  encode: () => LongText,
+  room: { bytes: number },
+): LongText {
+  const known = cache.get<EncodedPiece>(Rights.all, name, revision);
+  if (known !== null) {
+    room.bytes -= costOf(name, known.body);
+    return yield known.body.toString();
   }
-}
-
-function costOf(key: string, body: Body): number {
-  return lengthOf(body) + 2 * key.length + entryOverheadBytes;
+  let text = "";
+  for (const part of encode()) {
+    if (text.length <= pieceCharsMax) text += part ?? "";
+    yield part;
+  }
+  if (text.length > pieceCharsMax || text.length > room.bytes) return;
+  const body = unpooled(text);
+  room.bytes -= costOf(name, body);
+  cache.set(Rights.all, name, { body, revision });
 }
