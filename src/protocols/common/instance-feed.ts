@@ -4,69 +4,12 @@
  */
 
 import { finish, forEachInSteps, type Steps } from "../../base/lib/steps.ts";
-import type { RegistryEvent } from "../../state/machine/commands.ts";
+import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import type { Instance, InstanceKey } from "../../state/registry/model.ts";
-import type { Core } from "../../serving/contract.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
 import { ownWorkInTurns } from "../../serving/long-work.ts";
-import { instancesIn } from "./services.ts";
-
-interface EventReader {
-  /** At the first request, and when the events since the last one are gone. It reads the state in its first step. */
-  rebuild(registry: MachineView): Steps<void>;
-  take(event: RegistryEvent): void;
-}
-
-/** How far an index has read the events. */
-export class EventCursor {
-  readonly #core: Core;
-  readonly #reader: EventReader;
-  /** -1 while the index has to be built. */
-  #revision = -1;
-  #work: Steps<void> | null = null;
-  #waited: Promise<void> | null = null;
-
-  constructor(core: Core, reader: EventReader) {
-    this.#core = core;
-    this.#reader = reader;
-  }
-
-  /** A request waits for this first, so that little is left for `catchUpNow`. */
-  async catchUp(): Promise<void> {
-    if (!this.#isBehind) return;
-    await (this.#waited ??= ownWorkInTurns((this.#work ??= this.#read())).finally(
-      () => (this.#waited = null),
-    ));
-  }
-
-  catchUpNow(): void {
-    if (this.#isBehind) finish((this.#work ??= this.#read()));
-  }
-
-  get hasMissedEvents(): boolean {
-    return this.#work === null && this.#revision < this.#core.own.view.compactedRevision;
-  }
-
-  get #isBehind(): boolean {
-    return this.#revision !== this.#core.own.view.revision;
-  }
-
-  *#read(): Steps<void> {
-    try {
-      while (this.#isBehind) {
-        const { view } = this.#core.own;
-        const { revision } = view;
-        const events = this.#revision < 0 ? null : view.eventsSince(this.#revision);
-        this.#revision = -1;
-        if (events === null) yield* this.#reader.rebuild(view);
-        else yield* forEachInSteps(events, (event) => this.#reader.take(event));
-        this.#revision = revision;
-      }
-    } finally {
-      this.#work = null;
-    }
-  }
-}
+import { serviceOf } from "../../serving/follow/selection.ts";
 
 export interface InstanceIndex {
   /** A new or changed instance. */
@@ -74,46 +17,124 @@ export interface InstanceIndex {
   delete(key: InstanceKey): void;
 }
 
-/** An index over the instances of each namespace. It has all of them, whatever the token of a request covers. */
+/** An index over the instances of a namespace, or with null of all. It has them whatever the token of a request covers. */
+export class CurrentIndex<Index extends InstanceIndex> {
+  readonly #own: Caller;
+  readonly #namespace: string | null;
+  /** Called at the first request, and when the events since the last one are gone. */
+  readonly #newIndex: () => Index;
+  #index: Index | null = null;
+  /** -1 while the index has to be built. */
+  #revision = -1;
+  #servicesRevision = 0;
+  #work: Steps<void> | null = null;
+  #waited: Promise<void> | null = null;
+
+  constructor(core: Core, namespace: string | null, newIndex: () => Index) {
+    this.#own = core.own;
+    this.#namespace = namespace;
+    this.#newIndex = newIndex;
+  }
+
+  /** A request waits for this first, so that `now` is quick. */
+  async catchUp(): Promise<void> {
+    if (!this.#isBehind) return;
+    await (this.#waited ??= ownWorkInTurns((this.#work ??= this.#read())).finally(
+      () => (this.#waited = null),
+    ));
+  }
+
+  now(): Index {
+    if (this.#isBehind) finish((this.#work ??= this.#read()));
+    return this.#index!;
+  }
+
+  /** The revision of the last change of any of its services. */
+  get servicesRevision(): number {
+    this.now();
+    return this.#servicesRevision;
+  }
+
+  get hasMissedEvents(): boolean {
+    return this.#work === null && this.#revision < this.#own.view.compactedRevision;
+  }
+
+  get #isBehind(): boolean {
+    return this.#revision !== this.#own.view.revision;
+  }
+
+  *#read(): Steps<void> {
+    try {
+      while (this.#isBehind) {
+        const { view } = this.#own;
+        const { revision } = view;
+        const events = this.#revision < 0 ? null : view.eventsSince(this.#revision);
+        this.#revision = -1;
+        yield* events === null ? this.#rebuild(view) : forEachInSteps(events, (event) => this.#take(event));
+        this.#revision = revision;
+      }
+    } finally {
+      this.#work = null;
+    }
+  }
+
+  #rebuild(view: MachineView): Steps<void> {
+    const index = (this.#index = this.#newIndex());
+    // An unknown service has the revision of the last forgotten one.
+    this.#servicesRevision = view.service("default", "").revision;
+    const lists: (readonly Instance[])[] = [];
+    for (const { name: namespace } of this.#namespace === null
+      ? view.namespaces()
+      : [{ name: this.#namespace }])
+      for (const { name, revision } of view.services(namespace)) {
+        this.#servicesRevision = Math.max(this.#servicesRevision, revision);
+        lists.push(view.instances(namespace, name));
+      }
+    return forEachInSteps(
+      lists.values().flatMap((instances) => instances),
+      (instance) => index.put(instance),
+    );
+  }
+
+  #take(event: RegistryEvent): void {
+    if (!isOfService(event) || (this.#namespace !== null && this.#namespace !== serviceOf(event).namespace))
+      return;
+    this.#servicesRevision = event.revision;
+    if (event.type === "put") this.#index!.put(event.instance);
+    if (event.type === "delete") this.#index!.delete(event);
+  }
+}
+
+/** A `CurrentIndex` for each namespace that requests name. */
 export class InstanceFeed<Index extends InstanceIndex> {
   readonly #core: Core;
+  readonly #own: Caller;
   readonly #newIndex: () => Index;
-  readonly #indexes = new Map<string, { index: Index; readonly cursor: EventCursor }>();
+  readonly #indexes = new Map<string, CurrentIndex<Index>>();
 
   constructor(core: Core, newIndex: () => Index) {
     this.#core = core;
+    this.#own = core.own;
     this.#newIndex = newIndex;
   }
 
   /** A request waits for this first, so that `indexOf` is quick. */
   catchUp(namespace: string): Promise<void> {
-    return this.#of(namespace).cursor.catchUp();
+    return this.#of(namespace).catchUp();
   }
 
   indexOf(namespace: string): Index {
-    const known = this.#of(namespace);
-    known.cursor.catchUpNow();
-    return known.index;
+    return this.#of(namespace).now();
   }
 
-  #of(namespace: string): { readonly index: Index; readonly cursor: EventCursor } {
+  #of(namespace: string): CurrentIndex<Index> {
     const known = this.#indexes.get(namespace);
     if (known !== undefined) return known;
-    const cursor = new EventCursor(this.#core, {
-      rebuild: (registry) => {
-        made.index = this.#newIndex();
-        return forEachInSteps(instancesIn(registry, namespace), (instance) => made.index.put(instance));
-      },
-      take: (event) => {
-        if (event.type === "put" && event.instance.namespace === namespace) made.index.put(event.instance);
-        if (event.type === "delete" && event.namespace === namespace) made.index.delete(event);
-      },
-    });
-    const made = { index: this.#newIndex(), cursor };
+    const made = new CurrentIndex(this.#core, namespace, this.#newIndex);
     // An index that cannot catch up any more only keeps old instances in memory.
-    for (const [name, other] of this.#indexes) if (other.cursor.hasMissedEvents) this.#indexes.delete(name);
+    for (const [name, other] of this.#indexes) if (other.hasMissedEvents) this.#indexes.delete(name);
     // A request can name any namespace.
-    if (this.#core.own.view.serviceCount(namespace) > 0) this.#indexes.set(namespace, made);
+    if (this.#own.view.serviceCount(namespace) > 0) this.#indexes.set(namespace, made);
     return made;
   }
 }

@@ -7,13 +7,10 @@ import { checksOf } from "../../serving/legacy/any-version.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
 import { MultiMap } from "../../base/lib/multi-map.ts";
 import { joinNames } from "../../base/lib/names.ts";
-import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
-import type { MachineView } from "../../state/machine/view.ts";
 import { isLoopback } from "../../base/net/ip-address.ts";
 import { isNode, type Instance, type InstanceKey } from "../../state/registry/model.ts";
 import type { Core } from "../../serving/contract.ts";
-import { EventCursor } from "../common/instance-feed.ts";
-import { forEachInSteps, type Steps } from "../../base/lib/steps.ts";
+import { CurrentIndex, type InstanceIndex } from "../common/instance-feed.ts";
 import { factsOf, isOfConsul } from "./facts.ts";
 
 export type Kind = "service" | "check";
@@ -23,48 +20,50 @@ export const anyNode = "";
 
 /** It has what was registered through Consul's API, whatever a token may see. Get it with `core.shared`. */
 export class Directory {
-  readonly #cursor: EventCursor;
+  readonly #index: CurrentIndex<InstanceIndex>;
   readonly #byKey = new Map<string, Instance>();
   /** By the names from `namesOf`. Several services of one machine may use the same check id. */
   readonly #byName = new MultiMap<Instance>();
   /** The services and the node itself, by the name of the node in lower case. */
   readonly #byNode = new Map<string, Set<Instance>>();
-  #servicesRevision = 0;
   #failures = 0;
 
   constructor(core: Core) {
-    this.#cursor = new EventCursor(core, {
-      rebuild: (registry) => this.#rebuild(registry),
-      take: (event) => this.#take(event),
+    this.#index = new CurrentIndex(core, null, () => {
+      for (const map of [this.#byKey, this.#byName, this.#byNode]) map.clear();
+      this.#failures += 1;
+      return {
+        put: (instance) => this.#replace(instance, instance),
+        delete: (key) => this.#replace(key, null),
+      };
     });
   }
 
   /** A request waits for this first, so that the other methods are quick. */
   catchUp(): Promise<void> {
-    return this.#cursor.catchUp();
+    return this.#index.catchUp();
   }
 
   /** The revision of the last change of any service. Changes of keys do not count. */
   get servicesRevision(): number {
-    this.#cursor.catchUpNow();
-    return this.#servicesRevision;
+    return this.#index.servicesRevision;
   }
 
   /** Grows whenever a check may have become critical, or was removed. */
   get failures(): number {
-    this.#cursor.catchUpNow();
+    this.#index.now();
     return this.#failures;
   }
 
   /** The services that have this id, or the services and nodes that have a check with it. */
   find(kind: Kind, namespace: string, node: string, id: string): readonly Instance[] {
-    this.#cursor.catchUpNow();
+    this.#index.now();
     return this.#byName.get(joinNames(kind, namespace, node.toLowerCase(), id));
   }
 
   /** In all namespaces, with the node itself if it is registered. */
   on(node: string): Iterable<Instance> {
-    this.#cursor.catchUpNow();
+    this.#index.now();
     return this.#byNode.get(node.toLowerCase()) ?? [];
   }
 
@@ -72,29 +71,6 @@ export class Directory {
   spelling(node: string): string | null {
     const [first] = this.on(node);
     return first === undefined ? null : factsOf(first).node;
-  }
-
-  #take(event: RegistryEvent): void {
-    if (isOfService(event)) this.#servicesRevision = event.revision;
-    if (event.type === "put") this.#replace(event.instance, event.instance);
-    else if (event.type === "delete") this.#replace(event, null);
-  }
-
-  #rebuild(registry: MachineView): Steps<void> {
-    for (const map of [this.#byKey, this.#byName, this.#byNode]) map.clear();
-    this.#failures += 1;
-    // An unknown service has the revision of the last forgotten one.
-    this.#servicesRevision = registry.service("default", "").revision;
-    const lists: (readonly Instance[])[] = [];
-    for (const { name: namespace } of registry.namespaces())
-      for (const { name, revision } of registry.services(namespace)) {
-        this.#servicesRevision = Math.max(this.#servicesRevision, revision);
-        lists.push(registry.instances(namespace, name));
-      }
-    return forEachInSteps(
-      lists.values().flatMap((instances) => instances),
-      (instance) => this.#add(instance),
-    );
   }
 
   #replace(key: InstanceKey, instance: Instance | null): void {
