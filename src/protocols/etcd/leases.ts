@@ -7,13 +7,8 @@ import type { Caller } from "../../serving/contract.ts";
 import { allKeysResource } from "../../serving/key-resources.ts";
 import { mayUseLease } from "../../serving/lease-owners.ts";
 import { renewalError } from "../../serving/member.ts";
-import {
-  drained,
-  isBlocked,
-  LongResponse,
-  type GrpcCall,
-  type Stream,
-} from "../../serving/listeners/grpc/method.ts";
+import { drained, isBlocked } from "../../base/net/slow-reader.ts";
+import { LongResponse, type GrpcCall, type Stream } from "../../serving/listeners/grpc/method.ts";
 import { etcdError, toEtcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
 import type {

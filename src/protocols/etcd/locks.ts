@@ -1,7 +1,8 @@
 /** The services `Lock` and `Election`, for clients that leave these to the server, such as jetcd. */
 
 import type { Key } from "../../state/keyspace/model.ts";
-import { isBlocked, type GrpcCall, type Stream } from "../../serving/listeners/grpc/method.ts";
+import { isBlocked } from "../../base/net/slow-reader.ts";
+import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
 import { etcdError } from "./errors.ts";

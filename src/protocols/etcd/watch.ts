@@ -7,7 +7,8 @@ import type { Following, Sink } from "../../serving/follow/selection.ts";
 import type { TrackedStream } from "../../serving/propagation.ts";
 import { readKeys } from "../common/keys/consumer-keys.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
-import { drained, isBlocked, type GrpcCall, type Stream } from "../../serving/listeners/grpc/method.ts";
+import { drained, isBlocked } from "../../base/net/slow-reader.ts";
+import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
 import { tooManyNames, WatchedNames } from "../../serving/watched-names.ts";
 import { firstWatchable } from "./compaction.ts";
 import { headerOf } from "./header.ts";
@@ -181,7 +182,7 @@ class Watches implements TrackedStream {
   }
 
   hasFlushed(): boolean {
-    return !isBlocked(this.#stream) || this.#stream.output.destroyed;
+    return !isBlocked(this.#stream);
   }
 
   close(): void {

@@ -2,7 +2,7 @@
 
 import type { TrackedStream } from "../../serving/propagation.ts";
 import { frameOf, type Frame } from "../../serving/listeners/grpc/framing.ts";
-import { isBlocked } from "../../serving/listeners/grpc/method.ts";
+import { isBlocked } from "../../base/net/slow-reader.ts";
 import { messageOf, type EncodeFields, type PayloadStream } from "./payload.ts";
 
 /** A request of the server, encoded once for all its receivers. */

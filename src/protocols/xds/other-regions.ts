@@ -2,7 +2,7 @@
 
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import type { Instance } from "../../state/registry/model.ts";
-import type { Core } from "../../serving/contract.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
 import { selectServices, type Following } from "../../serving/follow/selection.ts";
 import { allLinks, regionsOf } from "../common/regions.ts";
 import type { Wanted } from "./names.ts";
@@ -17,6 +17,7 @@ export interface FarInstance {
 export class OtherRegions {
   instances: readonly FarInstance[] = [];
   readonly #core: Core;
+  readonly #own: Caller;
   readonly #wanted: Wanted;
   readonly #changed: () => Promise<void>;
   #following: Following | null = null;
@@ -24,6 +25,7 @@ export class OtherRegions {
   /** `changed` is called only when `instances` has changed, and not for every report of a link. */
   constructor(core: Core, wanted: Wanted, changed: () => Promise<void>) {
     this.#core = core;
+    this.#own = core.own;
     this.#wanted = wanted;
     this.#changed = changed;
     this.#read();
@@ -37,14 +39,14 @@ export class OtherRegions {
     const { namespace, service, filter } = this.#wanted;
     const regions = regionsOf(this.#core, namespace);
     this.instances = regions.flatMap((region) =>
-      this.#core.own.view.instances(region.namespace, service, filter).flatMap((instance) => {
+      this.#own.view.instances(region.namespace, service, filter).flatMap((instance) => {
         const rank = Number(instance.declared.metadata.find(([key]) => key === linkMarks.failover)?.[1]);
         return rank > 0 ? [{ instance, region: region.name, rank }] : [];
       }),
     );
     this.#following?.close();
     const awaited = [allLinks, ...regions.map((region) => ({ namespace: region.namespace, service }))];
-    this.#following = this.#core.own.follow(selectServices(awaited), { changed: () => this.#readAgain() });
+    this.#following = this.#own.follow(selectServices(awaited), { changed: () => this.#readAgain() });
   }
 
   #readAgain(): Promise<void> | undefined {

@@ -1,6 +1,6 @@
 /** Responses as they go over the connection. Streams that need the same response share it, so it is encoded once. */
 
-import type { Core } from "../../serving/contract.ts";
+import type { Caller, Core } from "../../serving/contract.ts";
 import { frameOf, type Frame } from "../../serving/listeners/grpc/framing.ts";
 import { discoveryResponse } from "./messages.ts";
 import { typeUrls, type ResourceType } from "./resources.ts";
@@ -12,16 +12,16 @@ export interface Answer {
 }
 
 export class Answers {
-  readonly #core: Core;
+  readonly #own: Caller;
   #count = 0;
 
   constructor(core: Core) {
-    this.#core = core;
+    this.#own = core.own;
   }
 
   /** The version of a response. All members count revisions alike. */
   get version(): string {
-    const { member, view } = this.#core.own;
+    const { member, view } = this.#own;
     return `${member.clusterId}:${view.revision}`;
   }
 

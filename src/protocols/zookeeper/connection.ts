@@ -13,6 +13,7 @@ import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
 import type { Caller, Core, Subscription } from "../../serving/contract.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { timeouts } from "../../serving/timeouts.ts";
+import { drained } from "../../base/net/slow-reader.ts";
 import { hasPermission, permissions } from "./access-lists.ts";
 import type { Client } from "./client.ts";
 import { answerCommand, type Figures } from "./commands.ts";
@@ -94,7 +95,7 @@ export class Connection implements Watcher {
         await (this.#session === null ? this.#connect(request) : this.#answer(this.#session, request));
         this.#isBusy = false;
         if (this.#isEnding) break;
-        if (socket.writableNeedDrain) await drained(socket);
+        if (socket.writableNeedDrain) await drained({ output: socket });
       }
     } catch (error) {
       if (error instanceof NoLengthError && this.#session === null && /^[a-z]{4}$/.test(error.bytes))
@@ -328,16 +329,6 @@ export class Connection implements Watcher {
 
 function uncork(socket: Socket): void {
   socket.uncork();
-}
-
-function drained(socket: Socket): Promise<void> {
-  return new Promise((resolve) => {
-    const go = (): void => {
-      socket.off("drain", go).off("close", go);
-      resolve();
-    };
-    socket.on("drain", go).on("close", go);
-  });
 }
 
 /** Everything else is the fault of the client, or of the network, or tells it to use another member. */

@@ -48,23 +48,6 @@ export interface Stream<Request, Response> {
   readonly output: Writable;
 }
 
-/** Whether the client reads too slowly. Then wait for `drained`, or for the output's event `drain`. */
-export function isBlocked({ output }: Pick<Stream<unknown, unknown>, "output">): boolean {
-  return output.writableNeedDrain;
-}
-
-/** Resolves when the client has read the answers, or has gone. */
-export async function drained({ output }: Pick<Stream<unknown, unknown>, "output">): Promise<void> {
-  if (output.destroyed || output.writableEnded || !output.writableNeedDrain) return;
-  await new Promise<void>((resolve) => {
-    const go = (): void => {
-      output.off("drain", go).off("close", go);
-      resolve();
-    };
-    output.on("drain", go).on("close", go);
-  });
-}
-
 interface MethodBase<Request, Response> {
   readonly policy: Policy;
   readonly request: Message<Request>;

@@ -1,0 +1,20 @@
+/** Backpressure of a stream or a socket whose client reads slowly. */
+
+import type { Writable } from "node:stream";
+
+/** Whether the client reads too slowly. False once the output has ended or is destroyed. */
+export function isBlocked({ output }: { readonly output: Writable }): boolean {
+  return output.writableNeedDrain;
+}
+
+/** Resolves when the client has read what was written, or has gone. */
+export async function drained({ output }: { readonly output: Writable }): Promise<void> {
+  if (!isBlocked({ output })) return;
+  await new Promise<void>((resolve) => {
+    const go = (): void => {
+      output.off("drain", go).off("close", go);
+      resolve();
+    };
+    output.on("drain", go).on("close", go);
+  });
+}
