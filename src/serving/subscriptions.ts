@@ -139,13 +139,13 @@ export class Subscriptions {
     }
   }
 
-  /** Ends those whose token was removed, or has other rights now. */
+  /** Ends the subscriptions whose token was removed, or has other rights now. */
   endRevoked(): void {
     const end = { cause: "revoked", error: revoked() } as const;
     for (const subscription of this.#all()) if (!subscription.isValid(this.#tokens)) subscription.end(end);
   }
 
-  /** Ends those that need a leader. Returns the addresses of their clients. */
+  /** Ends the subscriptions that need a leader. Returns the addresses of their clients. */
   sendAway(): ReadonlySet<string> {
     const error = new RollcallError("no_leader", "This member knows no leader. Connect to another member.");
     const leaving = this.#all().filter(

@@ -13,14 +13,14 @@ import type { Action } from "./instances.ts";
 /** How long Eureka's server keeps changes, milliseconds. */
 const keptMs = 180_000;
 
-/** Tells whether the member still has all changes of that time. */
+/** Finds out whether the member still has all changes of that time. */
 export class ChangeWindow {
   /** The oldest revision that was known when a client asked, and since when it has been the same. */
   #oldest = { revision: 0, sinceMs: 0 };
 
   /**
    * Changes are gone after very many, and after a restore from a backup. No change may follow a restore, so the age of
-   * the changes alone would not tell when all clients have asked since then.
+   * the changes alone would not show when all clients have asked since then.
    */
   isIncomplete(registry: MachineView): boolean {
     const { compactedRevision: revision } = registry;

@@ -47,14 +47,14 @@ export class UdpPushes {
     // Beyond half of the member's limit, clients must poll. The rest is for those that cannot.
     if (this.#timers.size >= this.#core.limits.watch.streamsMax / 2) return;
 
-    // The subscription outlives the request, so it arrives once more, with an output of its own.
+    // The subscription outlives the request, so it gets a request of its own, with its own output.
     const credentials = caller.request.credentials();
     const output = new Writable();
     const end = (): void => void output.destroy();
     let subscription;
     try {
-      const arrival = { protocol, address, output, credentials: () => credentials };
-      subscription = this.#core.identify(arrival, policies.readService).subscribe();
+      const request = { protocol, address, output, credentials: () => credentials };
+      subscription = this.#core.identify(request, policies.readService).subscribe();
     } catch (error) {
       if (error instanceof RollcallError) return;
       throw error;

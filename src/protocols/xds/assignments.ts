@@ -8,7 +8,7 @@ import type { Caller, Core } from "../../serving/contract.ts";
 import { Feeds, type Feed, type FeedSubscriber, type Topic } from "../../serving/feeds.ts";
 import { finish, type Steps } from "../../base/lib/steps.ts";
 import { ownWorkInTurns } from "../../serving/long-work.ts";
-import { Answers, type Answer } from "./responses.ts";
+import { ResponseEncoder, type EncodedResponse } from "./responses.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { firstLookupMs, HostNames } from "./host-names.ts";
 import { any, clusterLoadAssignment, packed, type LocalityLbEndpoints } from "./messages.ts";
@@ -19,7 +19,7 @@ import { typeUrls } from "./resources.ts";
 /** What all assignments of a member share. */
 interface Shared {
   readonly core: Core;
-  readonly answers: Answers;
+  readonly encoder: ResponseEncoder;
   readonly lookups: HostNames;
 }
 
@@ -28,7 +28,7 @@ export class Assignments {
   readonly #feeds = new Feeds<Assignment>();
 
   constructor(core: Core) {
-    this.#shared = { core, answers: core.shared(Answers), lookups: new HostNames() };
+    this.#shared = { core, encoder: core.shared(ResponseEncoder), lookups: new HostNames() };
   }
 
   /** Throws `forbidden` unless the token covers the service. */
@@ -151,7 +151,7 @@ export class Assignment {
   readonly #resources = new Map<string, Uint8Array>();
   readonly #encodings = new Map<string, Promise<void>>();
   /** The same as whole responses of this version. */
-  readonly #answers = new Map<string, Answer>();
+  readonly #responses = new Map<string, EncodedResponse>();
   #version = "";
 
   constructor(shared: Shared, content: Content) {
@@ -202,15 +202,15 @@ export class Assignment {
   }
 
   /** The whole response, for callers that need no other resource. */
-  answerFor(callerZone: string): Answer {
-    const { answers } = this.#shared;
-    const { version } = answers;
-    if (this.#version !== version) this.#answers.clear();
+  responseFor(callerZone: string): EncodedResponse {
+    const { encoder } = this.#shared;
+    const { version } = encoder;
+    if (this.#version !== version) this.#responses.clear();
     this.#version = version;
     const zone = this.#groupOf(callerZone);
-    const answer = this.#answers.get(zone) ?? answers.encode("endpoints", [this.resourceFor(zone)]);
-    this.#answers.set(zone, answer);
-    return answer;
+    const response = this.#responses.get(zone) ?? encoder.encode("endpoints", [this.resourceFor(zone)]);
+    this.#responses.set(zone, response);
+    return response;
   }
 
   #groupOf(callerZone: string): string {

@@ -24,7 +24,7 @@ export function servicesTopic(namespace: string): Topic<ServiceNames> {
         !mayHaveGrown(registry, namespace, before, last.revision)
       )
         return before;
-      // Also services without instances: Envoy would answer calls to an unknown cluster with 404.
+      // Also services without instances: Envoy would respond to calls to an unknown cluster with 404.
       const names = new Set(registry.services(namespace).map(({ name }) => name));
       return before?.size === names.size && names.isSubsetOf(before) ? before : names;
     },

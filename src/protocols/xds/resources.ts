@@ -46,7 +46,7 @@ function clusterFor(name: string) {
   };
 }
 
-/** Envoy needs to be told what gRPC does by itself. */
+/** Envoy needs settings for what gRPC does by default. */
 export function envoyCluster(name: string) {
   const options = of.packed(`${typePrefix}${httpOptions}`, of.httpProtocolOptions, {
     // HTTP/2 for callers that speak it, such as those of gRPC.

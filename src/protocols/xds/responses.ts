@@ -5,13 +5,13 @@ import { frameOf, type Frame } from "../../serving/listeners/grpc/framing.ts";
 import { discoveryResponse } from "./messages.ts";
 import { typeUrls, type ResourceType } from "./resources.ts";
 
-export interface Answer {
+export interface EncodedResponse {
   /** The client acknowledges the response with it. */
   readonly nonce: string;
   readonly frame: Frame;
 }
 
-export class Answers {
+export class ResponseEncoder {
   readonly #own: Caller;
   #count = 0;
 
@@ -25,7 +25,7 @@ export class Answers {
     return `${member.clusterId}:${view.revision}`;
   }
 
-  encode(type: ResourceType, resources: readonly Uint8Array[]): Answer {
+  encode(type: ResourceType, resources: readonly Uint8Array[]): EncodedResponse {
     this.#count += 1;
     const nonce = String(this.#count);
     const response = { versionInfo: this.version, resources, typeUrl: typeUrls[type], nonce };

@@ -15,7 +15,7 @@ import { GrpcError } from "../../serving/listeners/grpc/errors.ts";
 import { drained, isBlocked } from "../../base/net/slow-reader.ts";
 import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
-import { Answers, type Answer } from "./responses.ts";
+import { ResponseEncoder, type EncodedResponse } from "./responses.ts";
 import { encodeAssignment, type Assignment, type Assignments } from "./assignments.ts";
 import { servicesTopic, type ServiceNames } from "./clusters.ts";
 import { any, type ClientNode, type DiscoveryRequest, type DiscoveryResponse } from "./messages.ts";
@@ -50,7 +50,7 @@ export interface XdsFeeds {
 
 export async function discover(feeds: XdsFeeds, call: GrpcCall, stream: XdsStream): Promise<void> {
   const { output, requests } = stream;
-  // The first request has the token, so nothing is answered before.
+  // The first request has the token, so nothing is sent before it.
   const silent = setTimeout(
     () => stream.end(new GrpcError("unavailable", "the first request did not arrive in time")),
     call.bodyMs,
@@ -62,7 +62,7 @@ export async function discover(feeds: XdsFeeds, call: GrpcCall, stream: XdsStrea
     clearTimeout(silent);
     client ??= await admit(feeds, call, stream, request);
     if (subscription.isOver) return;
-    await client.answer(request);
+    await client.respond(request);
     await drained(stream);
   }
 }
@@ -131,7 +131,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
     this.#namespace = metadataOf(node, "namespace") ?? caller.namespace;
   }
 
-  async answer({ typeUrl, resourceNames, responseNonce, errorDetail }: DiscoveryRequest): Promise<void> {
+  async respond({ typeUrl, resourceNames, responseNonce, errorDetail }: DiscoveryRequest): Promise<void> {
     const type = typeOf.get(typeUrl);
     // There are no resources of other types, such as secrets.
     if (type === undefined || this.#hasLeft) return;
@@ -153,7 +153,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
     const added = [...names].filter((name) => !asked.names.has(name));
     this.#caller.core.shared(WatchedNames).mustTake(names, asked.names);
     asked.names = names;
-    if (type === "endpoints") return this.#answerEndpoints(names, added);
+    if (type === "endpoints") return this.#respondWithEndpoints(names, added);
     if (added.length === 0) return;
     if (type === "cluster" && names.has(wildcard)) return this.#followServices();
     // A response without a listener or a cluster that the client has would delete it. Listeners are for gRPC, which
@@ -235,7 +235,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
   }
 
   /** In several responses if there are many, so that other work gets its turn. */
-  async #answerEndpoints(names: ReadonlySet<string>, added: readonly string[]): Promise<void> {
+  async #respondWithEndpoints(names: ReadonlySet<string>, added: readonly string[]): Promise<void> {
     this.#unfollow((name) => !names.has(name));
     for (let start = 0; start < added.length; start += servicesPerTurn) {
       if (start > 0) await nextTurn();
@@ -286,7 +286,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
     const ready = names.filter((name) => !this.#unsent.has(name));
     if (ready.length === 0) return;
     const only = ready.length === 1 ? assignmentOf(ready[0]!) : undefined;
-    if (only !== undefined) return this.#sendAnswer("endpoints", only.answerFor(this.#zone));
+    if (only !== undefined) return this.#sendResponse("endpoints", only.responseFor(this.#zone));
     this.#send(
       "endpoints",
       ready.map((name) => assignmentOf(name)?.resourceFor(this.#zone) ?? encodeAssignment(name, [])),
@@ -304,7 +304,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
       const newest = this.#followed.get(name)?.value;
       if (newest === undefined || isBlocked(this.#stream)) return;
       // Also if it is outdated by now, or a service that changes all the time would never be sent.
-      if (newest !== assignment) this.#sendAnswer("endpoints", assignment.answerFor(this.#zone));
+      if (newest !== assignment) this.#sendResponse("endpoints", assignment.responseFor(this.#zone));
       this.#sendEndpoints([name]);
     } catch (error) {
       this.#caller.core.reportBug("the endpoints could not be sent", error);
@@ -313,10 +313,10 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
   }
 
   #send(type: ResourceType, resources: readonly Uint8Array[]): void {
-    this.#sendAnswer(type, this.#caller.core.shared(Answers).encode(type, resources));
+    this.#sendResponse(type, this.#caller.core.shared(ResponseEncoder).encode(type, resources));
   }
 
-  #sendAnswer(type: ResourceType, { nonce, frame }: Answer): void {
+  #sendResponse(type: ResourceType, { nonce, frame }: EncodedResponse): void {
     if (this.#hasLeft) return;
     this.#asked.get(type)!.nonce = nonce;
     if (type === "endpoints") this.#sent += 1;

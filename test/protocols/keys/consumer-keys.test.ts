@@ -67,11 +67,11 @@ test.for([
   const member = servedMember();
   const name = `etcd/${base}`;
   const list = { name, end: `${name.slice(0, -1)}0` };
-  const told: string[] = [];
+  const received: string[] = [];
   const watcher: Sink<ListChange> = {
     changed: (_, changes) => {
       for (const { before, after } of changes)
-        told.push(after === null ? `- ${before?.name}` : `+ ${after.name}`);
+        received.push(after === null ? `- ${before?.name}` : `+ ${after.name}`);
     },
     lost: () => {},
   };
@@ -82,7 +82,7 @@ test.for([
   member.commit(deregister("a1", service));
   await member.core.own.keysDelivered();
   expect(readKeys(member.registry, list)!.count).toBe(0);
-  expect(told).toEqual([`+ ${name}${id}`, `- ${name}a1`]);
+  expect(received).toEqual([`+ ${name}${id}`, `- ${name}a1`]);
 });
 
 test("a program that keeps its own keys below the name of a service sees no others", () => {
@@ -90,19 +90,19 @@ test("a program that keeps its own keys below the name of a service sees no othe
   expect(readKeys(registry, { name: "etcd/Arith/", end: "etcd/Arith0" })?.count).toBe(0);
 });
 
-test("a watch of such keys tells when instances come and go", async () => {
+test("a watch of such keys reports when instances come and go", async () => {
   const member = withInstances();
-  const told: string[] = [];
+  const received: string[] = [];
   member.core.own.follow(
     selectKeys(range),
     {
       changed: (_, changes) => {
-        told.push(
+        received.push(
           ...changes.map(({ before, after }) => (after === null ? `- ${before?.name}` : `+ ${after.name}`)),
         );
       },
       lost: () => {
-        told.push("lost");
+        received.push("lost");
       },
     },
     5,
@@ -111,14 +111,14 @@ test("a watch of such keys tells when instances come and go", async () => {
   member.commit(register("b2", {}, "Other"));
   member.commit(deregister("a4", "Arith"));
   await member.core.own.keysDelivered();
-  expect(told).toEqual(["+ etcd//rpcx_test/Arith/tcp@h:1", "- etcd//rpcx_test/Arith/a4"]);
+  expect(received).toEqual(["+ etcd//rpcx_test/Arith/tcp@h:1", "- etcd//rpcx_test/Arith/a4"]);
 
-  told.length = 0;
+  received.length = 0;
   const name = "etcd//rpcx_test/Arith/tcp@h:2";
   member.commit({ kind: "grantLease", id: "l", ttlMs: 9_000, atEnd: "delete", data: bytes("") });
   const instance = describedInstance(name, bytes(""));
   member.commit(transaction([put(name, "", { lease: "l", instance })]));
   member.advance(9_001);
   await member.core.own.keysDelivered();
-  expect(told).toEqual([`+ ${name}`, `- ${name}`]);
+  expect(received).toEqual([`+ ${name}`, `- ${name}`]);
 });

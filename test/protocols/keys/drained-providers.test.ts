@@ -35,19 +35,19 @@ function provide(key: string, value: string) {
   return { member, name, write, patch, override, listed, status };
 }
 
-/** What a watch is told, from the next revision on. */
+/** What a watch is received, from the next revision on. */
 function watch(
   member: ServedMember,
   range: { name: string; end?: string },
   from = member.registry.revision + 1,
 ) {
-  const told: string[] = [];
+  const received: string[] = [];
   const changed: Sink<ListChange>["changed"] = (revision, changes) => {
     for (const { after } of changes)
-      told.push(after === null ? `${revision} -` : `${revision} + ${after.modRevision}`);
+      received.push(after === null ? `${revision} -` : `${revision} + ${after.modRevision}`);
   };
   member.core.own.follow(selectKeys(range), { changed, lost: () => {} }, from);
-  return told;
+  return received;
 }
 
 const active = Object.entries(recordedKeys).filter(([, { value }]) => !value.includes("state=inactive"));
@@ -81,17 +81,17 @@ test.for(active)("%s: a drained provider is in no list until the drain ends", as
 
 test("an override takes a provider out of lists, and its end brings it back", async () => {
   const { member, override, listed } = provide("hello.rpc/7587891234567890123", "10.0.0.5:8080");
-  const told = watch(member, list);
+  const received = watch(member, list);
   override("down", 2_000);
   expect(listed()).toBe(0);
   member.advance(2_001);
   expect(listed()).toBe(1);
   await member.core.own.keysDelivered();
-  expect(told).toEqual(["3 -", "4 + 4"]);
+  expect(received).toEqual(["3 -", "4 + 4"]);
   // A consumer that was away learns it too.
   const later = watch(member, list, 3);
   await member.core.own.keysDelivered();
-  expect(later).toEqual(told);
+  expect(later).toEqual(received);
 });
 
 test("a provider of rpcx that says itself that it is inactive stays listed, and can change that", () => {

@@ -15,19 +15,19 @@ function below(folder: string): KeyRange {
 
 /** The changes that a watch from the first revision on receives. */
 function watch(member: ServedMember, range: KeyRange): readonly string[] {
-  const told: string[] = [];
+  const received: string[] = [];
   member.core.own.follow(
     selectKeys(range),
     {
       changed: (_, changes) =>
-        void told.push(
+        void received.push(
           ...changes.map(({ before, after }) => (after ? `+ ${after.name}` : `- ${before?.name}`)),
         ),
-      lost: () => void told.push("lost"),
+      lost: () => void received.push("lost"),
     },
     1,
   );
-  return told;
+  return received;
 }
 
 function announce(member: ServedMember, key: string, value: string): void {
@@ -84,22 +84,22 @@ test("a provider is found in its environment through other protocols, and by oth
 test("instances of other namespaces reach neither reads nor watches", async () => {
   const member = servedMember();
   const range = below("etcd/hello.rpc");
-  const told = watch(member, range);
+  const received = watch(member, range);
   member.commit({ ...register("a1", {}, "hello.rpc"), namespace: "staging" });
   await member.core.own.keysDelivered();
   expect(readKeys(member.registry, range)?.keys).toEqual([]);
   member.commit({ ...deregister("a1", "hello.rpc"), namespace: "staging" });
   await member.core.own.keysDelivered();
-  expect(told).toEqual([]);
+  expect(received).toEqual([]);
 });
 
 test("Kitex consumers do not see an instance of weight 0, because they would read it as 10", async () => {
   const member = servedMember();
   const range = below("etcd/kitex/registry-etcd/hello");
-  const told = watch(member, range);
+  const received = watch(member, range);
   member.commit(register("a1", { host: "h", port: 1 }, "hello"));
   member.commit(register("a1", { host: "h", port: 1, weight: 0 }, "hello"));
   await member.core.own.keysDelivered();
   expect(readKeys(member.registry, range)?.keys).toEqual([]);
-  expect(told).toEqual([`+ ${range.name}h:1`, `- ${range.name}h:1`]);
+  expect(received).toEqual([`+ ${range.name}h:1`, `- ${range.name}h:1`]);
 });

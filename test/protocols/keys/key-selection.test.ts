@@ -8,29 +8,31 @@ import { servedMember, type ServedMember } from "./served-member.ts";
 
 const range = { name: "a", end: "b" };
 
-/** Starts a watch that writes down what it is told. */
+/** Starts a watch that writes down what it receives. */
 function watch(
   member: ServedMember,
   from: number,
   watched: KeyRange = range,
-): { told: string[]; close: () => void } {
-  const told: string[] = [];
+): { received: string[]; close: () => void } {
+  const received: string[] = [];
   const keyWatch = member.core.own.follow(
     selectKeys(watched),
     {
       changed: (revision, changes) => {
-        told.push(`${revision}: ${changes.map(({ before, after }) => (after ?? before)?.name).join(" ")}`);
+        received.push(
+          `${revision}: ${changes.map(({ before, after }) => (after ?? before)?.name).join(" ")}`,
+        );
       },
       lost: (known) => {
-        told.push(`lost before ${known}`);
+        received.push(`lost before ${known}`);
       },
     },
     from,
   );
-  return { told, close: () => keyWatch.close() };
+  return { received, close: () => keyWatch.close() };
 }
 
-test("a watch tells past and new changes of its range, each once and in order", async () => {
+test("a watch delivers past and new changes of its range, each once and in order", async () => {
   const member = servedMember();
   member.commit(transaction([put("a1", "")]));
   member.commit(transaction([put("a2", ""), put("a3", ""), put("b", "")]));
@@ -42,14 +44,14 @@ test("a watch tells past and new changes of its range, each once and in order", 
   member.commit(transaction([put("a4", "")]));
   member.commit(transaction([{ kind: "delete", ...range }]));
   await member.core.own.keysDelivered();
-  expect(fromPast.told).toEqual(["2: a2 a3", "4: a4", "5: a1 a2 a3 a4"]);
-  expect(ofOneKey.told).toEqual(["2: a2", "5: a2"]);
-  expect(fromFuture.told).toEqual(["5: a1 a2 a3 a4"]);
+  expect(fromPast.received).toEqual(["2: a2 a3", "4: a4", "5: a1 a2 a3 a4"]);
+  expect(ofOneKey.received).toEqual(["2: a2", "5: a2"]);
+  expect(fromFuture.received).toEqual(["5: a1 a2 a3 a4"]);
   fromPast.close();
   member.commit(transaction([put("a5", "")]));
   await member.core.own.keysDelivered();
-  expect(fromPast.told).toHaveLength(3);
-  expect(fromFuture.told).toHaveLength(2);
+  expect(fromPast.received).toHaveLength(3);
+  expect(fromFuture.received).toHaveLength(2);
 });
 
 test("a watch ends when changes are no longer known, such as after a restore, and the others go on", async () => {
@@ -64,8 +66,8 @@ test("a watch ends when changes are no longer known, such as after a restore, an
   const next = watch(member, known);
   member.commit(transaction([put("a2", "")]));
   await member.core.own.keysDelivered();
-  expect(past.told).toEqual([`lost before ${known}`]);
-  expect(next.told).toEqual([`${known}: a2`]);
+  expect(past.received).toEqual([`lost before ${known}`]);
+  expect(next.received).toEqual([`${known}: a2`]);
 });
 
 test("a watch that fails ends alone, and says from where its client can continue", async () => {
@@ -85,20 +87,20 @@ test("a watch that fails ends alone, and says from where its client can continue
     member.commit(transaction([put(name, "")]));
     await member.core.own.keysDelivered();
   }
-  expect([before.told, after.told]).toEqual([
+  expect([before.received, after.received]).toEqual([
     ["1: a1", "2: a2"],
     ["1: a1", "2: a2"],
   ]);
   expect(lost).toEqual([2, new Error("planted"), 2, new Error("planted")]);
 });
 
-test("thousands of watches are told after the change is applied, and other work goes on meanwhile", async () => {
+test("thousands of watches are notified after the change is applied, and other work goes on meanwhile", async () => {
   const member = servedMember();
-  let told = 0;
+  let received = 0;
   const changed = (): void => {
     // As long as it takes to send a change to a client.
     for (const endMs = performance.now() + 0.02; performance.now() < endMs;);
-    told += 1;
+    received += 1;
   };
   const lost = (): void => {};
   for (let i = 0; i < 5_000; i += 1) member.core.own.follow(selectKeys({ name: "a" }), { changed, lost }, 1);
@@ -106,15 +108,15 @@ test("thousands of watches are told after the change is applied, and other work 
     member.core.own.follow(selectKeys({ name: "a", end: `b${i}` }), { changed, lost }, 1);
   await member.core.own.keysDelivered();
   member.commit(transaction([put("a", "")]));
-  expect(told).toBe(0);
+  expect(received).toBe(0);
   let turns = 0;
   const countTurns = (): void => {
     turns += 1;
-    if (told < 10_000) setImmediate(countTurns);
+    if (received < 10_000) setImmediate(countTurns);
   };
   countTurns();
   await member.core.own.keysDelivered();
-  expect(told).toBe(10_000);
+  expect(received).toBe(10_000);
   // They take at least 200 ms.
   expect(turns).toBeGreaterThan(20);
 });

@@ -46,7 +46,7 @@ export class EventFrames {
  */
 const framesKeptMax = 10_000;
 
-/** Of their events. The frame of each format takes about as much again. */
+/** Counts the bytes of their events. The frame of each format takes about as much again. */
 export const framedBytesMax = 8 * 1024 * 1024;
 
 /** The frames of recent changes. */
