@@ -2,10 +2,12 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
-import { RollcallError } from "../base/lib/errors.ts";
+import { RollcallError, type ErrorCode } from "../base/lib/errors.ts";
 import type { Command, CommandResult } from "../state/machine/commands.ts";
 import type { MachineView } from "../state/machine/view.ts";
-import type { IncomingRequest } from "./request.ts";
+import type { Register } from "../state/registry/commands.ts";
+import { inVersionInForce, registrationInForce } from "./legacy/any-version.ts";
+import { clientGone, signalOf, type IncomingRequest } from "./request.ts";
 import { needsOf, type Need } from "./command-rights.ts";
 import {
   renewalError,
@@ -37,8 +39,10 @@ import type { Policy } from "./policy.ts";
 import { clusterResource, resourceInWords, Rights, serviceResource, type Resource } from "./rights.ts";
 import type { RunningMember } from "./running-member.ts";
 import { scopedView } from "./scoped-view.ts";
+import type { Slot } from "./slot.ts";
 import { timeouts } from "./timeouts.ts";
 import type { Identity } from "./tokens.ts";
+import { Conflict, type Retries } from "./update.ts";
 import { waitFor } from "./wait.ts";
 import { auditedOperations } from "./cluster-operations.ts";
 import type { RefusalLog } from "./refusals.ts";
@@ -49,23 +53,59 @@ export interface CallerHost {
   readonly pause: RecentPause;
   /** Throws `unavailable` until the member runs. */
   running(): RunningMember;
+  /** Checks the token and the rate limits. */
+  callerOf(request: IncomingRequest, policy: Policy, slot: Slot | null, token?: string): AdmittedCaller;
+  readonly retries: Retries;
   readonly refusals: RefusalLog;
   /** Records the refusal, and returns the error. */
   refused(request: IncomingRequest, token: AccessToken | null, error: RollcallError): RollcallError;
 }
+
+/** The failures of a command whose condition no longer holds. */
+const conflicts: readonly ErrorCode[] = ["precondition_failed", "not_registered", "superseded"];
 
 export class AdmittedCaller implements Caller {
   readonly request: IncomingRequest;
   readonly identity: Identity;
   readonly #host: CallerHost;
   readonly #policy: Policy;
+  /** Null for a connection, and for the member itself. */
+  readonly #slot: Slot | null;
   #scoped: MachineView | null = null;
+  #signal: AbortSignal | null = null;
 
-  constructor(host: CallerHost, request: IncomingRequest, identity: Identity, policy: Policy) {
+  constructor(
+    host: CallerHost,
+    request: IncomingRequest,
+    identity: Identity,
+    policy: Policy,
+    slot: Slot | null,
+  ) {
     this.#host = host;
     this.request = request;
     this.identity = identity;
     this.#policy = policy;
+    this.#slot = slot;
+  }
+
+  async admit(policy: Policy, token?: string | null): Promise<Caller> {
+    await this.#slot?.take(policy.priority);
+    const caller = this.#host.callerOf(this.request, policy, this.#slot, token ?? undefined);
+    if (caller.mustWaitForStart) await caller.read();
+    return caller;
+  }
+
+  /** A member that has just started gets a few seconds to catch up. */
+  get mustWaitForStart(): boolean {
+    return this.#policy.scope !== "nothing" && this.member.staleMs() === unknownStaleMs;
+  }
+
+  get signal(): AbortSignal {
+    return (this.#signal ??= signalOf(this.request.output));
+  }
+
+  releaseSlot(): void {
+    this.#slot?.release();
   }
 
   get core(): Core {
@@ -102,6 +142,7 @@ export class AdmittedCaller implements Caller {
       this.request,
       { ...this.identity, rights: Rights.all },
       this.#policy,
+      this.#slot,
     );
   }
 
@@ -136,14 +177,14 @@ export class AdmittedCaller implements Caller {
     waitMs = timeouts.waitMsDefault,
     maxStaleMs = null,
   }: Partial<ReadOptions> = {}): Promise<void> {
-    return this.#host.running().member.read({ consistency, minRevision, waitMs, maxStaleMs });
-  }
-
-  readLater(options: Partial<ReadOptions>): Promise<void> {
+    const { member } = this.#host.running();
+    const options = { consistency, minRevision, waitMs, maxStaleMs };
+    if (minRevision === null || minRevision <= member.registry.revision) return member.read(options);
+    // The wait may be long, so the request counts among the subscriptions.
     const subscription = this.subscribe({ staysWithoutLeader: true });
     return new Promise((resolve, reject) => {
       subscription.onEnd((end) => end.cause === "revoked" && reject(end.error));
-      this.read(options).then(resolve, reject);
+      member.read(options).then(resolve, reject);
     });
   }
 
@@ -163,7 +204,8 @@ export class AdmittedCaller implements Caller {
     const result = await this.attempt(command, limits);
     if (!result.ok) {
       const { code, detail, revision } = result;
-      throw new RollcallError(code, detail, revision === null ? {} : { currentRevision: revision });
+      const Failure = conflicts.includes(code) ? Conflict : RollcallError;
+      throw new Failure(code, detail, revision === null ? {} : { currentRevision: revision });
     }
     if (result.kind !== command.kind) throw new Error(`a ${command.kind} got the result of a ${result.kind}`);
     return result as SuccessOf<Kind>;
@@ -179,15 +221,27 @@ export class AdmittedCaller implements Caller {
     if (this.#host.pause.isRecent) await this.#mustStillWait();
     const { protocol, address } = this.request;
     const options = { timeoutMs, idempotencyKey, by: this.name, origin: { protocol, address } };
-    const result = await this.#host.running().member.submit(limited, options);
+    const { member } = this.#host.running();
+    const result = await member.submit(inVersionInForce(member.registry, limited), options);
     for (const one of result.ok && result.kind === "batch" ? result.results : [result])
       if (!one.ok && (one.code === "forbidden" || one.code === "storage_full"))
         this.#host.refusals.add(this.request, this.name, one.code, one.detail);
     return result;
   }
 
-  register(instance: NewInstance): Promise<SuccessOf<"register">> {
-    return this.write({ kind: "register", session: null, ifAbsent: false, ifRevision: null, ...instance });
+  update<Result>(subject: string, attempt: () => Promise<Result>, limits: WriteLimits = {}): Promise<Result> {
+    return this.#host.retries.run(this, subject, attempt, limits.timeoutMs ?? timeouts.writeMsDefault);
+  }
+
+  async register(instance: NewInstance, limits?: WriteLimits): Promise<SuccessOf<"register">> {
+    const command: Register = {
+      kind: "register",
+      session: null,
+      ifAbsent: false,
+      ifRevision: null,
+      ...instance,
+    };
+    return this.write(registrationInForce(this.#host.running().member.registry, command), limits);
   }
 
   async renew(renewal: Renewal, timeoutMs?: number): Promise<Renewed> {
@@ -219,7 +273,7 @@ export class AdmittedCaller implements Caller {
   }
 
   awaitSubscribers(revision: number, budgetMs: number): Promise<readonly string[]> {
-    this.request.park?.();
+    this.releaseSlot();
     return this.#host.running().member.awaitWatches(revision, budgetMs);
   }
 
@@ -234,8 +288,7 @@ export class AdmittedCaller implements Caller {
   async #mustStillWait(): Promise<void> {
     await nextTurn();
     await nextTurn();
-    if (this.request.isGone?.() ?? this.request.output.destroyed)
-      throw new RollcallError("unavailable", "The client has disconnected.");
+    if (this.request.isGone?.() ?? this.request.output.destroyed) throw clientGone();
   }
 
   // ------------------------------------------------------------------ streams and waits

@@ -8,7 +8,7 @@ import type { MachineView } from "../state/machine/view.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
 import type { Register } from "../state/registry/commands.ts";
-import type { IncomingRequest } from "./request.ts";
+import type { IncomingRequest, ServedRequest } from "./request.ts";
 import type { Following, Selection, Sink } from "./follow/selection.ts";
 import type { Clients } from "./clients.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
@@ -52,11 +52,15 @@ export interface Core {
   readonly recentPauseMs: number;
 
   /**
-   * Checks the token and the rate limits. At a member that has just started, it also waits until the member has caught
-   * up, for a few seconds at most. Throws a RollcallError.
+   * Every request of every transport passes here. It gets a slot and its turn, its token and its rate limits are checked,
+   * it waits briefly for a member that has just started, and it is measured. Every failure goes to `request.fail`.
    */
-  admit(request: IncomingRequest, policy: Policy): Promise<Caller>;
-  /** `admit` without the wait, for requests that say themselves how fresh they need the member, or need none. */
+  serve(
+    request: ServedRequest,
+    policy: Policy,
+    handle: (caller: Caller) => Promise<void> | void,
+  ): Promise<void>;
+  /** The caller of a connection, which takes no slot. Throws a RollcallError. */
   identify(request: IncomingRequest, policy: Policy): Caller;
   /** Whether to close a new connection at once, because its client was just sent to another member. */
   turnsAway(address: string): boolean;
@@ -90,9 +94,9 @@ export interface WriteLimits {
   readonly idempotencyKey?: string | null;
 }
 
-export type NewInstance = Omit<Register, "kind" | "session" | "ifAbsent" | "ifRevision"> & {
-  readonly session?: string;
-};
+type Conditions = "session" | "ifAbsent" | "ifRevision";
+
+export type NewInstance = Omit<Register, "kind" | Conditions> & Partial<Pick<Register, Conditions>>;
 
 /**
  * One admitted request or connection. It is the only way from a protocol to the replicated state, so no protocol can
@@ -102,6 +106,15 @@ export interface Caller {
   readonly core: Core;
   readonly request: IncomingRequest;
   readonly member: MemberFacts;
+  /** Aborts when the client has its response, or has gone. */
+  readonly signal: AbortSignal;
+  /**
+   * For a protocol whose token or type of request is in the message. Admits the request again, under this policy.
+   * Without `token`, that of the transport is used.
+   */
+  admit(policy: Policy, token?: string | null): Promise<Caller>;
+  /** The request begins a long wait or a long download, and no longer counts among those in flight. */
+  releaseSlot(): void;
 
   readonly identity: Identity;
   /** The name of the token; null without tokens. */
@@ -125,8 +138,6 @@ export interface Caller {
   readonly view: MachineView;
   /** Resolves when this member is fresh enough. Read `view` in the same turn of the event loop. */
   read(options?: Partial<ReadOptions>): Promise<void>;
-  /** `read` for a revision that this member has not reached. Meanwhile the request counts among the subscriptions. */
-  readLater(options: Partial<ReadOptions>): Promise<void>;
   /**
    * Call it before responding "does not exist" or with an empty list. Throws `unavailable` at a member that has not
    * heard from a leader since its start: its disk may lack what the cluster has, and clients would drop their copies.
@@ -140,8 +151,13 @@ export interface Caller {
   ): Promise<SuccessOf<Kind>>;
   /** Like `write`, but a command that was committed and failed resolves with its failure. */
   attempt(command: Command, limits?: WriteLimits): Promise<CommandResult>;
-  /** Registers an instance, whatever was registered there before. */
-  register(instance: NewInstance): Promise<SuccessOf<"register">>;
+  /**
+   * Runs an attempt that decides by `view`, and writes only if that state still holds. After a Conflict it is run again,
+   * in turn with the other requests for this subject. Throws `overloaded` when the time for a write is over.
+   */
+  update<Result>(subject: string, attempt: () => Promise<Result>, limits?: WriteLimits): Promise<Result>;
+  /** Registers an instance. During an upgrade its checks are written in the form that all members know. */
+  register(instance: NewInstance, limits?: WriteLimits): Promise<SuccessOf<"register">>;
   /** Resolves once the lease of the instance is renewed. Throws a RollcallError if it failed. */
   renew(renewal: Renewal, timeoutMs?: number): Promise<Renewed>;
   /** Resolves with one result for each renewal, in the same order. */

@@ -7,7 +7,7 @@ import { RollcallError } from "../base/lib/errors.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
 import { RecentPause } from "../cluster/runtime/recent-pause.ts";
-import type { IncomingRequest } from "./request.ts";
+import { noOutput, type IncomingRequest, type ServedRequest } from "./request.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
 import { Clients } from "./clients.ts";
 import type { Caller, Core } from "./contract.ts";
@@ -17,12 +17,14 @@ import {
   type PresenceLimits,
   type WatchLimits,
 } from "./limits.ts";
-import { unknownStaleMs, type MemberFacts } from "./member.ts";
+import type { MemberFacts } from "./member.ts";
 import { Overload, type OverloadOptions } from "./overload/overload.ts";
 import { policies, type Policy } from "./policy.ts";
 import { RunningMember } from "./running-member.ts";
-import { anonymous, Tokens, unlimited, type Identity } from "./tokens.ts";
+import { Slot } from "./slot.ts";
+import { anonymous, Tokens, unlimited, reader, type Identity } from "./tokens.ts";
 import { RefusalLog } from "./refusals.ts";
+import { Retries } from "./update.ts";
 
 export interface CoreOptions extends OverloadOptions {
   readonly logger: Logger;
@@ -41,8 +43,8 @@ export interface CoreOptions extends OverloadOptions {
 const ownRequest: IncomingRequest = {
   protocol: "member",
   address: "",
-  output: { destroyed: false, on: () => {} },
-  credentials: () => ({ token: null, certificateName: null }),
+  output: noOutput,
+  credentials: () => null,
 };
 
 export class MemberCore implements Core {
@@ -82,24 +84,45 @@ export class MemberCore implements Core {
       core: this,
       pause: this.#pause,
       refusals: new RefusalLog(this.logger),
+      retries: new Retries(),
       running: () => this.#mustRun(),
+      callerOf: (...admitted) => this.#callerOf(...admitted),
       refused: (...refusal) => this.#refused(...refusal),
     };
-    this.own = new AdmittedCaller(this.#host, ownRequest, unlimited, policies.operateCluster);
+    this.own = new AdmittedCaller(this.#host, ownRequest, unlimited, policies.operateCluster, null);
   }
 
   // ------------------------------------------------------------------ requests
 
-  async admit(request: IncomingRequest, policy: Policy): Promise<Caller> {
-    const caller = this.identify(request, policy);
-    if (policy.scope !== "nothing" && caller.member.staleMs() === unknownStaleMs) await caller.read();
-    return caller;
+  async serve(
+    request: ServedRequest,
+    policy: Policy,
+    handle: (caller: Caller) => Promise<void> | void,
+  ): Promise<void> {
+    const slot = new Slot(this.overload, request);
+    const end = (): void => slot.end(this.metrics);
+    if (request.endsWithHandler !== true) request.output.on("close", end);
+    try {
+      await slot.take(policy.priority);
+      const caller = this.#callerOf(request, request.hasLateToken === true ? policies.probe : policy, slot);
+      if (request.choosesFreshness !== true && caller.mustWaitForStart) await caller.read();
+      await handle(caller);
+    } catch (thrown) {
+      request.fail(thrown);
+    } finally {
+      if (request.endsWithHandler === true) end();
+    }
   }
 
   identify(request: IncomingRequest, policy: Policy): Caller {
-    const identity = this.#tokens.isOpen ? unlimited : this.#identityOf(request, policy);
+    return this.#callerOf(request, policy, null);
+  }
+
+  /** `token`: from the message of the request. It wins over what the transport has. */
+  #callerOf(request: IncomingRequest, policy: Policy, slot: Slot | null, token?: string): AdmittedCaller {
+    const identity = this.#tokens.isOpen ? unlimited : this.#identityOf(request, policy, token?.trim());
     this.overload.rateLimits.count(request, policy, identity.token?.name ?? null);
-    const caller = new AdmittedCaller(this.#host, request, identity, policy);
+    const caller = new AdmittedCaller(this.#host, request, identity, policy, slot);
     if (policy.right !== "open") this.clients.requested(caller);
     return caller;
   }
@@ -108,11 +131,13 @@ export class MemberCore implements Core {
     return this.#running?.turnsAway(address) ?? false;
   }
 
-  #identityOf(request: IncomingRequest, { right, scope }: Policy): Identity {
+  #identityOf(request: IncomingRequest, { right, scope }: Policy, given = ""): Identity {
     if (right === "open") return anonymous;
+    const shown = given ? { token: given, certificateName: null } : request.credentials();
+    if (shown === null) return reader;
     let identity: Identity;
     try {
-      identity = this.#tokens.identify(request.credentials(), request.address);
+      identity = this.#tokens.identify(shown, request.address);
     } catch (error) {
       throw this.#refused(request, null, error as RollcallError);
     }

@@ -8,7 +8,6 @@
 
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Steps } from "../base/lib/steps.ts";
-import type { Output } from "./request.ts";
 
 /** Work gets this long at once, whatever else waits. Short lists need less. */
 const atOnceMs = 0.5;
@@ -28,6 +27,9 @@ export const longJobsMax = 256;
 /** Takes steps until a time, and returns whether the work has ended. */
 type Advance = (untilMs: number) => boolean;
 
+/** The request that the work is for. */
+type Waiting = { readonly signal: AbortSignal } | null;
+
 /** Each gets one slice, and then counts as long. */
 const newWork: { readonly advance: Advance; readonly refuse: (() => void) | null }[] = [];
 const longWork: Advance[] = [];
@@ -36,38 +38,37 @@ let isTurnPlanned = false;
 
 /**
  * For the work of a request. Takes the first step before it returns. Rejects with `overloaded` if too much long work
- * waits, and with `unavailable` once `output` has closed.
+ * waits, and with `unavailable` once the client has gone. `caller` is null for work that several requests share.
  */
-export function inTurns<Result>(work: Steps<Result>, output?: Pick<Output, "destroyed">): Promise<Result> {
-  return begin(work, "read", output);
+export function inTurns<Result>(work: Steps<Result>, caller: Waiting): Promise<Result> {
+  return begin(work, "read", caller);
 }
 
 /**
  * `inTurns` for the rest of a write that has begun. It is never refused: the client would take a refusal to mean that
  * nothing was written.
  */
-export function restOfWriteInTurns<Result>(
-  work: Steps<Result>,
-  output?: Pick<Output, "destroyed">,
-): Promise<Result> {
-  return begin(work, "write", output);
+export function restOfWriteInTurns<Result>(work: Steps<Result>, caller: Waiting): Promise<Result> {
+  return begin(work, "write", caller);
 }
 
 /** For indexes and pushed lists, which many clients wait for. It is never refused, and does not wait behind requests. */
 export function ownWorkInTurns<Result>(work: Steps<Result>): Promise<Result> {
-  return begin(work, "own");
+  return begin(work, "own", null);
 }
 
 function begin<Result>(
   work: Steps<Result>,
   kind: "read" | "write" | "own",
-  output?: Pick<Output, "destroyed">,
+  caller: Waiting,
 ): Promise<Result> {
   return new Promise((resolve, reject) => {
+    let hasBegun = false;
     const advance = (untilMs: number): boolean => {
       try {
-        if (output?.destroyed === true)
-          throw new RollcallError("unavailable", "The client has disconnected.");
+        // Short work ends in its first slice, and needs no signal.
+        if (hasBegun) caller?.signal.throwIfAborted();
+        hasBegun = true;
         for (let step = work.next(); ; step = work.next()) {
           if (step.done === true) {
             resolve(step.value);

@@ -1,5 +1,6 @@
-/** A request or a connection that has arrived, described without its transport. Each port makes these. */
+/** A request or a connection, described without its transport. Each listener makes these. */
 
+import { RollcallError } from "../base/lib/errors.ts";
 import type { RateUsage } from "./overload/rate-limits.ts";
 import type { Credentials } from "./tokens.ts";
 
@@ -11,18 +12,78 @@ export interface Output {
   on(event: "close", listener: () => void): unknown;
 }
 
+/** For a request without a connection, such as a datagram. */
+export const noOutput: Output = { destroyed: false, on: () => {} };
+
 export interface IncomingRequest {
   /** The name of the gateway, or `native`. A label of metrics. */
   readonly protocol: string;
   /** The IP address of the client. */
   readonly address: string;
   readonly output: Output;
-  /** Called only if a token is needed. */
-  credentials(): Credentials;
-  /** The request begins to wait. It gives back its slot among the requests, and its latency ends here. */
-  park?(): void;
-  /** Whether the client has given up. Default: `output.destroyed`. */
+  /** Called only if a token is needed. Null for a protocol without tokens, whose clients may read everything. */
+  credentials(): Credentials | null;
+  /** Whether the client has given up, for a transport that knows it before `output` closes. */
   isGone?(): boolean;
-  /** For protocols that can tell a client how much of its rate limit is left. */
+  /** For protocols that can show a client how much of its rate limit is left. */
   reportRate?(usage: RateUsage): void;
+}
+
+/** What `core.serve` needs to know of one request. */
+export interface ServedRequest extends IncomingRequest {
+  /** Labels of the metrics, read when the request ends. `status` is the nearest one of HTTP. */
+  readonly route: string;
+  readonly method: string;
+  readonly status: number;
+  /** The request ends with its handler, because `output` outlives it. Otherwise it ends when `output` closes. */
+  readonly endsWithHandler?: boolean;
+  /** Under overload it waits for a slot, because its protocol cannot refuse a single request. */
+  readonly waitsForSlot?: boolean;
+  /** Its token may be in its body. The handler gets a caller without rights, and calls `admit`. */
+  readonly hasLateToken?: boolean;
+  /** Its handler waits for a starting member by itself, for as long as the client allows. */
+  readonly choosesFreshness?: boolean;
+  /** The checks of the transport, after the request has its slot and before its token is read. It may throw. */
+  begin?(): Promise<void> | undefined;
+  /** Responds with what `serve` or the handler has thrown. Anything but a RollcallError may be a bug. */
+  fail(thrown: unknown): void;
+}
+
+/** A query of a protocol without tokens or connections, such as DNS. Its handler may change `status`. */
+export function datagram(protocol: string, route: string, address: string, fail: ServedRequest["fail"]) {
+  const request = {
+    protocol,
+    address,
+    output: noOutput,
+    credentials: () => null,
+    route,
+    method: "QUERY",
+    status: 200,
+    endsWithHandler: true,
+    choosesFreshness: true,
+    fail: (thrown: unknown): void => {
+      request.status = thrown instanceof RollcallError ? 503 : 500;
+      fail(thrown);
+    },
+  };
+  return request;
+}
+
+export function clientGone(): RollcallError {
+  return new RollcallError("unavailable", "The client has disconnected.");
+}
+
+/** One for each output, because many requests may share one. */
+const signals = new WeakMap<Output, AbortSignal>();
+
+/** Aborts when the output closes. Most requests never need it, so it is made at its first use. */
+export function signalOf(output: Output): AbortSignal {
+  const known = signals.get(output);
+  if (known !== undefined) return known;
+  const controller = new AbortController();
+  const abort = (): void => controller.abort(clientGone());
+  if (output.destroyed) abort();
+  else output.on("close", abort);
+  signals.set(output, controller.signal);
+  return controller.signal;
 }

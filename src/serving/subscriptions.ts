@@ -110,7 +110,7 @@ export class Subscriptions {
     const subscription = new OpenSubscription(caller, options);
     // The token may have been removed while the request waited.
     if (!subscription.isValid(this.#tokens)) throw revoked();
-    request.park?.();
+    caller.releaseSlot();
     const close = (): void => {
       open.delete(subscription);
       this.#metrics.subscriptionsChanged(request.protocol, -1);

@@ -28,6 +28,12 @@ export interface Identity {
 export const unlimited: Identity = { token: null, rights: Rights.all };
 export const anonymous: Identity = { token: null, rights: Rights.none };
 
+/** A client of a protocol without tokens, such as DNS. */
+export const reader: Identity = {
+  token: null,
+  rights: new Rights(grantsOf({ rights: ["read"], namespace: null, servicePrefix: null })),
+};
+
 /**
  * After this many wrong tokens from one address within the window, further wrong ones get 429. A valid token always
  * works. Otherwise one client with an old token would lock out all others behind the same proxy.

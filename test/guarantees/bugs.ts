@@ -24,10 +24,10 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   writesInLog: {
     name: "a member acknowledges a registration that its own copy already has",
     file: "serving/caller.ts",
-    find: 'return this.write({ kind: "register",',
+    find: "return this.write(registrationInForce(",
     replace: `const known = this.view.instance(instance);
-      if (known !== null) return Promise.resolve({ ok: true, kind: "register", instance: known });
-      return this.write({ kind: "register",`,
+      if (known !== null) return { ok: true, kind: "register", instance: known };
+      return this.write(registrationInForce(`,
     caughtBy: "discovery",
     error: /after the second registration: expected \[\] to/,
   },
@@ -35,7 +35,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     name: "a member acknowledges a value that its own copy already has",
     file: "protocols/nacos/change-keys.ts",
     find: "const compare =",
-    replace: "if (success.length === 0) return result; const compare =",
+    replace: "if (operations.length === 0) return result; const compare =",
     caughtBy: "Nacos HTTP",
     error: /expected 'new' to be 'old'/,
   },
@@ -152,7 +152,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   manyWriters: {
     name: "a write that meets another one is not tried again",
-    file: "protocols/nacos/change-keys.ts",
+    file: "serving/update.ts",
     find: "while (performance.now() < endsAtMs)",
     replace: "while (false)",
     caughtBy: "Nacos gRPC",

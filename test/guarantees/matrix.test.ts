@@ -1,22 +1,9 @@
 /** Every protocol against every guarantee. One protocol: `npm run unit -- guarantees/matrix -t "Nacos gRPC"`. */
 
 import { expect, test } from "vitest";
-import { unlessKnown, type KnownFailure } from "../support/known-failure.ts";
 import { allDrivers } from "./all-drivers.ts";
 import type { Driver, Guarantee } from "./driver.ts";
 import { lackOf, rows, type Row } from "./guarantees.ts";
-
-/** By driver, row and case. */
-const knownFailures: Readonly<Record<string, KnownFailure>> = {
-  "HTTP API with streams, manyWriters, one key": givesUp(/409 .*"conflict"/s),
-  "Consul, manyWriters, the checks of one machine": givesUp(/modified concurrently/),
-  "Consul, manyWriters, the checks of one instance": givesUp(/modified concurrently/),
-  "Consul, manyWriters, the events": givesUp(/Too many events/),
-};
-
-function givesUp(error: RegExp): KnownFailure {
-  return { fault: "a compare-and-set loop gives up after a fixed number of attempts", error };
-}
 
 const guarantees = Object.keys(rows) as Guarantee[];
 
@@ -55,8 +42,7 @@ test("the page of exceptions has every cell without a test, and its reason", asy
   await expect([head, ...sections].join("\n")).toMatchFileSnapshot("exceptions.md");
 });
 
-test.for(cells)("%s", async ([, { protocol, driver, guarantee, oneCase }], context) => {
+test.for(cells)("%s", async ([, { protocol, driver, guarantee, oneCase }]) => {
   expect.hasAssertions();
-  const check = () => rows[guarantee].check(driver as Parameters<Row["check"]>[0], protocol, oneCase);
-  await unlessKnown(context, knownFailures[`${driver.title}, ${guarantee}, ${oneCase}`], check);
+  await rows[guarantee].check(driver as Parameters<Row["check"]>[0], protocol, oneCase);
 });

@@ -2,13 +2,12 @@
 
 import type { IncomingMessage } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
+import { policyOf } from "../../src/serving/listeners/http/app.ts";
 import { Admission, defaultAdmissionLimits } from "../../src/serving/overload/admission.ts";
 import { endpoints, nativeRoutes, pathsOf } from "../../src/protocols/native/endpoints.ts";
-import { priorityOf } from "../../src/serving/listeners/http/admission-gate.ts";
 import { routing } from "../../src/serving/listeners/http/routing.ts";
 import { priorities, type Priority } from "../../src/serving/policy.ts";
 import { requestsPerTurn, Turns } from "../../src/serving/overload/turns.ts";
-import type { Exchange } from "../../src/serving/listeners/http/exchange.ts";
 import { nextLevel, Pressure, pressureMax } from "../../src/serving/overload/pressure.ts";
 import { renewAfterMs } from "../../src/protocols/native/schema/render.ts";
 import { seededRandom } from "../support/random.ts";
@@ -17,7 +16,7 @@ import { open, serve, until, type Served, type ServeOptions } from "./harness.ts
 
 const find = routing(nativeRoutes);
 const priorityAt = (method: string, url: string): Priority =>
-  priorityOf({ method, url } as IncomingMessage, find({ method, url }));
+  policyOf({ method, url } as IncomingMessage, find({ method, url })).priority;
 
 test("the priority found from the first line is the one in the endpoint's policy", () => {
   for (const endpoint of endpoints) {
@@ -155,20 +154,23 @@ test("requests are refused while registrations wait for too long, and served aga
 test("of many requests at once, some wait for the next turn of the event loop, and those of high priority do not", async () => {
   const turns = new Turns();
   const begun: string[] = [];
-  const enter = (name: string, priority: Priority, closed = false): void =>
-    turns.enter({ priority, startedAtMs: 0, response: { closed } } as Exchange, () => begun.push(name));
+  const enter = (name: string, priority: Priority): void => {
+    const turn = turns.enter(priority, 0);
+    if (turn === undefined) begun.push(name);
+    else void turn.then(() => begun.push(name));
+  };
   for (let i = 0; i < requestsPerTurn; i += 1) enter("first", "list");
   expect([begun.length, turns.waitMs]).toEqual([requestsPerTurn, 0]);
   begun.length = 0;
-  for (let i = 0; i < requestsPerTurn; i += 1) enter("gone", "list", true);
+  for (let i = 0; i < requestsPerTurn; i += 1) enter("later", "list");
   enter("second", "registration");
   enter("renewal", "high");
   expect(begun).toEqual(["renewal"]);
   expect(turns.waitMs).toBeGreaterThan(0);
   await nextTurn();
-  expect(begun).toEqual(["renewal"]);
+  expect(begun.splice(0)).toEqual(["renewal", ...Array<string>(requestsPerTurn).fill("later")]);
   await nextTurn();
-  expect(begun).toEqual(["renewal", "second"]);
+  expect(begun).toEqual(["second"]);
 });
 
 test("reads that wait for a revision have places of their own", async () => {

@@ -6,6 +6,7 @@ import { accessRights, type AccessRight, type AccessToken } from "../../src/base
 import { silentLogger, type LogFields } from "../../src/base/observability/logger.ts";
 import { unknownStaleMs } from "../../src/serving/member.ts";
 import { policies } from "../../src/serving/policy.ts";
+import { noOutput } from "../../src/serving/request.ts";
 import { rollcall, type Ended } from "../cli/commands.ts";
 import { servedMember } from "../cli/served-member.ts";
 import { anArrival } from "../support/local-core.ts";
@@ -120,12 +121,10 @@ test.each([
   ["expires", () => vi.setSystemTime(Date.now() + dayMs)],
 ])("the subscriptions of a stored token end when it %s, and not when it is rotated", async (_, end) => {
   const served = await secured();
-  const subscribe = async (secret: string) =>
-    (
-      await served.core.admit(anArrival({ destroyed: false, on: () => {} }, secret), policies.readService)
-    ).subscribe();
-  const subscription = await subscribe(await served.add({ lifetimeMs: dayMs }));
-  const witness = await subscribe(await served.add({ name: "witness" }));
+  const subscribe = (secret: string) =>
+    served.core.identify(anArrival(noOutput, secret), policies.readService).subscribe();
+  const subscription = subscribe(await served.add({ lifetimeMs: dayMs }));
+  const witness = subscribe(await served.add({ name: "witness" }));
   await served.as("admin", "POST", "/v1/tokens/shop/rotate");
   await served.as("admin", "DELETE", "/v1/tokens/witness");
   await expect.poll(() => witness.isRevoked).toBe(true);

@@ -1,7 +1,7 @@
 /** Checks in a cluster that is being upgraded. The stored forms here are those of the release e047a1e. */
 
 import { expect, test } from "vitest";
-import { checksOf, inVersionInForce, reportCheck } from "../../src/serving/legacy/any-version.ts";
+import { checksOf, reportCheck, registrationInForce } from "../../src/serving/legacy/any-version.ts";
 import { Migration } from "../../src/serving/legacy/check-migration.ts";
 import { UntypedRunner } from "../../src/serving/legacy/untyped-runner.ts";
 import { versionOf } from "../../src/state/machine/versions.ts";
@@ -64,7 +64,7 @@ const storedByNacos: Register = {
 function throughConsul(member: LocalMember, definitions: readonly CheckDefinition[]): Register {
   const command = checked("a", definitions, { node: "db1" });
   const declared = { ...command.declared, metadata: consulMarks({}) };
-  return inVersionInForce(member.registry, { ...command, declared });
+  return registrationInForce(member.registry, { ...command, declared });
 }
 
 test("stored checks of Consul and Nacos are read as typed checks", () => {

@@ -246,8 +246,17 @@ test("a write that seems to change nothing asks the leader before it is acknowle
   expect(read).not.toHaveBeenCalled();
   await ask("PUT", "/kv/a", "x");
   await ask("PUT", "/kv/a?cas=0", "y");
-  await ask("DELETE", "/kv/b");
+  await ask("DELETE", "/kv/b?cas=5");
   expect(read).toHaveBeenCalledTimes(3);
+});
+
+test("a deletion goes through the log without a comparison, also if this member has no such key", async () => {
+  const { ask, member } = await serveConsul();
+  const submit = vi.spyOn(member, "submit");
+  expect((await ask("DELETE", "/kv/b")).text).toBe("true");
+  expect(submit.mock.calls.map(([command]) => command)).toMatchObject([
+    { compare: [], success: [{ kind: "delete" }] },
+  ]);
 });
 
 test("a client with the index of its old cluster gets the present index, long before its wait ends", async () => {

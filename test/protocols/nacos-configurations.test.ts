@@ -310,17 +310,17 @@ test("an export takes little memory for each file", () => {
 });
 
 test("an export of more configurations than a ZIP can count is refused", async () => {
-  const { core, member, publish } = await serveConfigurations();
+  const { core, publish } = await serveConfigurations();
   await publish("1");
-  const [one] = await listConfigurations(member.registry, "default", () => true);
+  const [one] = await listConfigurations(core.own, "default", () => true);
   const listed = Array.from({ length: 65_535 }, () => one!);
   await expect(exportArchive(core.own, listed, "current")).rejects.toThrow("can have 65534 configurations");
 });
 
 test("exports and imports stop when their client has gone", async () => {
-  const { core, member, publish } = await serveConfigurations();
+  const { core, publish } = await serveConfigurations();
   await publish("1");
-  const listed = await listConfigurations(member.registry, "default", () => true);
+  const listed = await listConfigurations(core.own, "default", () => true);
   const caller = core.identify(anArrival({ destroyed: true, on: () => {} }), policies.writeConfigurations);
   await expect(exportArchive(caller, listed, "current")).rejects.toThrow("has disconnected");
   await expect(readArchive(caller, zipOf({ "G/a": "1" }), "default")).rejects.toThrow("has disconnected");
@@ -401,7 +401,10 @@ test("a damaged ZIP is read or refused", async () => {
     { mtime: "2026-01-01" },
   );
   await checkAsyncProperty("nacos-configurations", 300, damaged(fc.constant(valid)), async (zip) => {
-    const outcome = await inTurns(unzipTexts(zip, () => 1_000)).catch((error: unknown) => error);
+    const outcome = await inTurns(
+      unzipTexts(zip, () => 1_000),
+      null,
+    ).catch((error: unknown) => error);
     expect(outcome instanceof Map || outcome instanceof RollcallError).toBe(true);
   });
 });

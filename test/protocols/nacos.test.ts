@@ -633,15 +633,14 @@ test("gRPC requests are measured by their type and their real outcome", async ()
   await client.ask("ConfigQueryRequest", yaml);
   await register(client, instance(70_000));
   await client.ask("MadeUpRequest");
-  const counted = (await core.metrics.render())
-    .split("\n")
-    .filter((line) => line.includes("_seconds_count{"));
+  const counted = async () =>
+    (await core.metrics.render()).split("\n").filter((line) => line.includes("_seconds_count{"));
   for (const labels of [
     /route="ConfigQueryRequest".*status="4/,
     /route="InstanceRequest".*status="4/,
     /route="other"/,
   ])
-    expect(counted).toContainEqual(expect.stringMatching(labels));
+    await expect.poll(counted).toContainEqual(expect.stringMatching(labels));
 });
 
 afterEach(() => void vi.useRealTimers());

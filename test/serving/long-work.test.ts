@@ -1,6 +1,8 @@
+import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
 import type { Steps } from "../../src/base/lib/steps.ts";
 import { inTurns, longJobsMax, ownWorkInTurns, restOfWriteInTurns } from "../../src/serving/long-work.ts";
+import { signalOf } from "../../src/serving/request.ts";
 
 /** Takes steps until it is told to end, however fast the machine is. */
 function* until(isOver: () => boolean): Steps<string> {
@@ -9,18 +11,23 @@ function* until(isOver: () => boolean): Steps<string> {
 }
 
 test("the work for a client that has gone is dropped", async () => {
-  const output = { destroyed: false };
+  const output = new PassThrough();
   const work = inTurns(
     until(() => false),
-    output,
+    { signal: signalOf(output) },
   );
-  output.destroyed = true;
+  output.destroy();
   await expect(work).rejects.toMatchObject({ code: "unavailable" });
 });
 
 test("beyond the most long jobs a request is refused, and the member's own work goes ahead of them all", async () => {
   let isOver = false;
-  const jobs = Array.from({ length: longJobsMax + 1 }, () => inTurns(until(() => isOver)));
+  const jobs = Array.from({ length: longJobsMax + 1 }, () =>
+    inTurns(
+      until(() => isOver),
+      null,
+    ),
+  );
   await expect(jobs.pop()).rejects.toMatchObject({ code: "overloaded" });
 
   let isNextTurn = false;
@@ -32,11 +39,11 @@ test("beyond the most long jobs a request is refused, and the member's own work 
 });
 
 test("the rest of a write is never refused, holds up no pushed list, and ends with its client", async () => {
-  const output = { destroyed: false };
+  const output = new PassThrough();
   const endless = () =>
     restOfWriteInTurns(
       until(() => false),
-      output,
+      { signal: signalOf(output) },
     );
   const outcomes = Promise.allSettled(Array.from({ length: longJobsMax + 1 }, endless));
   // In each turn at least one of them has its first slice.
@@ -45,6 +52,6 @@ test("the rest of a write is never refused, holds up no pushed list, and ends wi
   await ownWorkInTurns(until(() => turns > longJobsMax + 1));
   clearInterval(counting);
 
-  output.destroyed = true;
+  output.destroy();
   for (const outcome of await outcomes) expect(outcome).toMatchObject({ reason: { code: "unavailable" } });
 });

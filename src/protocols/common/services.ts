@@ -1,6 +1,7 @@
 /** The services and instances of a namespace, as protocols without our queries ask for them. */
 
-import type { Instance } from "../../state/registry/model.ts";
+import type { Caller } from "../../serving/contract.ts";
+import type { Instance, InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
 import type { InstanceFilter, RegistryView, ServiceSummary } from "../../state/registry/view.ts";
 
 /** Those that have instances. Other registries know no others. */
@@ -53,4 +54,17 @@ export function servicesNamed(
     .spellings(namespace, name)
     .filter((service) => registry.service(namespace, service).instances.total > 0)
     .map((service) => ({ namespace, service }));
+}
+
+/** Lets an operator's status win over the instance's own. Null ends that. What else is overridden stays. */
+export async function overrideStatusOf(
+  { caller }: { readonly caller: Caller },
+  key: InstanceKey,
+  status: InstanceStatus | null,
+  reason: string,
+): Promise<void> {
+  const { weight = null, tags = null } = caller.view.instance(key)?.override ?? {};
+  const isEmpty = status === null && weight === null && tags === null;
+  const override = isEmpty ? null : { status, weight, tags, reason, endsInMs: null };
+  await caller.write({ kind: "setOverride", ...key, override });
 }

@@ -116,7 +116,7 @@ export async function agentHealthById(call: ConsulCall): Promise<HttpResponse> {
 
 export async function agentHealthByName(call: ConsulCall): Promise<HttpResponse> {
   const { service = "" } = call.names;
-  const all = await inTurns(healthOfOwn(withNodeSnapshot(call), service));
+  const all = await inTurns(healthOfOwn(withNodeSnapshot(call), service), call.caller);
   if (all.length === 0) {
     call.caller.confirmAbsence();
     return wantsText(call) ? text(404, `ServiceName ${service} Not Found`) : json(404, []);

@@ -12,14 +12,14 @@ import { isNode, type Instance } from "../../state/registry/model.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 import { isInForce } from "../../state/common/versions.ts";
-import { overrideStatusOf } from "../common/call.ts";
+import { overrideStatusOf } from "../common/services.ts";
 import { hasFlag, inNamespace, type ConsulCall } from "./call.ts";
 import { checkFields, checkOf, serviceChecks } from "./check-definitions.ts";
 import { anyNode } from "./directory.ts";
 import { fields, lenientBody, textField } from "./fields.ts";
 import { goFlag } from "./go-values.ts";
 import { findOn, mustFindAtAgent, nodeRecord } from "./lookup.ts";
-import { changeChecks, keyOf, putNode, putService, retryOnConflict } from "./registration.ts";
+import { changeChecks, keyOf, putNode, putService, updateNode } from "./registration.ts";
 import { describeService, hostOfNode, serviceFields, type Described } from "./service-definitions.ts";
 
 const serviceBody = body(
@@ -52,7 +52,7 @@ export async function register(request: ConsulCall): Promise<HttpResponse> {
   const described = describeService(given, { id, node: machine }, hostOfNode(machine));
   const checks = serviceChecks([given.Check, ...(given.Checks ?? [])], { id, name }, machine);
   const isReplacing = hasFlag(call, "replace-existing-checks");
-  await retryOnConflict(() => {
+  await updateNode(call, call.machine, () => {
     const present = findOn(call, "service", machine, id) ?? sameFromElsewhere(call, name, described);
     return putService(call, name, described, present, { checks, isRemoved: () => isReplacing });
   });
@@ -67,7 +67,7 @@ function sameFromElsewhere(call: ConsulCall, name: string, { declared, facts }: 
 }
 
 export async function deregister(call: ConsulCall): Promise<HttpResponse> {
-  await retryOnConflict(async () => {
+  await updateNode(call, call.machine, async () => {
     const { instance } = await mustFindAtAgent(call, "service", call.names["id"] ?? "");
     await call.caller.write({ kind: "deregister", ...keyOf(instance), incarnation: instance.incarnation });
   });
@@ -84,7 +84,7 @@ export async function registerCheck(request: ConsulCall): Promise<HttpResponse> 
   // Consul never removes a node because of a check.
   const meant = ServiceID === "" ? { ...given, DeregisterCriticalServiceAfter: "" } : given;
   const changes = { checks: [checkOf(meant, names, call.machine)] };
-  await retryOnConflict(async () => {
+  await updateNode(call, call.machine, async () => {
     if (ServiceID === "") return putNode(call, call.machine, changes);
     return changeChecks(call, (await mustFindAtAgent(call, "service", ServiceID)).instance, changes);
   });
@@ -93,7 +93,7 @@ export async function registerCheck(request: ConsulCall): Promise<HttpResponse> 
 
 /** The service of the check stays. */
 export async function deregisterCheck(call: ConsulCall): Promise<HttpResponse> {
-  await retryOnConflict(async () => {
+  await updateNode(call, call.machine, async () => {
     const { instance, id } = await mustFindAtAgent(call, "check", call.names["check"] ?? "");
     await changeChecks(call, instance, { checks: [], isRemoved: (check) => check === id });
   });
@@ -118,7 +118,7 @@ export async function updateCheck(call: ConsulCall): Promise<HttpResponse> {
 }
 
 async function report(call: ConsulCall, status: CheckStatus, output: string): Promise<HttpResponse> {
-  await retryOnConflict(async () => {
+  await updateNode(call, call.machine, async () => {
     const { instance, id } = await mustFindAtAgent(call, "check", call.names["check"] ?? "");
     if (checksOf(instance).some(({ definition }) => definition.id === id && isProbe(definition)))
       throw new RollcallError("unavailable", `CheckID ${preview(id)} does not have associated TTL`);
@@ -129,7 +129,7 @@ async function report(call: ConsulCall, status: CheckStatus, output: string): Pr
 
 export async function setMaintenance(call: ConsulCall): Promise<HttpResponse> {
   const isEnabled = enableIn(call);
-  await retryOnConflict(async () => {
+  await updateNode(call, call.machine, async () => {
     const { instance } = await mustFindAtAgent(call, "service", call.names["id"] ?? "");
     await maintain(call.caller, instance, isEnabled, call.query.get("reason"));
   });
@@ -141,7 +141,7 @@ export async function setNodeMaintenance(request: ConsulCall): Promise<HttpRespo
   const isEnabled = enableIn(request);
   const call = { ...request, caller: request.caller.unrestricted };
   await call.caller.read({ consistency: "linearizable" });
-  await retryOnConflict(async () => {
+  await updateNode(call, call.machine, async () => {
     const node =
       nodeRecord(call, call.machine) ??
       (isEnabled ? await putNode(call, call.machine, { checks: [] }) : null);

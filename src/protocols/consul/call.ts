@@ -3,16 +3,21 @@
  * errors look like. https://developer.hashicorp.com/consul/api-docs
  */
 
+import type { IncomingMessage } from "node:http";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isName, nameRule } from "../../base/lib/names.ts";
+import {
+  route,
+  type HttpCall,
+  type Method,
+  type Route,
+  type Handler,
+} from "../../serving/listeners/http/endpoint.ts";
+import { queryOf } from "../../serving/listeners/http/parameters.ts";
 import { text, type HttpResponse } from "../../serving/listeners/http/response.ts";
-import type { PathNames } from "../../serving/listeners/http/endpoint.ts";
-import type { Exchange } from "../../serving/listeners/http/exchange.ts";
 import { problemKinds } from "../../serving/listeners/http/problem.ts";
-import type { ServerState } from "../../serving/listeners/http/server-state.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Policy } from "../../serving/policy.ts";
-import { answerOr, openCall, queryOf, type GatewayCall } from "../common/call.ts";
 import { regionsOf, type Region } from "../common/regions.ts";
 import { type Instance } from "../../state/registry/model.ts";
 import { Directory } from "./directory.ts";
@@ -21,7 +26,7 @@ import type { Shape } from "./filter/selectors.ts";
 import { durationMs, goFlag } from "./go-values.ts";
 import { machineOf } from "./machine.ts";
 
-export interface ConsulCall extends GatewayCall {
+export interface ConsulCall extends HttpCall {
   /** The name of the data center, which is an option. */
   readonly datacenter: string;
   /** The other region that `dc` names. `datacenter` and `namespace` are then those of its copy here. */
@@ -37,30 +42,21 @@ export interface ConsulCall extends GatewayCall {
   readonly consistency: "leader" | "consistent" | "stale";
 }
 
-export type Handler = (call: ConsulCall) => Promise<HttpResponse> | HttpResponse;
-
-interface ConsulEndpoint {
-  readonly names: PathNames;
-  readonly policy: Policy;
-  readonly datacenter: string;
-  readonly handle: Handler;
-}
-
-export async function answerCall(
-  server: ServerState,
-  exchange: Exchange,
-  { names, policy, datacenter, handle }: ConsulEndpoint,
-): Promise<HttpResponse> {
-  return answerOr(refusal, async () => {
-    const { headers, url = "" } = exchange.request;
-    const token = String(headers["x-consul-token"] ?? queryOf(exchange).get("token") ?? "");
-    const opened = await openCall(server, exchange, { policy, names, token });
-    const { caller, query } = opened;
+export function consulRoute(
+  method: Method,
+  path: string,
+  policy: Policy,
+  handle: Handler<ConsulCall>,
+  datacenter: string,
+): Route {
+  const open = async (opened: HttpCall): Promise<HttpResponse> => {
+    const { caller, query, exchange } = opened;
+    const { headers } = exchange.request;
     if (!["", "default"].includes(query.get("partition") ?? String(headers["x-consul-partition"] ?? "")))
       throw invalidArgument([{ pointer: "partition", detail: "must be default" }]);
     const namespace = query.get("ns") ?? String(headers["x-consul-namespace"] ?? "");
     if (
-      /^\/v1\/(?:kv|txn|session|event)\b/.test(url) &&
+      /^\/v1\/(?:kv|txn|session|event)\b/.test(path) &&
       !["", "default", caller.namespace].includes(namespace)
     )
       throw invalidArgument([
@@ -80,7 +76,12 @@ export async function answerCall(
     if (exchange.isRead && !isLocal(call)) await caller.read({ consistency: "linearizable" });
     await call.directory.catchUp();
     return handle(inDatacenter(call));
-  });
+  };
+  return { ...route(method, path, policy, open), tokenOf, refusal };
+}
+
+function tokenOf({ headers, url = "" }: IncomingMessage): string {
+  return String(headers["x-consul-token"] ?? new URLSearchParams(queryOf(url)).get("token") ?? "");
 }
 
 /** The call in the namespace that its query or its body names, if one does. */
@@ -117,7 +118,7 @@ function isLocal({ exchange, consistency, caller }: ConsulCall): boolean {
   );
 }
 
-function consistencyOf(call: GatewayCall): ConsulCall["consistency"] {
+function consistencyOf(call: HttpCall): ConsulCall["consistency"] {
   const staleMsMax = durationMs(call.query.get("max_stale") ?? "", "max_stale") ?? 0;
   const isStale = staleMsMax > 0 || hasFlag(call, "stale");
   if (hasFlag(call, "consistent")) {
@@ -135,7 +136,7 @@ function refusal({ code, message }: RollcallError): HttpResponse {
 }
 
 /** Whether a flag is set: `?stale`, `?stale=1` and `?stale=true`. */
-export function hasFlag({ query }: Pick<GatewayCall, "query">, name: string): boolean {
+export function hasFlag({ query }: Pick<HttpCall, "query">, name: string): boolean {
   const given = query.get(name);
   return given !== null && goFlag(given) !== false;
 }

@@ -5,14 +5,14 @@
 
 import { randomUUID } from "node:crypto";
 import { z } from "zod";
-import { keyRoots, type Key } from "../../state/keyspace/model.ts";
-import { RollcallError } from "../../base/lib/errors.ts";
+import type { Key } from "../../state/keyspace/model.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { anyKey } from "../../serving/follow/selection.ts";
 import { readBytes } from "../../serving/listeners/http/body.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Resource } from "../../serving/rights.ts";
 import { finish } from "../../base/lib/steps.ts";
+import { changeRecord, readRecord } from "../common/records.ts";
 import { queryHeaders, waitUntil } from "./blocking.ts";
 import { filterOf, type ConsulCall } from "./call.ts";
 import { factsOf, readJson } from "./facts.ts";
@@ -35,13 +35,11 @@ const storedEvents = z.array(
 );
 type Event = z.output<typeof storedEvents>[number];
 
-const key = `${keyRoots.members}consul-events`;
+const record = "consul-events";
 /** The number that an agent of Consul keeps. That many fit into `bytesMax` if they keep to Consul's 512 bytes. */
 const eventsMax = 256;
 const bytesMax = 256 * 1024;
 const payloadBytesMax = 8_192;
-const attemptsMax = 20;
-
 /** A token needs the right on the key with the name of the event. */
 function resourceOf(name: string): Resource {
   return { kind: "keys", namespace: null, name };
@@ -68,21 +66,11 @@ export async function fireEvent(call: ConsulCall): Promise<HttpResponse> {
   };
   if (event.TagFilter !== "" && event.ServiceFilter === "")
     throw invalidArgument([{ pointer: "tag", detail: "needs service" }]);
-  const caller = call.caller.unrestricted;
-  for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
-    const present = caller.view.key(key);
+  await changeRecord(call.caller, record, (present) => {
     const before = eventsIn(present);
-    const value = newest([...before, { ...event, LTime: (before.at(-1)?.LTime ?? 0) + 1 }]);
-    const compare = [
-      { name: key, target: "modRevision", is: "=", value: present?.modRevision ?? 0 },
-    ] as const;
-    const success = [{ kind: "put", name: key, value, lease: "" }] as const;
-    const { succeeded } = await caller.write({ kind: "transaction", compare, success, failure: [] });
-    if (succeeded) return json(200, { ...event, LTime: 0 });
-  }
-  throw new RollcallError("overloaded", "Too many events are fired at the same time. Try again.", {
-    retryAfterMs: 1_000,
+    return newest([...before, { ...event, LTime: (before.at(-1)?.LTime ?? 0) + 1 }]);
   });
+  return json(200, { ...event, LTime: 0 });
 }
 
 /** As many of the last events as the limits allow, encoded. */
@@ -108,7 +96,7 @@ export async function listEvents(call: ConsulCall): Promise<HttpResponse> {
     caller.rights.may("read", resourceOf(event.Name)) &&
     isKept(event) &&
     isForMachine(call, event);
-  const all = (): readonly Event[] => eventsIn(caller.core.own.view.key(key));
+  const all = (): readonly Event[] => eventsIn(readRecord(caller, record));
   const index = (): string => indexOf(all().findLast(isMeant));
   const seen = query.get("index") ?? "";
   if (!["", "0"].includes(seen)) await waitUntil(call, [anyKey], () => index() !== seen);

@@ -37,7 +37,7 @@ import {
   putNode,
   putService,
   removeAll,
-  retryOnConflict,
+  updateNode,
   type CheckChanges,
 } from "./registration.ts";
 import {
@@ -94,7 +94,7 @@ export async function registerInCatalog(request: ConsulCall): Promise<HttpRespon
     throw invalidArgument([{ pointer: "/Check/Node", detail: "does not match Node" }]);
   const call = inNamespace(request, given.Service?.Namespace || given.Namespace);
   const byService = Map.groupBy(checks, ({ ServiceID }) => ServiceID);
-  await retryOnConflict(() => registerAll(call, given, byService));
+  await updateNode(call, given.Node, () => registerAll(call, given, byService));
   return json(200, true);
 }
 
@@ -163,7 +163,7 @@ function isSameNode(present: Instance | null, given: Registration, { declared, f
 /** The services without an address of their own follow their node, which the token was allowed to change. */
 async function moveServices(call: ConsulCall, node: string, host: string): Promise<void> {
   const { unrestricted } = call.caller;
-  for (const service of await restOfWriteInTurns(allOn(call, node))) {
+  for (const service of await restOfWriteInTurns(allOn(call, node), null)) {
     if (!factsOf(service).isAtNode || service.declared.host === host) continue;
     const { incarnation } = service;
     await unrestricted.attempt({
@@ -206,9 +206,9 @@ export async function deregisterInCatalog(request: ConsulCall): Promise<HttpResp
   if (Node === "") throw invalidArgument([{ pointer: "/Node", detail: "is missing" }]);
   const call = inNamespace(request, given.Namespace);
   await call.caller.read({ consistency: "linearizable" });
-  await retryOnConflict(async () => {
+  await updateNode(call, Node, async () => {
     if (ServiceID !== "") return removeAll(call, serviceOn(call, Node, ServiceID));
-    if (CheckID === "") return removeAll(call, (await inTurns(allOn(call, Node))).toReversed());
+    if (CheckID === "") return removeAll(call, (await inTurns(allOn(call, Node), call.caller)).toReversed());
     const owner = findOn(call, "check", Node, CheckID);
     if (owner !== null) await changeChecks(call, owner, { checks: [], isRemoved: (id) => id === CheckID });
   });

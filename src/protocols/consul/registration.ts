@@ -1,14 +1,12 @@
 /** Writes services and nodes with their checks, for the agent's API and for the catalog's. */
 
 import { permanentMark } from "../../base/lib/reserved.ts";
-import { checksOf, inVersionInForce } from "../../serving/legacy/any-version.ts";
+import { checksOf } from "../../serving/legacy/any-version.ts";
 import { marks } from "../../serving/legacy/untyped-checks.ts";
-import { RollcallError } from "../../base/lib/errors.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
 import { isProbe, serviceCheckId, type DeclaredCheck } from "../../state/registry/checks.ts";
 import { isNode, nodesPlace, type Instance, type InstanceKey } from "../../state/registry/model.ts";
 import { serviceResource } from "../../serving/rights.ts";
-import { isInForce } from "../../state/common/versions.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf, isAmbiguous, type Facts } from "./facts.ts";
 import { nodeRecord } from "./lookup.ts";
@@ -21,22 +19,16 @@ export interface CheckChanges {
   readonly isRemoved?: (id: string) => boolean;
 }
 
-const attemptsMax = 10;
-
-/**
- * Runs an attempt that decides by this member's state, and writes only if that state still holds. After a refused write
- * the member has caught up, so the next attempt sees the new state.
- */
-export async function retryOnConflict(attempt: () => Promise<unknown>): Promise<void> {
-  for (let left = attemptsMax; left > 0; left -= 1) {
-    try {
-      return void (await attempt());
-    } catch (error) {
-      const code = error instanceof RollcallError ? error.code : null;
-      if (code !== "precondition_failed" && code !== "not_registered" && code !== "superseded") throw error;
-    }
-  }
-  throw new RollcallError("unavailable", "The service was modified concurrently. Try again.");
+/** `caller.update` for the services and checks of a node. */
+export async function updateNode(
+  call: ConsulCall,
+  node: string,
+  attempt: () => Promise<unknown>,
+): Promise<void> {
+  await call.caller.update(`Consul node ${node}`, async () => {
+    await call.directory.catchUp();
+    return attempt();
+  });
 }
 
 /** Registers a service in place of `present`, which has the same node and id, and may have another name. */
@@ -128,24 +120,20 @@ async function put(
   for (const mark of [permanentMark[0], marks.check, marks.results]) metadata.delete(mark);
   const stored = { ...facts, definitions: definitions.length > 0 ? definitions : undefined };
   metadata.set(marks.service, JSON.stringify(stored satisfies Facts));
-  if (!isInForce("consulCheckList", caller.view) && checks[0] !== undefined)
-    metadata.set(marks.check, `${checks[0].definition.id}@${facts.node}`);
   // Before the rule `lastingDrains`, a drain is the declared status.
   const status = present?.declared.status === "draining" ? "draining" : "up";
   const replaced = present?.service === key.service ? present : copyAt(call, key);
-  const command = inVersionInForce(caller.view, {
-    kind: "register",
+  const instance = {
     ...key,
     declared: { ...declared, metadata: [...metadata], status },
     monitoring: { checks, hasLease: false, node: isNode(key) ? null : facts.node },
-    session: null,
     ifAbsent: replaced === null,
     ifRevision: replaced?.revision ?? null,
-  });
+  } as const;
   // The probes that stay need no right, as long as they reach the same address. `permitted` has checked the new ones.
   const { host, port } = present?.declared ?? {};
   const writer = host === declared.host && port === declared.port ? caller.unrestricted : caller;
-  return (await writer.write(command)).instance;
+  return (await writer.register(instance)).instance;
 }
 
 function copyAt({ caller }: ConsulCall, key: InstanceKey): Instance | null {

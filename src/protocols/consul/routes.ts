@@ -4,11 +4,9 @@
  */
 
 import { text } from "../../serving/listeners/http/response.ts";
-import type { Method, Route } from "../../serving/listeners/http/endpoint.ts";
+import type { Method, Route, Handler } from "../../serving/listeners/http/endpoint.ts";
 import { policies, type Policy } from "../../serving/policy.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
-import { gatewayRoute } from "../common/call.ts";
-import { answerCall, type Handler } from "./call.ts";
 import * as agent from "./agent.ts";
 import * as agentReads from "./agent-reads.ts";
 import * as catalog from "./catalog.ts";
@@ -18,9 +16,10 @@ import * as external from "./external.ts";
 import * as events from "./events.ts";
 import * as keys from "./keys/store.ts";
 import * as sessions from "./keys/sessions.ts";
+import { consulRoute, type ConsulCall } from "./call.ts";
 import { transact } from "./keys/transaction.ts";
 
-type Entry = readonly [method: Method, path: string, policy: Policy, handle: Handler];
+type Entry = readonly [method: Method, path: string, policy: Policy, handle: Handler<ConsulCall>];
 
 const {
   keepInstance,
@@ -127,8 +126,6 @@ const refusals = Object.entries(missing).flatMap(([path, [status, why]]) =>
 /** `datacenter`: the name that clients know the cluster by. */
 export function consulRoutes(datacenter: string): readonly Route[] {
   return [...entries, ...refusals].map(([method, path, policy, handle]) =>
-    gatewayRoute(method, `/v1/${path}`, policy, (server, exchange, names) =>
-      answerCall(server, exchange, { names, policy, datacenter, handle }),
-    ),
+    consulRoute(method, `/v1/${path}`, policy, handle, datacenter),
   );
 }

@@ -2,12 +2,11 @@
 
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Core } from "../../serving/contract.ts";
-import type { GatewayCall } from "../common/call.ts";
+import type { HttpCall } from "../../serving/listeners/http/endpoint.ts";
 import { InstanceFeed } from "../common/instance-feed.ts";
 import { groupInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { instanceJson } from "./instances.ts";
-import type { Reply } from "./reply.ts";
 import { Zones } from "./zones.ts";
 
 /** kratos finds the servers of the registry as a service, and waits until it has one. */
@@ -17,25 +16,25 @@ const ownService = "infra.discovery";
 const pollMs = 30_000;
 
 /** For brpc, which then sends all requests to the first one. So it gets the address that it has used. */
-export function nodes(call: GatewayCall): Reply {
+export function nodes(call: HttpCall) {
   return { code: 0, data: [{ addr: ownAddress(call), status: 0 }] };
 }
 
-export async function fetchs(call: GatewayCall): Promise<Reply> {
+export async function fetchs(call: HttpCall) {
   await zonesFeed(call).catchUp(call.caller.namespace);
   const lists = [];
   for (const service of servicesIn(call)) {
     const latest_timestamp = timestampOf(call, service);
-    const instances = await inTurns(instancesOf(call, service));
+    const instances = await inTurns(instancesOf(call, service), call.caller);
     if (instances.length === 0) call.caller.confirmAbsence();
-    const zone_instances = await inTurns(inEveryZone(instances, []));
+    const zone_instances = await inTurns(inEveryZone(instances, []), call.caller);
     lists.push([service, { instances: instances.values(), zone_instances, latest_timestamp }] as const);
   }
   return { code: 0, data: Object.fromEntries(lists) };
 }
 
 /** Waits until one of the services is newer than the client knows it. */
-export async function polls(call: GatewayCall): Promise<Reply> {
+export async function polls(call: HttpCall) {
   const { query, caller } = call;
   await zonesFeed(call).catchUp(caller.namespace);
   const services = servicesIn(call);
@@ -56,12 +55,12 @@ export async function polls(call: GatewayCall): Promise<Reply> {
     for (const service of changed()) {
       const latest_timestamp = timestampOf(call, service);
       const zones = service === ownService ? [] : [...zonesOf(call).names];
-      const found = await inTurns(instancesOf(call, service));
+      const found = await inTurns(instancesOf(call, service), call.caller);
       known.set(service, latest_timestamp);
       if (found.length > 0)
         lists.push([
           service,
-          { instances: await inTurns(inEveryZone(found, zones)), latest_timestamp },
+          { instances: await inTurns(inEveryZone(found, zones), call.caller), latest_timestamp },
         ] as const);
     }
     if (lists.length === 0 && waitMs === 0) return { code: -304 };
@@ -69,14 +68,14 @@ export async function polls(call: GatewayCall): Promise<Reply> {
   return { code: 0, data: Object.fromEntries(lists) };
 }
 
-function servicesIn({ query, caller }: GatewayCall): string[] {
+function servicesIn({ query, caller }: HttpCall): string[] {
   const services = [...new Set(query.getAll("appid"))];
   for (const service of services) caller.core.clients.reads(caller, { namespace: caller.namespace, service });
   return services;
 }
 
 /** Clients take 0 for an error. */
-function timestampOf(call: GatewayCall, service: string): number {
+function timestampOf(call: HttpCall, service: string): number {
   if (service === ownService) return 1;
   const { view, namespace } = call.caller;
   return 1 + Math.max(view.service(namespace, service).revision, zonesOf(call).revision);
@@ -93,11 +92,11 @@ class ZonesFeed extends InstanceFeed<Zones> {
   }
 }
 
-function zonesFeed({ caller }: GatewayCall): ZonesFeed {
+function zonesFeed({ caller }: HttpCall): ZonesFeed {
   return caller.core.shared(ZonesFeed);
 }
 
-function zonesOf(call: GatewayCall): Zones {
+function zonesOf(call: HttpCall): Zones {
   return zonesFeed(call).indexOf(call.caller.namespace);
 }
 
@@ -106,7 +105,7 @@ interface Listed {
   readonly addrs: readonly string[];
 }
 
-function* instancesOf(call: GatewayCall, service: string): Steps<Listed[]> {
+function* instancesOf(call: HttpCall, service: string): Steps<Listed[]> {
   if (service === ownService) return [{ zone: "", addrs: [`http://${ownAddress(call)}`] }];
   const { caller, query } = call;
   const [env, zone] = [query.get("env") ?? "", query.get("zone") ?? ""];
@@ -131,6 +130,6 @@ function* inEveryZone(instances: readonly Listed[], zones: readonly string[]): S
 }
 
 /** By which the client has reached this member, perhaps through a balancer. */
-function ownAddress({ exchange }: GatewayCall): string {
+function ownAddress({ exchange }: HttpCall): string {
   return exchange.request.headers.host ?? "";
 }

@@ -2,43 +2,42 @@
 
 import { z } from "zod";
 import { bodySizes, readText } from "../../serving/listeners/http/body.ts";
+import type { HttpCall } from "../../serving/listeners/http/endpoint.ts";
 import type { InstanceKey } from "../../state/registry/model.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { serviceName } from "../../serving/input/schema-parts.ts";
-import type { GatewayCall } from "../common/call.ts";
 import { declarationIn, idOf } from "./instances.ts";
-import type { Reply } from "./reply.ts";
 
-const done: Reply = { code: 0 };
+const done = { code: 0 };
 
 const names = z.object({ appid: serviceName, hostname: serviceName, env: z.string().default("") });
 
-export async function register(call: GatewayCall): Promise<Reply> {
+export async function register(call: HttpCall) {
   const fields = await readFields(call);
   await call.caller.register({ ...keyOf(call, fields), declared: declarationIn(fields) });
   return done;
 }
 
 /** Fails for an instance that is gone, so that the provider registers again. */
-export async function renewLease(call: GatewayCall): Promise<Reply> {
+export async function renewLease(call: HttpCall) {
   const key = keyOf(call, await readFields(call));
   await call.caller.renew({ key, incarnation: null, status: null });
   return done;
 }
 
-export async function cancel(call: GatewayCall): Promise<Reply> {
+export async function cancel(call: HttpCall) {
   const key = keyOf(call, await readFields(call));
   await call.caller.write({ kind: "deregister", ...key, incarnation: null });
   return done;
 }
 
-function keyOf({ caller }: GatewayCall, fields: URLSearchParams): InstanceKey {
+function keyOf({ caller }: HttpCall, fields: URLSearchParams): InstanceKey {
   const { appid: service, hostname, env } = parseWith(names, Object.fromEntries(fields));
   return { namespace: caller.namespace, service, id: idOf(hostname, env) };
 }
 
 /** kratos sends the fields in the query, and brpc as a form. */
-async function readFields({ exchange, query, bodyLimits }: GatewayCall): Promise<URLSearchParams> {
+async function readFields({ exchange, query, bodyLimits }: HttpCall): Promise<URLSearchParams> {
   const text = await readText(exchange, { bytesMax: bodySizes.bytesMax, ...bodyLimits });
   // brpc escapes nothing. Its metadata comes last, and may have any characters.
   const start = text.indexOf("&metadata={");

@@ -12,7 +12,9 @@ import {
   type Question,
 } from "dns-packet";
 import { RollcallError } from "../../base/lib/errors.ts";
-import type { Core } from "../../serving/contract.ts";
+import type { Core, Caller } from "../../serving/contract.ts";
+import { policies } from "../../serving/policy.ts";
+import { datagram } from "../../serving/request.ts";
 import { domainOf } from "./names.ts";
 import { recordsFor, startOfAuthority, type Records } from "./records.ts";
 
@@ -35,7 +37,6 @@ const codes = { done: 0, malformed: 1, failed: 2, unknownName: 3, notImplemented
 /** For the metrics. Other codes count as 400. */
 const httpStatuses: Readonly<Record<number, number>> = {
   [codes.done]: 200,
-  [codes.failed]: 503,
   [codes.unknownName]: 404,
 };
 
@@ -73,35 +74,29 @@ const staleMsMax = 3_600_000;
 /** A member that has just started catches up first. Clients ask another server after a few seconds. */
 const waitMs = 2_000;
 
-/** Null: no response, because the message is not a query. */
+/** Null: no response, because the message is not a query, or after a bug. */
 export async function respond(message: Buffer, from: Origin, options: DnsOptions): Promise<Buffer | null> {
   // A response to a response could go back and forth forever.
   if (message.length < headerBytes || message.readUInt16BE(2) >= 0x8000) return null;
-  const { overload, metrics } = options.core;
-  const startedAtMs = performance.now();
-  const leave = overload.admission.enter("read");
-  let status = 500;
-  try {
-    const response = await responseFor(message, from, options, leave !== null);
-    status = httpStatuses[response.readUInt16BE(2) & codeBits] ?? 400;
-    return response;
-  } finally {
-    leave?.();
-    metrics.httpRequest({
-      protocol: "dns",
-      route: from.transport,
-      method: "QUERY",
-      status,
-      ms: performance.now() - startedAtMs,
-    });
-  }
+  const { core } = options;
+  let response: Buffer | null = null;
+  const request = datagram("dns", from.transport, from.address, (thrown) => {
+    if (!(thrown instanceof RollcallError)) return core.reportBug("DNS query failed", thrown);
+    const question = decoded(message)?.questions?.find(({ name }) => isPlain(name));
+    response = encode(responseTo(message, codes.failed, question));
+  });
+  await core.serve(request, policies.readService, async (caller) => {
+    response = await responseFor(caller, message, from, options);
+    request.status = httpStatuses[response.readUInt16BE(2) & codeBits] ?? 400;
+  });
+  return response;
 }
 
 async function responseFor(
+  caller: Caller,
   message: Buffer,
   from: Origin,
-  { core, domains, datacenter }: DnsOptions,
-  isAdmitted: boolean,
+  { domains, datacenter }: DnsOptions,
 ): Promise<Buffer> {
   const query = decoded(message);
   const [question, ...others] = query?.questions ?? [];
@@ -112,7 +107,7 @@ async function responseFor(
   if (operationOf(message) !== 0) return refuse(codes.notImplemented);
   const domain = domainOf(question.name, domains);
   if (domain === null || question.class !== "IN") return refuse(codes.refused);
-  if (!isAdmitted || !(await mayRead(core))) return refuse(codes.failed);
+  await caller.read({ waitMs, maxStaleMs: staleMsMax });
 
   const edns = query.additionals?.find((record) => record.type === "OPT");
   // HAProxy never retries over TCP, and removes every server that a response lacks. So the whole offered size is used.
@@ -122,30 +117,14 @@ async function responseFor(
     question,
     domain,
     datacenter,
-    // DNS has no tokens.
-    caller: core.own,
-    address: from.address,
+    caller,
     instancesMax: Math.min(instancesMax, Math.ceil(bytesMax / recordBytesMin)),
-  }).catch((error: unknown) => {
-    if (error instanceof RollcallError) return null;
-    throw error;
   });
-  if (records === null) return refuse(codes.failed);
   const head = encode({
     ...responseTo(message, records.isKnown ? codes.done : codes.unknownName, question),
     authorities: records.answers.length === 0 ? [startOfAuthority(domain)] : [],
   });
   return withRecords(head, records, edns === undefined ? [] : [encodeRecord(ownEdns)], bytesMax);
-}
-
-async function mayRead(core: Core): Promise<boolean> {
-  try {
-    await core.own.read({ waitMs, maxStaleMs: staleMsMax });
-    return true;
-  } catch (error) {
-    if (error instanceof RollcallError) return false;
-    throw error;
-  }
 }
 
 function decoded(message: Buffer): DecodedPacket | null {

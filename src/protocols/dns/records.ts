@@ -36,8 +36,6 @@ interface RecordQuery {
   readonly domain: string;
   readonly datacenter: string;
   readonly caller: Caller;
-  /** Of the client. */
-  readonly address: string;
   /** In one answer. A larger service has others in each, so that every question costs the same. */
   readonly instancesMax: number;
 }
@@ -69,10 +67,9 @@ export async function recordsFor(query: RecordQuery): Promise<Records> {
       return known(isAddress ? hostRecords(name, type, [{ host, port: 0, weight: 1 }]) : []);
     }
     case "service": {
-      const found = await inTurns(findInstances(view, meaning));
+      const found = await inTurns(findInstances(view, meaning), caller);
       if (found.length === 0 && !isOfServers(meaning)) return unknownName;
-      const arrival = { protocol: "dns", address: query.address };
-      caller.core.clients.found({ request: arrival, name: null, rights: caller.rights }, found);
+      caller.core.clients.found(caller, found);
       const some = part(found, instancesMax, random);
       const order = { order: "weighted", random, nearZone: "", turn: () => 0 } as const;
       const declared =

@@ -6,7 +6,7 @@ import { createServer, isIPv6, type AddressInfo, type Server, type Socket } from
 import { pipeline } from "node:stream/promises";
 import { Connections } from "../../base/net/connections.ts";
 import { remoteIp } from "../../base/net/ip-address.ts";
-import { respond, type DnsOptions, type Origin } from "./messages.ts";
+import { respond, type DnsOptions } from "./messages.ts";
 
 interface DnsServerOptions extends DnsOptions {
   readonly listen: { readonly host: string; readonly port: number };
@@ -85,10 +85,11 @@ export class DnsServer {
     const response =
       client.port === 0
         ? null
-        : await this.#respond(message, {
-            transport: "udp",
-            address: remoteIp({ remoteAddress: client.address }),
-          });
+        : await respond(
+            message,
+            { transport: "udp", address: remoteIp({ remoteAddress: client.address }) },
+            this.#options,
+          );
     if (response === null) return;
     // A client that gets no response asks again.
     this.#udp.send(response, client.port, client.address, () => {});
@@ -103,22 +104,17 @@ export class DnsServer {
         const length = received.readUInt16BE();
         if (length > queryBytesMax) return;
         if (received.length < 2 + length) break;
-        const response = await this.#respond(received.subarray(2, 2 + length), { transport: "tcp", address });
+        const response = await respond(
+          received.subarray(2, 2 + length),
+          { transport: "tcp", address },
+          this.#options,
+        );
         if (response === null) return;
         const prefix = Buffer.alloc(2);
         prefix.writeUInt16BE(response.length);
         yield Buffer.concat([prefix, response]);
         received = received.subarray(2 + length);
       }
-    }
-  }
-
-  async #respond(message: Buffer, from: Origin): Promise<Buffer | null> {
-    try {
-      return await respond(message, from, this.#options);
-    } catch (err) {
-      this.#options.core.reportBug("DNS query failed", err);
-      return null;
     }
   }
 }

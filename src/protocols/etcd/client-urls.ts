@@ -5,21 +5,21 @@
 
 import type { AddressInfo, Server, Socket } from "node:net";
 import { Server as TlsServer, TLSSocket } from "node:tls";
-import { keyRoots } from "../../state/keyspace/model.ts";
 import type { Caller } from "../../serving/contract.ts";
 import type { ClusterPicture } from "../../serving/member.ts";
+import { readRecord, replaceRecord } from "../common/records.ts";
 
 /**
  * By member id. Without those that take no clients of etcd, or have just started. `socket`: of a client of this one.
  */
 export function clientUrls(
-  { view }: Caller,
+  caller: Caller,
   { members, member: own }: ClusterPicture,
   socket: Socket,
 ): ReadonlyMap<string, string> {
   const urls = new Map<string, string>();
   for (const { id, clientUrl } of members) {
-    const key = view.key(nameOf(id));
+    const key = readRecord(caller, `etcd/${id}`);
     if (id === own) urls.set(id, urlOf(clientUrl, socket.localPort, socket instanceof TLSSocket));
     else if (key !== null) urls.set(id, Buffer.from(key.value).toString());
   }
@@ -35,15 +35,10 @@ export async function announceClientUrl(caller: Caller, listener: Server): Promi
   const { members } = await member.cluster();
   const own = members.find(({ id }) => id === member.id);
   if (own === undefined) return;
-  const name = nameOf(member.id);
+  const name = `etcd/${member.id}`;
   const value = Buffer.from(urlOf(own.clientUrl, port, listener instanceof TlsServer));
-  if (value.equals(caller.view.key(name)?.value ?? Buffer.alloc(0))) return;
-  const put = { kind: "put", name, value } as const;
-  await caller.write({ kind: "transaction", compare: [], success: [put], failure: [] });
-}
-
-function nameOf(memberId: string): string {
-  return `${keyRoots.members}etcd/${memberId}`;
+  if (!value.equals(readRecord(caller, name)?.value ?? Buffer.alloc(0)))
+    await replaceRecord(caller, name, value);
 }
 
 /** The host is the same as for clients of the HTTP API. */

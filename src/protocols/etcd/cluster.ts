@@ -25,7 +25,7 @@ export const apiVersion = "3.6.0";
 export async function memberList({ caller, socket }: GrpcCall): Promise<Sendable<MemberListResponse>> {
   const picture = await caller.member.cluster();
   const { voters, outgoing } = picture.raft.membership;
-  const urls = clientUrls(caller.core.own, picture, socket);
+  const urls = clientUrls(caller, picture, socket);
   return {
     header: headerOf(caller),
     members: picture.members.map(({ id, peerUrl }) => {
@@ -62,12 +62,12 @@ export async function status({ caller }: GrpcCall): Promise<Sendable<StatusRespo
 
 /** Any name is accepted. The password is a token of Rollcall, and the client sends it with every call from now on. */
 export async function authenticate(
-  { caller, admit }: GrpcCall,
+  { caller }: GrpcCall,
   { password }: AuthenticateRequest,
 ): Promise<Sendable<AuthenticateResponse>> {
   if (!caller.core.hasTokens) throw etcdError("authenticationOff");
   try {
-    await admit(policies.logIn, password);
+    await caller.admit(policies.logIn, password);
   } catch (error) {
     if (error instanceof RollcallError && error.code === "unauthenticated")
       throw etcdError("authenticationFailed");

@@ -85,8 +85,14 @@ export async function leases(call: GrpcCall): Promise<LongResponse<LeaseLeasesRe
   await call.caller.read({ consistency: "linearizable" });
   const { caller } = call;
   const [header, all] = [headerOf(caller), caller.view.leases(keyRoots.etcd)];
-  const known = await inTurns(filterInSteps(all, ({ owner }) => isListedFor(caller, owner)));
-  const sorted = await inTurns(sortInSteps(known, (left, right) => compareText(left.id, right.id)));
+  const known = await inTurns(
+    filterInSteps(all, ({ owner }) => isListedFor(caller, owner)),
+    caller,
+  );
+  const sorted = await inTurns(
+    sortInSteps(known, (left, right) => compareText(left.id, right.id)),
+    caller,
+  );
   const listed = sorted.values().map(({ id }) => ({ id: leaseIdOf(id) }));
   return new LongResponse<LeaseLeasesResponse>({ header, ...(known.length > 0 && { leases: listed }) });
 }

@@ -1,37 +1,24 @@
 /** The pages that etcd serves over HTTP/1.1: `/health`, `/version`, and its methods in JSON. */
 
 import { json } from "../../serving/listeners/http/response.ts";
-import type { Route } from "../../serving/listeners/http/endpoint.ts";
+import { route, type Route } from "../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { queryOf } from "../common/call.ts";
 import { apiVersion } from "./cluster.ts";
 
-const health: Route = {
-  method: "GET",
-  path: "/health",
-  policy: policies.probe,
-  kind: "server",
-  answer: async (state, exchange) => {
-    const consistency = queryOf(exchange).get("serializable") === "true" ? "local" : "linearizable";
-    try {
-      await state.core.own.read({ consistency });
-      return json(200, { health: "true", reason: "" });
-    } catch (error) {
-      if (!(error instanceof RollcallError)) throw error;
-      return json(503, { health: "false", reason: error.message });
-    }
-  },
-};
+const health = route("GET", "/health", policies.probe, async ({ caller, query }) => {
+  try {
+    await caller.read({ consistency: query.get("serializable") === "true" ? "local" : "linearizable" });
+    return json(200, { health: "true", reason: "" });
+  } catch (error) {
+    if (!(error instanceof RollcallError)) throw error;
+    return json(503, { health: "false", reason: error.message });
+  }
+});
 
-const version: Route = {
-  method: "GET",
-  path: "/version",
-  policy: policies.probe,
-  kind: "server",
-  answer: () =>
-    Promise.resolve(json(200, { etcdserver: apiVersion, etcdcluster: apiVersion, storage: apiVersion })),
-};
+const version = route("GET", "/version", policies.probe, () =>
+  json(200, { etcdserver: apiVersion, etcdcluster: apiVersion, storage: apiVersion }),
+);
 
 export const pages: readonly Route[] = [health, version];
 

@@ -35,7 +35,7 @@ export async function range(
   const known = cache.find(caller, name);
   if (known !== null) return known;
   const [header, consumed] = [headerOf(caller), consumedBy(caller, rangeOf(request))];
-  const response = { header, ...(await inTurns(readRange(caller, request, new ReadBudget()))) };
+  const response = { header, ...(await inTurns(readRange(caller, request, new ReadBudget()), caller)) };
   if (!(response.kvs instanceof Iterator))
     return cache.keep(caller, name, header.revision, { consumed, encoded: rangeResponse.encode(response) });
   if (consumed !== null) caller.core.clients.reads(caller, consumed);
@@ -93,7 +93,7 @@ export async function readOnlyTransaction(
   for (const read of ranges) recordConsumer(caller, rangeOf(read));
   const header = headerOf(caller);
   return new LongResponse<TxnResponse>({
-    ...(await inTurns(readBranch(caller, request, new ReadBudget()))),
+    ...(await inTurns(readBranch(caller, request, new ReadBudget()), caller)),
     header,
   });
 }

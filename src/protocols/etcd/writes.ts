@@ -1,10 +1,10 @@
 /** Requests that change keys. */
 
-import { keyRoots } from "../../state/keyspace/model.ts";
 import type { Caller } from "../../serving/contract.ts";
 import type { GrpcCall, LongResponse } from "../../serving/listeners/grpc/method.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
 import { finish } from "../../base/lib/steps.ts";
+import { replaceRecord } from "../common/records.ts";
 import { etcdError } from "./errors.ts";
 import { headerOf } from "./header.ts";
 import type {
@@ -58,10 +58,10 @@ export async function txn(
   request: TxnRequest,
 ): Promise<Sendable<TxnResponse> | LongResponse<TxnResponse>> {
   checkTransaction(request);
-  if (!isReadOnly(request)) return transact(await call.admit(policies.write), request);
+  if (!isReadOnly(request)) return transact(await call.caller.admit(policies.write), request);
   // A token that may only write compares keys too.
   const policy = call.caller.rights.has("read", null) ? policies.read : policies.write;
-  return readOnlyTransaction(await call.admit(policy), request);
+  return readOnlyTransaction(await call.caller.admit(policy), request);
 }
 
 interface TransactionAnswer {
@@ -73,7 +73,9 @@ interface TransactionAnswer {
 async function transact(caller: Caller, request: TxnRequest): Promise<TransactionAnswer> {
   const ofPast = rangesIn(request).filter(({ revision }) => revision > 0);
   const past = ofPast.length === 0 ? noPastReads : await readPast(caller, ofPast);
-  if (caller.view.revision === 0) await leaveFirstRevision(caller.core.own);
+  // The oldest key of etcd has revision 2. Clients look for keys that are older than their own, and a limit of 0 would be
+  // none: in a new cluster they would wait for themselves.
+  if (caller.view.revision === 0) await replaceRecord(caller, "etcd", new Uint8Array());
   const result = await caller.write({ kind: "transaction", ...partsOf(caller.view, request) });
   // The only checks are for keys whose value or lease should stay.
   if (result.failedCheck !== null) throw etcdError("keyNotFound");
@@ -84,15 +86,6 @@ async function transact(caller: Caller, request: TxnRequest): Promise<Transactio
     succeeded,
     responses: responsesOf(request, result, { before, after: revision, past }),
   };
-}
-
-/**
- * The oldest key of etcd has revision 2. Clients look for keys that are older than their own, and a limit of 0 would
- * be none: in a new cluster they would wait for themselves.
- */
-async function leaveFirstRevision(own: Caller): Promise<void> {
-  const put = { kind: "put", name: `${keyRoots.members}etcd`, value: new Uint8Array() } as const;
-  await own.write({ kind: "transaction", compare: [], success: [put], failure: [] });
 }
 
 /**

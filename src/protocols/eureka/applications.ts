@@ -2,6 +2,7 @@
 
 import { MultiMap } from "../../base/lib/multi-map.ts";
 import { compareText, joinNames } from "../../base/lib/names.ts";
+import type { PathNames } from "../../serving/listeners/http/endpoint.ts";
 import type { Instance, InstanceKey } from "../../state/registry/model.ts";
 import type { InstanceIndex } from "../common/instance-feed.ts";
 import { forEachInSteps, type Steps } from "../../base/lib/steps.ts";
@@ -72,4 +73,9 @@ function hashcodeOfCounts(counts: ReadonlyMap<string, number>): string {
     .toSorted(([left], [right]) => compareText(left, right))
     .map(([status, instances]) => `${status}_${instances}_`)
     .join("");
+}
+
+/** The service of the application in the path. Eureka writes names in upper case, and other protocols in lower case. */
+export function serviceOf({ app = "" }: PathNames): string {
+  return app.toLowerCase();
 }

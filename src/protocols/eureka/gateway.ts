@@ -1,6 +1,33 @@
-/** The gateway for Eureka clients. */
+/**
+ * Eureka's REST API: https://github.com/Netflix/eureka/wiki/Eureka-REST-operations. It is served at the port of
+ * the HTTP API, because its paths have their own beginning. The errors are those of the HTTP API.
+ */
 
+import { route } from "../../serving/listeners/http/endpoint.ts";
+import { policies } from "../../serving/policy.ts";
 import type { Gateway } from "../gateway.ts";
-import { eurekaRoutes } from "./routes.ts";
+import * as queries from "./queries.ts";
+import * as registrations from "./registrations.ts";
+
+const { listServices, readService, writeInstance, keepInstance, operateService } = policies;
+
+/** Newer servers have the first path, and older ones the second. */
+export const eurekaRoutes = ["/eureka", "/eureka/v2"].flatMap((root) => [
+  route("GET", `${root}/apps`, listServices, queries.allApplications),
+  // Some clients end it with a slash.
+  route("GET", `${root}/apps/`, listServices, queries.allApplications),
+  route("GET", `${root}/apps/delta`, listServices, queries.changedApplications),
+  route("GET", `${root}/apps/{app}`, readService, queries.oneApplication),
+  route("GET", `${root}/apps/{app}/{id}`, readService, queries.oneInstance),
+  route("GET", `${root}/instances/{id}`, listServices, queries.instanceById),
+  route("GET", `${root}/vips/{vip}`, listServices, queries.byVip),
+  route("GET", `${root}/svips/{vip}`, listServices, queries.bySecureVip),
+  route("POST", `${root}/apps/{app}`, writeInstance, registrations.register),
+  route("PUT", `${root}/apps/{app}/{id}`, keepInstance, registrations.beat),
+  route("DELETE", `${root}/apps/{app}/{id}`, keepInstance, registrations.deregister),
+  route("PUT", `${root}/apps/{app}/{id}/metadata`, writeInstance, registrations.setMetadata),
+  route("PUT", `${root}/apps/{app}/{id}/status`, operateService, registrations.overrideStatus),
+  route("DELETE", `${root}/apps/{app}/{id}/status`, operateService, registrations.removeStatusOverride),
+]);
 
 export const gateway: Gateway = { routes: () => eurekaRoutes };

@@ -2,13 +2,13 @@
 
 import { preferred } from "../../serving/listeners/http/accept.ts";
 import { encodedOnce, type Piece } from "../../serving/listeners/http/encoded-lists.ts";
+import type { HttpCall } from "../../serving/listeners/http/endpoint.ts";
 import { text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import type { Instance } from "../../state/registry/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { serviceResource } from "../../serving/rights.ts";
-import type { GatewayCall } from "../common/call.ts";
 import { InstanceFeed } from "../common/instance-feed.ts";
 import {
   instancesIn,
@@ -21,8 +21,7 @@ import { type LongText } from "../../base/lib/long-text.ts";
 import { filterInSteps, groupInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { longText } from "../../serving/listeners/http/long-response.ts";
-import { Applications, hashcodeOf, type Lookup } from "./applications.ts";
-import { serviceOf } from "./call.ts";
+import { Applications, hashcodeOf, serviceOf, type Lookup } from "./applications.ts";
 import { jsonFormat, xmlFormat, type Format } from "./formats.ts";
 import { instanceJson } from "./instances.ts";
 import { ChangeWindow, recentChanges } from "./recent-changes.ts";
@@ -33,7 +32,7 @@ class ApplicationsFeed extends InstanceFeed<Applications> {
   }
 }
 
-export function allApplications(call: GatewayCall): Promise<HttpResponse> {
+export function allApplications(call: HttpCall): Promise<HttpResponse> {
   const { caller } = call;
   const { view, namespace } = caller;
   return answerEncodedOnce(call, "all", function* (format, piece) {
@@ -52,7 +51,7 @@ export function allApplications(call: GatewayCall): Promise<HttpResponse> {
 }
 
 /** Only what has changed, but the hash code of everything. */
-export async function changedApplications(call: GatewayCall): Promise<HttpResponse> {
+export async function changedApplications(call: HttpCall): Promise<HttpResponse> {
   const { core, view, namespace, rights } = call.caller;
   const feed = rights.sees(serviceResource({ namespace, service: "" }))
     ? core.shared(ApplicationsFeed)
@@ -79,7 +78,7 @@ export async function changedApplications(call: GatewayCall): Promise<HttpRespon
 
 /** Every client asks every 30 s, so a response is encoded once for each revision. */
 async function answerEncodedOnce(
-  call: GatewayCall,
+  call: HttpCall,
   what: string,
   list: (format: Format, piece: Piece) => LongText,
 ): Promise<HttpResponse> {
@@ -95,7 +94,7 @@ async function answerEncodedOnce(
   return { kind: "whole", status: 200, headers, content: { mediaType, body } };
 }
 
-export function oneApplication(call: GatewayCall): Promise<HttpResponse> {
+export function oneApplication(call: HttpCall): Promise<HttpResponse> {
   const { view, namespace } = call.caller;
   const instances = instancesNamed(view, namespace, serviceOf(call.names));
   call.caller.core.clients.found(call.caller, servicesNamed(view, namespace, serviceOf(call.names)));
@@ -105,7 +104,7 @@ export function oneApplication(call: GatewayCall): Promise<HttpResponse> {
   return longText(call, format.document("application", application), format.mediaType);
 }
 
-export function oneInstance(call: GatewayCall): HttpResponse {
+export function oneInstance(call: HttpCall): HttpResponse {
   const { view, namespace } = call.caller;
   const { id = "" } = call.names;
   const [instance] = view
@@ -114,22 +113,22 @@ export function oneInstance(call: GatewayCall): HttpResponse {
   return answerInstance(call, instance);
 }
 
-export async function instanceById(call: GatewayCall): Promise<HttpResponse> {
+export async function instanceById(call: HttpCall): Promise<HttpResponse> {
   await call.caller.core.shared(ApplicationsFeed).catchUp(call.caller.namespace);
-  const [instance] = await inTurns(find(call.caller, "id", call.names["id"]));
+  const [instance] = await inTurns(find(call.caller, "id", call.names["id"]), call.caller);
   return answerInstance(call, instance);
 }
 
-export function byVip(call: GatewayCall): Promise<HttpResponse> {
+export function byVip(call: HttpCall): Promise<HttpResponse> {
   return withAddress(call, "vipAddress");
 }
 
-export function bySecureVip(call: GatewayCall): Promise<HttpResponse> {
+export function bySecureVip(call: HttpCall): Promise<HttpResponse> {
   return withAddress(call, "secureVipAddress");
 }
 
 /** An address without instances has an empty list. After a 404, Java's client would keep its old list. */
-async function withAddress(call: GatewayCall, lookup: Lookup): Promise<HttpResponse> {
+async function withAddress(call: HttpCall, lookup: Lookup): Promise<HttpResponse> {
   const { caller, names } = call;
   const format = formatFor(call);
   await caller.core.shared(ApplicationsFeed).catchUp(caller.namespace);
@@ -156,18 +155,18 @@ function instancesText(format: Format, instances: readonly Instance[]): LongText
   return format.instances(instances.values().map((instance) => instanceJson(instance)));
 }
 
-function notFound({ caller }: GatewayCall): never {
+function notFound({ caller }: HttpCall): never {
   caller.confirmAbsence();
   throw new RollcallError("not_registered", "There is no such application or instance.");
 }
 
-function answerInstance(call: GatewayCall, instance: Instance | undefined): HttpResponse {
+function answerInstance(call: HttpCall, instance: Instance | undefined): HttpResponse {
   const format = formatFor(call);
   return text(200, format.instance(instanceJson(instance ?? notFound(call))), format.mediaType);
 }
 
 /** Eureka's server writes XML unless it is told otherwise. */
-function formatFor({ exchange }: GatewayCall): Format {
+function formatFor({ exchange }: HttpCall): Format {
   const wanted = preferred(exchange.request.headers.accept, [xmlFormat.mediaType, jsonFormat.mediaType]);
   return wanted === jsonFormat.mediaType ? jsonFormat : xmlFormat;
 }

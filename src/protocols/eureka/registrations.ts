@@ -2,12 +2,13 @@
 
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
+import type { HttpCall } from "../../serving/listeners/http/endpoint.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { bodySizes, readText } from "../../serving/listeners/http/body.ts";
 import type { Instance, InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
-import { overrideStatusOf, type GatewayCall } from "../common/call.ts";
-import { serviceOf } from "./call.ts";
+import { overrideStatusOf } from "../common/services.ts";
+import { serviceOf } from "./applications.ts";
 import { fieldsOf, prefixes } from "./fields.ts";
 import { readInstance, splitMetadata } from "./registration-body.ts";
 import { statusFrom, statusNames } from "./statuses.ts";
@@ -20,7 +21,7 @@ const done = { kind: "whole", status: 200, headers: {}, content: null } as const
 /** Clients take no other status for a success. */
 const registered: HttpResponse = { ...done, status: 204 };
 
-export async function register(call: GatewayCall): Promise<HttpResponse> {
+export async function register(call: HttpCall): Promise<HttpResponse> {
   const content = await readText(call.exchange, { bytesMax: bodySizes.bytesMax, ...call.bodyLimits });
   const service = serviceOf(call.names);
   const { id, declared, overriddenStatus, lastDirtyTimestamp } = readInstance(content, service);
@@ -42,7 +43,7 @@ export async function register(call: GatewayCall): Promise<HttpResponse> {
 }
 
 /** A heartbeat never changes the status. After a 404, the client registers again. */
-export async function beat(call: GatewayCall): Promise<HttpResponse> {
+export async function beat(call: HttpCall): Promise<HttpResponse> {
   const key = keyOf(call);
   const present = call.caller.view.instance(key);
   if (present !== null && isCopy(present.declared.metadata)) throw mustRegister("only a link's copy");
@@ -69,13 +70,13 @@ function dirtyMsAfter(instance: Instance, lastDirtyTimestamp: string | null | un
   return given! - stored!;
 }
 
-export async function deregister(call: GatewayCall): Promise<HttpResponse> {
+export async function deregister(call: HttpCall): Promise<HttpResponse> {
   await call.caller.write({ kind: "deregister", ...keyOf(call), incarnation: null });
   return done;
 }
 
 /** Each query parameter is one pair. Of a repeated one, the first value counts. */
-export async function setMetadata(call: GatewayCall): Promise<HttpResponse> {
+export async function setMetadata(call: HttpCall): Promise<HttpResponse> {
   const given = [...new Map([...call.query].toReversed())];
   const { metadata, ...lifted } = splitMetadata(given);
   // `zone` and `version` are either fields or metadata. The new value removes the old one from the other place.
@@ -88,13 +89,13 @@ export async function setMetadata(call: GatewayCall): Promise<HttpResponse> {
   return done;
 }
 
-export async function overrideStatus(call: GatewayCall): Promise<HttpResponse> {
+export async function overrideStatus(call: HttpCall): Promise<HttpResponse> {
   await overrideStatusOf(call, keyOf(call), statusIn(call) ?? "down", overrideReason);
   return done;
 }
 
 /** `value` is the status from now on. Without it, the instance has the status that it registered. */
-export async function removeStatusOverride(call: GatewayCall): Promise<HttpResponse> {
+export async function removeStatusOverride(call: HttpCall): Promise<HttpResponse> {
   const key = keyOf(call);
   const status = call.query.has("value") ? statusIn(call) : null;
   const present = call.caller.view.instance(key);
@@ -111,7 +112,7 @@ export async function removeStatusOverride(call: GatewayCall): Promise<HttpRespo
 }
 
 /** Null for `UNKNOWN`. */
-function statusIn({ query }: GatewayCall): InstanceStatus | null {
+function statusIn({ query }: HttpCall): InstanceStatus | null {
   const value = query.get("value") ?? "";
   const status = statusFrom(value);
   if (status !== null || value.toUpperCase() === "UNKNOWN") return status;
@@ -120,7 +121,7 @@ function statusIn({ query }: GatewayCall): InstanceStatus | null {
 }
 
 /** The instance in the path. If it registered through another protocol, its service may have capital letters. */
-function keyOf({ names, caller: { view, namespace } }: GatewayCall): InstanceKey {
+function keyOf({ names, caller: { view, namespace } }: HttpCall): InstanceKey {
   const usual = { namespace, service: serviceOf(names), id: names["id"] ?? "" };
   const keys = view.spellings(namespace, usual.service).map((service) => ({ ...usual, service }));
   const found = keys.filter((key) => view.instance(key) !== null);

@@ -3,19 +3,20 @@
  * They come back exactly as they were sent, because nothing else is accepted.
  */
 
+import type { Caller } from "../../serving/contract.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 import { hostAndPort, withoutBrackets } from "../../base/lib/host-and-port.ts";
 import { statusOf, type Declaration } from "../../state/registry/model.ts";
-import type { RegistryView } from "../../state/registry/view.ts";
 import { mapInSteps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 
 type Address = Pick<Declaration, "scheme" | "host" | "port">;
 
-export function addressesOf(registry: RegistryView, namespace: string, service: string): Promise<string[]> {
-  const instances = registry.instances(namespace, service);
+export function addressesOf(caller: Caller, namespace: string, service: string): Promise<string[]> {
+  const instances = caller.view.instances(namespace, service);
   return inTurns(
     mapInSteps(instances, (one) => (statusOf(one) === "up" ? writeAddress(one.declared) : undefined)),
+    caller,
   );
 }
 

@@ -12,6 +12,8 @@ import { givenMetadata } from "../../base/lib/reserved.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { canonicalIp } from "../../base/net/ip-address.ts";
+import { policies } from "../../serving/policy.ts";
+import { datagram } from "../../serving/request.ts";
 import { effective, type Instance } from "../../state/registry/model.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
 import type { Core } from "../../serving/contract.ts";
@@ -42,8 +44,12 @@ export class MdnsAnnouncer {
     socket.addMembership(multicast.host);
     socket.on("error", (err) => core.logger.warn({ err }, "mDNS failed"));
     socket.on("message", (message, { address }) => {
-      for (const response of respond(core, message, { service, address }))
+      const send = (response: Buffer): void =>
         socket.send(response, multicast.port, multicast.host, () => {});
+      // It fails if the port has closed meanwhile.
+      respond(core, message, { service, address })
+        .then((responses) => responses.forEach(send))
+        .catch(() => {});
     });
     return new MdnsAnnouncer(socket);
   }
@@ -57,39 +63,26 @@ export class MdnsAnnouncer {
   }
 }
 
-/** One datagram for each instance, because clients need all its records together. Never throws. */
-export function respond(
+/** One datagram for each instance, because clients need all its records together. Never rejects. */
+export async function respond(
   core: Core,
   message: Buffer,
   { service, address }: { readonly service: string; readonly address: string },
-): readonly Buffer[] {
+): Promise<readonly Buffer[]> {
   const query = decoded(message);
   const isAsked = query?.questions?.some(({ name, type }) => name.toLowerCase() === kind && type === "PTR");
   if (query?.type !== "query" || isAsked !== true || core.member === null) return [];
-  const startedAtMs = performance.now();
-  let status = 200;
-  try {
+  let responses: readonly Buffer[] = [];
+  const request = datagram("mdns", "udp", address, (thrown) => {
+    if (!(thrown instanceof RollcallError)) core.reportBug("mDNS query failed", thrown);
+  });
+  await core.serve(request, policies.readService, (caller) => {
     // Clients add up all responses, so a member that may have outdated instances stays silent.
-    core.own.confirmAbsence();
-    const arrival = { protocol: "mdns", address };
-    core.clients.reads(
-      { request: arrival, name: null, rights: core.own.rights },
-      { namespace: "default", service },
-    );
-    return responsesTo(query, core.own.view, service);
-  } catch (error) {
-    status = error instanceof RollcallError ? 503 : 500;
-    if (status === 500) core.reportBug("mDNS query failed", error);
-    return [];
-  } finally {
-    core.metrics.httpRequest({
-      protocol: "mdns",
-      route: "udp",
-      method: "QUERY",
-      status,
-      ms: performance.now() - startedAtMs,
-    });
-  }
+    caller.confirmAbsence();
+    core.clients.reads(caller, { namespace: "default", service });
+    responses = responsesTo(query, caller.view, service);
+  });
+  return responses;
 }
 
 function responsesTo(query: DecodedPacket, registry: RegistryView, service: string): readonly Buffer[] {

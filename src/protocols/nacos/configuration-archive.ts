@@ -52,7 +52,8 @@ export async function exportArchive(
       "too_large",
       `One export can have ${zippedFilesMax - 1} configurations, and ${listed.length} match. Export them in parts.`,
     );
-  const body = await inTurns(zipTexts(filesOf(listed, format)), caller.request.output);
+  caller.signal.throwIfAborted();
+  const body = await inTurns(zipTexts(filesOf(listed, format)), caller);
   const time = new Date().toISOString().replaceAll(/\D/g, "").slice(0, 14);
   const headers = { "Content-Disposition": `attachment;filename=nacos_config_export_${time}.zip` };
   return { kind: "whole", status: 200, headers, content: { mediaType: "application/zip", body } };
@@ -89,7 +90,7 @@ interface Archive {
 
 /** Validates everything before anything is imported. Throws `invalid_argument`, `too_large` or `forbidden`. */
 export function readArchive(caller: Caller, zip: Uint8Array, namespace: string): Promise<Archive> {
-  return inTurns(archiveIn(caller, zip, namespace), caller.request.output);
+  return inTurns(archiveIn(caller, zip, namespace), caller);
 }
 
 function* archiveIn(caller: Caller, zip: Uint8Array, namespace: string): Steps<Archive> {
@@ -126,6 +127,7 @@ function* archiveIn(caller: Caller, zip: Uint8Array, namespace: string): Steps<A
       "invalid_argument",
       "The ZIP has no configurations. Each is a file GROUP/DATA_ID.",
     );
+  caller.signal.throwIfAborted();
   for (const { name } of configurations) caller.must("write", configurationResource(name));
   return { configurations, unrecognized };
 }

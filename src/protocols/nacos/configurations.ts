@@ -4,6 +4,7 @@
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Caller } from "../../serving/contract.ts";
 import {
   configurationKeyName,
   nacosKeyName,
@@ -71,23 +72,29 @@ export interface Listed extends ConfigurationName {
 
 /** Those that `isWanted`, sorted by group and data id. */
 export function listConfigurations(
-  keyspace: KeyspaceView,
+  caller: Caller,
   namespace: string,
   isWanted: (one: Listed) => boolean,
 ): Promise<readonly Listed[]> {
-  return wantedOf(keyspace.keys(nacosKeysBelow(namespace))?.keys ?? [], namespace, isWanted);
+  return wantedOf(caller, caller.view.keys(nacosKeysBelow(namespace))?.keys ?? [], namespace, isWanted);
 }
 
 export function listDeleted(
-  keyspace: KeyspaceView,
+  caller: Caller,
   namespace: string,
   isWanted: (one: Listed) => boolean,
 ): Promise<readonly Listed[]> {
-  const isGone = (one: Listed): boolean => keyspace.key(configurationKeyName(one)) === null;
-  return wantedOf(deletedKeys(keyspace, namespace), namespace, (one) => isGone(one) && isWanted(one));
+  const isGone = (one: Listed): boolean => caller.view.key(configurationKeyName(one)) === null;
+  return wantedOf(
+    caller,
+    deletedKeys(caller.view, namespace),
+    namespace,
+    (one) => isGone(one) && isWanted(one),
+  );
 }
 
 function wantedOf(
+  caller: Caller,
   keys: readonly Key[],
   namespace: string,
   isWanted: (one: Listed) => boolean,
@@ -97,6 +104,7 @@ function wantedOf(
       keys.values().map((key) => listed(namespace, key)),
       isWanted,
     ),
+    caller,
   );
 }
 

@@ -70,7 +70,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
       query: { namespace = caller.namespace, search, limit, deleted: areDeleted },
     }) => {
       const list = areDeleted ? configurations.listDeleted : configurations.listConfigurations;
-      const listed = (await list(caller.view, namespace, matching(search))).slice(0, limit);
+      const listed = (await list(caller, namespace, matching(search))).slice(0, limit);
       const found = [];
       for await (const { group, dataId, type, by, modifiedAt, deleted } of configurations.decoded(listed))
         found.push({ group, dataId, type, by, modifiedAt, deleted });
@@ -85,7 +85,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     query: { ...query, search },
     answers: [{ status: 200, description: "The ZIP.", schema: null, mediaTypes: ["application/zip"] }],
     handle: async ({ caller, query: { namespace = caller.namespace, search } }) => {
-      const listed = await configurations.listConfigurations(caller.view, namespace, matching(search));
+      const listed = await configurations.listConfigurations(caller, namespace, matching(search));
       return exportArchive(caller, listed, "current");
     },
   }),

@@ -1,52 +1,52 @@
 /** What every HTTP request passes before its handler, and the formats of responses and errors in Nacos' API versions. */
 
+import type { IncomingMessage } from "node:http";
 import type { ErrorCode, RollcallError } from "../../base/lib/errors.ts";
 import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { readBytes } from "../../serving/listeners/http/body.ts";
-import type { Method, Route } from "../../serving/listeners/http/endpoint.ts";
-import { arrivalOf, type Exchange } from "../../serving/listeners/http/exchange.ts";
+import { route, type Method, type Route, type HttpCall } from "../../serving/listeners/http/endpoint.ts";
 import { problemKinds } from "../../serving/listeners/http/problem.ts";
-import { bodyLimitsOf, type ServerState } from "../../serving/listeners/http/server-state.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import type { Policy } from "../../serving/policy.ts";
-import { answerOr, gatewayRoute, openCall, type GatewayCall } from "../common/call.ts";
 import { longJson } from "../../serving/listeners/http/long-response.ts";
 import { archiveBytesMax } from "./configuration-archive.ts";
 import { placeOf, registryPlace, type Place } from "./names.ts";
 import { Parameters } from "./parameters.ts";
 
-export interface HttpCall extends GatewayCall {
+export interface NacosCall extends HttpCall {
   readonly parameters: Parameters;
   /** The version in the path. */
   readonly api: 1 | 2 | 3;
 }
 
-export type Handler = (call: HttpCall) => Promise<HttpResponse> | HttpResponse;
+export type Handler = (call: NacosCall) => Promise<HttpResponse> | HttpResponse;
 
 /** Clients may have their token in the form. Then it can be checked only after this much has been read. */
 const bodyBytesMaxWithoutToken = 512 * 1024;
 
 export function nacosRoute(method: Method, path: string, policy: Policy, handle: Handler): Route {
   const api = path.startsWith("v2/") ? 2 : path.startsWith("v3/") ? 3 : 1;
-  return gatewayRoute(method, `/nacos/${path}`, policy, (server, exchange) =>
-    answerOr(
-      (error) => refusal(api, error),
-      async () => {
-        const parameters = new Parameters(exchange.request.url ?? "");
-        const open = () =>
-          openCall(server, exchange, { policy, names: {}, token: tokenIn(exchange, parameters) });
-        const { token, certificateName } = arrivalOf(exchange, tokenIn(exchange, parameters)).credentials();
-        const call = !server.core.hasTokens || (token ?? certificateName) !== null ? await open() : null;
-        if (!exchange.isRead)
-          await readForm(server, exchange, parameters, { policy, isAdmitted: call !== null });
-        return handle({ ...(call ?? (await open())), parameters, api });
-      },
-    ),
-  );
+  const open = async (call: HttpCall): Promise<HttpResponse> => {
+    const { exchange } = call;
+    const parameters = new Parameters(exchange.request.url ?? "");
+    const admit = () => call.caller.admit(policy, tokenIn(exchange.request, parameters));
+    const shown = call.caller.core.hasTokens ? exchange.credentials() : null;
+    const admitted = shown?.token === null && shown.certificateName === null ? null : await admit();
+    if (!exchange.isRead) await readForm(call, parameters, admitted !== null);
+    const caller = admitted ?? (await admit());
+    exchange.server.core.mustBeRunning();
+    return handle({ ...call, caller, parameters, api });
+  };
+  return {
+    ...route(method, `/nacos/${path}`, policy, open),
+    tokenOf: (request) => tokenIn(request, new Parameters(request.url ?? "")),
+    hasLateToken: true,
+    refusal: (error) => refusal(api, error),
+  };
 }
 
 /** The service that a request names. Throws `forbidden` unless the token may read it, or for a write, change it. */
-export function placeIn({ parameters, caller, exchange }: HttpCall): Place {
+export function placeIn({ parameters, caller, exchange }: NacosCall): Place {
   const name = parameters.required("serviceName");
   const place = placeOf(caller, parameters.text("namespaceId"), name, parameters.text("groupName"));
   caller.must(exchange.isRead ? "read" : "write", serviceResource(registryPlace(place)));
@@ -55,7 +55,7 @@ export function placeIn({ parameters, caller, exchange }: HttpCall): Place {
 
 /** Version 1 sends the data alone. Later versions wrap it. */
 export function success(
-  { api }: Pick<HttpCall, "api">,
+  { api }: Pick<NacosCall, "api">,
   data: object | string | boolean | null,
 ): HttpResponse {
   if (api > 1) return json(200, { code: 0, message: "success", data });
@@ -63,12 +63,12 @@ export function success(
 }
 
 /** `success` for data with long lists. `jsonText` says how to write them. */
-export function longSuccess(call: HttpCall, data: object): Promise<HttpResponse> {
+export function longSuccess(call: NacosCall, data: object): Promise<HttpResponse> {
   return longJson(call, 200, call.api > 1 ? { code: 0, message: "success", data } : data);
 }
 
 /** The wrapper that version 1 has for requests of Nacos' console. */
-export function consoleSuccess(call: HttpCall, data: object | boolean | null): HttpResponse {
+export function consoleSuccess(call: NacosCall, data: object | boolean | null): HttpResponse {
   return call.api > 1 ? success(call, data) : json(200, { code: 200, message: null, data });
 }
 
@@ -89,7 +89,7 @@ const failures = {
 type Failure = keyof typeof failures;
 
 export function failure(
-  { api }: Pick<HttpCall, "api">,
+  { api }: Pick<NacosCall, "api">,
   kind: Failure,
   detail: string,
   status: number = failures[kind].status,
@@ -107,32 +107,31 @@ const failureOf: Partial<Record<ErrorCode, Failure>> = {
   not_registered: "notFound",
 };
 
-export function refusal(api: HttpCall["api"], { code, message }: RollcallError): HttpResponse {
+export function refusal(api: NacosCall["api"], { code, message }: RollcallError): HttpResponse {
   const { status } = problemKinds[code];
   // After 403 clients log in again.
   return failure({ api }, failureOf[code] ?? "other", message, status === 401 ? 403 : status);
 }
 
 /** For "does not exist". Throws `unavailable` at a member that cannot tell yet. */
-export function absent(call: HttpCall, kind: Failure, detail: string, status?: number): HttpResponse {
+export function absent(call: NacosCall, kind: Failure, detail: string, status?: number): HttpResponse {
   call.caller.confirmAbsence();
   return failure(call, kind, detail, status);
 }
 
 /** Nacos takes an access token or a password on any request, as a parameter or as a header. */
-function tokenIn({ request: { headers } }: Exchange, parameters: Parameters): string | null {
+function tokenIn({ headers }: IncomingMessage, parameters: Parameters): string | null {
   const valueOf = (name: string): string =>
     parameters.text(name) || String(headers[name.toLowerCase()] ?? "");
   return valueOf("accessToken") || (headers.authorization === undefined && valueOf("password")) || null;
 }
 
 export async function readForm(
-  server: ServerState,
-  exchange: Exchange,
+  { exchange, bodyLimits }: HttpCall,
   parameters: Parameters,
-  { policy, isAdmitted }: { readonly policy: Policy; readonly isAdmitted: boolean },
+  isAdmitted: boolean,
 ): Promise<void> {
   const bytesMax = isAdmitted ? archiveBytesMax : bodyBytesMaxWithoutToken;
-  const body = await readBytes(exchange, { bytesMax, ...bodyLimitsOf(server, policy) });
+  const body = await readBytes(exchange, { bytesMax, ...bodyLimits });
   await parameters.addBody(body, exchange.request.headers["content-type"]);
 }

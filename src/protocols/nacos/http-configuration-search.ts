@@ -15,7 +15,7 @@ import {
   publish,
   type Listed,
 } from "./configurations.ts";
-import { consoleSuccess, longSuccess, type HttpCall } from "./http-call.ts";
+import { consoleSuccess, longSuccess, type NacosCall } from "./http-call.ts";
 import { nameIn, tenantIn } from "./http-configurations.ts";
 import { namespaceOf, readNamespace, tenantOf } from "./names.ts";
 import { invalidParameter, pageOf } from "./parameters.ts";
@@ -45,14 +45,14 @@ function idOf({ key }: Pick<Listed, "key">): string {
   return String(key.createRevision);
 }
 
-async function select(call: HttpCall, isBlur: boolean): Promise<readonly Listed[]> {
+async function select(call: NacosCall, isBlur: boolean): Promise<readonly Listed[]> {
   const { parameters, caller } = call;
   const fits = isBlur ? matches : (wanted: string, value: string) => wanted === "" || wanted === value;
   const [dataId, group] = [parameters.text("dataId"), parameters.text("group", "groupName")];
   const [appName, content] = [parameters.text("appName"), parameters.text("config_detail")];
   const setOf = (name: string): ReadonlySet<string> => new Set(listIn(parameters.text(name)));
   const [ids, tags, types] = [setOf("ids"), setOf("config_tags"), setOf("types")];
-  const named = await listConfigurations(caller.view, namespaceOf(call.caller, tenantIn(call)), (one) =>
+  const named = await listConfigurations(caller, namespaceOf(call.caller, tenantIn(call)), (one) =>
     ids.size > 0 ? ids.has(idOf(one)) : fits(dataId, one.dataId) && fits(group, one.group),
   );
   if (named.length === 0) caller.confirmAbsence();
@@ -69,7 +69,7 @@ async function select(call: HttpCall, isBlur: boolean): Promise<readonly Listed[
   return named.filter(({ key }) => selected.has(key));
 }
 
-function itemOf(call: HttpCall, listed: Listed & Configuration) {
+function itemOf(call: NacosCall, listed: Listed & Configuration) {
   const { dataId, group, namespace, content, md5, encryptedDataKey, appName, type } = listed;
   return {
     id: idOf(listed),
@@ -88,7 +88,7 @@ function itemOf(call: HttpCall, listed: Listed & Configuration) {
 const pageBytesMax = 32 * 1024 * 1024;
 
 /** Nacos' `Page`. */
-export function pageIn<Item>({ parameters }: HttpCall, all: readonly Item[]) {
+export function pageIn<Item>({ parameters }: NacosCall, all: readonly Item[]) {
   const pageNumber = Math.max(parameters.number("pageNo") ?? 1, 1);
   const pageSize = Math.max(parameters.number("pageSize") ?? 100, 1);
   const pagesAvailable = Math.ceil(all.length / pageSize);
@@ -96,7 +96,7 @@ export function pageIn<Item>({ parameters }: HttpCall, all: readonly Item[]) {
 }
 
 /** Version 2 does not wrap this response. */
-export async function search(call: HttpCall): Promise<HttpResponse> {
+export async function search(call: NacosCall): Promise<HttpResponse> {
   const kind = call.parameters.text("search") || "blur";
   if (kind !== "blur" && kind !== "accurate") throw invalidParameter("search", "must be accurate or blur");
   const page = pageIn(call, await select(call, kind === "blur"));
@@ -108,7 +108,7 @@ export async function search(call: HttpCall): Promise<HttpResponse> {
 }
 
 /** The names in a namespace, without contents. */
-export async function names(call: HttpCall): Promise<HttpResponse> {
+export async function names(call: NacosCall): Promise<HttpResponse> {
   const items = [];
   const leftOut = { content: null, md5: null, encryptedDataKey: null };
   for await (const found of decoded(await select(call, false)))
@@ -117,7 +117,7 @@ export async function names(call: HttpCall): Promise<HttpResponse> {
 }
 
 /** `show=all`. Nacos responds with an empty body if there is no such configuration. */
-export function details(call: HttpCall): HttpResponse {
+export function details(call: NacosCall): HttpResponse {
   const { view } = call.caller;
   const name = nameIn(call);
   const [key, found] = [view.key(configurationKeyName(name)), findConfiguration(view, name)];
@@ -140,13 +140,13 @@ export function details(call: HttpCall): HttpResponse {
   });
 }
 
-export async function exportZip(call: HttpCall): Promise<HttpResponse> {
+export async function exportZip(call: NacosCall): Promise<HttpResponse> {
   const format = call.parameters.flag("exportV2") === true ? "current" : "old";
   return exportArchive(call.caller, await select(call, true), format);
 }
 
 /** As in Nacos, `ABORT` stops at the first configuration that exists, and keeps those before it. */
-export async function importZip(call: HttpCall): Promise<HttpResponse> {
+export async function importZip(call: NacosCall): Promise<HttpResponse> {
   const { parameters } = call;
   const policy = parameters.text("policy") || "ABORT";
   if (!["ABORT", "SKIP", "OVERWRITE"].includes(policy))

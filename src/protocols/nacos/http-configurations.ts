@@ -9,22 +9,22 @@ import { selectKeys } from "../common/keys/key-selection.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
 import { listenedMax, readName, readPublication } from "./configuration-fields.ts";
 import { always, findConfiguration, hasChanged, ifCasMd5, publish, remove } from "./configurations.ts";
-import { absent, consoleSuccess, failure, success, type HttpCall } from "./http-call.ts";
+import { absent, consoleSuccess, failure, success, type NacosCall } from "./http-call.ts";
 import { invalidParameter } from "./parameters.ts";
 
 /** Version 1 calls it `tenant`, and later versions `namespaceId`. */
-export function tenantIn({ parameters, api }: HttpCall): string {
+export function tenantIn({ parameters, api }: NacosCall): string {
   return api === 1 ? parameters.text("tenant") : parameters.text("namespaceId", "tenant");
 }
 
-export function nameIn(call: HttpCall): ConfigurationName {
+export function nameIn(call: NacosCall): ConfigurationName {
   const { parameters } = call;
   const group = parameters.text("group", "groupName");
   return readName(call.caller, { dataId: parameters.required("dataId"), group, tenant: tenantIn(call) });
 }
 
 /** No configuration has a variant for a beta or a tag, because publishing one is refused. */
-export function read(call: HttpCall): HttpResponse {
+export function read(call: NacosCall): HttpResponse {
   const found = findConfiguration(call.caller.view, nameIn(call));
   if (call.parameters.flag("beta") === true) return consoleSuccess(call, null);
   if (found === null || call.parameters.text("tag") !== "")
@@ -56,7 +56,7 @@ const publishedFields = [
 ];
 
 /** `src_user` is ignored: the history names the token. */
-export async function write(call: HttpCall): Promise<HttpResponse> {
+export async function write(call: NacosCall): Promise<HttpResponse> {
   const { parameters, exchange } = call;
   if (parameters.flag("clone") === true)
     throw invalidParameter("clone", "is not supported: export and import instead");
@@ -73,7 +73,7 @@ export async function write(call: HttpCall): Promise<HttpResponse> {
   return failure(call, "changedMeanwhile", "Cas publish fail, server md5 may have changed.");
 }
 
-export async function erase(call: HttpCall): Promise<HttpResponse> {
+export async function erase(call: NacosCall): Promise<HttpResponse> {
   const { parameters } = call;
   if (parameters.text("delType") !== "")
     throw invalidParameter("delType", "is not supported: delete by dataId and group");
@@ -89,7 +89,7 @@ const earlierMs = 500;
 const waitMsMax = 60_000;
 
 /** Responds with the configurations that have changed: at once, when one changes, or with none after the timeout. */
-export async function waitForChange(call: HttpCall): Promise<HttpResponse> {
+export async function waitForChange(call: NacosCall): Promise<HttpResponse> {
   const { exchange, caller, parameters } = call;
   const { headers } = exchange.request;
   const awaited = readAwaited(caller, parameters.text("Listening-Configs"));

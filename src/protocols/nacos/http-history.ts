@@ -5,14 +5,14 @@
 
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { findConfiguration, findDeleted } from "./configurations.ts";
-import { absent, success, type HttpCall } from "./http-call.ts";
+import { absent, success, type NacosCall } from "./http-call.ts";
 import { pageIn } from "./http-configuration-search.ts";
 import { nameIn } from "./http-configurations.ts";
 import { tenantOf } from "./names.ts";
 import { md5Of, type Version } from "./stored-configuration.ts";
 
 /** The newest first. */
-function rowsOf(call: HttpCall) {
+function rowsOf(call: NacosCall) {
   const { view } = call.caller;
   const name = nameIn(call);
   const last = findConfiguration(view, name) ?? findDeleted(view, name);
@@ -45,12 +45,12 @@ function rowsOf(call: HttpCall) {
   });
 }
 
-export function list(call: HttpCall): HttpResponse {
+export function list(call: NacosCall): HttpResponse {
   const rows = rowsOf(call).map((row) => ({ ...row, content: null, md5: null }));
   return success(call, pageIn(call, rows));
 }
 
-export function read(call: HttpCall): HttpResponse {
+export function read(call: NacosCall): HttpResponse {
   const id = call.parameters.required("nid");
   const row = rowsOf(call).find((one) => one.id === id);
   return row === undefined
@@ -58,7 +58,7 @@ export function read(call: HttpCall): HttpResponse {
     : success(call, row);
 }
 
-export function readNewest(call: HttpCall): HttpResponse {
+export function readNewest(call: NacosCall): HttpResponse {
   const [row] = rowsOf(call);
   return row === undefined
     ? absent(call, "notFound", "The configuration has no history.")

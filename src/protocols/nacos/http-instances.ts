@@ -8,7 +8,7 @@ import { effective, type Instance, type InstanceKey } from "../../state/registry
 import { parseForeignJson, parseWith } from "../../serving/input/json.ts";
 import { filterInSteps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
-import { absent, failure, longSuccess, placeIn, success, type HttpCall } from "./http-call.ts";
+import { absent, failure, longSuccess, placeIn, success, type NacosCall } from "./http-call.ts";
 import type { Update } from "./instance-update.ts";
 import {
   declarationOf,
@@ -69,7 +69,7 @@ function addressIn(parameters: Parameters): Pick<GivenInstance, "ip" | "port"> {
   return { ip: parameters.required("ip"), port: parameters.number("port") ?? 0 };
 }
 
-export async function register(call: HttpCall): Promise<HttpResponse> {
+export async function register(call: NacosCall): Promise<HttpResponse> {
   const { parameters, caller } = call;
   const given = instanceIn(parameters);
   const key = keyAt(placeIn(call), given);
@@ -84,14 +84,14 @@ export async function register(call: HttpCall): Promise<HttpResponse> {
   return success(call, "ok");
 }
 
-export async function deregister(call: HttpCall): Promise<HttpResponse> {
+export async function deregister(call: NacosCall): Promise<HttpResponse> {
   const key = keyAt(placeIn(call), addressIn(call.parameters));
   await registrations.deregisterUnlessConnected(call.caller, key);
   return success(call, "ok");
 }
 
 /** PUT replaces the whole update. As in Nacos, a missing weight is 1, and a missing `enabled` is true. */
-export async function replaceUpdate(call: HttpCall): Promise<HttpResponse> {
+export async function replaceUpdate(call: NacosCall): Promise<HttpResponse> {
   const [place, given] = [placeIn(call), instanceIn(call.parameters)];
   // Validates the address and the metadata.
   declarationOf(given, 30_000);
@@ -110,7 +110,7 @@ export async function replaceUpdate(call: HttpCall): Promise<HttpResponse> {
 }
 
 /** PATCH changes only the values that it names. */
-export async function patchUpdate(call: HttpCall): Promise<HttpResponse> {
+export async function patchUpdate(call: NacosCall): Promise<HttpResponse> {
   const { parameters } = call;
   const key = keyAt(placeIn(call), addressIn(parameters));
   const { weight } = parseWith(z.object({ weight: givenWeight.optional() }), {
@@ -131,12 +131,12 @@ export async function patchUpdate(call: HttpCall): Promise<HttpResponse> {
   return isFound ? success({ api: 1 }, "ok") : failure(call, "notFound", "no matched ip found!");
 }
 
-export function addMetadata(call: HttpCall): Promise<HttpResponse> {
+export function addMetadata(call: NacosCall): Promise<HttpResponse> {
   return updateMetadata(call, (earlier, given) => ({ ...earlier, ...given }));
 }
 
 /** As in Nacos, this removes only keys that an update has set. */
-export function removeMetadata(call: HttpCall): Promise<HttpResponse> {
+export function removeMetadata(call: NacosCall): Promise<HttpResponse> {
   return updateMetadata(call, (earlier, given) =>
     Object.fromEntries(Object.entries(earlier).filter(([key]) => !Object.hasOwn(given, key))),
   );
@@ -146,7 +146,7 @@ const addresses = z.object({ instances: z.array(givenInstance.pick({ ip: true, p
 
 /** Of the instances that the request names, or of all. */
 async function updateMetadata(
-  call: HttpCall,
+  call: NacosCall,
   change: (earlier: Update["metadata"], given: Update["metadata"]) => Update["metadata"],
 ): Promise<HttpResponse> {
   const { parameters, caller } = call;
@@ -162,7 +162,10 @@ async function updateMetadata(
   const updated: string[] = [];
   const isNamed = (instance: Instance): boolean =>
     ids.size === 0 || ids.has(idOf(hostOf(instance, place.service)));
-  for (const instance of await inTurns(filterInSteps(caller.view.instances(namespace, service), isNamed))) {
+  for (const instance of await inTurns(
+    filterInSteps(caller.view.instances(namespace, service), isNamed),
+    caller,
+  )) {
     const host = hostOf(instance, place.service);
     const key = { namespace, service, id: instance.id };
     if (
@@ -183,7 +186,7 @@ const beatInfo = z.object({ ...givenInstance.shape, cluster: givenInstance.shape
 /** After `notFound`, the client registers again. */
 const beatCodes = { ok: 10_200, notFound: 20_404 } as const;
 
-export async function beat(call: HttpCall): Promise<HttpResponse> {
+export async function beat(call: NacosCall): Promise<HttpResponse> {
   const { parameters, caller } = call;
   const info = parameters.text("beat");
   const given = info === "" ? null : parseWith(beatInfo, parseForeignJson(info, numberAsWritten));
@@ -204,7 +207,7 @@ export async function beat(call: HttpCall): Promise<HttpResponse> {
 }
 
 /** A heartbeat makes an instance healthy, and never enables it. Resolves with null if it is not registered. */
-async function keepAlive(call: HttpCall, key: InstanceKey): Promise<Instance | null> {
+async function keepAlive(call: NacosCall, key: InstanceKey): Promise<Instance | null> {
   const { view } = call.caller;
   const declared = view.instance(key)?.declared;
   if (declared !== undefined && isCopy(declared.metadata)) return null;
@@ -218,7 +221,7 @@ async function keepAlive(call: HttpCall, key: InstanceKey): Promise<Instance | n
   }
 }
 
-export async function list(call: HttpCall): Promise<HttpResponse> {
+export async function list(call: NacosCall): Promise<HttpResponse> {
   const { parameters, caller, api } = call;
   const healthyOnly = parameters.flag("healthyOnly") === true;
   const wanted = {
@@ -234,7 +237,7 @@ export async function list(call: HttpCall): Promise<HttpResponse> {
 }
 
 /** Also finds a disabled instance. */
-export function read(call: HttpCall): HttpResponse {
+export function read(call: NacosCall): HttpResponse {
   const { parameters, caller } = call;
   const place = placeIn(call);
   const instance = registrations.instanceAt(caller.view, keyAt(place, addressIn(parameters)));

@@ -18,7 +18,7 @@ import { parseWith } from "../../serving/input/json.ts";
 import { text } from "../../serving/input/schema-parts.ts";
 import { changeKeys, type Decision } from "./change-keys.ts";
 import { countConfigurations } from "./configurations.ts";
-import { absent, consoleSuccess, failure, success, type HttpCall } from "./http-call.ts";
+import { absent, consoleSuccess, failure, success, type NacosCall } from "./http-call.ts";
 import { namespaceOf, readNamespace, tenantOf } from "./names.ts";
 import { putRecord, recordIn } from "./records.ts";
 
@@ -26,7 +26,7 @@ const folder = ".namespaces";
 const namespaceRecord = z.object({ namespaceName: text(128), namespaceDesc: text(256, 0) });
 
 /** Whether the token covers some services or configurations of the namespace. */
-function isVisible({ caller: { rights } }: HttpCall, namespace: string): boolean {
+function isVisible({ caller: { rights } }: NacosCall, namespace: string): boolean {
   return (["services", "configurations"] as const).some(
     (kind) => rights.prefixesWithin({ kind, namespace, name: "" }).length > 0,
   );
@@ -34,7 +34,7 @@ function isVisible({ caller: { rights } }: HttpCall, namespace: string): boolean
 
 /** The record belongs to whoever may write all configurations of the namespace. */
 function changeRecord(
-  call: HttpCall,
+  call: NacosCall,
   namespace: string,
   decide: (keyName: string) => Decision<HttpResponse>,
 ): Promise<HttpResponse> {
@@ -44,19 +44,19 @@ function changeRecord(
   return changeKeys({ caller: caller.unrestricted }, [keyName], () => decide(keyName));
 }
 
-function recordOf(call: HttpCall, namespace: string) {
+function recordOf(call: NacosCall, namespace: string) {
   if (!isVisible(call, namespace)) return null;
   return recordIn(namespaceRecord, call.caller.unrestricted.view.key(nacosKeyName(folder, namespace)));
 }
 
-function exists(call: HttpCall, namespace: string): boolean {
+function exists(call: NacosCall, namespace: string): boolean {
   const { view } = call.caller;
   if (!isVisible(call, namespace)) return false;
   if (namespace === "default" || recordOf(call, namespace) !== null) return true;
   return view.serviceCount(namespace) > 0 || countConfigurations(view, namespace) > 0;
 }
 
-function describe(call: HttpCall, namespace: string, configCount: number): object {
+function describe(call: NacosCall, namespace: string, configCount: number): object {
   const record = recordOf(call, namespace);
   const id = tenantOf(call.caller, namespace);
   return {
@@ -71,7 +71,7 @@ function describe(call: HttpCall, namespace: string, configCount: number): objec
 }
 
 /** Version 1 has three reads at one path. */
-export function readAny(call: HttpCall): HttpResponse {
+export function readAny(call: NacosCall): HttpResponse {
   const { parameters } = call;
   if (parameters.text("show") === "all") return read(call);
   if (parameters.flag("checkNamespaceIdExist") !== true) return list(call);
@@ -83,7 +83,7 @@ export function readAny(call: HttpCall): HttpResponse {
   );
 }
 
-export function list(call: HttpCall): HttpResponse {
+export function list(call: NacosCall): HttpResponse {
   const { view } = call.caller;
   const counts = configurationCounts(call.caller.unrestricted.view, view);
   const created = (call.caller.unrestricted.view.keys(nacosKeysBelow(folder))?.keys ?? []).map(
@@ -100,20 +100,20 @@ export function list(call: HttpCall): HttpResponse {
   );
 }
 
-export function read(call: HttpCall): HttpResponse {
+export function read(call: NacosCall): HttpResponse {
   const namespace = namespaceOf(call.caller, call.parameters.text("namespaceId"));
   if (!exists(call, namespace)) return absent(call, "noNamespace", `namespaceId [ ${namespace} ] not exist`);
   return success(call, describe(call, namespace, countConfigurations(call.caller.view, namespace)));
 }
 
-function recordFrom({ parameters }: HttpCall): object {
+function recordFrom({ parameters }: NacosCall): object {
   return parseWith(namespaceRecord, {
     namespaceName: parameters.text("namespaceName", "namespaceShowName"),
     namespaceDesc: parameters.text("namespaceDesc"),
   });
 }
 
-export function create(call: HttpCall): Promise<HttpResponse> {
+export function create(call: NacosCall): Promise<HttpResponse> {
   const namespace = readNamespace(
     call.caller,
     call.parameters.text("customNamespaceId", "namespaceId").trim() || randomUUID(),
@@ -127,7 +127,7 @@ export function create(call: HttpCall): Promise<HttpResponse> {
   });
 }
 
-export function update(call: HttpCall): Promise<HttpResponse> {
+export function update(call: NacosCall): Promise<HttpResponse> {
   const namespace = readNamespace(
     call.caller,
     call.parameters.required(call.api === 1 ? "namespace" : "namespaceId"),
@@ -141,7 +141,7 @@ export function update(call: HttpCall): Promise<HttpResponse> {
 }
 
 /** As in Nacos, its services and configurations stay. */
-export function remove(call: HttpCall): Promise<HttpResponse> {
+export function remove(call: NacosCall): Promise<HttpResponse> {
   const namespace = readNamespace(call.caller, call.parameters.required("namespaceId"));
   return changeRecord(call, namespace, (name) => ({
     operations: [{ kind: "delete", name }],

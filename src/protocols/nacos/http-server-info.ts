@@ -1,11 +1,9 @@
 /** What clients ask before anything else, and what load balancers probe: the login and the health paths. */
 
 import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
-import type { Route } from "../../serving/listeners/http/endpoint.ts";
-import { arrivalOf, type Exchange } from "../../serving/listeners/http/exchange.ts";
+import { route, type Route, type HttpCall } from "../../serving/listeners/http/endpoint.ts";
 import type { ServerState } from "../../serving/listeners/http/server-state.ts";
 import { policies } from "../../serving/policy.ts";
-import { answerOr, gatewayRoute } from "../common/call.ts";
 import { readForm, refusal, success } from "./http-call.ts";
 import { Parameters } from "./parameters.ts";
 
@@ -13,19 +11,19 @@ import { Parameters } from "./parameters.ts";
 const tokenTtl = 18_000;
 
 /** The password is one of our tokens, and the client gets it back as its access token. The user name is ignored. */
-async function logIn(server: ServerState, exchange: Exchange): Promise<HttpResponse> {
-  const parameters = new Parameters(exchange.request.url ?? "");
-  await readForm(server, exchange, parameters, { policy: policies.logIn, isAdmitted: false });
+async function logIn(call: HttpCall): Promise<HttpResponse> {
+  const parameters = new Parameters(call.exchange.request.url ?? "");
+  await readForm(call, parameters, false);
   const accessToken = parameters.text("password");
-  server.core.identify(arrivalOf(exchange, accessToken), policies.logIn);
+  await call.caller.admit(policies.logIn, accessToken);
   return json(200, { accessToken, tokenTtl, globalAdmin: false, username: parameters.text("username") });
 }
 
 const alive = { v1: text(200, "OK"), v2: success({ api: 2 }, "ok") };
 const up = json(200, { status: "UP" });
 
-function probe(path: string, answer: (server: ServerState) => HttpResponse): Route {
-  return gatewayRoute("GET", `/nacos/${path}`, policies.probe, async (server) => answer(server));
+function probe(path: string, respond: (server: ServerState) => HttpResponse): Route {
+  return route("GET", `/nacos/${path}`, policies.probe, ({ exchange }) => respond(exchange.server));
 }
 
 /** Ready means the same as at `/readyz`. */
@@ -40,14 +38,10 @@ const down = (message: string): HttpResponse => json(503, { status: "DOWN", mess
 const wrappedDown = (message: string): HttpResponse => json(503, { code: 30_000, message, data: null });
 
 export const serverInfoRoutes: readonly Route[] = [
-  ...["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"].map((path) =>
-    gatewayRoute("POST", `/nacos/${path}`, policies.probe, (server, exchange) =>
-      answerOr(
-        (error) => refusal(1, error),
-        () => logIn(server, exchange),
-      ),
-    ),
-  ),
+  ...["v1/auth/login", "v1/auth/users/login", "v3/auth/user/login"].map((path): Route => ({
+    ...route("POST", `/nacos/${path}`, policies.probe, logIn),
+    refusal: (error) => refusal(1, error),
+  })),
   probe("v1/console/health/liveness", () => alive.v1),
   readiness("v1/console/health/readiness", alive.v1, (reason) => text(500, reason)),
   ...["v2/console/health", "v3/console/health", "v3/admin/core/state"].flatMap((path) => [

@@ -6,7 +6,7 @@ import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { groupInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { changeKeys, type Decision } from "./change-keys.ts";
-import { absent, failure, longSuccess, placeIn, success, type HttpCall } from "./http-call.ts";
+import { absent, failure, longSuccess, placeIn, success, type NacosCall } from "./http-call.ts";
 import { metadataIn } from "./http-instances.ts";
 import { isPersistent, type Host } from "./instances.ts";
 import {
@@ -35,7 +35,7 @@ const noSelector = { type: "none", contextType: "NONE" };
 /** Nacos allows 1,024. Every query of the service reads its record. */
 const metadataCharsMax = 16_384;
 
-function recordFrom({ parameters, api }: HttpCall): ServiceRecord {
+function recordFrom({ parameters, api }: NacosCall): ServiceRecord {
   const selector = parameters.text("selector");
   if (selector !== "" && parseRecord(z.object({ type: z.literal("none") }), selector) === null)
     throw invalidParameter("selector", 'must have the type "none": label selectors are not supported');
@@ -48,13 +48,13 @@ function recordFrom({ parameters, api }: HttpCall): ServiceRecord {
   return { protectThreshold, metadata: metadataIn(parameters) ?? {}, ephemeral };
 }
 
-function notFound(call: HttpCall, { service }: Place, status?: number): HttpResponse {
+function notFound(call: NacosCall, { service }: Place, status?: number): HttpResponse {
   return absent(call, "noService", `service not found: ${groupedName(service)}`, status);
 }
 
 /** Whether a service has instances is not in its key, so this member must be up to date first. */
 async function change(
-  call: HttpCall,
+  call: NacosCall,
   decide: (place: Place, keyName: string) => Decision<HttpResponse>,
 ): Promise<HttpResponse> {
   const place = placeIn(call);
@@ -64,7 +64,7 @@ async function change(
   return changeKeys(call, [keyName], () => decide(place, keyName));
 }
 
-export function create(call: HttpCall): Promise<HttpResponse> {
+export function create(call: NacosCall): Promise<HttpResponse> {
   const record = recordFrom(call);
   return change(call, (place, keyName) => {
     if (!serviceExists(call.caller.view, place))
@@ -74,7 +74,7 @@ export function create(call: HttpCall): Promise<HttpResponse> {
   });
 }
 
-export function update(call: HttpCall): Promise<HttpResponse> {
+export function update(call: NacosCall): Promise<HttpResponse> {
   const { view } = call.caller;
   const record = recordFrom(call);
   return change(call, (place, keyName) => {
@@ -84,7 +84,7 @@ export function update(call: HttpCall): Promise<HttpResponse> {
   });
 }
 
-export function remove(call: HttpCall): Promise<HttpResponse> {
+export function remove(call: NacosCall): Promise<HttpResponse> {
   const { view } = call.caller;
   return change(call, (place, name) => {
     if (!serviceExists(view, place)) return { operations: [], result: notFound(call, place) };
@@ -100,7 +100,7 @@ function isEphemeral(record: ServiceRecord | null, registry: MachineView, place:
   return first === undefined ? (record?.ephemeral ?? true) : !isPersistent(first);
 }
 
-function* describe({ caller: { view } }: HttpCall, place: Place) {
+function* describe({ caller: { view } }: NacosCall, place: Place) {
   const record = findServiceRecord(view, place);
   const ephemeral = isEphemeral(record, view, place);
   const hosts = yield* allHosts(view, place);
@@ -118,10 +118,13 @@ function* describe({ caller: { view } }: HttpCall, place: Place) {
 
 const clusterSettings = { healthChecker: { type: "TCP" }, metadata: {} };
 
-export async function read(call: HttpCall): Promise<HttpResponse> {
+export async function read(call: NacosCall): Promise<HttpResponse> {
   const place = placeIn(call);
   if (!serviceExists(call.caller.view, place)) return notFound(call, place);
-  const { name, groupName, clusters, ephemeral, settings } = await inTurns(describe(call, place));
+  const { name, groupName, clusters, ephemeral, settings } = await inTurns(
+    describe(call, place),
+    call.caller,
+  );
   const namespace = tenantOf(call.caller, place.namespace) || "public";
   if (call.api === 1) {
     const listed = clusters.map(([cluster]) => ({ name: cluster, ...clusterSettings }));
@@ -134,7 +137,7 @@ export async function read(call: HttpCall): Promise<HttpResponse> {
 }
 
 /** The services that the token may read. */
-function placesIn({ parameters, caller }: HttpCall, group: string | null): readonly Place[] {
+function placesIn({ parameters, caller }: NacosCall, group: string | null): readonly Place[] {
   const namespace = namespaceOf(caller, parameters.text("namespaceId"));
   const services = servicesOf(caller.view, namespace, group);
   if (services.length === 0) caller.confirmAbsence();
@@ -146,13 +149,13 @@ function pageIn<Item>(parameters: Parameters, items: readonly Item[]): readonly 
 }
 
 /** Nacos 2 ignores the parameter `selector` too. */
-export function list(call: HttpCall): HttpResponse {
+export function list(call: NacosCall): HttpResponse {
   const places = placesIn(call, call.parameters.text("groupName") || defaultGroup);
   const names = pageIn(call.parameters, places).map(({ service }) => service.name);
   return success(call, { count: places.length, [call.api === 1 ? "doms" : "services"]: names });
 }
 
-export async function catalogServices(call: HttpCall): Promise<HttpResponse> {
+export async function catalogServices(call: NacosCall): Promise<HttpResponse> {
   const { parameters, caller } = call;
   const [name, group] = [parameters.text("serviceNameParam"), parameters.text("groupNameParam")];
   const needsInstances = parameters.flag("hasIpCount") === true;
@@ -160,14 +163,14 @@ export async function catalogServices(call: HttpCall): Promise<HttpResponse> {
     .filter(({ service }) => service.name.includes(name) && service.group.includes(group))
     .filter((place) => !needsInstances || hasInstances(caller.view, place));
   // The catalog reports no revision, so each service may be of another moment.
-  const page = await inTurns(describeAll(call, pageIn(parameters, places)));
+  const page = await inTurns(describeAll(call, pageIn(parameters, places)), call.caller);
   if (parameters.flag("withInstances") === true) return longSuccess(call, page.map(serviceWithInstances));
   return longSuccess(call, { count: places.length, serviceList: page.values().map(serviceSummary) });
 }
 
 type Described = ReturnType<typeof describe> extends Steps<infer Result> ? Result : never;
 
-function* describeAll(call: HttpCall, places: readonly Place[]): Steps<Described[]> {
+function* describeAll(call: NacosCall, places: readonly Place[]): Steps<Described[]> {
   const all = [];
   for (const place of places) {
     all.push(yield* describe(call, place));
@@ -204,10 +207,10 @@ function serviceWithInstances({ name: serviceName, groupName, clusters, settings
   return { serviceName, groupName, clusterMap, metadata: settings.metadata };
 }
 
-export async function catalogService(call: HttpCall): Promise<HttpResponse> {
+export async function catalogService(call: NacosCall): Promise<HttpResponse> {
   const place = placeIn(call);
   if (!serviceExists(call.caller.view, place)) return notFound(call, place, 404);
-  const { name, groupName, clusters, settings } = await inTurns(describe(call, place));
+  const { name, groupName, clusters, settings } = await inTurns(describe(call, place), call.caller);
   const common = {
     serviceName: groupedName(place.service),
     ...clusterSettings,
@@ -220,12 +223,12 @@ export async function catalogService(call: HttpCall): Promise<HttpResponse> {
 }
 
 /** Includes disabled instances. */
-export async function catalogInstances(call: HttpCall): Promise<HttpResponse> {
+export async function catalogInstances(call: NacosCall): Promise<HttpResponse> {
   const { parameters, caller } = call;
   const place = placeIn(call);
   if (!serviceExists(caller.view, place)) return notFound(call, place, 404);
   const cluster = parameters.text("clusterName");
-  const hosts = (await inTurns(allHosts(caller.view, place))).filter(({ clusterName }) =>
+  const hosts = (await inTurns(allHosts(caller.view, place), call.caller)).filter(({ clusterName }) =>
     ["", clusterName].includes(cluster),
   );
   return longSuccess(call, { list: pageIn(parameters, hosts).values(), count: hosts.length });

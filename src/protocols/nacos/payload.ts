@@ -82,8 +82,8 @@ export function answerOf(type: string, fields: object = {}, encode = asJson): Re
 }
 
 /** `answerOf` for fields with long lists. `jsonText` says how to write them. */
-export async function longAnswerOf({ request }: Caller, type: string, fields: object): Promise<Reply> {
-  const { body: json } = await inTurns(bodyOf(jsonText({ ...succeeded, ...fields }), false), request.output);
+export async function longAnswerOf(caller: Caller, type: string, fields: object): Promise<Reply> {
+  const { body: json } = await inTurns(bodyOf(jsonText({ ...succeeded, ...fields }), false), caller);
   return { message: encodePayload(type, partsOf(json)), status: 200 };
 }
 

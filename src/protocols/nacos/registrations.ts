@@ -1,9 +1,10 @@
 /** Registers, updates and removes instances, for gRPC and HTTP alike. An update outlives the registration under it. */
 
 import { randomUUID } from "node:crypto";
+import { joinNames } from "../../base/lib/names.ts";
 import { nacosKeyName } from "../../state/keyspace/configuration-keys.ts";
 import { keyRoots } from "../../state/keyspace/model.ts";
-import { RollcallError, type ErrorCode } from "../../base/lib/errors.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
 import type { Deregister, Register } from "../../state/registry/commands.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
@@ -13,14 +14,11 @@ import {
   type Instance,
   type InstanceKey,
 } from "../../state/registry/model.ts";
-import { isInForce } from "../../state/common/versions.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
-import { inVersionInForce } from "../../serving/legacy/any-version.ts";
 import { probeDefaults } from "../../state/registry/checks.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { serviceResource } from "../../serving/rights.ts";
-import { timeouts } from "../../serving/timeouts.ts";
 import { instanceUpdate, noUpdate, updateOf, withUpdate, type Update } from "./instance-update.ts";
 import { declarationOf, heartbeatTimes, isPersistent, metadataOf, type GivenInstance } from "./instances.ts";
 import { putRecord, recordIn } from "./records.ts";
@@ -45,7 +43,7 @@ export function register(
   make: (present: Instance | null, updated: (declared: Declaration) => Declaration) => Registration | null,
 ): Promise<void> {
   const { view } = caller;
-  return untilUncontested(async () => {
+  return caller.update(joinNames(key.namespace, key.service, key.id), async () => {
     const found = view.instance(key);
     // Nothing is taken over from the copy that a link keeps.
     const present = found === null || isCopy(found.declared.metadata) ? null : found;
@@ -56,8 +54,7 @@ export function register(
     );
     if (registration === null) return;
     const condition = { ifAbsent: found === null, ifRevision: found?.revision ?? null };
-    const command = inVersionInForce(view, { kind: "register", ...key, ...registration, ...condition });
-    await caller.write(command);
+    await caller.register({ ...key, ...registration, ...condition });
   });
 }
 
@@ -111,7 +108,7 @@ export function update(
   change: (earlier: Update) => Update,
   { endsDrain = false } = {},
 ): Promise<boolean> {
-  return untilUncontested(async () => {
+  return caller.update(joinNames(key.namespace, key.service, key.id), async () => {
     if (caller.view.instance(key) === null) await caller.read({ consistency: "linearizable" });
     const instance = instanceAt(caller.view, key);
     if (instance === null) return false;
@@ -156,8 +153,7 @@ export async function deregister(
   const kept = isMeant ? updateOf(instance.declared) : null;
   // A full keyspace must not keep a dead instance listed.
   if (kept !== null) await parkUpdate(caller, key, kept).catch(() => {});
-  const condition = isInForce("lastingDrains", caller.view) ? which : { incarnation };
-  const result = await caller.attempt({ kind: "deregister", ...key, ...condition });
+  const result = await caller.attempt({ kind: "deregister", ...key, ...which });
   if (!result.ok && result.code !== "not_registered" && result.code !== "superseded")
     throw new RollcallError(result.code, result.detail);
 }
@@ -182,19 +178,4 @@ export async function parkUpdate(caller: Caller, key: InstanceKey, parked: Updat
 
 function parkedKeyName({ namespace, service, id }: InstanceKey): string {
   return nacosKeyName(".updates", namespace, service, id);
-}
-
-const contested: readonly ErrorCode[] = ["precondition_failed", "not_registered"];
-
-/** Repeats a conditional write that has met another change. This member has applied that change by then. */
-async function untilUncontested<Result>(write: () => Promise<Result>): Promise<Result> {
-  const endsAtMs = performance.now() + timeouts.writeMsDefault;
-  for (;;) {
-    try {
-      return await write();
-    } catch (error) {
-      const isContested = error instanceof RollcallError && contested.includes(error.code);
-      if (!isContested || performance.now() > endsAtMs) throw error;
-    }
-  }
 }

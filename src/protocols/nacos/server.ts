@@ -68,7 +68,7 @@ async function answer(clients: Clients, call: GrpcCall, request: Payload): Promi
     return errorOf(404, codes.unknownType, `Rollcall does not support ${preview(name)}.`);
   try {
     return await client.requests.record(async () => {
-      const caller = await call.admit(type.policy, tokenOf(request));
+      const caller = await call.caller.admit(type.policy, tokenOf(request));
       return type.answer({ client, caller }, fieldsOf(request));
     });
   } catch (error) {

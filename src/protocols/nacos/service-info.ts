@@ -66,7 +66,7 @@ export type ServiceInfo = ReturnType<typeof serviceInfo>;
 export async function currentList(caller: Caller, wanted: Wanted): Promise<ServiceInfo> {
   // The time at which the instances are read. A later one would let this list replace a newer one.
   const time = listTime(caller.core);
-  const selection = await inTurns(selectHosts(caller.view, wanted), caller.request.output);
+  const selection = await inTurns(selectHosts(caller.view, wanted), caller);
   caller.core.clients.reads(caller, { namespace: wanted.namespace, service: serviceOf(wanted.service) });
   if (selection.hosts.length === 0) caller.confirmAbsence();
   return serviceInfo(wanted, selection, time);

@@ -74,7 +74,7 @@ async function admit(
   { node, versionInfo }: DiscoveryRequest,
 ): Promise<Client> {
   // gRPC cannot send a token in a header.
-  const caller = await call.admit(policies.readService, metadataOf(node, "token"));
+  const caller = await call.caller.admit(policies.readService, metadataOf(node, "token"));
   const subscription = call.stayOpen();
   subscription.bind(caller);
   // The client may come from a member that was further ahead. It must not get anything older than it has.

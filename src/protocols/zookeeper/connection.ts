@@ -4,7 +4,6 @@
  */
 
 import type { Socket } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Key } from "../../state/keyspace/model.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { JuteError, JuteReader, JuteWriter } from "../../base/lib/jute.ts";
@@ -15,7 +14,7 @@ import type { Policy } from "../../serving/policy.ts";
 import { timeouts } from "../../serving/timeouts.ts";
 import { drained } from "../../base/net/slow-reader.ts";
 import { hasPermission, permissions } from "./access-lists.ts";
-import type { Client } from "./client.ts";
+import { clientOf, unscopedView, type Client } from "./client.ts";
 import { answerCommand, type Figures } from "./commands.ts";
 import { httpStatusOf, toZooKeeperError, ZooKeeperError, zooKeeperErrors } from "./errors.ts";
 import { NoLengthError, requestsFrom } from "./frames.ts";
@@ -27,16 +26,10 @@ import { answerRead } from "./reads.ts";
 import { Session } from "./session.ts";
 import { pathOf } from "./tree.ts";
 import { Watches, type Watcher, type WatchEvent } from "./watches.ts";
-import { AclChanged, carryOut, readWrite } from "./writes.ts";
+import { carryOut, readWrite } from "./writes.ts";
 
 /** A member without a leader answers reads for this long, milliseconds. Then clients have to find another one. */
 const staleMsMax = 5_000;
-
-/** How long an overloaded member lets a request wait before it looks again, milliseconds. */
-const overloadedMs = 50;
-
-/** How often a write is tried while its ACL changes. Then the connection ends. */
-const attemptsMax = 5;
 
 /** A client that does not read what it gets is disconnected, bytes. */
 const unsentBytesMax = 16 * 1024 * 1024;
@@ -123,7 +116,7 @@ export class Connection implements Watcher {
   }
 
   sees(node: Key): boolean {
-    const { view } = this.#core.own;
+    const view = unscopedView(this.#caller);
     return (
       seesNode(this.#caller, node) &&
       hasPermission(view, pathOf(node.name), permissions.read, this.#login.identities)
@@ -141,7 +134,7 @@ export class Connection implements Watcher {
 
   #answerCommand(command: string): Promise<string> {
     const { figures, sessions } = this.#port;
-    const { member, view } = this.#core.own;
+    const [{ member }, view] = [this.#caller, unscopedView(this.#caller)];
     const [connections, watches] = [sessions.size, this.#watches.count];
     const clientPort = this.#socket.localPort ?? 0;
     return answerCommand(command, { member, registry: view, figures, connections, watches, clientPort });
@@ -158,25 +151,38 @@ export class Connection implements Watcher {
     if (socket.writableLength > unsentBytesMax) socket.destroy();
   }
 
-  /** `thrown`: undefined for a success. */
-  #measure(route: string, startedAtMs: number, thrown: unknown): number {
-    const ms = performance.now() - startedAtMs;
-    const status = thrown === undefined ? 200 : httpStatusOf(thrown);
-    this.#core.metrics.httpRequest({ protocol: this.#port.protocol, route, method: "POST", status, ms });
-    return ms;
+  /** Resolves with what was thrown; undefined for a success. */
+  async #serve(
+    name: string,
+    policy: Policy,
+    handle: (caller: Caller) => Promise<void> | void,
+  ): Promise<unknown> {
+    let thrown: unknown;
+    const request = {
+      ...this.#login.request,
+      route: `zookeeper/${name}`,
+      method: "POST",
+      status: 200,
+      endsWithHandler: true,
+      // A client has only one request under way.
+      waitsForSlot: true,
+      choosesFreshness: true,
+      fail: (error: unknown): void => {
+        thrown = error;
+        request.status = httpStatusOf(error);
+      },
+    };
+    await this.#core.serve(request, policy, handle);
+    return thrown;
   }
 
   // ------------------------------------------------------------------ the session
 
   async #connect(bytes: Buffer): Promise<void> {
-    const startedAtMs = performance.now();
-    try {
-      await this.#openSession(new JuteReader(bytes));
-      this.#measure("zookeeper/connect", startedAtMs, undefined);
-    } catch (thrown) {
-      this.#measure("zookeeper/connect", startedAtMs, thrown);
-      throw thrown;
-    }
+    const thrown = await this.#serve("connect", policies.connect, () =>
+      this.#openSession(new JuteReader(bytes)),
+    );
+    if (thrown !== undefined) throw thrown as Error;
   }
 
   async #openSession(request: JuteReader): Promise<void> {
@@ -219,23 +225,26 @@ export class Connection implements Watcher {
     const { figures } = this.#port;
     figures.received += 1;
     const body = new JuteWriter();
-    let thrown: unknown;
-    try {
-      await this.#carryOut(session, operation, bytes.subarray(requestHeaderBytes), body);
-    } catch (error) {
-      thrown = error;
-    }
-    figures.answered(this.#measure(`zookeeper/${operationName(operation)}`, startedAtMs, thrown));
+    const thrown = await this.#serve(operationName(operation), policyOf(operation), (caller) =>
+      this.#carryOut(caller, session, operation, bytes.subarray(requestHeaderBytes), body),
+    );
+    figures.answered(performance.now() - startedAtMs);
     const code = thrown === undefined ? 0 : toZooKeeperError(thrown)?.code;
     if (code === undefined) throw thrown;
     if (code === zooKeeperErrors.sessionExpired || code === zooKeeperErrors.authFailed) this.#isEnding = true;
     // ZooKeeper promises that a client is notified of a change before it can read it.
     await this.#caller.keysDelivered();
-    const answer = new JuteWriter().int(number).long(this.#core.own.view.revision).int(code);
+    const answer = new JuteWriter().int(number).long(this.#caller.view.revision).int(code);
     this.#send(code === 0 ? answer.append(body) : answer);
   }
 
-  #carryOut(session: Session, operation: number, bytes: Buffer, answer: JuteWriter): Promise<void> {
+  #carryOut(
+    caller: Caller,
+    session: Session,
+    operation: number,
+    bytes: Buffer,
+    answer: JuteWriter,
+  ): Promise<void> {
     switch (operation) {
       case operations.ping:
         return session.ping();
@@ -247,84 +256,52 @@ export class Connection implements Watcher {
       case operations.closeSession:
         this.#isEnding = true;
         return session.close();
-      case operations.create:
-      case operations.create2:
-      case operations.createContainer:
-      case operations.delete:
-      case operations.setData:
-      case operations.setAcl:
-      case operations.multi:
-        return this.#admitted(session, policies.write, (caller) =>
-          this.#write(caller, session, operation, bytes, answer),
-        );
-      default:
-        return this.#admitted(session, policies.read, (caller) =>
-          this.#read(caller, session, operation, bytes, answer),
-        );
     }
-  }
-
-  /** An overloaded member lets clients wait: each has only one request under way. */
-  async #admitted(
-    session: Session,
-    policy: Policy,
-    handle: (caller: Caller) => Promise<void>,
-  ): Promise<void> {
-    const caller = this.#login.callerFor(policy);
     if (!session.isClaimed) throw new ZooKeeperError("noAuth");
     session.mustBeAlive();
-    const { admission } = this.#core.overload;
-    let leave = admission.enter(policy.priority);
-    for (; leave === null; leave = admission.enter(policy.priority)) {
-      await sleep(overloadedMs);
-      if (this.#socket.destroyed) throw new RollcallError("overloaded", "The client has disconnected.");
-    }
-    try {
-      await handle(caller);
-    } finally {
-      leave();
-    }
+    const client = clientOf(caller, session, this.#login.identities);
+    if (!writes.has(operation)) return this.#read(client, operation, bytes, answer);
+    return caller.update("ZooKeeper ACLs", () => write(client, operation, new JuteReader(bytes), answer));
   }
 
-  #clientOf(caller: Caller, session: Session): Client {
-    return { caller, registry: this.#core.own.view, session, identities: this.#login.identities };
-  }
-
-  async #read(
-    caller: Caller,
-    session: Session,
-    operation: number,
-    bytes: Buffer,
-    answer: JuteWriter,
-  ): Promise<void> {
+  async #read(client: Client, operation: number, bytes: Buffer, answer: JuteWriter): Promise<void> {
     const consistency = operation === operations.sync ? "linearizable" : "local";
-    await caller.read({ consistency, waitMs: timeouts.writeMsDefault, maxStaleMs: staleMsMax });
+    await client.caller.read({ consistency, waitMs: timeouts.writeMsDefault, maxStaleMs: staleMsMax });
     // A new watch is only for changes that the client does not see now.
     await this.#caller.keysDelivered();
-    const reader = { ...this.#clientOf(caller, session), watches: this.#watches, watcher: this };
+    const reader = { ...client, watches: this.#watches, watcher: this };
     if (operation === operations.multiRead) readTogether(reader, new JuteReader(bytes), answer);
     else answerRead(reader, operation, new JuteReader(bytes), answer);
   }
+}
 
-  async #write(
-    caller: Caller,
-    session: Session,
-    operation: number,
-    bytes: Buffer,
-    answer: JuteWriter,
-  ): Promise<void> {
-    for (let attempt = 1; ; attempt += 1) {
-      const [client, request] = [this.#clientOf(caller, session), new JuteReader(bytes)];
-      try {
-        if (operation === operations.multi) return await writeTogether(client, request, answer);
-        const write = readWrite(operation, request, client);
-        const [results = []] = await carryOut(client, [write]);
-        return write.answer(answer, results, this.#core.own.view);
-      } catch (error) {
-        if (!(error instanceof AclChanged) || attempt === attemptsMax) throw error;
-      }
-    }
-  }
+const ofSession = new Set<number>([operations.ping, operations.auth, operations.closeSession]);
+
+const writes = new Set<number>([
+  operations.create,
+  operations.create2,
+  operations.createContainer,
+  operations.delete,
+  operations.setData,
+  operations.setAcl,
+  operations.multi,
+]);
+
+function policyOf(operation: number): Policy {
+  if (ofSession.has(operation)) return policies.connect;
+  return writes.has(operation) ? policies.write : policies.read;
+}
+
+async function write(
+  client: Client,
+  operation: number,
+  request: JuteReader,
+  answer: JuteWriter,
+): Promise<void> {
+  if (operation === operations.multi) return writeTogether(client, request, answer);
+  const one = readWrite(operation, request, client);
+  const [results = []] = await carryOut(client, [one]);
+  one.answer(answer, results, client.registry);
 }
 
 function uncork(socket: Socket): void {

@@ -25,14 +25,15 @@ const identitiesMax = 100;
 
 export class Login {
   identities: Identities;
+  /** What all requests of the connection have in common. */
+  readonly request: IncomingRequest;
   readonly #core: Core;
-  readonly #arrival: IncomingRequest;
   #token: string | null = null;
 
   constructor({ core, protocol }: SharedServer, socket: Socket) {
     const address = remoteIp(socket);
     this.#core = core;
-    this.#arrival = {
+    this.request = {
       protocol,
       address,
       output: socket,
@@ -41,14 +42,14 @@ export class Login {
     this.identities = { all: [{ scheme: "ip", id: address }], creator: [], isSuper: false };
   }
 
-  /** For each request, so that a removed token stops working. Throws a RollcallError. */
+  /** The caller of the connection. Throws a RollcallError. */
   callerFor(policy: Policy): Caller {
-    return this.#core.identify(this.#arrival, policy);
+    return this.#core.identify(this.request, policy);
   }
 
   /** The client, if it needs no `addAuth`: the cluster has no tokens, or a certificate stands for one. */
   withoutPassword(): Caller | null {
-    if (this.#core.hasTokens && this.#arrival.credentials().certificateName === null) return null;
+    if (this.#core.hasTokens && this.request.credentials()?.certificateName === null) return null;
     return this.#logIn(null);
   }
 

@@ -33,7 +33,7 @@ export async function writeTogether(by: Client, request: JuteReader, answer: Jut
   for (const [i, write] of writes.entries()) {
     const { createContainer, create2 } = operations;
     writeHeader(answer, write.operation === createContainer ? create2 : write.operation, 0);
-    write.answer(answer, results[i] ?? [], by.caller.core.own.view);
+    write.answer(answer, results[i] ?? [], by.registry);
   }
   writeEnd(answer);
 }

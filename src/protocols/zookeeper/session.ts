@@ -12,6 +12,7 @@ import type { Caller, Core } from "../../serving/contract.ts";
 import { mayUseLease } from "../../serving/lease-owners.ts";
 import { renewalError } from "../../serving/member.ts";
 import { timeouts } from "../../serving/timeouts.ts";
+import { writerOf } from "./client.ts";
 import { continueSession } from "./continued-sessions.ts";
 import { ZooKeeperError } from "./errors.ts";
 import { resumedName, sessionLimits, sessionName } from "./tree.ts";
@@ -110,7 +111,7 @@ export class Session {
 
   async close(): Promise<void> {
     // `claim` has checked the owner.
-    if (this.#owner !== null) await this.#owner.unrestricted.write({ kind: "revokeLease", id: this.name });
+    if (this.#owner !== null) await writerOf(this.#owner).write({ kind: "revokeLease", id: this.name });
     else if (this.#hasLease) throw new ZooKeeperError("noAuth");
   }
 

@@ -1,5 +1,6 @@
 /** Requests that change nodes, as transactions on keys. */
 
+import { Conflict } from "../../serving/update.ts";
 import type { Comparison, KeyFacts, Operation, OperationResult, Put } from "../../state/keyspace/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
@@ -17,7 +18,7 @@ import {
   writeAccessList,
   type Entry,
 } from "./access-lists.ts";
-import type { Client } from "./client.ts";
+import { writerOf, type Client } from "./client.ts";
 import { ZooKeeperError, type ZooKeeperErrorName } from "./errors.ts";
 import { JuteWriter, type JuteReader } from "../../base/lib/jute.ts";
 import { leadsToGrant, mayWrite, mustSee, mustWrite } from "./node-rights.ts";
@@ -37,7 +38,6 @@ import {
   resumedName,
   writeStat,
 } from "./tree.ts";
-import { isInForce } from "../../state/common/versions.ts";
 
 /** One write. A transaction has one or more of them. */
 export interface Write {
@@ -82,13 +82,6 @@ export class WriteFailed extends ZooKeeperError {
   }
 }
 
-/** This member did not have the newest ACL when it checked a write. Now it has, so the request can be read again. */
-export class AclChanged extends RollcallError {
-  constructor() {
-    super("conflict", "The ACL was changed concurrently.");
-  }
-}
-
 /**
  * Carries out all writes, or none. Resolves with the results of each; throws WriteFailed or a RollcallError. Nothing
  * is written for a session that has ended or is continued elsewhere, not even a write that was already on its way.
@@ -104,17 +97,18 @@ export async function carryOut(
     if (compare.at(-1)?.name !== permit.name) compare.push(permit);
     for (const { step } of steps) success.push(step);
   }
-  const done = await caller.unrestricted.write({
+  const done = await writerOf(caller).write({
     kind: "transaction",
     compare,
     success,
     failure: [],
-    // Older members do not know it, and writes must not wait for their upgrade.
-    session: isInForce("transactionSessions", registry) ? session.name : undefined,
+    session: session.name,
     limits: writerLimitsOf(caller),
   });
   if (!done.succeeded && done.failedCheck === null) {
-    if ((caller.core.own.view.key(resumed)?.version ?? 0) === session.resumed) throw new AclChanged();
+    // This member did not have the newest ACL. Now it has, so the request can be read again.
+    if ((registry.key(resumed)?.version ?? 0) === session.resumed)
+      throw new Conflict("conflict", "The ACL was changed concurrently.");
     // Like ZooKeeper, which ends the connection without an answer.
     throw new RollcallError("conflict", "The client has continued its session on another connection.");
   }

@@ -6,6 +6,7 @@
 import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { cachedPerInstance } from "../../base/lib/instance-cache.ts";
+import type { Command } from "../../state/machine/commands.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { checksFault } from "../../state/registry/check-faults.ts";
 import type { Check, CheckStatus, DeclaredCheck } from "../../state/registry/checks.ts";
@@ -14,6 +15,7 @@ import { registryLimits } from "../../state/registry/limits.ts";
 import type { Instance } from "../../state/registry/model.ts";
 import type { Caller } from "../contract.ts";
 import { isInForce } from "../../state/common/versions.ts";
+import { Conflict } from "../update.ts";
 import { declaredResults, isUntyped, markOf, marks, readUntyped, writeUntyped } from "./untyped-checks.ts";
 
 const translatedChecks = cachedPerInstance((instance: Instance) => [
@@ -26,9 +28,10 @@ export function checksOf(instance: Instance): readonly Check[] {
 }
 
 /** The command to submit for a registration without a lease. Throws `invalid_argument` for invalid checks. */
-export function inVersionInForce(registry: MachineView, command: Register): Register {
-  const { monitoring } = command;
-  if (monitoring === undefined) return command;
+export function registrationInForce(registry: MachineView, given: Register): Register {
+  const { monitoring } = given;
+  if (monitoring === undefined) return given;
+  const command = isInForce("consulCheckList", registry) ? given : withFirstCheckId(given);
   const present = registry.instance(command);
   const untyped = present !== null && isUntyped(present) ? present : null;
   const checks = monitoring.checks.map((check) => withLastResult(check, untyped));
@@ -46,6 +49,28 @@ export function inVersionInForce(registry: MachineView, command: Register): Regi
   return plain;
 }
 
+/** Members before the rule `consulCheckList` find the check of a Consul service or node by this mark. */
+function withFirstCheckId(command: Register): Register {
+  const { declared, monitoring, id } = command;
+  const [first] = monitoring?.checks ?? [];
+  if (first === undefined || markOf(declared, marks.service) === undefined) return command;
+  const mark = [marks.check, `${first.definition.id}@${monitoring?.node ?? id}`] as const;
+  return { ...command, declared: { ...declared, metadata: [...declared.metadata, mark] } };
+}
+
+/** Leaves out the fields that older members do not know, because these writes must not wait for their upgrade. */
+export function inVersionInForce(registry: MachineView, command: Command): Command {
+  if (
+    command.kind === "transaction" &&
+    command.session !== undefined &&
+    !isInForce("transactionSessions", registry)
+  )
+    return { ...command, session: undefined };
+  if (command.kind !== "deregister" || isInForce("lastingDrains", registry)) return command;
+  const { isDisconnect: _, ...plain } = command;
+  return plain;
+}
+
 function withLastResult(check: DeclaredCheck, untyped: Instance | null): DeclaredCheck {
   const { definition, initial } = check;
   if (untyped === null || (definition.kind === "external" && initial !== undefined)) return check;
@@ -54,8 +79,8 @@ function withLastResult(check: DeclaredCheck, untyped: Instance | null): Declare
 }
 
 /**
- * Sets the result of a TTL check or an external check. Throws `not_registered` if the instance or the check is gone,
- * and `precondition_failed` if an untyped instance has changed meanwhile: then read it, and try again.
+ * Sets the result of a TTL check or an external check. Throws a Conflict if the instance or the check is gone, or
+ * if an untyped instance has changed meanwhile.
  */
 export async function reportCheck(
   caller: Caller,
@@ -70,7 +95,7 @@ export async function reportCheck(
   const reports = [{ ...report, output: shorten(registryLimits.checkOutputChars, output) }];
   const { accepted } = await caller.write({ kind: "reportChecks", reports, voters: [] });
   if (accepted[0] === true) return;
-  throw new RollcallError("not_registered", `${service}/${id} has no check ${JSON.stringify(check)}.`);
+  throw new Conflict("not_registered", `${service}/${id} has no check ${JSON.stringify(check)}.`);
 }
 
 /** All results share one value of metadata there. */
@@ -101,5 +126,5 @@ async function reportUntyped(
   // This member may have known an older state, or the instance has got typed checks meanwhile.
   const present = caller.view.instance(key);
   if (present !== null && (present.declared.status !== wanted.status || !isUntyped(present)))
-    throw new RollcallError("precondition_failed", "The instance was modified concurrently. Try again.");
+    throw new Conflict("precondition_failed", "The instance was modified concurrently. Try again.");
 }

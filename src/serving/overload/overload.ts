@@ -1,8 +1,6 @@
 /** The limits that requests of all protocols share. README.md says what each is for. */
 
-import { RollcallError } from "../../base/lib/errors.ts";
 import type { Metrics } from "../../base/observability/metrics.ts";
-import type { Output } from "../request.ts";
 import { priorities, type Priority } from "../policy.ts";
 import { Admission, defaultAdmissionLimits, type AdmissionLimits } from "./admission.ts";
 import { BodyMemory } from "./body-memory.ts";
@@ -44,18 +42,5 @@ export class Overload {
   /** Renewals and other requests of high priority have their own, so that they always fit. */
   bodyMemory(priority: Priority): BodyMemory {
     return this.#bodyMemory[priority === "high" ? "high" : "others"];
-  }
-
-  /**
-   * Takes a slot until `output` closes, and returns how to give it back earlier. Throws `overloaded` if the request is
-   * refused.
-   */
-  enter(priority: Priority, output: Output): () => void {
-    const leave = this.admission.enter(priority);
-    if (leave === null)
-      throw new RollcallError("overloaded", "This member is overloaded. Ask another member.");
-    if (output.destroyed) leave();
-    else output.on("close", leave);
-    return leave;
   }
 }

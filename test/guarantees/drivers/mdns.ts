@@ -11,12 +11,13 @@ export const drivers: readonly Driver[] = [
   {
     title: "mDNS",
     // Without a socket, because a multicast would reach the whole network, and both members.
-    list: ({ core }, service) => {
-      const answers = respond(core, query, { service, address: "127.0.0.1" }).flatMap(
+    list: async ({ core }, service) => {
+      const answers = (await respond(core, query, { service, address: "127.0.0.1" })).flatMap(
         (response) => decode(response).answers ?? [],
       );
       const ports = answers.flatMap((answer) => (answer.type === "SRV" ? [answer.data.port] : []));
-      return ports.length > 0 ? Promise.resolve(ports) : Promise.reject(silence);
+      if (ports.length === 0) throw silence;
+      return ports;
     },
     provide: onlyReads,
     subscribe: onlyPolls,

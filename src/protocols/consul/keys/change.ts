@@ -2,8 +2,8 @@
 
 import type { Caller } from "../../../serving/contract.ts";
 import { keyResource } from "../../../serving/key-resources.ts";
-import { timeouts } from "../../../serving/timeouts.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
+import { writeIf } from "../../../serving/update.ts";
 import { keyRoots, type Comparison, type Key, type Operation } from "../../../state/keyspace/model.ts";
 import { describedInstance } from "../../common/keys/described-instance.ts";
 import { stillDrained } from "../../common/keys/drained-providers.ts";
@@ -58,12 +58,11 @@ const pending = -1;
 
 /** Decides on the present state, and writes only if no key that mattered has changed meanwhile. */
 export async function changeKeys(caller: Caller, changes: readonly Change[]): Promise<ChangeResult> {
-  const endsAtMs = performance.now() + timeouts.writeMsDefault;
   for (const change of changes) checkRight(caller, change);
   // The comparisons of a write show whether this member's state was current. Any other outcome must ask the leader.
   let isCurrent = !changes.every(({ verb }) => ["set", "cas", "delete", "delete-cas"].includes(verb));
   if (isCurrent) await caller.read({ consistency: "linearizable" });
-  while (performance.now() < endsAtMs) {
+  const attempt = async (): Promise<ChangeResult> => {
     const draft = new Draft(caller);
     const shown: IteratorObject<Entry>[] = [];
     const success: Operation[] = [];
@@ -82,29 +81,22 @@ export async function changeKeys(caller: Caller, changes: readonly Change[]): Pr
       if (isCurrent) return { refused, shown, hasWritten: false };
       await caller.read({ consistency: "linearizable" });
       isCurrent = true;
-      continue;
+      return attempt();
     }
-    const single = changes.filter(({ verb }) => !verb.endsWith("-tree"));
+    // A deletion is right whatever the key has.
+    const single = changes.filter(({ verb }) => verb !== "delete" && !verb.endsWith("-tree"));
     const compare = [...new Set(single.map(({ name }) => name))].map((name): Comparison => ({
       name: keyRoots.consul + name,
       target: "modRevision",
       is: "=",
       value: find(caller, name)?.modRevision ?? 0,
     }));
-    // This member has applied the transaction, so the next attempt sees the new state.
-    const { succeeded, revision } = await caller.write({
-      kind: "transaction",
-      compare,
-      success,
-      failure: [],
-    });
-    if (succeeded)
-      return { refused, shown: shown.map((entries) => entries.map(at(revision))), hasWritten: true };
+    // After a conflict this member has applied the transaction, so the next attempt sees the new state.
     isCurrent = true;
-  }
-  throw new RollcallError("overloaded", "The key was modified concurrently. Try again.", {
-    retryAfterMs: 1_000,
-  });
+    const revision = await writeIf(caller, compare, success);
+    return { refused, shown: shown.map((entries) => entries.map(at(revision))), hasWritten: true };
+  };
+  return caller.update(keyRoots.consul + changes[0]?.name, attempt);
 }
 
 /** Also for changes that turn out to write nothing. `get-tree` leaves out the keys that the token does not cover. */
@@ -235,9 +227,9 @@ function decide(caller: Caller, change: Change, present: Entry | null): Decision
         : refusal(change, "is not locked by this session");
     case "delete-cas":
       if (present !== null && present.modRevision !== revision) return refusal(change, "has changed");
-      return remove(change.name, present);
+      return present === null ? unchanged : decide(caller, { ...change, verb: "delete" }, present);
     case "delete":
-      return remove(change.name, present);
+      return { operations: [{ kind: "delete", name: keyRoots.consul + change.name }], after: null };
     case "delete-tree":
       return { operations: [{ kind: "delete", ...treeOf(change.name) }], after: null };
     case "get-tree":
@@ -277,11 +269,6 @@ function write(
     operations: [{ kind: "put", name: key, value: packed, lease, instance }],
     after: { ...after, createRevision: present?.createRevision ?? pending, modRevision: pending },
   };
-}
-
-function remove(name: string, present: Entry | null): Decision {
-  const operations = present === null ? [] : [{ kind: "delete", name: keyRoots.consul + name } as const];
-  return { operations, after: null };
 }
 
 /** All keys that begin with the prefix. */

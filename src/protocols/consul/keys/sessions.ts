@@ -144,7 +144,7 @@ async function answerSessions(call: ConsulCall, listed: () => readonly Lease[]):
   if (sessions.length === 0) call.caller.confirmAbsence();
   const headers = { ...queryHeaders(call, 0), "X-Consul-Index": indexOf(sessions) };
   const sorting = sortInSteps(sessions, (left, right) => compareText(left.id, right.id));
-  const sorted = await inTurns(sorting, call.caller.request.output);
+  const sorted = await inTurns(sorting, call.caller);
   return longJson(call, 200, sorted.values().map(sessionJson), headers);
 }
 

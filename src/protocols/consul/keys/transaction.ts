@@ -4,9 +4,10 @@ import { z } from "zod";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { bodySizes, readBytes } from "../../../serving/listeners/http/body.ts";
 import { parseForeignJson, parseWith } from "../../../serving/input/json.ts";
+import { inTurns, restOfWriteInTurns } from "../../../serving/long-work.ts";
 import type { ConsulCall } from "../call.ts";
 import { fields, textField } from "../fields.ts";
-import { longJson, longJsonAfterWrite } from "../../../serving/listeners/http/long-response.ts";
+import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { changeKeys, revisionOf, verbs, type Change } from "./change.ts";
 import { entryJson } from "./entry.ts";
 import { isFlags } from "./store.ts";
@@ -50,7 +51,7 @@ export async function transact(call: ConsulCall): Promise<HttpResponse> {
   }
   const Results = shown.values().flatMap((entries) => entries.map((entry) => ({ KV: entryJson(entry) })));
   const result = { Results, Errors: null };
-  return hasWritten ? longJsonAfterWrite(call, result) : longJson(call, 200, result);
+  return longJson(call, 200, result, {}, hasWritten ? restOfWriteInTurns : inTurns);
 }
 
 /** A number in JavaScript has only 53 bits. `source` is the text of the value. */

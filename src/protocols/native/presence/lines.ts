@@ -1,14 +1,15 @@
 /** Reads the lines of a request body that stays open for as long as its client lives. */
 
 import { RollcallError } from "../../../base/lib/errors.ts";
-import { ClientGone, type Exchange } from "../../../serving/listeners/http/exchange.ts";
+import type { Exchange } from "../../../serving/listeners/http/exchange.ts";
 import type { BodyMemory } from "../../../serving/overload/body-memory.ts";
+import { clientGone } from "../../../serving/request.ts";
 
 const newline = 0x0a;
 
 /**
  * Ends when the client ends its body. What follows the last newline is dropped. Throws `too_large` for a line
- * of more than `bytesMax`, and ClientGone when the connection breaks,
+ * of more than `bytesMax`, and `unavailable` when the connection breaks,
  * or when `memory` has no space for the line.
  */
 export async function* linesOf(
@@ -40,7 +41,7 @@ export async function* linesOf(
       }
     }
   } catch (error) {
-    throw error instanceof RollcallError ? error : new ClientGone();
+    throw error instanceof RollcallError ? error : clientGone();
   }
 }
 

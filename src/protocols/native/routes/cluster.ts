@@ -150,7 +150,7 @@ export const backup: Endpoint = read({
   ],
   handle: async ({ caller, exchange }) => {
     const bytes = await caller.operateCluster().backup();
-    exchange.park();
+    caller.releaseSlot();
     const isCompressed = takesGzip(exchange.request);
     return {
       kind: "stream",

@@ -6,8 +6,9 @@
 import type { Json } from "../../../api/types.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
-import { ClientGone, type Exchange } from "../../../serving/listeners/http/exchange.ts";
+import type { Exchange } from "../../../serving/listeners/http/exchange.ts";
 import { policies } from "../../../serving/policy.ts";
+import { clientGone } from "../../../serving/request.ts";
 import { PresenceSession } from "../presence/session.ts";
 import { firstOf, linesOf } from "../presence/lines.ts";
 import * as schemas from "../../../api/schemas.ts";
@@ -61,7 +62,7 @@ export const attachPresence: Endpoint = write({
     // The client may have gone while its attachment was committed.
     if (exchange.response.destroyed) {
       follow();
-      throw new ClientGone();
+      throw clientGone();
     }
     return {
       kind: "stream",

@@ -32,7 +32,9 @@ function flatStore(
     },
     put: (caller, key, value, present) => {
       const put = putKeepingLease(caller, { name: root + key, key, value }, present);
-      return { operations: [{ ...put, value: stored(value, present) }] };
+      // Consul packs flags and locks into the value, and whether a key announces an instance depends on its lease.
+      const isBlind = root === keyRoots.etcd && describedInstance(key, value, true) === undefined;
+      return { operations: [{ ...put, value: stored(value, present) }], isBlind };
     },
     remove: (_caller, key) => ({ operations: [{ kind: "delete", name: root + key }] }),
   };

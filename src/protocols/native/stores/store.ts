@@ -1,5 +1,6 @@
 /** One protocol's keys as names and values. A `key` is bytes as that protocol's clients know it; a `name` is stored. */
 
+import { writeIf } from "../../../serving/update.ts";
 import type { Comparison, Key, KeyRange, Operation } from "../../../state/keyspace/model.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
@@ -24,6 +25,8 @@ export interface Change {
   /** What the decision relied on, besides the key itself. */
   readonly compare?: readonly Comparison[];
   readonly operations: readonly Operation[];
+  /** The decision is right whatever the key has, so the key is compared only for `ifRevision`. */
+  readonly isBlind?: boolean;
   /** If the change includes records of the gateway that the token does not cover. */
   readonly by?: Caller;
 }
@@ -67,9 +70,6 @@ export function noSuchKey(key: string): RollcallError {
   return new RollcallError("not_found", `There is no key ${keyAsText(key)}.`);
 }
 
-/** Further attempts are needed only while others write the same key. */
-const attemptsMax = 10;
-
 /**
  * Decides on the newest state, and writes only if that has not changed meanwhile. `ifRevision`: that of the key's last
  * change, or 0 if it must not exist. Resolves with the revision of the write.
@@ -84,7 +84,7 @@ export async function changeKey(
   decide: (present: Key | null) => Change,
 ): Promise<number> {
   await caller.read({ consistency: "linearizable", waitMs: timeoutMs });
-  for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
+  const attempt = (): Promise<number> => {
     const present = caller.view.key(name);
     const currentRevision = present?.modRevision ?? 0;
     if (ifRevision !== undefined && ifRevision !== currentRevision) {
@@ -96,20 +96,10 @@ export async function changeKey(
             : "was modified meanwhile";
       throw new RollcallError("precondition_failed", `The key ${why}.`, { currentRevision });
     }
-    const { compare = [], operations, by = caller } = decide(present);
-    const { succeeded, revision } = await by.write(
-      {
-        kind: "transaction",
-        compare: [{ name, target: "modRevision", is: "=", value: currentRevision }, ...compare],
-        success: operations,
-        failure: [],
-      },
-      { timeoutMs },
-    );
-    if (succeeded) return revision;
-  }
-  throw new RollcallError(
-    "conflict",
-    "The key was modified concurrently, and nothing was changed. Try again.",
-  );
+    const { compare = [], operations, by = caller, isBlind = false } = decide(present);
+    const unchanged = { name, target: "modRevision", is: "=", value: currentRevision } as const;
+    const needed = isBlind && ifRevision === undefined ? compare : [unchanged, ...compare];
+    return writeIf(by, needed, operations, { timeoutMs });
+  };
+  return caller.update(name, attempt, { timeoutMs });
 }

@@ -7,6 +7,7 @@ import { allKeysResource, keyResource } from "../../../serving/key-resources.ts"
 import { serviceResource } from "../../../serving/rights.ts";
 import { describedInstance } from "../../common/keys/described-instance.ts";
 import { hasPermission, permissions, tokenIdentity } from "../../zookeeper/access-lists.ts";
+import { writerOf, unscopedView } from "../../zookeeper/client.ts";
 import { ZooKeeperError } from "../../zookeeper/errors.ts";
 import { checkPath, childrenOf, createdName, nodeName, parentOf, removalOf } from "../../zookeeper/tree.ts";
 import { putKeepingLease } from "./flat-stores.ts";
@@ -62,7 +63,7 @@ function* ranges(caller: Caller, given: string, after: string | null): Generator
 }
 
 function hasKeys(caller: Caller, range: KeyRange): boolean {
-  return (caller.unrestricted.view.keys(range, { limit: 0 })?.count ?? 0) > 0;
+  return (unscopedView(caller).keys(range, { limit: 0 })?.count ?? 0) > 0;
 }
 
 function creation(caller: Caller, path: string, value: Uint8Array): Change {
@@ -71,7 +72,7 @@ function creation(caller: Caller, path: string, value: Uint8Array): Change {
   const announced = describedInstance(path.slice(1), value, false);
   if (announced !== undefined) caller.must("write", serviceResource(announced));
   const parentPath = parentOf(path);
-  const parent = caller.unrestricted.view.key(nodeName(parentPath));
+  const parent = unscopedView(caller).key(nodeName(parentPath));
   if (parent === null && parentPath !== "/")
     throw new RollcallError("conflict", `The node ${parentPath} does not exist. Create it first.`);
   if (parent?.lease)
@@ -86,7 +87,7 @@ function creation(caller: Caller, path: string, value: Uint8Array): Change {
       { kind: "put", name: createdName(parentPath), value: new Uint8Array() },
     ],
     // The parent counts its children.
-    by: caller.unrestricted,
+    by: writerOf(caller),
   };
 }
 
@@ -94,7 +95,7 @@ function creation(caller: Caller, path: string, value: Uint8Array): Change {
 function isPermitted(caller: Caller, path: string, wanted: keyof typeof permissions): boolean {
   const all = [{ scheme: "ip", id: caller.request.address }, tokenIdentity(caller.name ?? "")];
   const identities = { all, creator: [], isSuper: caller.rights.may("operate", allKeysResource) };
-  return hasPermission(caller.unrestricted.view, path, permissions[wanted], identities);
+  return hasPermission(unscopedView(caller), path, permissions[wanted], identities);
 }
 
 function mustBePermitted(caller: Caller, path: string, wanted: keyof typeof permissions): void {

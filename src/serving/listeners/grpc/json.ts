@@ -5,17 +5,17 @@
 
 import type { ServerResponse } from "node:http";
 import { json, type HttpResponse } from "../http/response.ts";
-import type { Route } from "../http/endpoint.ts";
-import { arrivalOf, ClientGone, type Exchange } from "../http/exchange.ts";
+import type { Route, HttpCall } from "../http/endpoint.ts";
+import type { Exchange } from "../http/exchange.ts";
 import { parseForeignJson } from "../../input/json.ts";
 import { readText } from "../http/body.ts";
-import { bodyLimitsOf, type ServerState } from "../http/server-state.ts";
 import { longJson } from "../http/long-response.ts";
-import type { Calls, IncomingCall } from "./calls.ts";
+import { errorOf, openCall, type IncomingCall } from "./calls.ts";
 import { GrpcError } from "./errors.ts";
 import { isEncoded, prefixBytes, type Frame } from "./framing.ts";
 import { LongResponse, type GrpcCall, type Method } from "./method.ts";
 import type { Message } from "./protobuf.ts";
+import type { GrpcProtocol } from "./protocol.ts";
 
 /** More than for gRPC, because JSON has bytes in base64. */
 const bodyBytesMax = 3 * 1024 * 1024;
@@ -23,48 +23,45 @@ const bodyBytesMax = 3 * 1024 * 1024;
 /** In the body of one streaming call. */
 const requestsMax = 10_000;
 
-export function jsonRoute(calls: Calls, path: string, method: Method): Route {
+export function jsonRoute(protocol: GrpcProtocol, path: string, method: Method): Route {
+  const refusal = (thrown: unknown, { request }: Exchange): HttpResponse => {
+    const { isBug, httpStatus, code, message } = errorOf(protocol, thrown, request.headers);
+    if (isBug) throw thrown;
+    // Newer releases of etcd have the text in `message` only.
+    return json(httpStatus, { error: message, message, code });
+  };
   return {
     method: "POST",
     path,
     policy: method.policy,
     kind: method.kind === "unary" ? "write" : "watch",
-    answer: async (state, exchange) => {
-      try {
-        return await answer(calls, method, state, exchange);
-      } catch (thrown) {
-        const error = calls.errorOf(thrown, exchange.request);
-        if (thrown instanceof ClientGone || error.isBug) throw thrown;
-        const { code, message } = error;
-        // Newer releases of etcd have the text in `message` only.
-        return json(error.httpStatus, { error: message, message, code });
-      }
-    },
+    tokenOf: ({ headers }) => protocol.tokenOf?.(headers),
+    refusal,
+    handle: (call) =>
+      handle(protocol, method, call).catch((thrown: unknown) => refusal(thrown, call.exchange)),
   };
 }
 
-async function answer(
-  calls: Calls,
+async function handle(
+  protocol: GrpcProtocol,
   method: Method,
-  state: ServerState,
-  exchange: Exchange,
+  { caller, exchange, bodyLimits }: HttpCall,
 ): Promise<HttpResponse> {
-  const { request, response } = exchange;
+  const { request, response, server } = exchange;
+  server.core.mustBeRunning();
   const ended = Promise.withResolvers<never>();
   let end = (error: GrpcError): void => ended.reject(error);
   const incoming: IncomingCall = {
     headers: request.headers,
     socket: request.socket,
-    output: response,
-    arrival: (token) => arrivalOf(exchange, token),
-    // The port has admitted the request.
-    enter: () => undefined,
+    bodyMs: server.bodyMs,
     end: (error) => end(error),
     closeConnection: () => void response.once("finish", () => request.socket.destroySoon()),
-    measureAs: (route) => void (exchange.route = route),
+    // Its path and its status say the same.
+    measureAs: () => {},
   };
-  const call = await calls.admit(incoming, method);
-  const body = await readText(exchange, { bytesMax: bodyBytesMax, ...bodyLimitsOf(state, method.policy) });
+  const call = openCall(protocol, incoming, caller, method);
+  const body = await readText(exchange, { bytesMax: bodyBytesMax, ...bodyLimits });
   const texts = method.kind === "unary" ? [body] : jsonValuesIn(body);
   const messages = texts.map((text) => decode(method.request, text));
   if (method.kind === "unary") {
@@ -82,7 +79,7 @@ async function answer(
   call.stayOpen();
   const open = (): void => {
     opened.resolve();
-    void serve(calls, method, call, stream);
+    void serve(protocol, method, call, stream);
   };
   return { kind: "stream", mediaType: "application/json", headers: {}, open };
 }
@@ -114,7 +111,7 @@ function decode<Value>(type: Message<Value>, body: string): Value {
 }
 
 async function serve(
-  calls: Calls,
+  protocol: GrpcProtocol,
   method: Extract<Method, { kind: "stream" }>,
   call: GrpcCall,
   stream: JsonStream,
@@ -123,8 +120,8 @@ async function serve(
     await method.handle(call, stream);
     stream.end(null);
   } catch (thrown) {
-    const error = calls.errorOf(thrown, call);
-    if (error.isBug) calls.core.reportBug("a streaming request failed", thrown);
+    const error = errorOf(protocol, thrown, call.headers);
+    if (error.isBug) call.caller.core.reportBug("a streaming request failed", thrown);
     stream.end(error);
   }
 }

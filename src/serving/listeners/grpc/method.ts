@@ -16,15 +16,8 @@ export interface GrpcCall {
   readonly headers: IncomingHttpHeaders;
   /** The same object for all calls of a connection. */
   readonly socket: Socket;
-  /** Emits `close` when the client has its response, or has gone. */
-  readonly output: Writable;
   /** How long a request may take to arrive, milliseconds. */
   readonly bodyMs: number;
-  /**
-   * For a protocol whose token and type of request are in the message. Admits the call again, under this policy.
-   * Without `token`, that of the call's metadata is used. Rejects with a RollcallError.
-   */
-  readonly admit: (policy: Policy, token?: string | null) => Promise<Caller>;
   /**
    * The subscription of this call, made at the first use. Streaming calls have one from their start, and a unary call
    * needs one before a long wait. When it ends, so does the call. Throws a RollcallError if there are too many.

@@ -5,10 +5,8 @@
 
 import { constants, performServerHandshake, type ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
-import { Deadlines } from "../../../base/net/deadlines.ts";
 import { remoteIp } from "../../../base/net/ip-address.ts";
 import type { ProtocolServer, SharedServer } from "../http/http-server.ts";
-import { Calls } from "./calls.ts";
 import { releaseEndedCalls } from "./ended-calls.ts";
 import { Http2Call, type Http2Connection } from "./http2-call.ts";
 import { passHttp2 } from "./http2.ts";
@@ -33,15 +31,13 @@ const lastCallsMs = 1_000;
 
 export function grpcServer(shared: SharedServer, protocol: GrpcProtocol): ProtocolServer {
   const { methods, jsonPaths = {}, pages = [] } = protocol;
-  const calls = new Calls(shared, protocol);
-  const deadlines = new Deadlines();
   const connections = new Map<ServerHttp2Session, Http2Connection>();
 
   const serve = (socket: Socket): void => {
     const address = remoteIp(socket);
     if (shared.core.turnsAway(address)) return void socket.destroy();
     const session = performServerHandshake(socket, options);
-    const connection = { shared, calls, deadlines, socket, address, close: session.close.bind(session) };
+    const connection = { shared, protocol, socket, address, close: session.close.bind(session) };
     connections.set(session, connection);
     // Node calls it when a client announces its end (GOAWAY), and then refuses the client's last calls. There is no
     // option for that.
@@ -55,11 +51,13 @@ export function grpcServer(shared: SharedServer, protocol: GrpcProtocol): Protoc
       // Clients that want JSON ask again over HTTP/1.1.
       if (headers["content-type"]?.startsWith("application/grpc") !== true)
         return stream.close(constants.NGHTTP2_HTTP_1_1_REQUIRED);
-      void new Http2Call(connection, stream, headers).answer(methods.get(headers[":path"] ?? ""));
+      new Http2Call(connection, stream, headers).serve();
     });
   };
 
-  const routes = Object.entries(jsonPaths).map(([path, name]) => jsonRoute(calls, path, methods.get(name)!));
+  const routes = Object.entries(jsonPaths).map(([path, name]) =>
+    jsonRoute(protocol, path, methods.get(name)!),
+  );
   const listener = shared.serverFor([...pages, ...routes], ["h2", "http/1.1"]);
   passHttp2(listener, serve);
 

@@ -1,85 +1,195 @@
 /**
- * What happens to a request that the admission gate has let in:
+ * What happens to an HTTP/1.1 request:
  *
  * ```
- *   pipelining                   waits for earlier requests of its connection
- *   turns                        waits for its turn, if there are very many
- *   checkHost                    exactly one Host
- *   endpointFor                  the endpoint for the method; else 404, or 405 with Allow
- *   browsers.ts                  refuses browsers that ask for web pages of other sites, or for an unknown Host
- *   endpoint.answer              checks token, path, query and body; then calls the endpoint's function (endpoint.ts)
- *   respond                      sends the answer with the Rollcall-... headers (answer.ts)
- *
- *   fail                         turns whatever was thrown on the way into a problem (problem.ts)
+ *   core.serve        takes a slot by the first line alone, or refuses at once
+ *     begin           waits for earlier requests of the connection; checks Host, path, method and origin
+ *                     then the request's turn, its token and its rate limits
+ *     route.handle    does the work (endpoint.ts, or a gateway)
+ *     respond         sends the response with the Rollcall-... headers (response.ts)
+ *   fail              turns whatever was thrown into the route's refusal, or a problem (problem.ts)
  * ```
  */
 
-import type { IncomingMessage } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { shorten } from "../../../base/lib/characters.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
+import { isCallerGone } from "../../../base/net/caller-gone.ts";
+import type { Connections } from "../../../base/net/connections.ts";
+import { remoteIp } from "../../../base/net/ip-address.ts";
+import type { RateUsage } from "../../overload/rate-limits.ts";
+import { policies, type Policy } from "../../policy.ts";
+import type { ServedRequest } from "../../request.ts";
+import { overloaded } from "../../slot.ts";
+import type { Credentials } from "../../tokens.ts";
+import type { Backpressure } from "./backpressure.ts";
+import { credentialsOf } from "./credentials.ts";
+import { queryOf } from "./parameters.ts";
 import { disconnectAfter, respond, respondProblem } from "./response.ts";
 import { refuseForeignPages, refuseUnknownHosts } from "./browsers.ts";
 import type { Pipelining } from "./connections/pipelining.ts";
 import type { Route } from "./endpoint.ts";
-import { ClientGone, type Exchange } from "./exchange.ts";
-import { checkPath, endpointAt, type PathMatch } from "./routing.ts";
+import { requestIdOf, type Exchange } from "./exchange.ts";
+import { checkPath, endpointAt, type PathMatch, type FindPath } from "./routing.ts";
 import { invalidArgument } from "../../input/invalid.ts";
 import { toRollcallError } from "./problem.ts";
 import type { ServerState } from "./server-state.ts";
 
-export interface AppOptions {
+/** What the requests of one port share. */
+export interface Port {
   readonly server: ServerState;
-  /** Whether this port serves the documentation. */
+  /** The metrics label for requests whose route names no protocol. */
+  readonly protocol: string;
+  readonly find: FindPath;
   readonly hasDocs: boolean;
+  readonly connections: Connections;
+  readonly backpressure: Backpressure;
   readonly pipelining: Pipelining;
 }
 
-/** `match`: what is at the path of the request. */
-export type App = (exchange: Exchange, match: PathMatch | null) => void;
-
 /**
- * While the member stops, a client has this long to read the end of its answer, such as the goaway of a
+ * While the member stops, a client has this long to read the end of its response, such as the goaway of a
  * presence. Milliseconds.
  */
 const lastReadMs = 500;
 
-export function createApp({ server, hasDocs, pipelining }: AppOptions): App {
-  const { core, bodyMs } = server;
-  const { turns } = core.overload;
-  const seeDocs = hasDocs ? " /docs shows every endpoint." : "";
-  const answer = async (exchange: Exchange, found: PathMatch | null): Promise<void> => {
-    try {
-      const { request } = exchange;
-      checkHost(request);
-      const match = found ?? nothingAt(server, request, seeDocs);
-      const endpoint = endpointFor(exchange, match, seeDocs);
-      // Pages, scripts and probes are for everybody.
-      if (endpoint.policy.right !== "open") {
-        refuseForeignPages(request, server.allowedHosts);
-        if (!core.hasTokens) refuseUnknownHosts(request, server.hostNames);
-      }
-      respond(server, exchange, await endpoint.answer(server, exchange, match.names));
-    } catch (thrown) {
-      fail(server, exchange, thrown);
-    }
-  };
+export function serveRequest(port: Port, request: IncomingMessage, response: ServerResponse): void {
+  const { server, connections } = port;
+  const match = port.find(request);
+  const policy = policyOf(request, match);
+  connections.requested(request.socket, response, policy.priority === "high" && request.method !== "GET");
+  const exchange = new ServedExchange(port, request, response, match);
+  void server.core.serve(exchange, policy, async (caller) => {
+    const bodyLimits = { timeoutMs: server.bodyMs, memory: server.core.overload.bodyMemory(policy.priority) };
+    const query = new URLSearchParams(queryOf(request.url ?? ""));
+    // `begin` has refused a request without a route.
+    const call = { caller, exchange, names: match!.names, query, bodyLimits };
+    respond(server, exchange, await exchange.target!.handle(call));
+  });
+}
 
-  return (exchange, match) => {
-    const { request, response } = exchange;
-    response.on("close", () => {
-      core.metrics.httpRequest({
-        protocol: exchange.protocol,
-        route: exchange.route,
-        method: request.method ?? "",
-        status: exchange.measuredStatus ?? response.statusCode,
-        ms: (exchange.parkedAtMs ?? performance.now()) - exchange.startedAtMs,
-      });
-    });
+/** The policy of the route. A request without one has the lowest priority. */
+export function policyOf({ method, url }: IncomingMessage, match: PathMatch | null): Policy {
+  const policy = (match === null ? undefined : endpointAt(match, method))?.policy ?? policies.documentation;
+  // Waiting for a change costs as much as a watch.
+  return method === "GET" && url?.includes("afterRevision=") === true
+    ? { ...policy, priority: "list" }
+    : policy;
+}
+
+class ServedExchange implements Exchange, ServedRequest {
+  readonly server: ServerState;
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly output: ServerResponse;
+  readonly target: Route | undefined;
+  readonly protocol: string;
+  readonly address: string;
+  readonly route: string;
+  readonly method: string;
+  readonly requestId: string;
+  readonly startedAtMs = performance.now();
+  readonly isRead: boolean;
+  readonly isWatch: boolean;
+  readonly hasLateToken: boolean;
+  readonly choosesFreshness: boolean;
+  measuredStatus: number | null = null;
+  readonly #port: Port;
+  readonly #match: PathMatch | null;
+  /** The route words its refusals once the request has passed the checks of the port. */
+  #refusal: Route["refusal"];
+
+  constructor(port: Port, request: IncomingMessage, response: ServerResponse, match: PathMatch | null) {
+    const target = match === null ? undefined : endpointAt(match, request.method);
+    this.#port = port;
+    this.#match = match;
+    this.server = port.server;
+    this.request = request;
+    this.response = this.output = response;
+    this.target = target;
+    this.protocol = target?.protocol ?? port.protocol;
+    this.address = remoteIp(request.socket);
+    // Never the path itself, or metrics would grow with every name.
+    this.route = match?.path ?? "other";
+    this.method = request.method ?? "";
+    this.requestId = requestIdOf(request);
+    this.isRead = this.method === "GET" || this.method === "HEAD";
+    this.isWatch = target?.kind === "watch";
+    this.hasLateToken = target?.hasLateToken === true;
+    this.choosesFreshness = target?.choosesFreshness === true;
+  }
+
+  get status(): number {
+    return this.measuredStatus ?? this.response.statusCode;
+  }
+
+  credentials(): Credentials {
+    const { socket, headers } = this.request;
+    return credentialsOf(socket, headers.authorization, this.target?.tokenOf?.(this.request));
+  }
+
+  isGone(): boolean {
+    return isCallerGone(this);
+  }
+
+  /** https://datatracker.ietf.org/doc/draft-ietf-httpapi-ratelimit-headers/ (version 10) */
+  reportRate({ kind, quota, windowSeconds, left, leftMs }: RateUsage): void {
+    this.response.setHeader("RateLimit-Policy", `"${kind}";q=${quota};w=${windowSeconds}`);
+    this.response.setHeader("RateLimit", `"${kind}";r=${left};t=${Math.ceil(leftMs / 1_000)}`);
+  }
+
+  begin(): Promise<void> | undefined {
+    const { server, request, response } = this;
     response.on("finish", () => {
-      if (!request.complete) disconnectAfter(core.isStopping ? lastReadMs : bodyMs, request);
+      if (!request.complete) disconnectAfter(server.core.isStopping ? lastReadMs : server.bodyMs, request);
     });
-    pipelining.enter(exchange, () => turns.enter(exchange, () => void answer(exchange, match)));
-  };
+    const earlier = this.#port.pipelining.enter(this);
+    if (earlier !== undefined) return earlier.then(() => this.#check());
+    this.#check();
+    return undefined;
+  }
+
+  #check(): void {
+    const { server, request, response, target } = this;
+    const seeDocs = this.#port.hasDocs ? " /docs shows every endpoint." : "";
+    checkHost(request);
+    const match = this.#match ?? nothingAt(server, request, seeDocs);
+    const { policy } = target ?? wrongMethod(response, this.method, match, seeDocs);
+    // Pages, scripts and probes are for everybody.
+    if (policy.right !== "open") {
+      refuseForeignPages(request, server.allowedHosts);
+      if (!server.core.hasTokens) refuseUnknownHosts(request, server.hostNames);
+    }
+    this.#refusal = target?.refusal;
+  }
+
+  fail(thrown: unknown): void {
+    if (thrown === overloaded) return this.#refuseOverloaded();
+    const { server, requestId, route, method, response } = this;
+    const error = toRollcallError(thrown);
+    const isBug = error.code === "internal";
+    if (isBug)
+      server.core.logger.error(
+        { requestId, route, method, err: error.cause ?? error },
+        "request failed: this is a bug in Rollcall",
+      );
+    if (response.headersSent) response.destroy();
+    else if (isBug || this.#refusal === undefined) respondProblem(server, this, error);
+    else respond(server, this, this.#refusal(error, this));
+  }
+
+  /** It must cost little, because under overload most requests end here. */
+  #refuseOverloaded(): void {
+    const { server, request, response } = this;
+    const { backpressure, connections } = this.#port;
+    const waitMs = backpressure.drawWaitMs();
+    response.once("close", () => {
+      if (!connections.hasRenewed(request.socket)) backpressure.refused(request.socket, waitMs);
+      if (!request.complete) disconnectAfter(waitMs + server.bodyMs, request);
+    });
+    // oxlint-disable-next-line typescript/no-misused-spread -- a copy of its fields, without a stack trace
+    respondProblem(server, this, { ...overloaded, message: overloaded.message, retryAfterMs: waitMs });
+  }
 }
 
 /** RFC 9112, 3.2: exactly one Host. HTTP/1.0 may come without. */
@@ -99,34 +209,13 @@ function nothingAt(server: ServerState, { url = "" }: IncomingMessage, seeDocs: 
   throw new RollcallError("not_found", `There is no endpoint ${shorten(200, path)}.${hint}`);
 }
 
-function endpointFor(exchange: Exchange, match: PathMatch, seeDocs: string): Route {
-  const { request, response } = exchange;
-  const { path, endpoints } = match;
-  const endpoint = endpointAt(match, request.method);
-  exchange.route = (endpoint ?? endpoints[0])?.path ?? "other";
-  if (endpoint === undefined) {
-    const allow = endpoints.flatMap((one) => (one.method === "GET" ? ["GET", "HEAD"] : [one.method]));
-    response.setHeader("Allow", allow.join(", "));
-    throw new RollcallError(
-      "method_not_allowed",
-      `${path} does not take ${request.method}, only ${allow.join(", ")}.${seeDocs}`,
-    );
-  }
-  exchange.protocol = endpoint.protocol ?? exchange.protocol;
-  exchange.isWatch = endpoint.kind === "watch";
-  return endpoint;
-}
-
-function fail(server: ServerState, exchange: Exchange, thrown: unknown): void {
-  const { requestId, route, request, response } = exchange;
-  if (thrown instanceof ClientGone) return void response.destroy();
-  const error = toRollcallError(thrown);
-  if (error.code === "internal") {
-    server.core.logger.error(
-      { requestId, route, method: request.method, err: error.cause ?? error },
-      "request failed: this is a bug in Rollcall",
-    );
-  }
-  if (response.headersSent) response.destroy();
-  else respondProblem(server, exchange, error);
+function wrongMethod(response: ServerResponse, method: string, match: PathMatch, seeDocs: string): never {
+  const allow = match.endpoints
+    .flatMap((one) => (one.method === "GET" ? ["GET", "HEAD"] : [one.method]))
+    .join(", ");
+  response.setHeader("Allow", allow);
+  throw new RollcallError(
+    "method_not_allowed",
+    `${match.path} does not take ${method}, only ${allow}.${seeDocs}`,
+  );
 }

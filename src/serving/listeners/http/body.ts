@@ -8,7 +8,8 @@ import type { z } from "zod";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { memoize } from "../../../base/lib/memoize.ts";
 import { readBody } from "../../../base/net/read-body.ts";
-import { ClientGone, type Exchange } from "./exchange.ts";
+import { clientGone } from "../../request.ts";
+import type { Exchange } from "./exchange.ts";
 import type { BodyMemory } from "../../overload/body-memory.ts";
 import { invalidArgument, preview } from "../../input/invalid.ts";
 import { jsonDepthMax, parseJson, parseWith } from "../../input/json.ts";
@@ -33,7 +34,7 @@ export interface BodyRule<Body> {
   readonly isRequired: boolean;
   /**
    * Throws a RollcallError when the body breaks a rule, does not arrive in time, or finds no memory, and
-   * ClientGone when the client disconnects.
+   * when the client disconnects.
    */
   readonly read: (exchange: Exchange, limits: BodyLimits) => Promise<Body>;
 }
@@ -182,7 +183,7 @@ function receive(
             new RollcallError("invalid_argument", `The body did not arrive within ${timeoutMs} ms.`),
           );
         case "broken":
-          return reject(new ClientGone());
+          return reject(clientGone());
       }
     };
     const stop = readBody(request, { bytesMax, timeoutMs }, done, (size) => held.add(size));

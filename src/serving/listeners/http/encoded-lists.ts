@@ -79,7 +79,7 @@ export function encodedOnce(
     if (costOf(name, body) <= room.bytes + cache.bytesMax * 0.25) cache.set(rights, name, encoded);
     return encoded;
   }
-  return cache.getOrBuild(rights, name, list.revision(), () => inTurns(build()));
+  return cache.getOrBuild(rights, name, list.revision(), () => inTurns(build(), null));
 }
 
 /** All tokens share the pieces, because a token sees all of a service or nothing. */

@@ -6,15 +6,16 @@
  * its kind before `handle`.
  */
 
+import type { IncomingMessage } from "node:http";
 import { z } from "zod";
 import type { Frozen } from "../../../api/types.ts";
-import type { ErrorCode, FieldError } from "../../../base/lib/errors.ts";
+import type { ErrorCode, FieldError, RollcallError } from "../../../base/lib/errors.ts";
 import { memoize } from "../../../base/lib/memoize.ts";
 import type { InstanceKey } from "../../../state/registry/model.ts";
 import type { Caller, SuccessOf, WriteLimits } from "../../contract.ts";
 import type { Command } from "../../../state/machine/commands.ts";
 import type { HttpResponse } from "./response.ts";
-import { arrivalOf, type Exchange } from "./exchange.ts";
+import type { Exchange } from "./exchange.ts";
 import type { Policy } from "../../policy.ts";
 import type { BodyLimits, BodyRule } from "./body.ts";
 import { invalidArgument } from "../../input/invalid.ts";
@@ -30,7 +31,7 @@ import {
 } from "./parameters.ts";
 import { idempotencyKey, type RequestHeader } from "./preconditions.ts";
 import { name } from "../../input/schema-parts.ts";
-import { bodyLimitsOf, type ServerState } from "./server-state.ts";
+import type { ServerState } from "./server-state.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE" | "OPTIONS";
 
@@ -70,8 +71,29 @@ export interface Route {
   readonly protocol?: string;
   /** `diagnostic`: a read that also works while the member cannot say how fresh it is. */
   readonly kind: "read" | "diagnostic" | "watch" | "write" | "server";
-  /** Checks the request, and does what it asks for. Throws a RollcallError for every refusal. */
-  readonly answer: (server: ServerState, exchange: Exchange, names: PathNames) => Promise<HttpResponse>;
+  /** Throws a RollcallError for every refusal. */
+  readonly handle: Handler<HttpCall>;
+  /** For a protocol that has the token elsewhere than in `Authorization`. */
+  readonly tokenOf?: (request: IncomingMessage) => string | null | undefined;
+  /** For a protocol with errors of its own. Bugs and overload are reported as in the HTTP API. */
+  readonly refusal?: (error: RollcallError, exchange: Exchange) => HttpResponse;
+  /** These two are explained at `ServedRequest`. */
+  readonly hasLateToken?: true;
+  readonly choosesFreshness?: true;
+}
+
+/** A request that `core.serve` has admitted under the policy of its route. */
+export interface HttpCall {
+  readonly caller: Caller;
+  readonly exchange: Exchange;
+  readonly names: PathNames;
+  readonly query: URLSearchParams;
+  readonly bodyLimits: BodyLimits;
+}
+
+/** A route of a protocol with its own rules for parameters. */
+export function route(method: Method, path: string, policy: Policy, handle: Route["handle"]): Route {
+  return { method, path, policy, kind: method === "GET" ? "read" : "write", handle };
 }
 
 export interface Endpoint extends Description, Route {
@@ -85,21 +107,17 @@ export interface Endpoint extends Description, Route {
 /** The names in the path, decoded. */
 export type PathNames = Readonly<Record<string, string>>;
 
-/** What the request itself says, checked against the endpoint's schemas. */
-interface CheckedParameters<Params extends ParameterShape, Query extends ParameterShape> {
-  readonly caller: Caller;
-  /** That of the token where the path names none. */
-  readonly namespace: string;
-  readonly params: Parameters<Params>;
-  readonly query: Parameters<Query>;
-}
-
-/** What `handle` gets for a request that a running member answers. */
+/** A request of our own API, checked against the endpoint's schemas. */
 export interface EndpointCall<
   Params extends ParameterShape = ParameterShape,
   Query extends ParameterShape = ParameterShape,
-> extends CheckedParameters<Params, Query> {
+> {
+  readonly caller: Caller;
   readonly exchange: Exchange;
+  /** The namespace in the path, or else the token's. */
+  readonly namespace: string;
+  readonly params: Parameters<Params>;
+  readonly query: Parameters<Query>;
 }
 
 export interface ReadCall<Params extends ParameterShape, Query extends ParameterShape> extends EndpointCall<
@@ -127,7 +145,7 @@ export interface WriteCall<
 
 /** A JSON body must match the schemas of the endpoint, if it has any. */
 type Responded<Json> = HttpResponse<NoInfer<[Json] extends [never] ? unknown : Frozen<Json>>>;
-type Handler<Called, Json = unknown> = (call: Called) => Promise<Responded<Json>> | Responded<Json>;
+export type Handler<Called, Json = unknown> = (call: Called) => Promise<Responded<Json>> | Responded<Json>;
 
 /** The schemas of the names in the path, and of the query parameters. */
 interface Takes<
@@ -156,11 +174,12 @@ export function read<Json, Params extends ParameterShape = None, Query extends P
     query: { ...endpoint.query, ...readParameters },
     body: null,
     keepsResult: false,
-    answer: async (server, exchange, names) => {
-      const [checked, level] = check(server, exchange, names);
-      server.core.mustBeRunning();
+    choosesFreshness: true,
+    handle: async (call) => {
+      const [checked, level] = check(call);
+      call.exchange.server.core.mustBeRunning();
       if (kind === "read" || isLevelAsked(level)) await awaitLevel(checked.caller, level);
-      return endpoint.handle({ ...checked, exchange, level });
+      return endpoint.handle({ ...checked, level });
     },
   };
 }
@@ -179,10 +198,11 @@ export function watch<Query extends ParameterShape>(
     method: "GET",
     body: null,
     keepsResult: false,
-    answer: async (server, exchange, names) => {
-      const [checked] = check(server, exchange, names);
-      server.core.mustBeRunning();
-      return endpoint.handle({ ...checked, exchange });
+    choosesFreshness: true,
+    handle: (call) => {
+      const [checked] = check(call);
+      call.exchange.server.core.mustBeRunning();
+      return endpoint.handle(checked);
     },
   };
 }
@@ -204,16 +224,16 @@ export function write<Body, Json, Params extends ParameterShape = None, Query ex
     kind: "write",
     query: { ...endpoint.query, ...writeParameters },
     keepsResult: endpoint.keepsResult ?? true,
-    answer: async (server, exchange, names) => {
-      const [checked, { timeoutMs }] = check(server, exchange, names);
-      server.core.mustBeRunning();
-      const bodyLimits = bodyLimitsOf(server, endpoint.policy);
+    choosesFreshness: true,
+    handle: async (call) => {
+      const { exchange, bodyLimits } = call;
+      const [checked, { timeoutMs }] = check(call);
+      exchange.server.core.mustBeRunning();
       const body = await endpoint.body.read(exchange, bodyLimits);
       const key = idempotencyKey(exchange.request);
       const options = { timeoutMs, idempotencyKey: key };
       return endpoint.handle({
         ...checked,
-        exchange,
         body,
         options,
         bodyLimits,
@@ -244,9 +264,9 @@ export function server<Json, Params extends ParameterShape = None>(
     query: {},
     body: null,
     keepsResult: false,
-    answer: async (server, exchange, names) => {
-      const [{ params, caller }] = check(server, exchange, names);
-      return endpoint.handle(server, params, exchange, caller);
+    handle: (call) => {
+      const [{ params, exchange, caller }] = check(call);
+      return endpoint.handle(exchange.server, params, exchange, caller);
     },
   };
 }
@@ -254,7 +274,7 @@ export function server<Json, Params extends ParameterShape = None>(
 const namespaceSchema = z.object({ namespace: name });
 
 /**
- * Makes the function that checks the token, the path and the query of a request. `shared`: the query
+ * Makes the function that checks the path and the query of a request. `shared`: the query
  * parameters that all endpoints of the kind take. The schemas are made once, because making one is slow and
  * using it is fast.
  */
@@ -263,13 +283,9 @@ function checkerOf<
   Query extends ParameterShape,
   Shared extends ParameterShape,
 >(
-  { policy, params, query }: Takes<Params, Query>,
+  { params, query }: Takes<Params, Query>,
   shared: Shared,
-): (
-  server: ServerState,
-  exchange: Exchange,
-  names: PathNames,
-) => readonly [CheckedParameters<Params, Query>, Parameters<Shared>] {
+): (call: HttpCall) => readonly [EndpointCall<Params, Query>, Parameters<Shared>] {
   const shape = { ...query, ...shared };
   const paramsSchema: z.ZodType<Parameters<Params>> = z.object(params);
   const querySchema: z.ZodType<Parameters<Query>> = z.object(query);
@@ -281,8 +297,7 @@ function checkerOf<
     const sharedQuery = parseNamed(given, sharedSchema, errors);
     return query && sharedQuery && errors.length === 0 ? { query, sharedQuery } : undefined;
   });
-  return (server, exchange, names) => {
-    const caller = server.core.identify(arrivalOf(exchange), policy);
+  return ({ caller, exchange, names }) => {
     // Everything that is wrong is said at once.
     const errors: FieldError[] = [];
     const place = "namespace" in names ? parseNamed(names, namespaceSchema, errors) : caller;
@@ -290,7 +305,7 @@ function checkerOf<
     const asked = parseQuery(queryOf(exchange.request.url ?? ""), errors);
     if (!place || !params || !asked) throw invalidArgument(errors);
     const { query, sharedQuery } = asked;
-    return [{ caller, namespace: place.namespace, params, query }, sharedQuery];
+    return [{ caller, exchange, namespace: place.namespace, params, query }, sharedQuery];
   };
 }
 
@@ -303,9 +318,7 @@ function isLevelAsked({ consistency, minRevision, maxStaleMs }: ReadLevel): bool
 function awaitLevel(caller: Caller, level: ReadLevel): Promise<void> {
   const { consistency, waitMs, maxStaleMs = null } = level;
   const minRevision = revisionIn(caller.member.clusterId, level.minRevision);
-  const options = { consistency, minRevision, waitMs, maxStaleMs };
-  if (minRevision === null || minRevision <= caller.view.revision) return caller.read(options);
-  return caller.readLater(options);
+  return caller.read({ consistency, minRevision, waitMs, maxStaleMs });
 }
 
 /** The instance that a path names. */

@@ -1,41 +1,26 @@
-/** One request and its response, from its first line to the last byte of the answer. */
+/** One request and its response, from its first line to the last byte of the response. */
 
 import { randomBytes } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { isCallerGone } from "../../../base/net/caller-gone.ts";
-import { remoteIp } from "../../../base/net/ip-address.ts";
 import type { IncomingRequest } from "../../request.ts";
-import { credentialsOf } from "./credentials.ts";
-import type { Priority } from "../../policy.ts";
+import type { Credentials } from "../../tokens.ts";
+import type { ServerState } from "./server-state.ts";
 
-export interface Exchange {
+export interface Exchange extends IncomingRequest {
+  readonly server: ServerState;
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
-  /** In every answer and every log line about the request. */
+  /** In every response and every log line about the request. */
   readonly requestId: string;
-  readonly priority: Priority;
   /** Monotonic clock. */
   readonly startedAtMs: number;
-  /**
-   * The path's template, for metrics; "other" until an endpoint is found. Never the path itself, or metrics
-   * would grow with every name.
-   */
-  route: string;
-  /** The gateway that has the endpoint, or else the port. */
-  protocol: string;
   /** Nothing can have been written, so the outcome of a failure is `none`. */
   readonly isRead: boolean;
-  isWatch: boolean;
+  readonly isWatch: boolean;
   /** For the metrics, if the protocol reports a failure in the body of a 200. */
-  measuredStatus?: number;
-  /** When it began to wait for long; null if it has not. Monotonic clock. */
-  parkedAtMs: number | null;
-  /** Gives back the place of a request that will wait for long, and that is counted elsewhere from now on. */
-  readonly park: () => void;
+  measuredStatus: number | null;
+  credentials(): Credentials;
 }
-
-/** Thrown when the client has disconnected: there is nobody to answer. */
-export class ClientGone extends Error {}
 
 /** The ids of one process share a prefix and count up: unique, short, and in order in a log. */
 const prefix = randomBytes(5).toString("hex");
@@ -48,46 +33,8 @@ export function nextRequestId(): string {
   return `${prefix}-${opened.toString(36)}`;
 }
 
-export function openExchange(
-  request: IncomingMessage,
-  response: ServerResponse,
-  { priority, protocol }: Pick<Exchange, "priority" | "protocol">,
-  park: () => void,
-): Exchange {
-  const given = request.headers["rollcall-request-id"];
-  const exchange: Exchange = {
-    request,
-    response,
-    requestId: typeof given === "string" && clientsIdPattern.test(given) ? given : nextRequestId(),
-    priority,
-    startedAtMs: performance.now(),
-    route: "other",
-    protocol,
-    isRead: request.method === "GET" || request.method === "HEAD",
-    isWatch: false,
-    parkedAtMs: null,
-    park: () => {
-      exchange.parkedAtMs ??= performance.now();
-      park();
-    },
-  };
-  return exchange;
-}
-
-/** `token`: for protocols that have it elsewhere than in `Authorization`. */
-export function arrivalOf(exchange: Exchange, token: string | null = null): IncomingRequest {
-  const { request, response, protocol, park } = exchange;
-  return {
-    protocol,
-    address: remoteIp(request.socket),
-    output: response,
-    credentials: () => credentialsOf(request.socket, request.headers.authorization, token),
-    park,
-    isGone: () => isCallerGone(exchange),
-    // https://datatracker.ietf.org/doc/draft-ietf-httpapi-ratelimit-headers/ (version 10)
-    reportRate: ({ kind, quota, windowSeconds, left, leftMs }) => {
-      response.setHeader("RateLimit-Policy", `"${kind}";q=${quota};w=${windowSeconds}`);
-      response.setHeader("RateLimit", `"${kind}";r=${left};t=${Math.ceil(leftMs / 1_000)}`);
-    },
-  };
+/** The client's own id for the request, if it has sent a valid one. */
+export function requestIdOf({ headers }: IncomingMessage): string {
+  const given = headers["rollcall-request-id"];
+  return typeof given === "string" && clientsIdPattern.test(given) ? given : nextRequestId();
 }

@@ -14,12 +14,11 @@ import { Connections } from "../../../base/net/connections.ts";
 import { hostAndPort } from "../../../base/lib/host-and-port.ts";
 import type { Core } from "../../contract.ts";
 import type { MemberCore } from "../../core.ts";
-import { createApp } from "./app.ts";
+import { serveRequest } from "./app.ts";
 import { listenAtOnePort, listenersDefault } from "./connections/listeners.ts";
 import { Pipelining } from "./connections/pipelining.ts";
 import { refuseUnreadable, type UnreadableError } from "./connections/unreadable.ts";
 import type { Route } from "./endpoint.ts";
-import { admissionGate } from "./admission-gate.ts";
 import { Backpressure, defaultBackpressureLimits, type BackpressureLimits } from "./backpressure.ts";
 import { routing } from "./routing.ts";
 import type { ServerState } from "./server-state.ts";
@@ -60,7 +59,7 @@ export interface HttpServerOptions {
 /** What a protocol that is not HTTP/1.1 shares with the other ports. */
 export interface SharedServer {
   readonly core: Core;
-  /** The name of the gateway, for its arrivals and metrics. */
+  /** The name of the gateway, for its requests and metrics. */
   readonly protocol: string;
   /** Tell it of each request, so that connections in use are not closed as idle. */
   readonly connections: Connections;
@@ -145,12 +144,12 @@ export function createHttpServer(core: MemberCore, options: HttpServerOptions): 
     find = routing(endpoints),
   ): Server => {
     const hasDocs = endpoints.some(({ path }) => path === "/docs");
-    const app = createApp({ server: state, hasDocs, pipelining });
-    const gate = admissionGate(state, { connections, backpressure, find, protocol }, app);
+    const port = { server: state, protocol, find, hasDocs, connections, backpressure, pipelining };
+    const serve = serveRequest.bind(null, port);
     const server = newServer(timeouts, tls, names);
-    server.on("request", gate);
+    server.on("request", serve);
     // Node would refuse an unknown `Expect`, without a reason. It may be ignored (RFC 9110, 10.1.1).
-    server.on("checkExpectation", gate);
+    server.on("checkExpectation", serve);
     server.on("clientError", (error: UnreadableError, socket) =>
       refuseUnreadable(state, error, socket, pipelining.unanswered(socket)),
     );

@@ -4,29 +4,24 @@ import { constants, crc32, deflateRawSync } from "node:zlib";
 import { jsonText, type LongText } from "../../../base/lib/long-text.ts";
 import type { Steps } from "../../../base/lib/steps.ts";
 import type { Caller } from "../../contract.ts";
-import { inTurns, restOfWriteInTurns } from "../../long-work.ts";
+import { inTurns } from "../../long-work.ts";
 import type { HttpResponse, ResponseHeaders, Body } from "./response.ts";
 
 /** The work ends when this request's client has gone. */
 interface Request {
-  readonly caller: Pick<Caller, "request">;
+  readonly caller: Pick<Caller, "signal">;
 }
 
-/** `json` for a value with long lists. `jsonText` says how to write them. */
+/** `json` for a value with long lists. `jsonText` says how to write them. After a write, pass `restOfWriteInTurns`. */
 export async function longJson(
   { caller }: Request,
   status: number,
   value: unknown,
   headers: ResponseHeaders = {},
+  run = inTurns,
 ): Promise<HttpResponse<never>> {
-  const { body } = await inTurns(bodyOf(jsonText(value), false), caller.request.output);
+  const { body } = await run(bodyOf(jsonText(value), false), caller);
   return { kind: "whole", status, headers, content: { mediaType: "application/json", body } };
-}
-
-/** `longJson` that is never refused. */
-export async function longJsonAfterWrite({ caller }: Request, value: unknown): Promise<HttpResponse> {
-  const { body } = await restOfWriteInTurns(bodyOf(jsonText(value), false), caller.request.output);
-  return { kind: "whole", status: 200, headers: {}, content: { mediaType: "application/json", body } };
 }
 
 export async function longText(
@@ -34,7 +29,7 @@ export async function longText(
   text: LongText,
   mediaType: string,
 ): Promise<HttpResponse<never>> {
-  const { body } = await inTurns(bodyOf(text, false), caller.request.output);
+  const { body } = await inTurns(bodyOf(text, false), caller);
   return { kind: "whole", status: 200, headers: {}, content: { mediaType, body } };
 }
 

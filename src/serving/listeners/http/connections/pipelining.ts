@@ -37,17 +37,17 @@ export class Pipelining {
   }
 
   /**
-   * Calls `next` once the request before this one is answered. Never calls it if the connection breaks before
-   * that.
+   * Resolves once the request before this one has its response, and never if the connection breaks before that.
+   * Undefined if there is none to wait for.
    */
-  enter({ request, response }: Exchange, next: () => void): void {
+  enter({ request, response }: Exchange): Promise<void> | undefined {
     const open = this.#openOn(request.socket);
     const before = open.newest;
     open.add(response);
-    if (before === null || before.writableFinished) return next();
+    if (before === null || before.writableFinished) return undefined;
     // When the connection breaks, this closes without having finished. Its write may still be carried out,
     // and must not be overtaken.
-    before.once("close", () => before.writableFinished && next());
+    return new Promise((next) => before.once("close", () => before.writableFinished && next()));
   }
 
   #openOn(socket: Duplex): OpenRequests {

@@ -1,0 +1,27 @@
+/** The records that gateways keep for themselves. They are keys below a root that no client sees, and need no right. */
+
+import type { Caller } from "../../serving/contract.ts";
+import { writeIf } from "../../serving/update.ts";
+import { keyRoots, type Key } from "../../state/keyspace/model.ts";
+
+export function readRecord(caller: Caller, name: string): Key | null {
+  return caller.unrestricted.view.key(keyRoots.members + name);
+}
+
+/** `change` gets the present record, and is called again if that was changed meanwhile. */
+export async function changeRecord(
+  caller: Caller,
+  name: string,
+  change: (present: Key | null) => Uint8Array,
+): Promise<void> {
+  await caller.update(name, () => {
+    const [key, present] = [keyRoots.members + name, readRecord(caller, name)];
+    const compare = { name: key, target: "modRevision", is: "=", value: present?.modRevision ?? 0 } as const;
+    return writeIf(caller.unrestricted, [compare], [{ kind: "put", name: key, value: change(present) }]);
+  });
+}
+
+/** Replaces the record, whatever it was. */
+export async function replaceRecord(caller: Caller, name: string, value: Uint8Array): Promise<void> {
+  await writeIf(caller.unrestricted, [], [{ kind: "put", name: keyRoots.members + name, value }]);
+}

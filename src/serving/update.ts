@@ -1,0 +1,76 @@
+/**
+ * Conditional writes. A request decides by this member's state, and writes only if that state still holds. This is the
+ * only place where such a write is tried again.
+ */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { RollcallError } from "../base/lib/errors.ts";
+import type { Comparison, Operation } from "../state/keyspace/model.ts";
+import type { Caller, WriteLimits } from "./contract.ts";
+
+/** A write has met another change. This member has applied that change by now, so a new attempt decides differently. */
+export class Conflict extends RollcallError {}
+
+/** Commits the operations, and resolves with their revision. Throws a Conflict if a comparison does not hold. */
+export async function writeIf(
+  caller: Caller,
+  compare: readonly Comparison[],
+  success: readonly Operation[],
+  limits?: WriteLimits,
+): Promise<number> {
+  const { succeeded, revision } = await caller.write(
+    { kind: "transaction", compare, success, failure: [] },
+    limits,
+  );
+  if (succeeded) return revision;
+  throw new Conflict("conflict", "The key was modified concurrently.");
+}
+
+/**
+ * Each round of simultaneous attempts has one winner. So the losers queue up by subject, and try again one at a time.
+ * First attempts never wait, because most of them meet no other write.
+ */
+export class Retries {
+  /** By subject: resolves when the last request in its queue has left. */
+  readonly #queues = new Map<string, Promise<void>>();
+
+  async run<Result>(
+    caller: Pick<Caller, "signal">,
+    subject: string,
+    attempt: () => Promise<Result>,
+    timeoutMs: number,
+  ): Promise<Result> {
+    const endsAtMs = performance.now() + timeoutMs;
+    let leave: (() => void) | null = null;
+    try {
+      do {
+        try {
+          return await attempt();
+        } catch (error) {
+          if (!(error instanceof Conflict)) throw error;
+        }
+        leave ??= await this.#enter(subject, endsAtMs);
+        caller.signal.throwIfAborted();
+      } while (performance.now() < endsAtMs);
+    } finally {
+      leave?.();
+    }
+    throw new RollcallError("overloaded", "Too many clients change this at the same time. Try again.", {
+      retryAfterMs: 1_000,
+    });
+  }
+
+  /** Resolves with how to leave the queue, when the requests before have left it or the time is over. */
+  async #enter(subject: string, endsAtMs: number): Promise<() => void> {
+    const before = this.#queues.get(subject);
+    const { promise: left, resolve: leave } = Promise.withResolvers<void>();
+    const last: Promise<void> = Promise.all([before, left]).then(() => {
+      if (this.#queues.get(subject) === last) this.#queues.delete(subject);
+    });
+    this.#queues.set(subject, last);
+    // A timer may fire a millisecond early.
+    const waitMs = Math.max(endsAtMs - performance.now(), 0) + 2;
+    if (before !== undefined) await Promise.race([before, sleep(waitMs, null, { ref: false })]);
+    return leave;
+  }
+}
