@@ -38,7 +38,7 @@ import { mayUseLease, withWriterLimits } from "./lease-owners.ts";
 import type { Policy } from "./policy.ts";
 import { clusterResource, resourceInWords, Rights, serviceResource, type Resource } from "./rights.ts";
 import type { RunningMember } from "./running-member.ts";
-import { scopedView } from "./scoped-view.ts";
+import { scopedView } from "./view.ts";
 import type { Slot } from "./slot.ts";
 import { timeouts } from "./timeouts.ts";
 import type { Identity } from "./tokens.ts";

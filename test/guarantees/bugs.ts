@@ -87,7 +87,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   namespaces: {
     name: "a limited token gets the instances of all namespaces",
-    file: "serving/scoped-view.ts",
+    file: "serving/view.ts",
     find: "forService(namespace, name).instances(namespace, name, filter)",
     replace:
       "member.registry.namespaces().flatMap((each) => member.registry.instances(each.name, name, filter))",
@@ -174,7 +174,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   },
   routesOfTeams: {
     name: "the list of services ignores the token",
-    file: "serving/scoped-view.ts",
+    file: "serving/view.ts",
     find: "rights.prefixesWithin(serviceResource({ namespace, service: page.prefix }))",
     replace: "[page.prefix]",
     caughtBy: "every route",
