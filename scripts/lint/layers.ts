@@ -142,3 +142,22 @@ export const packageOwners: Readonly<Record<string, readonly string[]>> = {
   "@prometheus-io/client": ["base/observability"],
   commander: ["cli", "base/config"],
 };
+
+/**
+ * `core.own` and `caller.unrestricted` pass every check of a token. In src/protocols they are allowed in the constructors
+ * of what a member shares, and in these files, none of which has the handler of a request.
+ */
+export const unlimitedUsers: Readonly<Record<string, string>> = {
+  "common/records.ts": "the gateways' own records",
+  "common/regions.ts": "every token may know the names of the regions",
+  "common/keys/consumer-keys.ts": "finds out which service a range of keys stands for",
+  "consul/lookup.ts": "every token may read the nodes of its services",
+  "consul/registration.ts": "a registration keeps the probes and services that it does not change",
+  "etcd/queue.ts": "a client that has lost its token leaves the queue of a lock",
+  "nacos/records.ts": "the records of namespaces, and the history of deleted configurations",
+  "native/presence/session.ts": "reports a client that has gone",
+  "native/routes/patches.ts": "finds out whether a patch moves probes",
+  "native/survey.ts": "counts the problems of the whole cluster for the metrics",
+  "zookeeper/client.ts": "a node is several keys, so node-rights.ts checks the token",
+  "zookeeper/session.ts": "a client connects before it shows its token",
+};

@@ -2,12 +2,13 @@
  * Lint rules of this repository, loaded by `.oxlintrc.json`: what oxlint's own rules cannot say.
  *
  * - `rollcall/layers`: the import table of `layers.ts`, for static, dynamic, type and re-exporting imports.
+ * - `rollcall/limited-caller`: the handlers of requests do not use the caller without limits.
  * - `rollcall/synchronous`: no async function, await or promise in the pure folders (their other bans are
  *   oxlint's own rules, in `.oxlintrc.json`).
  */
 
 import { posix } from "node:path";
-import { layers, packageOwners } from "./layers.ts";
+import { layers, packageOwners, unlimitedUsers } from "./layers.ts";
 
 type Node = { readonly type: string; readonly [key: string]: unknown };
 type Context = { readonly filename: string; report(found: { node: Node; message: string }): void };
@@ -105,7 +106,27 @@ const synchronous: Rule = {
   },
 };
 
+const limitedCaller: Rule = {
+  create(context) {
+    const file = /^protocols\/(.*)/.exec(insideSrc(context.filename) ?? "")?.[1];
+    if (file === undefined || file in unlimitedUsers) return {};
+    const isInConstructor = (node: Node | null): boolean =>
+      node !== null && (node["kind"] === "constructor" || isInConstructor(node["parent"] as Node | null));
+    const check = (node: Node, key: unknown): void => {
+      const { type, name, value } = key as { type: string; name?: unknown; value?: unknown };
+      const used = type === "PrivateIdentifier" ? null : (name ?? value);
+      if ((used !== "own" && used !== "unrestricted") || isInConstructor(node)) return;
+      const message = `${used} passes every check of the token: use the request's caller, or see scripts/lint/layers.ts`;
+      context.report({ node, message });
+    };
+    return {
+      MemberExpression: (node) => check(node, node["property"]),
+      "ObjectPattern > Property": (node) => check(node, node["key"]),
+    };
+  },
+};
+
 export default {
   meta: { name: "rollcall" },
-  rules: { layers: layersRule, synchronous },
+  rules: { layers: layersRule, synchronous, "limited-caller": limitedCaller },
 };

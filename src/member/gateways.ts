@@ -6,9 +6,9 @@ import { flagOf, type Config } from "../base/config/options.ts";
 import { openPort } from "../base/config/start-error.ts";
 import type { Gateway, GatewayContext } from "../protocols/gateway.ts";
 import { monitoringRoutes } from "../protocols/native/endpoints.ts";
+import type { ServingCore } from "../serving/contract.ts";
 import type { Route } from "../serving/listeners/http/endpoint.ts";
 import type { HttpServer } from "../serving/listeners/http/http-server.ts";
-import type { Core } from "../serving/contract.ts";
 
 async function load(name: GatewayName): Promise<Gateway> {
   const path = `../protocols/${name}/gateway.ts`;
@@ -26,7 +26,7 @@ export async function gatewayRoutes(config: Config): Promise<readonly Route[]> {
 /** Resolves with the ports that each gateway has opened. Rejects with a StartError if one cannot be used. */
 export async function startGateways(
   config: Config,
-  core: Core,
+  core: ServingCore,
   server: HttpServer,
 ): Promise<ReadonlyMap<GatewayName, readonly number[]>> {
   const opened = new Map<GatewayName, number[]>();

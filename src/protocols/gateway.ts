@@ -2,9 +2,9 @@
 
 import type { Address } from "../base/config/option-kinds.ts";
 import type { Config } from "../base/config/options.ts";
+import type { ServingCore } from "../serving/contract.ts";
 import type { Route } from "../serving/listeners/http/endpoint.ts";
 import type { ProtocolServer, SharedServer } from "../serving/listeners/http/http-server.ts";
-import type { Core } from "../serving/contract.ts";
 
 export interface Gateway {
   /** Its endpoints at the port of the HTTP API. */
@@ -15,7 +15,7 @@ export interface Gateway {
 
 /** The functions resolve with the port. They reject with an error for the operator if it cannot be used. */
 export interface GatewayContext {
-  readonly core: Core;
+  readonly core: ServingCore;
   readonly config: Config;
   /** The value of its option `NAMEListen`. Throws if the gateway has none. */
   readonly listen: Address;

@@ -6,14 +6,14 @@ import { RollcallError, type ErrorCode } from "../base/lib/errors.ts";
 import type { Command, CommandResult } from "../state/machine/commands.ts";
 import type { MachineView } from "../state/machine/view.ts";
 import type { Register } from "../state/registry/commands.ts";
+import type { Consumed } from "./clients.ts";
+import { clusterOperations } from "./cluster-operations.ts";
 import { inVersionInForce, registrationInForce } from "./legacy/any-version.ts";
 import { clientGone, signalOf, type IncomingRequest } from "./request.ts";
 import { needsOf, type Need } from "./command-rights.ts";
 import {
   renewalError,
   unknownStaleMs,
-  type ClientsByMember,
-  type ClientsQuery,
   type ClusterOperations,
   type MemberFacts,
   type ReadOptions,
@@ -29,22 +29,18 @@ import type {
   Subscription,
   SubscriptionOptions,
   SuccessOf,
-  Wait,
-  WaitEnd,
   WriteLimits,
 } from "./contract.ts";
 import type { Following, Selection, Sink } from "./follow/selection.ts";
 import { mayUseLease, withWriterLimits } from "./lease-owners.ts";
 import type { Policy } from "./policy.ts";
-import { clusterResource, resourceInWords, Rights, serviceResource, type Resource } from "./rights.ts";
+import { resourceInWords, Rights, serviceResource, type Resource } from "./rights.ts";
 import type { RunningMember } from "./running-member.ts";
-import { scopedView } from "./view.ts";
 import type { Slot } from "./slot.ts";
 import { timeouts } from "./timeouts.ts";
 import type { Identity } from "./tokens.ts";
 import { Conflict, type Retries } from "./update.ts";
-import { waitFor } from "./wait.ts";
-import { auditedOperations } from "./cluster-operations.ts";
+import { View } from "./view.ts";
 import type { RefusalLog } from "./refusals.ts";
 
 /** What a caller shares with the core that admitted it. */
@@ -66,12 +62,13 @@ const conflicts: readonly ErrorCode[] = ["precondition_failed", "not_registered"
 
 export class AdmittedCaller implements Caller {
   readonly request: IncomingRequest;
-  readonly identity: Identity;
+  readonly token: AccessToken | null;
+  readonly rights: Rights;
   readonly #host: CallerHost;
   readonly #policy: Policy;
   /** Null for a connection, and for the member itself. */
   readonly #slot: Slot | null;
-  #scoped: MachineView | null = null;
+  #view: MachineView | null = null;
   #signal: AbortSignal | null = null;
 
   constructor(
@@ -83,7 +80,8 @@ export class AdmittedCaller implements Caller {
   ) {
     this.#host = host;
     this.request = request;
-    this.identity = identity;
+    this.token = identity.token;
+    this.rights = identity.rights;
     this.#policy = policy;
     this.#slot = slot;
   }
@@ -104,10 +102,6 @@ export class AdmittedCaller implements Caller {
     return (this.#signal ??= signalOf(this.request.output));
   }
 
-  releaseSlot(): void {
-    this.#slot?.release();
-  }
-
   get core(): Core {
     return this.#host.core;
   }
@@ -119,11 +113,7 @@ export class AdmittedCaller implements Caller {
   // ------------------------------------------------------------------ rights
 
   get name(): string | null {
-    return this.identity.token?.name ?? null;
-  }
-
-  get rights(): Rights {
-    return this.identity.rights;
+    return this.token?.name ?? null;
   }
 
   get namespace(): string {
@@ -132,43 +122,36 @@ export class AdmittedCaller implements Caller {
 
   must(right: Need[0], resource: Resource): void {
     const { rights } = this;
-    if (!(right === "see" ? rights.sees(resource) : rights.may(right, resource)))
-      this.#refuse(right, resource);
+    if (right === "see" ? rights.sees(resource) : rights.may(right, resource)) return;
+    const verb = { see: "read", check: "declare checks of" }[right as string] ?? right;
+    const message = `The token "${this.name}" may not ${verb} ${resourceInWords(resource)}. It may ${rights.words}.`;
+    throw this.#host.refused(this.request, this.token, new RollcallError("forbidden", message));
   }
 
   get unrestricted(): Caller {
     return new AdmittedCaller(
       this.#host,
       this.request,
-      { ...this.identity, rights: Rights.all },
+      { token: this.token, rights: Rights.all },
       this.#policy,
       this.#slot,
     );
   }
 
-  clients(query: ClientsQuery): Promise<ClientsByMember> {
-    this.must("read", query === null ? clusterResource : serviceResource(query));
-    return this.#host.running().member.clients(query);
-  }
-
-  operateCluster(): ClusterOperations {
-    this.must("operate", clusterResource);
-    return auditedOperations(this, this.#host.running().member);
-  }
-
-  #refuse(right: Need[0], resource: Resource): never {
-    const verb = { see: "read", check: "declare checks of" }[right as string] ?? right;
-    const message = `The token "${this.name}" may not ${verb} ${resourceInWords(resource)}. It may ${this.rights.words}.`;
-    throw this.#host.refused(this.request, this.identity.token, new RollcallError("forbidden", message));
+  get cluster(): ClusterOperations {
+    return clusterOperations(this, this.#host.running().member, this.#slot);
   }
 
   // ------------------------------------------------------------------ reads
 
   get view(): MachineView {
     const { member } = this.#host.running();
-    if (!this.rights.isLimited) return member.registry;
-    this.#scoped ??= scopedView(member, this, (resource) => this.#refuse("see", resource));
-    return this.#scoped;
+    if (!this.rights.isLimited && this.#policy.shows === "nothing") return member.registry;
+    return (this.#view ??= new View(member, this, this.#policy));
+  }
+
+  discovers(consumed: Consumed): void {
+    this.core.clients.reads(this, consumed);
   }
 
   read({
@@ -188,7 +171,7 @@ export class AdmittedCaller implements Caller {
     });
   }
 
-  confirmAbsence(): void {
+  requireCaughtUp(): void {
     if (this.member.staleMs() < unknownStaleMs) return;
     const message =
       "This member has not heard from a leader since it started, so it cannot tell whether this exists. Ask another member.";
@@ -269,12 +252,7 @@ export class AdmittedCaller implements Caller {
       "forbidden",
       `The token "${this.name}" may not renew the lease of another token.`,
     );
-    return Promise.reject(this.#host.refused(this.request, this.identity.token, error));
-  }
-
-  awaitSubscribers(revision: number, budgetMs: number): Promise<readonly string[]> {
-    this.releaseSlot();
-    return this.#host.running().member.awaitWatches(revision, budgetMs);
+    return Promise.reject(this.#host.refused(this.request, this.token, error));
   }
 
   get #onServices(): AccessRight {
@@ -294,7 +272,9 @@ export class AdmittedCaller implements Caller {
   // ------------------------------------------------------------------ streams and waits
 
   subscribe(options: SubscriptionOptions = {}): Subscription {
-    return this.#host.running().subscriptions.open(this, options);
+    const subscription = this.#host.running().subscriptions.open(this, options);
+    this.#slot?.release();
+    return subscription;
   }
 
   follow<Change>(selection: Selection<Change>, sink: Sink<Change>, from?: number): Following {
@@ -308,9 +288,5 @@ export class AdmittedCaller implements Caller {
 
   keysDelivered(): Promise<void> {
     return this.#host.running().cursor.whenRead();
-  }
-
-  waitFor(wait: Wait, isMet?: () => boolean): Promise<WaitEnd> {
-    return waitFor(this, wait, isMet);
   }
 }

@@ -4,7 +4,6 @@
 
 import { AgedMap } from "../base/lib/aged-map.ts";
 import { joinNames, serviceNameChars } from "../base/lib/names.ts";
-import type { InstanceKey } from "../state/registry/model.ts";
 import type { ClientsQuery, SeenClient } from "../cluster/replica/ports.ts";
 import type { IncomingRequest } from "./request.ts";
 import { serviceResource, type Rights } from "./rights.ts";
@@ -62,19 +61,9 @@ export class Clients {
     this.#clientOf(who);
   }
 
-  /** Call it when a client discovers a service, or lists the instances of many. */
+  /** A client discovers a service, or lists the instances of many. */
   reads(who: Who, consumed: Consumed): void {
     this.#usesOf(this.#clientOf(who), who.rights, consumed);
-  }
-
-  /** `reads` for a protocol that learns the services only from what it has found, such as by a key or in any case. */
-  found(who: Who, instances: Iterable<Pick<InstanceKey, "namespace" | "service">>): void {
-    let last = { namespace: "", service: "" };
-    for (const { namespace, service } of instances) {
-      if (last.namespace === namespace && last.service === service) continue;
-      last = { namespace, service };
-      this.reads(who, last);
-    }
   }
 
   /** `reads` for a subscription. Returns how to end it. `follow` and feeds call it, so protocols do not. */

@@ -1,15 +1,21 @@
-/** Changes of membership and leadership are not commands of the state machine. This adds them to the audit trail. */
+/** `caller.cluster`. Changes of membership and leadership are not commands, so this adds them to the audit trail. */
 
 import type { Action } from "../state/administration/view.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { MembershipRequest, RegistryMember } from "../cluster/replica/registry-member.ts";
 import type { Caller } from "./contract.ts";
 import type { ClusterOperations } from "./member.ts";
+import { clusterResource, serviceResource } from "./rights.ts";
+import type { Slot } from "./slot.ts";
 
 /** Long enough for an election. The change is made by then, so its client must not wait much longer. */
 const recordMs = 3_000;
 
-export function auditedOperations(caller: Caller, member: RegistryMember): ClusterOperations {
+export function clusterOperations(
+  caller: Caller,
+  member: RegistryMember,
+  slot: Slot | null,
+): ClusterOperations {
   const { protocol, address } = caller.request;
   const who = { by: caller.name, protocol, address };
   const record = async (action: Action): Promise<void> => {
@@ -21,8 +27,10 @@ export function auditedOperations(caller: Caller, member: RegistryMember): Clust
       caller.core.logger.warn({ ...action, ...who, reason: error.message }, "audit: not stored");
     }
   };
+  const mustOperate = (): void => caller.must("operate", clusterResource);
   return {
     changeMembership: async (request, timeoutMs) => {
+      mustOperate();
       // A member that has left can write nothing more.
       const leaves = request.kind === "remove" && request.id === member.id;
       if (leaves) await record({ ...actionOf(request), detail: "requested" });
@@ -30,14 +38,29 @@ export function auditedOperations(caller: Caller, member: RegistryMember): Clust
       if (!leaves) await record(actionOf(request));
     },
     transferLeadership: async (to, timeoutMs) => {
+      mustOperate();
       await member.transferLeadership(to, timeoutMs);
       await record({ action: "leader.transfer", subject: to ?? member.leader() ?? "", detail: "" });
     },
-    compact: () => member.compact(),
-    backup: () => {
+    compact: () => {
+      mustOperate();
+      return member.compact();
+    },
+    backup: async () => {
+      mustOperate();
       // Only logged, because a backup must work without a leader.
       caller.core.logger.info({ action: "backup", ...who }, "audit");
-      return member.backup();
+      const bytes = await member.backup();
+      slot?.release();
+      return bytes;
+    },
+    clients: (query) => {
+      caller.must("read", query === null ? clusterResource : serviceResource(query));
+      return member.clients(query);
+    },
+    awaitSubscribers: (revision, budgetMs) => {
+      slot?.release();
+      return member.awaitWatches(revision, budgetMs);
     },
   };
 }

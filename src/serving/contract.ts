@@ -1,4 +1,7 @@
-/** The contract between a protocol and its member. Protocols need no other part of the member. */
+/**
+ * The contract between a protocol and its member. A listener hands each request to `serve`. Its handler then has a
+ * Caller, with which it can `view`, `update`, `register` and `follow`. Protocols need no other part of the member.
+ */
 
 import type { ReadinessCheck } from "../api/types.ts";
 import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
@@ -10,11 +13,9 @@ import type { Metrics } from "../base/observability/metrics.ts";
 import type { Register } from "../state/registry/commands.ts";
 import type { IncomingRequest, ServedRequest } from "./request.ts";
 import type { Following, Selection, Sink } from "./follow/selection.ts";
-import type { Clients } from "./clients.ts";
+import type { Clients, Consumed } from "./clients.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
 import type {
-  ClientsByMember,
-  ClientsQuery,
   ClusterOperations,
   MemberFacts,
   ReadOptions,
@@ -25,32 +26,11 @@ import type {
 import type { Overload } from "./overload/overload.ts";
 import type { Policy } from "./policy.ts";
 import type { TrackedStream } from "./propagation.ts";
-import type { Resource, Rights } from "./rights.ts";
+import type { Resource } from "./rights.ts";
 import type { Identity } from "./tokens.ts";
 
-/** What all protocols of a member share. It exists before the member runs, because the ports open first. */
-export interface Core {
-  readonly memberId: string;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
-  /** In [0, 1). */
-  readonly random: () => number;
-  readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
-  readonly overload: Overload;
-  /** A protocol tells it which services a client discovers. */
-  readonly clients: Clients;
-  /** False if everybody may do everything. */
-  readonly hasTokens: boolean;
-  /** Those of --auth-tokens-file. The others are in the replicated state. */
-  readonly fileTokens: readonly AccessToken[];
-  /** Null until the member has found or formed its cluster. */
-  readonly member: MemberFacts | null;
-  /** The member itself, without limits: for jobs, and for what many clients share. */
-  readonly own: Caller;
-  readonly isStopping: boolean;
-  /** The length of a pause of this process that has just ended. 0 if there was none. */
-  readonly recentPauseMs: number;
-
+/** The member as listeners and the start of a gateway see it. It exists before the member runs: the ports open first. */
+export interface ServingCore extends Core {
   /**
    * Every request of every transport passes here. It gets a slot and its turn, its token and its rate limits are checked,
    * it waits briefly for a member that has just started, and it is measured. Every failure goes to `request.fail`.
@@ -60,15 +40,18 @@ export interface Core {
     policy: Policy,
     handle: (caller: Caller) => Promise<void> | void,
   ): Promise<void>;
-  /** The caller of a connection, which takes no slot. Throws a RollcallError. */
-  identify(request: IncomingRequest, policy: Policy): Caller;
+  readonly overload: Overload;
   /** Whether to close a new connection at once, because its client was just sent to another member. */
   turnsAway(address: string): boolean;
+
+  readonly memberId: string;
+  /** Null until the member has found or formed its cluster. */
+  readonly member: MemberFacts | null;
   /** Throws `unavailable` until the member runs, with what it waits for. */
   mustBeRunning(): void;
-
-  /** The one object of this class for this member, such as an index of a gateway. It is made at its first use. */
-  shared<Part>(Part: new (core: Core) => Part): Part;
+  /** Whether the member should get requests. */
+  readiness(): readonly ReadinessCheck[];
+  readonly isStopping: boolean;
 
   /**
    * Runs a job while the member runs, with a pause of `everyMs` before each run. A run that the cluster refuses is
@@ -77,13 +60,119 @@ export interface Core {
   every(name: string, everyMs: number, job: (own: Caller) => void | Promise<void>): void;
   /** The same, only on the leader. Around an election two members may run it at once. */
   whileLeader(name: string, everyMs: number, job: (own: Caller) => void | Promise<void>): void;
-  onStop(end: () => void): void;
-  reportBug(what: string, error: unknown): void;
+}
 
+/**
+ * One admitted request or connection. It is the only way from a handler to the replicated state, so no handler can skip
+ * a check. Whatever needs the member throws `unavailable` until the member runs.
+ */
+export interface Caller extends Identity {
+  readonly core: Core;
+  readonly request: IncomingRequest;
+  readonly member: MemberFacts;
+  readonly cluster: ClusterOperations;
+  /** Aborts when the client has its response, or has gone. */
+  readonly signal: AbortSignal;
+
+  /** The name of the token; null without tokens. */
+  readonly name: string | null;
+  /** For a request that names no namespace: the one that the token is limited to, or else `default`. */
+  readonly namespace: string;
+  /** Throws `forbidden` unless the token has this right on the resource. `see`: any right. */
+  must(right: AccessRight | "see", resource: Resource): void;
+  /**
+   * For a protocol whose token or type of request is in the message. Admits the request again, under this policy.
+   * Without `token`, that of the transport is used.
+   */
+  admit(policy: Policy, token?: string | null): Promise<Caller>;
+  /** The same client without the limits of its token, for a gateway's own records. The linter keeps it out of handlers. */
+  readonly unrestricted: Caller;
+
+  // ------------------------------------------------------------------ view
+
+  /**
+   * The applied state of this member, as far as the token covers it. By the policy's `shows`, it refuses a false absence
+   * and records the consumer.
+   */
+  readonly view: MachineView;
+  /** Resolves when this member is fresh enough. Read `view` in the same turn of the event loop. */
+  read(options?: Partial<ReadOptions>): Promise<void>;
+  /** `view`'s check of an absence, for a list that the protocol has filtered to nothing, or has taken from an index. */
+  requireCaughtUp(): void;
+  /** `view`'s record of a consumer, for a list of many services, and for one that comes from keys or an index. */
+  discovers(consumed: Consumed): void;
+
+  // ------------------------------------------------------------------ update
+
+  /**
+   * Runs an attempt that decides by `view`, and writes only if that state still holds. After a Conflict it is run again,
+   * in turn with the other requests for this subject. Throws `overloaded` when the time for a write is over.
+   */
+  update<Result>(subject: string, attempt: () => Promise<Result>, limits?: WriteLimits): Promise<Result>;
+  /** Resolves once the command is committed and applied here. Throws a RollcallError if it failed. */
+  write<Kind extends Command["kind"]>(
+    command: Extract<Command, { readonly kind: Kind }>,
+    limits?: WriteLimits,
+  ): Promise<SuccessOf<Kind>>;
+  /** Like `write`, but a command that was committed and failed resolves with its failure. */
+  attempt(command: Command, limits?: WriteLimits): Promise<CommandResult>;
+
+  // ------------------------------------------------------------------ register
+
+  /** Registers an instance. During an upgrade its checks are written in the form that all members know. */
+  register(instance: NewInstance, limits?: WriteLimits): Promise<SuccessOf<"register">>;
+  /** Resolves once the lease of the instance is renewed. Throws a RollcallError if it failed. */
+  renew(renewal: Renewal, timeoutMs?: number): Promise<Renewed>;
+  /** Resolves with one result for each renewal, in the same order. */
+  renewAll(renewals: readonly Renewal[], timeoutMs?: number): Promise<RenewalResult[]>;
+  /** Renews a lease of keys. `not_found`: it has ended. */
+  renewLease(id: string, timeoutMs?: number): Promise<RenewalResult>;
+
+  // ------------------------------------------------------------------ follow
+
+  /**
+   * Delivers the selected changes that the token covers, from the revision `from` on (default: the next one), until it
+   * is closed. Meanwhile the client counts as a consumer. Throws `forbidden` if the token lacks a named service.
+   */
+  follow<Change>(selection: Selection<Change>, sink: Sink<Change>, from?: number): Following;
+  /**
+   * Call it for a stream or a connection that stays open. It lasts until the output of the request closes. Throws a
+   * RollcallError if the member has too many, or stops.
+   */
+  subscribe(options?: SubscriptionOptions): Subscription;
+  /**
+   * Resolves when all followers of keys at this member have been given every change. Code that awaits it continues before
+   * the next change is applied.
+   */
+  keysDelivered(): Promise<void>;
+}
+
+/** What all requests of a member share. */
+export interface Core {
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  /** In [0, 1). */
+  readonly random: () => number;
+  readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
+  /** Who uses this member. The caller keeps it up to date. */
+  readonly clients: Clients;
+  /** False if everybody may do everything. */
+  readonly hasTokens: boolean;
+  /** The tokens of --auth-tokens-file. The others are in the replicated state. */
+  readonly fileTokens: readonly AccessToken[];
+  /** The length of a pause of this process that has just ended. 0 if there was none. */
+  readonly recentPauseMs: number;
   /** What the member's operator should know. Empty until the member runs. */
   checks(): readonly ReadinessCheck[];
-  /** Whether the member should get requests. */
-  readiness(): readonly ReadinessCheck[];
+
+  /** The member itself, without limits, for what many clients share. The linter keeps it out of handlers. */
+  readonly own: Caller;
+  /** The caller of a connection, which takes no slot. Throws a RollcallError. */
+  identify(request: IncomingRequest, policy: Policy): Caller;
+  /** The one object of this class for this member, such as an index of a gateway. It is made at its first use. */
+  shared<Part>(Part: new (core: Core) => Part): Part;
+  onStop(end: () => void): void;
+  reportBug(what: string, error: unknown): void;
 }
 
 export type SuccessOf<Kind> = Extract<CommandResult, { readonly ok: true; readonly kind: Kind }>;
@@ -97,97 +186,6 @@ export interface WriteLimits {
 type Conditions = "session" | "ifAbsent" | "ifRevision";
 
 export type NewInstance = Omit<Register, "kind" | Conditions> & Partial<Pick<Register, Conditions>>;
-
-/**
- * One admitted request or connection. It is the only way from a protocol to the replicated state, so no protocol can
- * skip a check. Whatever needs the member throws `unavailable` until the member runs.
- */
-export interface Caller {
-  readonly core: Core;
-  readonly request: IncomingRequest;
-  readonly member: MemberFacts;
-  /** Aborts when the client has its response, or has gone. */
-  readonly signal: AbortSignal;
-  /**
-   * For a protocol whose token or type of request is in the message. Admits the request again, under this policy.
-   * Without `token`, that of the transport is used.
-   */
-  admit(policy: Policy, token?: string | null): Promise<Caller>;
-  /** The request begins a long wait or a long download, and no longer counts among those in flight. */
-  releaseSlot(): void;
-
-  readonly identity: Identity;
-  /** The name of the token; null without tokens. */
-  readonly name: string | null;
-  readonly rights: Rights;
-  /** For a request that names no namespace: the one that the token is limited to, or else `default`. */
-  readonly namespace: string;
-  /** Throws `forbidden` unless the token has this right on the resource. `see`: any right. */
-  must(right: AccessRight | "see", resource: Resource): void;
-  /**
-   * The same client without the limits of its token, for a gateway's own records, such as the counter of a parent node.
-   * The gateway checks the right with `must` first.
-   */
-  readonly unrestricted: Caller;
-  /** Throws `forbidden` unless the token may operate the cluster. */
-  operateCluster(): ClusterOperations;
-  /** Asks every member. Throws `forbidden` unless the token covers the service, or for all clients, the cluster. */
-  clients(query: ClientsQuery): Promise<ClientsByMember>;
-
-  /** The applied state of this member, as far as the token covers it. */
-  readonly view: MachineView;
-  /** Resolves when this member is fresh enough. Read `view` in the same turn of the event loop. */
-  read(options?: Partial<ReadOptions>): Promise<void>;
-  /**
-   * Call it before responding "does not exist" or with an empty list. Throws `unavailable` at a member that has not
-   * heard from a leader since its start: its disk may lack what the cluster has, and clients would drop their copies.
-   */
-  confirmAbsence(): void;
-
-  /** Resolves once the command is committed and applied here. Throws a RollcallError if it failed. */
-  write<Kind extends Command["kind"]>(
-    command: Extract<Command, { readonly kind: Kind }>,
-    limits?: WriteLimits,
-  ): Promise<SuccessOf<Kind>>;
-  /** Like `write`, but a command that was committed and failed resolves with its failure. */
-  attempt(command: Command, limits?: WriteLimits): Promise<CommandResult>;
-  /**
-   * Runs an attempt that decides by `view`, and writes only if that state still holds. After a Conflict it is run again,
-   * in turn with the other requests for this subject. Throws `overloaded` when the time for a write is over.
-   */
-  update<Result>(subject: string, attempt: () => Promise<Result>, limits?: WriteLimits): Promise<Result>;
-  /** Registers an instance. During an upgrade its checks are written in the form that all members know. */
-  register(instance: NewInstance, limits?: WriteLimits): Promise<SuccessOf<"register">>;
-  /** Resolves once the lease of the instance is renewed. Throws a RollcallError if it failed. */
-  renew(renewal: Renewal, timeoutMs?: number): Promise<Renewed>;
-  /** Resolves with one result for each renewal, in the same order. */
-  renewAll(renewals: readonly Renewal[], timeoutMs?: number): Promise<RenewalResult[]>;
-  /** Renews a lease of keys. `not_found`: it has ended. */
-  renewLease(id: string, timeoutMs?: number): Promise<RenewalResult>;
-  /** Resolves with the members where some subscriber was not sent `revision` within `budgetMs`. */
-  awaitSubscribers(revision: number, budgetMs: number): Promise<readonly string[]>;
-
-  /**
-   * Call it for a stream or a connection that stays open. It lasts until the output of the arrival closes. Throws a
-   * RollcallError if the member has too many, or stops.
-   */
-  subscribe(options?: SubscriptionOptions): Subscription;
-  /**
-   * Delivers the selected changes that the token covers, from the revision `from` on (default: the next one), until it
-   * is closed. Meanwhile the client counts as a consumer. Throws `forbidden` if the token lacks a named service.
-   */
-  follow<Change>(selection: Selection<Change>, sink: Sink<Change>, from?: number): Following;
-  /**
-   * Resolves when all followers of keys at this member have been given every change. Code that awaits it continues before the
-   * next change is applied.
-   */
-  keysDelivered(): Promise<void>;
-  /**
-   * For a long poll. Resolves when `isMet`, without it at the first change, or with why it ends earlier. Throws if the
-   * token is removed meanwhile.
-   */
-  waitFor(wait: Wait, isMet?: () => boolean): Promise<WaitEnd>;
-}
 
 export interface SubscriptionOptions {
   /** Presence connections have a limit of their own, so that watches cannot keep them out. Default: `watch`. */
@@ -213,17 +211,3 @@ export interface Subscription {
   /** For a protocol whose token comes in a later message. The subscription also ends with the token of this caller. */
   bind(caller: Caller): void;
 }
-
-/** A service, any service of the namespace if the name is empty, or a selection of keys. */
-export type Changing = { readonly namespace: string; readonly service: string } | Selection<unknown>;
-
-export interface Wait {
-  /** The condition is checked at each change of these. */
-  readonly awaited: readonly Changing[];
-  readonly waitMs: number;
-  /** The condition is checked this often too, for state that changes without an event. Milliseconds. */
-  readonly lookEveryMs?: number;
-}
-
-/** `sentAway`: the member stops or has lost the majority, so the connection closes after the response. */
-export type WaitEnd = "met" | "timeout" | "sentAway" | "clientGone";

@@ -1,4 +1,4 @@
-/** The `Core` of contract.ts, and the calls by which the member starts and stops it. */
+/** The `ServingCore` of contract.ts, and the calls by which the member starts and stops it. */
 
 import type { ReadinessCheck } from "../api/types.ts";
 import { startChecks } from "../api/diagnosis/member.ts";
@@ -10,7 +10,7 @@ import { RecentPause } from "../cluster/runtime/recent-pause.ts";
 import { noOutput, type IncomingRequest, type ServedRequest } from "./request.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
 import { Clients } from "./clients.ts";
-import type { Caller, Core } from "./contract.ts";
+import type { Caller, Core, ServingCore } from "./contract.ts";
 import {
   defaultPresenceLimits,
   defaultWatchLimits,
@@ -47,7 +47,7 @@ const ownRequest: IncomingRequest = {
   credentials: () => null,
 };
 
-export class MemberCore implements Core {
+export class MemberCore implements ServingCore {
   readonly memberId: string;
   readonly logger: Logger;
   readonly metrics: CoreOptions["metrics"];

@@ -1,6 +1,8 @@
 /** The parts of a running member that protocols may use. They import these types from here, and not from `replica/`. */
 
 import { RollcallError } from "../base/lib/errors.ts";
+import type { ClientsByMember } from "../cluster/replica/members/clients.ts";
+import type { ClientsQuery } from "../cluster/replica/ports.ts";
 import type { RegistryMember, RenewalResult } from "../cluster/replica/registry-member.ts";
 
 export type { ClientsByMember } from "../cluster/replica/members/clients.ts";
@@ -26,8 +28,13 @@ export type MemberFacts = Pick<
   "id" | "clusterId" | "version" | "clientUrl" | "leader" | "term" | "staleMs" | "clusterNow" | "cluster"
 >;
 
-/** What needs the right to operate the cluster. */
+/** What concerns all members. The first four need the right to operate the cluster. */
 export type ClusterOperations = Pick<
   RegistryMember,
   "transferLeadership" | "changeMembership" | "compact" | "backup"
->;
+> & {
+  /** Asks every member. Throws `forbidden` unless the token covers the service, or for all clients, the cluster. */
+  clients(query: ClientsQuery): Promise<ClientsByMember>;
+  /** Resolves with the members where some subscriber was not sent `revision` within `budgetMs`. */
+  awaitSubscribers(revision: number, budgetMs: number): Promise<readonly string[]>;
+};

@@ -25,27 +25,39 @@ export interface Policy {
   readonly right: AccessRight | "any" | "open";
   readonly scope: Scope;
   readonly priority: Priority;
+  /**
+   * What the response shows of the replicated state. A starting member refuses to show that `data` is absent. With
+   * `instances` the client also counts as a consumer. `nothing` is for writes, streams and facts about the member.
+   */
+  readonly shows: "instances" | "data" | "nothing";
 }
 
 export const policies = {
-  probe: { right: "open", scope: "nothing", priority: "high" },
-  console: { right: "open", scope: "nothing", priority: "high" },
-  documentation: { right: "open", scope: "nothing", priority: "list" },
-  logIn: { right: "any", scope: "nothing", priority: "high" },
-  inspectMember: { right: "read", scope: "nothing", priority: "high" },
-  readCluster: { right: "read", scope: "cluster", priority: "list" },
-  readService: { right: "read", scope: "services", priority: "read" },
-  listServices: { right: "read", scope: "services", priority: "list" },
-  writeInstance: { right: "write", scope: "services", priority: "registration" },
-  keepInstance: { right: "write", scope: "services", priority: "high" },
-  operateService: { right: "operate", scope: "services", priority: "registration" },
-  readKeys: { right: "read", scope: "keys", priority: "read" },
-  writeKeys: { right: "write", scope: "keys", priority: "registration" },
-  keepKeys: { right: "write", scope: "keys", priority: "high" },
-  readConfigurations: { right: "read", scope: "configurations", priority: "read" },
-  writeConfigurations: { right: "write", scope: "configurations", priority: "registration" },
-  listQuotas: { right: "read", scope: "nothing", priority: "list" },
-  readAudit: { right: "operate", scope: "cluster", priority: "list" },
-  manageTokens: { right: "admin", scope: "cluster", priority: "high" },
-  operateCluster: { right: "operate", scope: "cluster", priority: "high" },
+  probe: { right: "open", scope: "nothing", priority: "high", shows: "nothing" },
+  console: { right: "open", scope: "nothing", priority: "high", shows: "nothing" },
+  documentation: { right: "open", scope: "nothing", priority: "list", shows: "nothing" },
+  logIn: { right: "any", scope: "nothing", priority: "high", shows: "nothing" },
+  inspectMember: { right: "read", scope: "nothing", priority: "high", shows: "nothing" },
+  readCluster: { right: "read", scope: "cluster", priority: "list", shows: "data" },
+  discover: { right: "read", scope: "services", priority: "read", shows: "instances" },
+  readService: { right: "read", scope: "services", priority: "read", shows: "data" },
+  listServices: { right: "read", scope: "services", priority: "list", shows: "data" },
+  writeInstance: { right: "write", scope: "services", priority: "registration", shows: "nothing" },
+  keepInstance: { right: "write", scope: "services", priority: "high", shows: "nothing" },
+  operateService: { right: "operate", scope: "services", priority: "registration", shows: "nothing" },
+  readKeys: { right: "read", scope: "keys", priority: "read", shows: "data" },
+  writeKeys: { right: "write", scope: "keys", priority: "registration", shows: "nothing" },
+  keepKeys: { right: "write", scope: "keys", priority: "high", shows: "nothing" },
+  readConfigurations: { right: "read", scope: "configurations", priority: "read", shows: "data" },
+  writeConfigurations: {
+    right: "write",
+    scope: "configurations",
+    priority: "registration",
+    shows: "nothing",
+  },
+  listQuotas: { right: "read", scope: "nothing", priority: "list", shows: "data" },
+  readAudit: { right: "operate", scope: "cluster", priority: "list", shows: "data" },
+  listTokens: { right: "admin", scope: "cluster", priority: "high", shows: "data" },
+  manageTokens: { right: "admin", scope: "cluster", priority: "high", shows: "nothing" },
+  operateCluster: { right: "operate", scope: "cluster", priority: "high", shows: "nothing" },
 } as const satisfies Record<string, Policy>;

@@ -75,7 +75,7 @@ export class ResponseCache {
   /** `get` for a read of keys. Building and encoding a list of ten keys is a fifth of what its request costs. */
   find(caller: Caller, request: string): Uint8Array | null {
     const known = this.get<KeysResponse>(caller.rights, request, caller.view.revision);
-    if (known?.consumed) caller.core.clients.reads(caller, known.consumed);
+    if (known?.consumed) caller.discovers(known.consumed);
     return known?.body ?? null;
   }
 
@@ -86,7 +86,7 @@ export class ResponseCache {
     revision: number,
     { encoded, consumed }: { readonly encoded: Uint8Array; readonly consumed: Consumed | null },
   ): Uint8Array {
-    if (consumed !== null) caller.core.clients.reads(caller, consumed);
+    if (consumed !== null) caller.discovers(consumed);
     this.set(caller.rights, request, { body: unpooled(encoded), revision, consumed });
     return encoded;
   }

@@ -26,7 +26,7 @@ class OpenSubscription implements Subscription, InBag {
   constructor(caller: Caller, options: SubscriptionOptions) {
     this.caller = caller;
     this.options = options;
-    this.#identities = [caller.identity];
+    this.#identities = [caller];
   }
 
   get isOver(): boolean {
@@ -50,8 +50,10 @@ class OpenSubscription implements Subscription, InBag {
     this.#progress = progress;
   }
 
-  bind({ identity }: Caller): void {
-    const others = this.#identities.filter(({ token }) => token?.name !== identity.token?.name);
+  bind({ token, rights }: Caller): void {
+    // Not the caller itself, which would keep its request in memory.
+    const identity = { token, rights };
+    const others = this.#identities.filter((other) => other.token?.name !== token?.name);
     if (others.length >= identitiesMax)
       throw new RollcallError("too_large", `One connection can use ${identitiesMax} tokens.`);
     this.#identities = [...others, identity];
@@ -110,7 +112,6 @@ export class Subscriptions {
     const subscription = new OpenSubscription(caller, options);
     // The token may have been removed while the request waited.
     if (!subscription.isValid(this.#tokens)) throw revoked();
-    caller.releaseSlot();
     const close = (): void => {
       open.delete(subscription);
       this.#metrics.subscriptionsChanged(request.protocol, -1);

@@ -1,163 +1,322 @@
 /**
- * The replicated state as a limited token sees it. Lists leave out what the token does not cover. A query for one
- * service or key that it does not cover throws `forbidden`, because "does not exist" would be wrong.
+ * The replicated state as one request sees it. Three rules hold here, so that no protocol has to remember them:
+ *
+ * - Lists leave out what the token does not cover. A query for one service or key that it does not cover throws
+ *   `forbidden`, because "does not exist" would be wrong.
+ * - A member that has not heard from a leader since its start serves what its disk has. But a query that finds nothing
+ *   throws `unavailable`: the cluster may have more, and clients would drop their copies.
+ * - A client that discovers a service is recorded as its consumer.
  */
 
+import { hasNamespaces } from "../base/lib/access-token.ts";
+import type { Quota } from "../state/common/quotas.ts";
 import type { Key, KeyRange } from "../state/keyspace/model.ts";
 import type { KeyQuery, KeysFound, LeaseState } from "../state/keyspace/view.ts";
 import type { RegistryEvent } from "../state/machine/commands.ts";
 import type { EventsSince, MachineView } from "../state/machine/view.ts";
 import type { Instance, InstanceKey } from "../state/registry/model.ts";
-import type { NamespaceSummary, ServiceSummary } from "../state/registry/view.ts";
+import type {
+  HistoryQuery,
+  InstanceFilter,
+  NamespaceSummary,
+  ServiceSummary,
+} from "../state/registry/view.ts";
+import type { Caller } from "./contract.ts";
 import { keyResource } from "./key-resources.ts";
-import { clusterResource, serviceResource, type Resource, type Rights } from "./rights.ts";
-import { hasNamespaces } from "../base/lib/access-token.ts";
-import type { Quota } from "../state/common/quotas.ts";
+import type { Policy } from "./policy.ts";
+import { clusterResource, serviceResource } from "./rights.ts";
 
 type Page = NonNullable<Parameters<MachineView["services"]>[1]>;
 
 const allServices: Page = { prefix: "", after: null, limit: Number.POSITIVE_INFINITY };
 
-/** `refuse` throws. */
-export function scopedView(
-  member: { readonly registry: MachineView },
-  { name: tokenName, rights }: { readonly name: string | null; readonly rights: Rights },
-  refuse: (resource: Resource) => never,
-): MachineView {
-  const seesService = (of: Pick<InstanceKey, "namespace" | "service">): boolean =>
-    rights.sees(serviceResource(of));
+export class View implements MachineView {
+  readonly #member: { readonly registry: MachineView };
+  readonly #caller: Caller;
+  readonly #shows: Policy["shows"];
+  /** A request asks for its service several times. */
+  #discovered: { readonly namespace: string; readonly service: string } | null = null;
+
+  constructor(member: { readonly registry: MachineView }, caller: Caller, { shows }: Policy) {
+    this.#member = member;
+    this.#caller = caller;
+    this.#shows = shows;
+  }
+
+  // ------------------------------------------------------------------ the rules
+
+  /** A snapshot from the leader replaces it. */
+  get #all(): MachineView {
+    return this.#member.registry;
+  }
+
+  get #isLimited(): boolean {
+    return this.#caller.rights.isLimited;
+  }
+
+  #ifAbsent(isAbsent: boolean): void {
+    if (isAbsent && this.#shows !== "nothing") this.#caller.requireCaughtUp();
+  }
+
+  #found<Found>(found: Found): Found {
+    this.#ifAbsent(found === null || (Array.isArray(found) && found.length === 0));
+    return found;
+  }
+
   /** The whole state, if the token covers the service. */
-  const forService = (namespace: string, service: string): MachineView =>
-    seesService({ namespace, service }) ? member.registry : refuse(serviceResource({ namespace, service }));
+  #forService(namespace: string, service: string): MachineView {
+    if (this.#isLimited) this.#caller.must("see", serviceResource({ namespace, service }));
+    return this.#all;
+  }
 
-  const seesName = (name: string): boolean => {
+  /** `#forService` for the queries that discovery makes. */
+  #discover(namespace: string, service: string): MachineView {
+    const all = this.#forService(namespace, service);
+    const isKnown = this.#discovered?.namespace === namespace && this.#discovered.service === service;
+    if (this.#shows === "instances" && !isKnown)
+      this.#caller.discovers((this.#discovered = { namespace, service }));
+    return all;
+  }
+
+  /** For totals and for operators' tables, in which nobody could see that something is missing. */
+  get #forCluster(): MachineView {
+    if (this.#isLimited) this.#caller.must("see", clusterResource);
+    this.#ifAbsent(true);
+    return this.#all;
+  }
+
+  #seesService(of: Pick<InstanceKey, "namespace" | "service">): boolean {
+    return this.#caller.rights.sees(serviceResource(of));
+  }
+
+  #seesName(name: string): boolean {
     const resource = keyResource(name);
-    return resource === null || rights.sees(resource);
-  };
-  /** Consumers of frameworks discover a service by reading the keys that announce its instances. */
-  const seesKey = (key: Key): boolean => {
-    if (seesName(key.name)) return true;
-    const instance = member.registry.instanceOf(key);
-    return instance !== null && seesService(instance);
-  };
+    return resource === null || this.#caller.rights.sees(resource);
+  }
 
-  const services = (namespace: string, page = allServices): readonly ServiceSummary[] => {
-    const prefixes = rights.prefixesWithin(serviceResource({ namespace, service: page.prefix }));
-    const found = prefixes.flatMap((prefix) => member.registry.services(namespace, { ...page, prefix }));
+  /** Consumers of frameworks discover a service by reading the keys that announce its instances. */
+  #seesKey(key: Key): boolean {
+    if (this.#seesName(key.name)) return true;
+    const instance = this.#all.instanceOf(key);
+    return instance !== null && this.#seesService(instance);
+  }
+
+  #visible(instances: readonly Instance[]): readonly Instance[] {
+    return this.#found(this.#isLimited ? instances.filter((one) => this.#seesService(one)) : instances);
+  }
+
+  // ------------------------------------------------------------------ the whole
+
+  get revision(): number {
+    return this.#all.revision;
+  }
+
+  get compactedRevision(): number {
+    return this.#all.compactedRevision;
+  }
+
+  get commandVersion(): number {
+    return this.#all.commandVersion;
+  }
+
+  get clusterTime(): number {
+    return this.#all.clusterTime;
+  }
+
+  get instanceCount(): number {
+    return this.#all.instanceCount;
+  }
+
+  get keyBytes(): number {
+    return this.#all.keyBytes;
+  }
+
+  get keyspaceUse() {
+    return this.#all.keyspaceUse;
+  }
+
+  get usage() {
+    return this.#forCluster.usage;
+  }
+
+  get administration() {
+    return this.#forCluster.administration;
+  }
+
+  /** A token without a right on the cluster sees the quotas that can refuse its writes. */
+  quotas() {
+    const { rights, name: token } = this.#caller;
+    const sees = ({ scope, name }: Quota): boolean => {
+      if (rights.sees(clusterResource)) return true;
+      if (scope === "token") return name === token;
+      return rights.grants.some(
+        ({ right, on, namespace }) => right === "write" && hasNamespaces(on) && (namespace ?? name) === name,
+      );
+    };
+    return this.#found(this.#all.quotas().filter(sees));
+  }
+
+  serviceSizes() {
+    return Iterator.from(this.#forCluster.serviceSizes()).filter(({ namespace, name }) =>
+      this.#seesService({ namespace, service: name }),
+    );
+  }
+
+  keySizes(pageLength: number) {
+    const pages = Iterator.from(this.#forCluster.keySizes(pageLength));
+    return this.#isLimited ? pages.map((page) => page.filter(({ name }) => this.#seesName(name))) : pages;
+  }
+
+  revisionBefore(ageMs: number): number {
+    return this.#all.revisionBefore(ageMs);
+  }
+
+  stateHash(): string {
+    return this.#all.stateHash();
+  }
+
+  eventsSince(revision: number): EventsSince {
+    const events = this.#all.eventsSince(revision);
+    if (events === null || !this.#isLimited) return events;
+    return events.flatMap((event): RegistryEvent[] => {
+      if (event.type !== "keys")
+        return this.#seesService(event.type === "put" ? event.instance : event) ? [event] : [];
+      const changes = event.changes.filter(({ before, after }) => this.#seesKey((after ?? before)!));
+      return changes.length === 0 ? [] : [{ ...event, changes }];
+    });
+  }
+
+  // ------------------------------------------------------------------ services
+
+  instance(key: InstanceKey): Instance | null {
+    return this.#found(this.#forService(key.namespace, key.service).instance(key));
+  }
+
+  deadline(key: InstanceKey): number | null {
+    return this.#found(this.#forService(key.namespace, key.service).deadline(key));
+  }
+
+  load(key: InstanceKey): number | null {
+    return this.#forService(key.namespace, key.service).load(key);
+  }
+
+  loads(namespace: string, name: string) {
+    return this.#forService(namespace, name).loads(namespace, name);
+  }
+
+  service(namespace: string, name: string): ServiceSummary {
+    const summary = this.#discover(namespace, name).service(namespace, name);
+    this.#ifAbsent(summary.instances.total === 0);
+    return summary;
+  }
+
+  settings(namespace: string, name: string) {
+    this.service(namespace, name);
+    return this.#all.settings(namespace, name);
+  }
+
+  instances(namespace: string, name: string, filter?: Partial<InstanceFilter>): readonly Instance[] {
+    return this.#found(this.#discover(namespace, name).instances(namespace, name, filter));
+  }
+
+  explain(namespace: string, name: string, filter: InstanceFilter) {
+    this.service(namespace, name);
+    return this.#all.explain(namespace, name, filter);
+  }
+
+  history(namespace: string, name: string, query: HistoryQuery) {
+    return this.#found(this.#forService(namespace, name).history(namespace, name, query));
+  }
+
+  spellings(namespace: string, name: string): readonly string[] {
+    const all = this.#all.spellings(namespace, name);
+    const seen = this.#isLimited ? all.filter((service) => this.#seesService({ namespace, service })) : all;
+    if (seen.length === 0) this.#forService(namespace, name);
+    return this.#found(seen);
+  }
+
+  checkedInstances(): readonly Instance[] {
+    return this.#visible(this.#all.checkedInstances());
+  }
+
+  instancesOn(node: string): readonly Instance[] {
+    return this.#visible(this.#all.instancesOn(node));
+  }
+
+  services(namespace: string, page?: Page): readonly ServiceSummary[] {
+    return this.#found(
+      this.#isLimited ? this.#servicesSeen(namespace, page) : this.#all.services(namespace, page),
+    );
+  }
+
+  #servicesSeen(namespace: string, page = allServices): readonly ServiceSummary[] {
+    const prefixes = this.#caller.rights.prefixesWithin(serviceResource({ namespace, service: page.prefix }));
+    const found = prefixes.flatMap((prefix) => this.#all.services(namespace, { ...page, prefix }));
     const byName = new Map(found.map((service) => [service.name, service]));
     return [...byName.keys()]
       .sort()
       .slice(0, page.limit)
       .map((name) => byName.get(name)!);
-  };
+  }
 
-  const namespaceSeen = (summary: NamespaceSummary): readonly NamespaceSummary[] => {
-    const { name } = summary;
-    if (seesService({ namespace: name, service: "" })) return [summary];
-    const seen = services(name);
-    const instances = seen.reduce((sum, service) => sum + service.instances.total, 0);
-    return seen.length === 0 ? [] : [{ name, services: seen.length, instances }];
-  };
+  serviceCount(namespace: string): number {
+    const count = this.#all.serviceCount(namespace);
+    this.#ifAbsent(count === 0);
+    return count;
+  }
 
-  const eventSeen = (event: RegistryEvent): readonly RegistryEvent[] => {
-    if (event.type !== "keys")
-      return seesService(event.type === "put" ? event.instance : event) ? [event] : [];
-    const changes = event.changes.filter(({ before, after }) => seesKey((after ?? before)!));
-    return changes.length === 0 ? [] : [{ ...event, changes }];
-  };
+  namespaces(): readonly NamespaceSummary[] {
+    const seen = this.#all.namespaces().flatMap((summary) => {
+      const { name } = summary;
+      if (this.#seesService({ namespace: name, service: "" })) return [summary];
+      const services = this.#servicesSeen(name);
+      const instances = services.reduce((sum, service) => sum + service.instances.total, 0);
+      return services.length === 0 ? [] : [{ name, services: services.length, instances }];
+    });
+    return this.#found(seen);
+  }
 
-  /** Those that can refuse its writes. */
-  const seesQuota = ({ scope, name }: Quota): boolean => {
-    if (rights.sees(clusterResource)) return true;
-    if (scope === "token") return name === tokenName;
-    return rights.grants.some(
-      ({ right, on, namespace }) => right === "write" && hasNamespaces(on) && (namespace ?? name) === name,
-    );
-  };
+  // ------------------------------------------------------------------ keys
 
-  const leaseSeen = (lease: LeaseState): LeaseState => ({
-    ...lease,
-    keys: () => lease.keys().filter(seesName),
-  });
+  key(name: string): Key | null {
+    const key = this.#all.key(name);
+    if (this.#isLimited && !(key === null ? this.#seesName(name) : this.#seesKey(key)))
+      this.#caller.must("see", keyResource(name)!);
+    if (key === null) this.#lacksKeys(name);
+    return key;
+  }
 
-  return {
-    get revision() {
-      return member.registry.revision;
-    },
-    get compactedRevision() {
-      return member.registry.compactedRevision;
-    },
-    get commandVersion() {
-      return member.registry.commandVersion;
-    },
-    get clusterTime() {
-      return member.registry.clusterTime;
-    },
-    get instanceCount() {
-      return member.registry.instanceCount;
-    },
-    get keyBytes() {
-      return member.registry.keyBytes;
-    },
-    get keyspaceUse() {
-      return member.registry.keyspaceUse;
-    },
-    get usage() {
-      return rights.sees(clusterResource) ? member.registry.usage : refuse(clusterResource);
-    },
-    get administration() {
-      return rights.sees(clusterResource) ? member.registry.administration : refuse(clusterResource);
-    },
-    quotas: () => member.registry.quotas().filter(seesQuota),
-    *serviceSizes() {
-      for (const size of member.registry.serviceSizes())
-        if (seesService({ namespace: size.namespace, service: size.name })) yield size;
-    },
-    *keySizes(pageLength) {
-      for (const page of member.registry.keySizes(pageLength))
-        yield page.filter(({ name }) => seesName(name));
-    },
-    revisionBefore: (ageMs) => member.registry.revisionBefore(ageMs),
-    stateHash: () => member.registry.stateHash(),
-    eventsSince: (revision): EventsSince => member.registry.eventsSince(revision)?.flatMap(eventSeen) ?? null,
+  keys(range: KeyRange, query: KeyQuery = {}): KeysFound | null {
+    const except = (key: Key): boolean => !this.#seesKey(key) || query.except?.(key) === true;
+    const found = this.#all.keys(range, this.#isLimited ? { ...query, except } : query);
+    if (found?.count === 0) this.#lacksKeys(range.name);
+    return found;
+  }
 
-    instance: (key) => forService(key.namespace, key.service).instance(key),
-    deadline: (key) => forService(key.namespace, key.service).deadline(key),
-    load: (key) => forService(key.namespace, key.service).load(key),
-    loads: (namespace, name) => forService(namespace, name).loads(namespace, name),
-    service: (namespace, name) => forService(namespace, name).service(namespace, name),
-    settings: (namespace, name) => forService(namespace, name).settings(namespace, name),
-    instances: (namespace, name, filter) => forService(namespace, name).instances(namespace, name, filter),
-    explain: (namespace, name, filter) => forService(namespace, name).explain(namespace, name, filter),
-    history: (namespace, name, query) => forService(namespace, name).history(namespace, name, query),
-    spellings: (namespace, name) => {
-      const seen = member.registry
-        .spellings(namespace, name)
-        .filter((service) => seesService({ namespace, service }));
-      if (seen.length === 0) forService(namespace, name);
-      return seen;
-    },
-    checkedInstances: (): readonly Instance[] => member.registry.checkedInstances().filter(seesService),
-    instancesOn: (node) => member.registry.instancesOn(node).filter(seesService),
-    services,
-    serviceCount: (namespace) => member.registry.serviceCount(namespace),
-    namespaces: () => member.registry.namespaces().flatMap(namespaceSeen),
+  /** A key that belongs to a service only adds details to it, and most services have none. */
+  #lacksKeys(name: string): void {
+    this.#ifAbsent(this.#shows !== "nothing" && keyResource(name)?.kind !== "services");
+  }
 
-    key: (name) => {
-      const key = member.registry.key(name);
-      return (key === null ? seesName(name) : seesKey(key)) ? key : refuse(keyResource(name)!);
-    },
-    keys: (range: KeyRange, query: KeyQuery = {}): KeysFound | null =>
-      member.registry.keys(range, {
-        ...query,
-        except: (key) => !seesKey(key) || query.except?.(key) === true,
-      }),
-    instanceOf: (key) => member.registry.instanceOf(key),
-    keyNameOf: (instance) => member.registry.keyNameOf(instance),
-    lease: (id) => {
-      const lease = member.registry.lease(id);
-      return lease === null ? null : leaseSeen(lease);
-    },
-    leases: (root) => member.registry.leases(root).map(leaseSeen),
-  };
+  instanceOf(key: Key): Instance | null {
+    return this.#all.instanceOf(key);
+  }
+
+  keyNameOf(instance: Instance): string | null {
+    return this.#all.keyNameOf(instance);
+  }
+
+  lease(id: string): LeaseState | null {
+    const lease = this.#found(this.#all.lease(id));
+    return lease === null || !this.#isLimited ? lease : this.#leaseSeen(lease);
+  }
+
+  leases(root: Parameters<MachineView["leases"]>[0]): readonly LeaseState[] {
+    const leases = this.#found(this.#all.leases(root));
+    return this.#isLimited ? leases.map((lease) => this.#leaseSeen(lease)) : leases;
+  }
+
+  #leaseSeen(lease: LeaseState): LeaseState {
+    return { ...lease, keys: () => lease.keys().filter((name) => this.#seesName(name)) };
+  }
 }

@@ -1,9 +1,24 @@
 /** Long polls: requests that wait for a change, in any protocol. */
 
-import type { Caller, Changing, Wait, WaitEnd } from "./contract.ts";
-import { selectServices, type Following } from "./follow/selection.ts";
+import type { Caller } from "./contract.ts";
+import { selectServices, type Following, type Selection } from "./follow/selection.ts";
 import { serviceResource } from "./rights.ts";
 
+/** A service, any service of the namespace if the name is empty, or a selection of keys. */
+export type Changing = { readonly namespace: string; readonly service: string } | Selection<unknown>;
+
+export interface Wait {
+  /** The condition is checked at each change of these. */
+  readonly awaited: readonly Changing[];
+  readonly waitMs: number;
+  /** The condition is checked this often too, for state that changes without an event. Milliseconds. */
+  readonly lookEveryMs?: number;
+}
+
+/** `sentAway`: the member stops or has lost the majority, so the connection closes after the response. */
+export type WaitEnd = "met" | "timeout" | "sentAway" | "clientGone";
+
+/** Resolves when `isMet`, without it at the first change, or with why it ends earlier. Throws if the token is removed. */
 export async function waitFor(caller: Caller, wait: Wait, isMet?: () => boolean): Promise<WaitEnd> {
   const { awaited, waitMs, lookEveryMs } = wait;
   if (isMet?.() === true) return "met";

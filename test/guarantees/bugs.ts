@@ -88,9 +88,8 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   namespaces: {
     name: "a limited token gets the instances of all namespaces",
     file: "serving/view.ts",
-    find: "forService(namespace, name).instances(namespace, name, filter)",
-    replace:
-      "member.registry.namespaces().flatMap((each) => member.registry.instances(each.name, name, filter))",
+    find: "this.#discover(namespace, name).instances(namespace, name, filter)",
+    replace: "this.#all.namespaces().flatMap((each) => this.#all.instances(each.name, name, filter))",
     caughtBy: "text",
     error: /expected \[ 1, 91 \] to deeply equal \[ 1 \]/,
   },
@@ -159,12 +158,20 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     error: /Too many clients/,
   },
   routesAtStart: {
-    name: "a starting member says that there are no Consul sessions",
-    file: "protocols/consul/keys/sessions.ts",
-    find: "call.caller.confirmAbsence();",
-    replace: ";",
+    name: "a starting member says that a service has no history",
+    file: "serving/view.ts",
+    find: "this.#found(this.#forService(namespace, name).history(namespace, name, query))",
+    replace: "this.#forService(namespace, name).history(namespace, name, query)",
     caughtBy: "every route",
-    error: /^\+ +"consul \/v1\/session\/list"/m,
+    error: /^\+ +"native \/v1\/services\/\{service\}\/history"/m,
+  },
+  routesFromDisk: {
+    name: "a starting member refuses a Nacos service that has no record",
+    file: "serving/view.ts",
+    find: 'keyResource(name)?.kind !== "services"',
+    replace: "true",
+    caughtBy: "every route",
+    error: /^\+ +"nacos ServiceQueryRequest"/m,
   },
   routesWithoutMajority: {
     name: "old data is refused at the routes of our own API",
@@ -175,7 +182,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   routesOfTeams: {
     name: "the list of services ignores the token",
     file: "serving/view.ts",
-    find: "rights.prefixesWithin(serviceResource({ namespace, service: page.prefix }))",
+    find: "this.#caller.rights.prefixesWithin(serviceResource({ namespace, service: page.prefix }))",
     replace: "[page.prefix]",
     caughtBy: "every route",
     error: /^\+ +"nacos ServiceListRequest"/m,

@@ -3,7 +3,7 @@
  * the gateway with this name.
  */
 
-import type { Core } from "../../src/serving/contract.ts";
+import type { ServingCore } from "../../src/serving/contract.ts";
 import type { Refusal } from "./refusal.ts";
 
 /** Where a client connects, and with which token. */
@@ -14,7 +14,7 @@ export interface Endpoint {
   readonly ports: readonly number[];
   readonly token: string;
   /** Only for a protocol that cannot be spoken on loopback. */
-  readonly core: Core;
+  readonly core: ServingCore;
 }
 
 /** The host of all instances. They differ by their ports. */

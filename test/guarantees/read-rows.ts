@@ -1,5 +1,6 @@
 /** The rows of the matrix that hold for every route that reads. `reads.test.ts` runs them. */
 
+import { unknownStaleMs } from "../../src/serving/member.ts";
 import type { LocalMember } from "../support/local-member.ts";
 import type { Reply } from "./every-read.ts";
 import type { Refusal } from "./refusal.ts";
@@ -20,11 +21,11 @@ interface ReadRow {
   holds(read: Asked, world: World): Promise<boolean>;
   /** The routes for which it does not hold, by reason. */
   readonly exceptions: Readonly<Record<string, readonly string[]>>;
-  readonly knownFailure?: { readonly fault: string; readonly routes: readonly string[] };
 }
 
 export type ReadGuarantee =
   | "routesAtStart"
+  | "routesFromDisk"
   | "routesWithoutMajority"
   | "routesOfTeams"
   | "routesOfNamespaces";
@@ -73,6 +74,24 @@ export const showNoSample: readonly string[] = [
 
 const waitsWhileEmpty = { "it waits until the service has instances": ["discovery /discovery/polls"] };
 
+const needMajority = {
+  "every read needs a session, which only a majority can grant": ofZooKeeper(
+    "exists getData getChildren getChildren2 getAcl getAllChildrenNumber",
+  ),
+  "a transaction needs a leader, also if it only reads": ["consul PUT /v1/txn"],
+  "as in etcd, it needs a leader": [
+    "etcd /v3/election/leader",
+    "etcd /v3/kv/lease/leases",
+    "etcd /v3/kv/lease/timetolive",
+    "etcd /v3/lease/leases",
+    "etcd /v3/lease/timetolive",
+  ],
+  "a hash is for comparing members, so it needs the newest state": [
+    "etcd /v3/maintenance/hash",
+    "etcd /v3/maintenance/hashkv",
+  ],
+};
+
 export const readRows: Readonly<Record<ReadGuarantee, ReadRow>> = {
   routesAtStart: {
     sentence: 'a starting member never answers "there is none"',
@@ -88,35 +107,27 @@ export const readRows: Readonly<Record<ReadGuarantee, ReadRow>> = {
         "nacos POST /nacos/v1/cs/configs/listener",
       ],
     },
-    knownFailure: {
-      fault: "each handler has to refuse an empty result by itself, and these do not",
-      routes: [
-        "consul /v1/catalog/node-services/{node*}",
-        "consul /v1/catalog/node/{node*}",
-        "consul /v1/catalog/nodes",
-        "consul /v1/event/list",
-        "consul /v1/health/node/{node*}",
-        "consul /v1/health/state/{state}",
-        "eureka /eureka/apps/delta",
-        "eureka /eureka/v2/apps/delta",
-        "nacos /nacos/v1/console/namespaces",
-        "nacos /nacos/v2/console/namespace",
-        "nacos /nacos/v2/console/namespace/list",
-        "nacos /nacos/v2/cs/history/list",
+  },
+
+  routesFromDisk: {
+    sentence: "a starting member serves the data that it has",
+    holds: async (read, { leader, follower }) => {
+      follower.member.catchUp(leader.member);
+      follower.member.stale = unknownStaleMs;
+      const { status, showsData } = await read.at(follower);
+      return status === 200 && showsData === read.right.showsData;
+    },
+    exceptions: {
+      ...needMajority,
+      "its list is always empty": showNoSample.filter((name) => name.startsWith("consul ")),
+      "nobody could see that a total or an operator's table lacks something": [
         "native /v1/audit",
-        "native /v1/configurations",
-        "native /v1/configurations/export",
-        "native /v1/history",
-        "native /v1/namespaces",
-        "native /v1/quotas",
-        "native /v1/services",
-        "native /v1/services/{service}/explain",
-        "native /v1/services/{service}/history",
-        "native /v1/services/{service}/leases",
-        "native /v1/services/{service}/settings",
         "native /v1/tokens",
         "native /v1/usage",
-        "native /v1/watch",
+      ],
+      "the sample is of another protocol, so it is not under Nacos' id": [
+        "nacos /nacos/v1/ns/instance",
+        "nacos /nacos/v2/ns/instance",
       ],
     },
   },
@@ -134,21 +145,7 @@ export const readRows: Readonly<Record<ReadGuarantee, ReadRow>> = {
         "native /v1/clients",
         "native /v1/services/{service}/consumers",
       ],
-      "every read needs a session, which only a majority can grant": ofZooKeeper(
-        "exists getData getChildren getChildren2 getAcl getAllChildrenNumber",
-      ),
-      "a transaction needs a leader, also if it only reads": ["consul PUT /v1/txn"],
-      "as in etcd, it needs a leader": [
-        "etcd /v3/election/leader",
-        "etcd /v3/kv/lease/leases",
-        "etcd /v3/kv/lease/timetolive",
-        "etcd /v3/lease/leases",
-        "etcd /v3/lease/timetolive",
-      ],
-      "a hash is for comparing members, so it needs the newest state": [
-        "etcd /v3/maintenance/hash",
-        "etcd /v3/maintenance/hashkv",
-      ],
+      ...needMajority,
     },
   },
 

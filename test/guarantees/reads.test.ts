@@ -2,7 +2,6 @@
 
 import { expect, test } from "vitest";
 import { gateways } from "../../src/base/config/gateways.ts";
-import { unlessKnown } from "../support/known-failure.ts";
 import { allDrivers } from "./all-drivers.ts";
 import { everyRead, readsAboutMember, routesThatMayRead, team } from "./every-read.ts";
 import { notAsked, readRows, showNoSample, type Asked } from "./read-rows.ts";
@@ -71,18 +70,13 @@ test("a route about the member itself shows no data to a token for other names",
 
 test.for(Object.values(readRows).map((row) => [row.sentence, row] as const))(
   "every route: %s",
-  async ([, row], context) => {
+  async ([, row]) => {
     const { world, all } = await withSamples();
     const excepted = Object.values(row.exceptions).flat();
     expect(namesOf(all), "the routes of the exceptions").toEqual(expect.arrayContaining(excepted));
     const wrong: Asked[] = [];
     for (const read of all)
       if (!excepted.includes(read.name) && !(await row.holds(read, world))) wrong.push(read);
-
-    const { fault, routes = [] } = row.knownFailure ?? {};
-    expect(namesOf(wrong), "the routes that fail, and those that are known to").toEqual(routes.toSorted());
-    const known =
-      fault === undefined ? undefined : { fault: `${fault}: ${routes.join(", ")}`, error: /^failing routes/ };
-    await unlessKnown(context, known, () => expect(namesOf(wrong), "failing routes").toEqual([]));
+    expect(namesOf(wrong), "failing routes").toEqual([]);
   },
 );

@@ -8,6 +8,7 @@ import { decode, encode, streamEncode, type Answer, type DecodedPacket, type Pac
 import { expect, onTestFinished, test } from "vitest";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { DnsServer } from "../../src/protocols/dns/server.ts";
+import type { CoreOptions } from "../../src/serving/core.ts";
 import { register } from "../support/commands.ts";
 import { localCore } from "../support/local-core.ts";
 import type { LocalMember } from "../support/local-member.ts";
@@ -21,8 +22,8 @@ interface Served {
   readonly dial: () => Socket;
 }
 
-async function serveDns(): Promise<Served> {
-  const { core, member } = localCore({ random: seededRandom(1) });
+async function serveDns(options: Partial<CoreOptions> = {}): Promise<Served> {
+  const { core, member } = localCore({ random: seededRandom(1), ...options });
   const server = await DnsServer.open({
     core,
     listen: { host: "127.0.0.1", port: 0 },
@@ -214,4 +215,13 @@ test("without a leader the last known instances are served, until they are too o
   expect(await resolver.resolve4("web.service.consul")).toEqual(["10.0.0.1"]);
   member.stale = 4_000_000;
   expect(codeOf(await ask(query("web.service.consul")))).toBe(codes.failed);
+});
+
+test("the rate limit for reads applies to each address, and a refused query may be asked elsewhere", async () => {
+  const { member, ask } = await serveDns({ rates: { reads: 0.2, writes: 0 } });
+  member.commit(register("a", { host: "10.0.0.5" }));
+  const asked = query("web.service.consul");
+  expect([codeOf(await ask(asked)), codeOf(await ask(asked))]).toEqual([codes.done, codes.done]);
+  const refused = await ask(asked);
+  expect([codeOf(refused), refused.questions]).toMatchObject([codes.failed, asked.questions]);
 });

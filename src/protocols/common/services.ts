@@ -44,18 +44,6 @@ export function instancesNamed(
   return lists.length === 1 ? lists[0]! : lists.flat();
 }
 
-/** The services that `instancesNamed` takes its instances from. */
-export function servicesNamed(
-  registry: RegistryView,
-  namespace: string,
-  name: string,
-): Pick<Instance, "namespace" | "service">[] {
-  return registry
-    .spellings(namespace, name)
-    .filter((service) => registry.service(namespace, service).instances.total > 0)
-    .map((service) => ({ namespace, service }));
-}
-
 /** Lets an operator's status win over the instance's own. Null ends that. What else is overridden stays. */
 export async function overrideStatusOf(
   { caller }: { readonly caller: Caller },

@@ -118,7 +118,7 @@ export async function agentHealthByName(call: ConsulCall): Promise<HttpResponse>
   const { service = "" } = call.names;
   const all = await inTurns(healthOfOwn(withNodeSnapshot(call), service), call.caller);
   if (all.length === 0) {
-    call.caller.confirmAbsence();
+    call.caller.requireCaughtUp();
     return wantsText(call) ? text(404, `ServiceName ${service} Not Found`) : json(404, []);
   }
   const worst = worstOf(all.map(({ AggregatedStatus }) => AggregatedStatus));

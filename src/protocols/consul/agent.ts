@@ -19,7 +19,7 @@ import { anyNode } from "./directory.ts";
 import { fields, lenientBody, textField } from "./fields.ts";
 import { goFlag } from "./go-values.ts";
 import { findOn, mustFindAtAgent, nodeRecord } from "./lookup.ts";
-import { changeChecks, keyOf, putNode, putService, updateNode } from "./registration.ts";
+import { changeChecks, keyOf, putNode, putService, updateNode, asOperator } from "./registration.ts";
 import { describeService, hostOfNode, serviceFields, type Described } from "./service-definitions.ts";
 
 const serviceBody = body(
@@ -136,10 +136,10 @@ export async function setMaintenance(call: ConsulCall): Promise<HttpResponse> {
   return done;
 }
 
-/** The node is the caller's machine. The route needs the right to operate the cluster, which covers all nodes. */
+/** The node is the caller's machine. */
 export async function setNodeMaintenance(request: ConsulCall): Promise<HttpResponse> {
   const isEnabled = enableIn(request);
-  const call = { ...request, caller: request.caller.unrestricted };
+  const call = asOperator(request);
   await call.caller.read({ consistency: "linearizable" });
   await updateNode(call, call.machine, async () => {
     const node =

@@ -8,8 +8,8 @@ import { LRUCache } from "lru-cache";
 import { joinNames } from "../../base/lib/names.ts";
 import { json, type HttpResponse, type ResponseHeaders } from "../../serving/listeners/http/response.ts";
 import { encodedOnce, type Piece } from "../../serving/listeners/http/encoded-lists.ts";
+import { waitFor, type Changing } from "../../serving/wait.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
-import type { Changing } from "../../serving/contract.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { timeouts } from "../../serving/timeouts.ts";
 import { instancesNamed } from "../common/services.ts";
@@ -18,7 +18,7 @@ import { type LongText } from "../../base/lib/long-text.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
 import { durationMs } from "./go-values.ts";
-import { nodeRecord, withNodeSnapshot } from "./lookup.ts";
+import { nodeRecord, withNodeSnapshot, nodesRevision } from "./lookup.ts";
 
 const waitMsDefault = 300_000;
 
@@ -72,7 +72,7 @@ async function encoded(
   machine: string,
   make: MakeList,
 ): Promise<HttpResponse> {
-  const { exchange, query, caller, namespace } = call;
+  const { exchange, query, namespace } = call;
   const [path] = exchange.request.url?.split("?", 1) ?? [];
   const parameters = listParameters.map((name) => query.getAll(name));
   const key = JSON.stringify(["consul", path, call.datacenter, namespace, parameters, machine]);
@@ -82,7 +82,6 @@ async function encoded(
     encode: (piece) => make(withNodeSnapshot(call), piece),
   });
   const { body } = list;
-  if (["[]", "{}", "null", '{"consul":[]}'].includes(body as string)) caller.confirmAbsence();
   const headers = { ...list.headers, ...queryHeaders(call, list.revision) };
   return { kind: "whole", status: 200, headers, content: { mediaType: "application/json", body } };
 }
@@ -116,7 +115,7 @@ function serviceRevision(call: ConsulCall, service: string): number {
   const spellings = view.spellings(namespace, service);
   const names = spellings.length > 0 ? spellings : [service];
   const own = Math.max(...names.map((name) => view.service(namespace, name).revision));
-  const asOf = caller.core.own.view.service(nodesPlace.namespace, nodesPlace.service).revision;
+  const asOf = nodesRevision(call);
   if (asOf <= own) return own;
   const remembered = caller.core.shared(NodeRevisions);
   const key = joinNames(namespace, ...names);
@@ -167,7 +166,7 @@ export async function reaches(
   isReached: () => boolean,
 ): Promise<boolean> {
   const waitMs = Math.min(waitMsOf(call), catchUpMs);
-  return (await call.caller.waitFor({ awaited, waitMs }, isReached)) === "met";
+  return (await waitFor(call.caller, { awaited, waitMs }, isReached)) === "met";
 }
 
 /** How long the client wants to wait, from the parameter `wait`. */
@@ -183,5 +182,5 @@ export async function waitUntil(
   lookEveryMs?: number,
 ): Promise<void> {
   const wait = { awaited, waitMs: waitMsOf(call), ...(lookEveryMs && { lookEveryMs }) };
-  await call.caller.waitFor(wait, isMet);
+  await waitFor(call.caller, wait, isMet);
 }

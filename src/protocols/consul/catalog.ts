@@ -8,13 +8,7 @@ import { nodesPlace, type Instance } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { regionsOf } from "../common/regions.ts";
-import {
-  instancesIn,
-  instancesNamed,
-  listedServices,
-  servicesNamed,
-  type ListedService,
-} from "../common/services.ts";
+import { instancesIn, instancesNamed, listedServices, type ListedService } from "../common/services.ts";
 import {
   jsonItems,
   JsonPairs,
@@ -45,7 +39,7 @@ import {
   tagsOf,
   type CheckJson,
 } from "./instances.ts";
-import { nodeNamed, servicesOn } from "./lookup.ts";
+import { nodeNamed, servicesOn, isRegistered } from "./lookup.ts";
 import { isSameName } from "./machine.ts";
 import { consulService } from "./members.ts";
 
@@ -97,12 +91,7 @@ export async function catalogService(call: ConsulCall): Promise<HttpResponse> {
 
 /** Unless somebody has registered a service with this name. */
 function isOfServers(call: ConsulCall): boolean {
-  const { view } = call.caller.core.own;
-  return (
-    call.region === undefined &&
-    isSameName(serviceIn(call), "consul") &&
-    instancesNamed(view, call.namespace, "consul").length === 0
-  );
+  return call.region === undefined && isSameName(serviceIn(call), "consul") && !isRegistered(call, "consul");
 }
 
 function onNodeJson(call: ConsulCall, instance: Instance) {
@@ -224,7 +213,9 @@ function answerForNode(
   const { node: given = "" } = call.names;
   function* describe(now: ConsulCall): LongText {
     const node = nodeNamed(now, given);
-    yield* jsonText(node === null ? unknown : make(now, node, yield* servicesOn(now, node)));
+    const services = node === null ? [] : yield* servicesOn(now, node);
+    if (services.length === 0) now.caller.requireCaughtUp();
+    yield* jsonText(node === null ? unknown : make(now, node, services));
   }
   // A machine without services is a node only for its own clients.
   return answerForAll(call, describe, isSameName(given, call.machine) ? call.machine : "");
@@ -266,11 +257,6 @@ function* instancesFor(call: ConsulCall): Steps<readonly Instance[]> {
   const isMeant = isMeantNode(call);
   const { caller, namespace } = call;
   const named = instancesNamed(caller.view, namespace, serviceIn(call));
-  const services = servicesNamed(caller.view, namespace, serviceIn(call));
-  caller.core.clients.found(
-    caller,
-    services.length > 0 ? services : [{ namespace, service: serviceIn(call) }],
-  );
   const instances = yield* filterInSteps(
     named,
     (instance) =>

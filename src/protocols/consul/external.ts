@@ -15,7 +15,7 @@ import { nodesPlace, type Instance } from "../../state/registry/model.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { finish } from "../../base/lib/steps.ts";
-import { inTurns, restOfWriteInTurns } from "../../serving/long-work.ts";
+import { inTurns } from "../../serving/long-work.ts";
 import { checkDatacenter, inNamespace, type ConsulCall } from "./call.ts";
 import { statusField } from "./check-definitions.ts";
 import { factsOf, nodeAddressesOf } from "./facts.ts";
@@ -33,11 +33,11 @@ import { allOn, findOn, nodeRecord } from "./lookup.ts";
 import { isSameName } from "./machine.ts";
 import {
   changeChecks,
-  keyOf,
   putNode,
   putService,
   removeAll,
   updateNode,
+  moveServices,
   type CheckChanges,
 } from "./registration.ts";
 import {
@@ -158,22 +158,6 @@ function isSameNode(present: Instance | null, given: Registration, { declared, f
     [stored, host, zone, Object.fromEntries(givenMetadata(present.declared)), nodeAddressesOf(present)],
     [facts, declared.host, declared.zone, given.NodeMeta, given.TaggedAddresses],
   );
-}
-
-/** The services without an address of their own follow their node, which the token was allowed to change. */
-async function moveServices(call: ConsulCall, node: string, host: string): Promise<void> {
-  const { unrestricted } = call.caller;
-  for (const service of await restOfWriteInTurns(allOn(call, node), null)) {
-    if (!factsOf(service).isAtNode || service.declared.host === host) continue;
-    const { incarnation } = service;
-    await unrestricted.attempt({
-      kind: "patch",
-      ...keyOf(service),
-      changes: { host },
-      incarnation,
-      ifRevision: null,
-    });
-  }
 }
 
 /** The program that runs these checks registers them again with each result. */

@@ -6,6 +6,7 @@ import { preview } from "../../serving/input/invalid.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { filterInSteps, forEachInSteps, sortInSteps, type Steps } from "../../base/lib/steps.ts";
 import { positionOf } from "../../base/lib/sorted-by-name.ts";
+import { instancesNamed } from "../common/services.ts";
 import type { ConsulCall } from "./call.ts";
 import { anyNode, type Kind } from "./directory.ts";
 import { factsOf, isOfConsul } from "./facts.ts";
@@ -112,4 +113,14 @@ export function withNodeSnapshot(call: ConsulCall): ConsulCall {
     ...call,
     nodes: call.caller.core.own.view.instances(nodesPlace.namespace, nodesPlace.service),
   };
+}
+
+/** The last change of any registered node. */
+export function nodesRevision({ caller }: ConsulCall): number {
+  return caller.core.own.view.service(nodesPlace.namespace, nodesPlace.service).revision;
+}
+
+/** Whether the service has instances, whatever the token. */
+export function isRegistered({ caller, namespace }: ConsulCall, service: string): boolean {
+  return instancesNamed(caller.core.own.view, namespace, service).length > 0;
 }

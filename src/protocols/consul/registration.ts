@@ -4,12 +4,13 @@ import { permanentMark } from "../../base/lib/reserved.ts";
 import { checksOf } from "../../serving/legacy/any-version.ts";
 import { marks } from "../../serving/legacy/untyped-checks.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
+import { restOfWriteInTurns } from "../../serving/long-work.ts";
 import { isProbe, serviceCheckId, type DeclaredCheck } from "../../state/registry/checks.ts";
 import { isNode, nodesPlace, type Instance, type InstanceKey } from "../../state/registry/model.ts";
-import { serviceResource } from "../../serving/rights.ts";
+import { serviceResource, clusterResource } from "../../serving/rights.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf, isAmbiguous, type Facts } from "./facts.ts";
-import { nodeRecord } from "./lookup.ts";
+import { nodeRecord, allOn } from "./lookup.ts";
 import { describeMachine, type Described } from "./service-definitions.ts";
 
 /** Checks to add or replace. Those that are there already stay, except the ones that `isRemoved` names. */
@@ -75,6 +76,28 @@ export function putNode(
   const present = nodeRecord(call, name);
   const node = described ?? (present === null ? describeMachine(name) : describedOf(present));
   return put(call, { ...nodesPlace, id: name }, node, present, changes);
+}
+
+/** The services without an address of their own follow their node, which the token was allowed to change. */
+export async function moveServices(call: ConsulCall, node: string, host: string): Promise<void> {
+  const { unrestricted } = call.caller;
+  for (const service of await restOfWriteInTurns(allOn(call, node), null)) {
+    if (!factsOf(service).isAtNode || service.declared.host === host) continue;
+    const { incarnation } = service;
+    await unrestricted.attempt({
+      kind: "patch",
+      ...keyOf(service),
+      changes: { host },
+      incarnation,
+      ifRevision: null,
+    });
+  }
+}
+
+/** The call for a route that needs the right to operate the cluster, which covers all nodes. */
+export function asOperator(call: ConsulCall): ConsulCall {
+  call.caller.must("operate", clusterResource);
+  return { ...call, caller: call.caller.unrestricted };
 }
 
 /** Registers a service or a node again with other checks. */

@@ -22,8 +22,8 @@ interface Body {
 
 export const discoveryRoutes: readonly Route[] = [
   discoveryRoute("GET", "nodes", policies.inspectMember, nodes),
-  discoveryRoute("GET", "fetchs", policies.readService, fetchs),
-  discoveryRoute("GET", "polls", policies.readService, polls),
+  discoveryRoute("GET", "fetchs", policies.discover, fetchs),
+  discoveryRoute("GET", "polls", policies.discover, polls),
   discoveryRoute("POST", "register", policies.writeInstance, register),
   discoveryRoute("POST", "renew", policies.keepInstance, renewLease),
   discoveryRoute("POST", "cancel", policies.keepInstance, cancel),

@@ -3,6 +3,7 @@
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Core } from "../../serving/contract.ts";
 import type { HttpCall } from "../../serving/listeners/http/endpoint.ts";
+import { waitFor } from "../../serving/wait.ts";
 import { InstanceFeed } from "../common/instance-feed.ts";
 import { groupInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
@@ -26,7 +27,7 @@ export async function fetchs(call: HttpCall) {
   for (const service of servicesIn(call)) {
     const latest_timestamp = timestampOf(call, service);
     const instances = await inTurns(instancesOf(call, service), call.caller);
-    if (instances.length === 0) call.caller.confirmAbsence();
+    if (instances.length === 0) call.caller.requireCaughtUp();
     const zone_instances = await inTurns(inEveryZone(instances, []), call.caller);
     lists.push([service, { instances: instances.values(), zone_instances, latest_timestamp }] as const);
   }
@@ -48,7 +49,7 @@ export async function polls(call: HttpCall) {
   // Clients ignore an empty list, and would ask for it again at once.
   while (lists.length === 0) {
     const waitMs = Math.max(0, Math.ceil(untilMs - performance.now()));
-    const end = await caller.waitFor({ awaited, waitMs }, () => changed().length > 0);
+    const end = await waitFor(caller, { awaited, waitMs }, () => changed().length > 0);
     if (end === "sentAway")
       throw new RollcallError("unavailable", "This member is stopping or has no leader. Ask another member.");
     if (end !== "met") return { code: -304 };
@@ -68,10 +69,8 @@ export async function polls(call: HttpCall) {
   return { code: 0, data: Object.fromEntries(lists) };
 }
 
-function servicesIn({ query, caller }: HttpCall): string[] {
-  const services = [...new Set(query.getAll("appid"))];
-  for (const service of services) caller.core.clients.reads(caller, { namespace: caller.namespace, service });
-  return services;
+function servicesIn({ query }: HttpCall): string[] {
+  return [...new Set(query.getAll("appid"))];
 }
 
 /** Clients take 0 for an error. */

@@ -12,14 +12,14 @@ import {
   type Question,
 } from "dns-packet";
 import { RollcallError } from "../../base/lib/errors.ts";
-import type { Core, Caller } from "../../serving/contract.ts";
+import type { Caller, ServingCore } from "../../serving/contract.ts";
 import { policies } from "../../serving/policy.ts";
 import { datagram } from "../../serving/request.ts";
 import { domainOf } from "./names.ts";
 import { recordsFor, startOfAuthority, type Records } from "./records.ts";
 
 export interface DnsOptions {
-  readonly core: Core;
+  readonly core: ServingCore;
   /** Names outside of these are refused. In lower case. */
   readonly domains: readonly string[];
   /** May stand before the domain: `web.service.dc1.consul`. */
@@ -85,7 +85,7 @@ export async function respond(message: Buffer, from: Origin, options: DnsOptions
     const question = decoded(message)?.questions?.find(({ name }) => isPlain(name));
     response = encode(responseTo(message, codes.failed, question));
   });
-  await core.serve(request, policies.readService, async (caller) => {
+  await core.serve(request, policies.discover, async (caller) => {
     response = await responseFor(caller, message, from, options);
     request.status = httpStatuses[response.readUInt16BE(2) & codeBits] ?? 400;
   });

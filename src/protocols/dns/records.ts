@@ -69,7 +69,6 @@ export async function recordsFor(query: RecordQuery): Promise<Records> {
     case "service": {
       const found = await inTurns(findInstances(view, meaning), caller);
       if (found.length === 0 && !isOfServers(meaning)) return unknownName;
-      caller.core.clients.found(caller, found);
       const some = part(found, instancesMax, random);
       const order = { order: "weighted", random, nearZone: "", turn: () => 0 } as const;
       const declared =

@@ -48,7 +48,7 @@ export async function moveLeader(
   const { members } = await caller.member.cluster();
   const target = members.find(({ id }) => numberOf(id) === BigInt.asUintN(64, targetId));
   if (target === undefined) throw etcdError("badTransferee");
-  await caller.operateCluster().transferLeadership(target.id, timeouts.writeMsDefault);
+  await caller.cluster.transferLeadership(target.id, timeouts.writeMsDefault);
   return { header: headerOf(caller) };
 }
 

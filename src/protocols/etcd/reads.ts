@@ -38,7 +38,7 @@ export async function range(
   const response = { header, ...(await inTurns(readRange(caller, request, new ReadBudget()), caller)) };
   if (!(response.kvs instanceof Iterator))
     return cache.keep(caller, name, header.revision, { consumed, encoded: rangeResponse.encode(response) });
-  if (consumed !== null) caller.core.clients.reads(caller, consumed);
+  if (consumed !== null) caller.discovers(consumed);
   return new LongResponse<RangeResponse>(response);
 }
 
@@ -62,11 +62,8 @@ export function readRange(caller: Caller, request: RangeRequest, budget: ReadBud
   const at = revision > 0 ? revision : undefined;
   const found = readKeys(view, asked, { limit: readLimitOf(request), at });
   if (found === null) throw etcdError("compacted");
-  if (found.count === 0) {
-    // A range is filtered, but "no such key" would be wrong.
-    if (asked.end === undefined) mustSeeRange(caller, asked);
-    caller.confirmAbsence();
-  }
+  // A range is filtered, but "no such key" would be wrong.
+  if (found.count === 0 && asked.end === undefined) mustSeeRange(caller, asked);
   return rangeAnswer(request, found, budget);
 }
 
@@ -104,7 +101,6 @@ function readBranch(caller: Caller, request: TxnRequest, budget: ReadBudget): St
   const succeeded = request.compare.map(comparisonOf).every((comparison) => {
     mustSeeRange(caller, comparison);
     const keys = view.keys(comparison)?.keys ?? [];
-    if (keys.length === 0) caller.confirmAbsence();
     budget.visited(keys.length);
     return holdsForAll(comparison, keys);
   });

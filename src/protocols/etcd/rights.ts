@@ -7,9 +7,11 @@ import { policies as shared, type Policy } from "../../serving/policy.ts";
 
 export const policies = {
   /** A consumer needs no grant on keys: it sees the keys that announce the services that it may read. */
-  read: { right: "read", scope: "nothing", priority: "read" },
-  watch: { right: "read", scope: "nothing", priority: "list" },
+  read: { right: "read", scope: "nothing", priority: "read", shows: "data" },
+  watch: { right: "read", scope: "nothing", priority: "list", shows: "nothing" },
   write: shared.writeKeys,
+  /** A token that may only write compares keys too. */
+  compare: { ...shared.writeKeys, shows: "data" },
   keep: shared.keepKeys,
   /** Until its operations are known. Then it is admitted as a read or a write. */
   transaction: shared.logIn,

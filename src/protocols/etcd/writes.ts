@@ -59,8 +59,7 @@ export async function txn(
 ): Promise<Sendable<TxnResponse> | LongResponse<TxnResponse>> {
   checkTransaction(request);
   if (!isReadOnly(request)) return transact(await call.caller.admit(policies.write), request);
-  // A token that may only write compares keys too.
-  const policy = call.caller.rights.has("read", null) ? policies.read : policies.write;
+  const policy = call.caller.rights.has("read", null) ? policies.read : policies.compare;
   return readOnlyTransaction(await call.caller.admit(policy), request);
 }
 

@@ -17,7 +17,7 @@ export const eurekaRoutes = ["/eureka", "/eureka/v2"].flatMap((root) => [
   // Some clients end it with a slash.
   route("GET", `${root}/apps/`, listServices, queries.allApplications),
   route("GET", `${root}/apps/delta`, listServices, queries.changedApplications),
-  route("GET", `${root}/apps/{app}`, readService, queries.oneApplication),
+  route("GET", `${root}/apps/{app}`, policies.discover, queries.oneApplication),
   route("GET", `${root}/apps/{app}/{id}`, readService, queries.oneInstance),
   route("GET", `${root}/instances/{id}`, listServices, queries.instanceById),
   route("GET", `${root}/vips/{vip}`, listServices, queries.byVip),

@@ -10,13 +10,7 @@ import type { Instance } from "../../state/registry/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { InstanceFeed } from "../common/instance-feed.ts";
-import {
-  instancesIn,
-  instancesNamed,
-  listedServices,
-  servicesNamed,
-  type ListedService,
-} from "../common/services.ts";
+import { instancesIn, instancesNamed, listedServices, type ListedService } from "../common/services.ts";
 import { type LongText } from "../../base/lib/long-text.ts";
 import { filterInSteps, groupInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
@@ -38,7 +32,6 @@ export function allApplications(call: HttpCall): Promise<HttpResponse> {
   return answerEncodedOnce(call, "all", function* (format, piece) {
     const { revision } = view;
     const services = listedServices(view, namespace);
-    if (services.length === 0) caller.confirmAbsence();
     const hashcode = yield* hashcodeOf(services.values().flatMap(({ instances }) => instances));
     const textOf = (service: ListedService): LongText =>
       piece(joinNames("eureka", format.mediaType, namespace, service.name), service.revision, () =>
@@ -62,6 +55,7 @@ export async function changedApplications(call: HttpCall): Promise<HttpResponse>
     const { revision } = view;
     // No client has this hash code, so all of them fetch everything.
     const known = isMissingSome ? "MISSING_1_" : feed?.indexOf(namespace).hashcode;
+    if (known === "") call.caller.requireCaughtUp();
     const counted = known === undefined ? instancesIn(view, namespace) : [];
     const changes = yield* recentChanges(view, namespace);
     const byName = yield* groupInSteps(changes, ([{ service }]) => service.toUpperCase());
@@ -82,8 +76,8 @@ async function answerEncodedOnce(
   what: string,
   list: (format: Format, piece: Piece) => LongText,
 ): Promise<HttpResponse> {
-  const { core, namespace, view } = call.caller;
-  core.clients.reads(call.caller, { namespace, prefix: "" });
+  const { namespace, view } = call.caller;
+  call.caller.discovers({ namespace, prefix: "" });
   const format = formatFor(call);
   const { mediaType } = format;
   const { body, headers } = await encodedOnce(call, {
@@ -97,7 +91,6 @@ async function answerEncodedOnce(
 export function oneApplication(call: HttpCall): Promise<HttpResponse> {
   const { view, namespace } = call.caller;
   const instances = instancesNamed(view, namespace, serviceOf(call.names));
-  call.caller.core.clients.found(call.caller, servicesNamed(view, namespace, serviceOf(call.names)));
   const { service } = instances[0] ?? notFound(call);
   const format = formatFor(call);
   const application = format.application(service.toUpperCase(), [instancesText(format, instances)]);
@@ -135,8 +128,9 @@ async function withAddress(call: HttpCall, lookup: Lookup): Promise<HttpResponse
   function* list(): LongText {
     const { revision } = caller.view;
     const instances = yield* find(caller, lookup, names["vip"]);
-    caller.core.clients.found(caller, instances);
-    if (instances.length === 0) caller.confirmAbsence();
+    for (const service of new Set(instances.map((one) => one.service)))
+      caller.discovers({ namespace: caller.namespace, service });
+    if (instances.length === 0) caller.requireCaughtUp();
     const byName = yield* groupInSteps(instances, ({ service }) => service.toUpperCase());
     const applications = byName
       .entries()
@@ -156,7 +150,7 @@ function instancesText(format: Format, instances: readonly Instance[]): LongText
 }
 
 function notFound({ caller }: HttpCall): never {
-  caller.confirmAbsence();
+  caller.requireCaughtUp();
   throw new RollcallError("not_registered", "There is no such application or instance.");
 }
 

@@ -37,7 +37,7 @@ export function headerEndpoints({ headerRegistries, headerTtlMs }: HeaderOptions
 function list(path: string, header: string): Endpoint {
   return read({
     id: "listInHeader",
-    policy: policies.readService,
+    policy: policies.discover,
     path,
     summary: `The addresses of a service in the header ${header}, separated by commas.`,
     params,
@@ -45,8 +45,7 @@ function list(path: string, header: string): Endpoint {
     answers: [{ status: 200, description: "The header has the list.", schema: null }],
     handle: async ({ caller, params: { service }, query: { namespace = caller.namespace } }) => {
       const addresses = await addressesOf(caller, namespace, service);
-      caller.core.clients.reads(caller, { namespace, service });
-      if (addresses.length === 0) caller.confirmAbsence();
+      if (addresses.length === 0) caller.requireCaughtUp();
       return { kind: "whole", status: 200, headers: { [header]: addresses.join(",") }, content: null };
     },
   });

@@ -12,11 +12,11 @@ import { givenMetadata } from "../../base/lib/reserved.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { canonicalIp } from "../../base/net/ip-address.ts";
+import type { ServingCore } from "../../serving/contract.ts";
 import { policies } from "../../serving/policy.ts";
 import { datagram } from "../../serving/request.ts";
 import { effective, type Instance } from "../../state/registry/model.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
-import type { Core } from "../../serving/contract.ts";
 import { labelOfIp } from "../dns/names.ts";
 
 /** The address for queries and responses (RFC 6762, 3). */
@@ -36,7 +36,7 @@ export class MdnsAnnouncer {
   readonly #socket: Socket;
 
   /** Resolves when it listens for queries about `service`. Rejects if the port is taken. */
-  static async open(core: Core, service: string): Promise<MdnsAnnouncer> {
+  static async open(core: ServingCore, service: string): Promise<MdnsAnnouncer> {
     // Other programs on this machine use the port too.
     const socket = createSocket({ type: "udp4", reuseAddr: true });
     socket.bind(multicast.port);
@@ -65,7 +65,7 @@ export class MdnsAnnouncer {
 
 /** One datagram for each instance, because clients need all its records together. Never rejects. */
 export async function respond(
-  core: Core,
+  core: ServingCore,
   message: Buffer,
   { service, address }: { readonly service: string; readonly address: string },
 ): Promise<readonly Buffer[]> {
@@ -76,10 +76,9 @@ export async function respond(
   const request = datagram("mdns", "udp", address, (thrown) => {
     if (!(thrown instanceof RollcallError)) core.reportBug("mDNS query failed", thrown);
   });
-  await core.serve(request, policies.readService, (caller) => {
+  await core.serve(request, policies.discover, (caller) => {
     // Clients add up all responses, so a member that may have outdated instances stays silent.
-    caller.confirmAbsence();
-    core.clients.reads(caller, { namespace: "default", service });
+    caller.requireCaughtUp();
     responses = responsesTo(query, caller.view, service);
   });
   return responses;

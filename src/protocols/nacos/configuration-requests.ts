@@ -13,13 +13,15 @@ const missing = 300;
 /** A tag names a variant of a configuration. There are none, because publishing one is refused. */
 const taggedName = givenName.extend({ tag: text });
 
+/** A listener learns only which configurations to read again. */
+export const listenToConfigurations = { ...policies.readConfigurations, shows: "nothing" } as const;
+
 export const configurationRequests: readonly (readonly [name: string, type: RequestType])[] = [
   [
     "ConfigQueryRequest",
     requestType(policies.readConfigurations, taggedName, ({ caller }, given) => {
       const found = findConfiguration(caller.view, nameOf(caller, given));
       if (found === null || given.tag !== "") {
-        caller.confirmAbsence();
         // The Rust client cannot decode a response without these fields.
         const required = { lastModified: 0, beta: false };
         return failureOf("ConfigQueryResponse", 404, missing, "config data not exist", required);
@@ -56,7 +58,7 @@ export const configurationRequests: readonly (readonly [name: string, type: Requ
   [
     "ConfigBatchListenRequest",
     requestType(
-      policies.readConfigurations,
+      listenToConfigurations,
       z.object({
         listen: z.boolean(),
         configListenContexts: z.array(givenName.extend({ md5: text })).max(listenedMax),

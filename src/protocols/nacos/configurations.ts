@@ -21,6 +21,7 @@ import { isInForce } from "../../state/common/versions.ts";
 import { filterInSteps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { changeKeys, type Decision, type Writer } from "./change-keys.ts";
+import { recordWriter } from "./records.ts";
 import {
   configurationIn,
   decodeConfiguration,
@@ -200,7 +201,7 @@ export async function remove(
         operations.push({ kind: "put", name: deletedKeyName(name), value, lease: "" });
       return { operations, result: true };
     });
-    await forgetOldest({ caller: writer.caller.core.own }, name.namespace);
+    await forgetOldest({ caller: recordWriter(writer.caller) }, name.namespace);
     return isRemoved;
   } catch (error) {
     // Deleting is how a full cluster gets space again.

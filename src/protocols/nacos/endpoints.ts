@@ -137,7 +137,6 @@ export const configurationEndpoints: readonly Endpoint[] = [
       const find = deleted ? configurations.findDeleted : configurations.findConfiguration;
       const found = find(caller.view, { namespace, group, dataId });
       if (found !== null) return json<Configuration>(200, found);
-      caller.confirmAbsence();
       throw new RollcallError(
         "not_found",
         `There is no ${deleted ? "deleted " : ""}configuration ${group}/${dataId}.`,

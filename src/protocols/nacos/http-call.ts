@@ -115,7 +115,7 @@ export function refusal(api: NacosCall["api"], { code, message }: RollcallError)
 
 /** For "does not exist". Throws `unavailable` at a member that cannot tell yet. */
 export function absent(call: NacosCall, kind: Failure, detail: string, status?: number): HttpResponse {
-  call.caller.confirmAbsence();
+  call.caller.requireCaughtUp();
   return failure(call, kind, detail, status);
 }
 

@@ -55,7 +55,7 @@ async function select(call: NacosCall, isBlur: boolean): Promise<readonly Listed
   const named = await listConfigurations(caller, namespaceOf(call.caller, tenantIn(call)), (one) =>
     ids.size > 0 ? ids.has(idOf(one)) : fits(dataId, one.dataId) && fits(group, one.group),
   );
-  if (named.length === 0) caller.confirmAbsence();
+  if (named.length === 0) caller.requireCaughtUp();
   if (appName === "" && content === "" && tags.size === 0 && types.size === 0) return named;
   const selected = new Set<Key>();
   for await (const found of decoded(named))
@@ -121,10 +121,7 @@ export function details(call: NacosCall): HttpResponse {
   const { view } = call.caller;
   const name = nameIn(call);
   const [key, found] = [view.key(configurationKeyName(name)), findConfiguration(view, name)];
-  if (key === null || found === null) {
-    call.caller.confirmAbsence();
-    return text(200, "");
-  }
+  if (key === null || found === null) return text(200, "");
   const { by: createUser, description: desc, tags: configTags, use, effect, schema } = found;
   const times = { createTime: key.createdAt, modifyTime: key.modifiedAt };
   return json(200, {

@@ -1,6 +1,7 @@
 /** Reads, publishes and deletes configurations over HTTP. Clients wait for changes with a long poll. */
 
 import { unescape } from "node:querystring";
+import { waitFor } from "../../serving/wait.ts";
 import { configurationKeyName, type ConfigurationName } from "../../state/keyspace/configuration-keys.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
@@ -101,7 +102,7 @@ export async function waitForChange(call: NacosCall): Promise<HttpResponse> {
     const [watched, names] = [caller.core.shared(WatchedNames), ranges.map(({ name }) => name)];
     watched.mustTake(names);
     const leftMs = exchange.startedAtMs + waitMs - performance.now();
-    const held = caller.waitFor({ awaited: ranges.map(selectKeys), waitMs: leftMs });
+    const held = waitFor(caller, { awaited: ranges.map(selectKeys), waitMs: leftMs });
     const end = await held.finally(() => watched.giveBack(names));
     // After a 503, clients poll another member.
     if (end === "sentAway")

@@ -20,7 +20,7 @@ import { changeKeys, type Decision } from "./change-keys.ts";
 import { countConfigurations } from "./configurations.ts";
 import { absent, consoleSuccess, failure, success, type NacosCall } from "./http-call.ts";
 import { namespaceOf, readNamespace, tenantOf } from "./names.ts";
-import { putRecord, recordIn } from "./records.ts";
+import { putRecord, recordIn, allRecords, recordWriter } from "./records.ts";
 
 const folder = ".namespaces";
 const namespaceRecord = z.object({ namespaceName: text(128), namespaceDesc: text(256, 0) });
@@ -41,12 +41,12 @@ function changeRecord(
   const { caller } = call;
   caller.must("write", { kind: "configurations", namespace, name: "" });
   const keyName = nacosKeyName(folder, namespace);
-  return changeKeys({ caller: caller.unrestricted }, [keyName], () => decide(keyName));
+  return changeKeys({ caller: recordWriter(caller) }, [keyName], () => decide(keyName));
 }
 
 function recordOf(call: NacosCall, namespace: string) {
   if (!isVisible(call, namespace)) return null;
-  return recordIn(namespaceRecord, call.caller.unrestricted.view.key(nacosKeyName(folder, namespace)));
+  return recordIn(namespaceRecord, allRecords(call.caller).key(nacosKeyName(folder, namespace)));
 }
 
 function exists(call: NacosCall, namespace: string): boolean {
@@ -85,8 +85,8 @@ export function readAny(call: NacosCall): HttpResponse {
 
 export function list(call: NacosCall): HttpResponse {
   const { view } = call.caller;
-  const counts = configurationCounts(call.caller.unrestricted.view, view);
-  const created = (call.caller.unrestricted.view.keys(nacosKeysBelow(folder))?.keys ?? []).map(
+  const counts = configurationCounts(allRecords(call.caller), view);
+  const created = (allRecords(call.caller).keys(nacosKeysBelow(folder))?.keys ?? []).map(
     ({ name }) => namesInKey(name).at(-1) ?? "",
   );
   const withServices = view.namespaces().map(({ name }) => name);

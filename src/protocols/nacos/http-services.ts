@@ -140,7 +140,7 @@ export async function read(call: NacosCall): Promise<HttpResponse> {
 function placesIn({ parameters, caller }: NacosCall, group: string | null): readonly Place[] {
   const namespace = namespaceOf(caller, parameters.text("namespaceId"));
   const services = servicesOf(caller.view, namespace, group);
-  if (services.length === 0) caller.confirmAbsence();
+  if (services.length === 0) caller.requireCaughtUp();
   return services.map((service) => ({ namespace, service }));
 }
 

@@ -19,9 +19,7 @@ const raiseEveryMsMin = 5_000;
 
 /** A member without a leader gives its lists the time of its data, so that clients keep newer ones from elsewhere. */
 export function listTime(core: Core): number {
-  const { member } = core.own;
-  const ageMs = member.leader() === null ? Math.ceil(member.staleMs()) : 0;
-  return Math.max(core.shared(ListClock).now() - ageMs, 1);
+  return core.shared(ListClock).now();
 }
 
 class ListClock {
@@ -36,7 +34,9 @@ class ListClock {
   /** A follower estimates cluster time, and corrects the estimate when an entry arrives during an election grace. */
   now(): number {
     this.#lastMs = Math.max(this.#lastMs, this.#read());
-    return this.#lastMs;
+    const { member } = this.#own;
+    const ageMs = member.leader() === null ? Math.ceil(member.staleMs()) : 0;
+    return Math.max(this.#lastMs - ageMs, 1);
   }
 
   #read(): number {

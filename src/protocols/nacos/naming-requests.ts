@@ -77,13 +77,14 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
   [
     "SubscribeServiceRequest",
     requestType(
-      policies.readService,
+      policies.discover,
       z.object({ ...service, subscribe: flag, clusters: text }),
       async (asked, { subscribe, clusters, ...given }) => {
         const wanted = { ...placeIn(asked, "read", given), clusters, healthyOnly: false };
         const { client, caller } = asked;
         if (subscribe) {
-          if (!hasInstances(caller.view, wanted)) caller.confirmAbsence();
+          // The shared list does not come from this view, so a starting member would not refuse an empty one.
+          if (!hasInstances(caller.view, wanted)) caller.requireCaughtUp();
           const list = await client.subscribe(caller, wanted);
           return answerOf("SubscribeServiceResponse", {}, list.encodeWith);
         }
@@ -96,7 +97,7 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
   [
     "ServiceQueryRequest",
     requestType(
-      policies.readService,
+      policies.discover,
       z.object({ ...service, cluster: text, healthyOnly: flag }),
       async (asked, { cluster, healthyOnly, ...given }) => {
         const wanted = { ...placeIn(asked, "read", given), clusters: cluster, healthyOnly };
@@ -118,7 +119,7 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
       ({ caller }, { pageNo, pageSize, ...given }) => {
         const namespace = namespaceOf(caller, given.namespace);
         const services = servicesOf(caller.view, namespace, given.groupName || defaultGroup);
-        if (services.length === 0) caller.confirmAbsence();
+        if (services.length === 0) caller.requireCaughtUp();
         const serviceNames = pageOf(services, pageNo, pageSize).map(({ name }) => name);
         return answerOf("ServiceListResponse", { count: services.length, serviceNames });
       },

@@ -25,12 +25,12 @@ const [shared, leaving] = ["true", "leaving"];
 
 /** The addresses of all connections at one member, so that a change of an instance finds its providers. */
 export class ProvidedAddresses {
-  readonly own: Caller;
+  readonly writer: Caller;
   readonly #byKey = new Map<string, readonly ProvidedAddress[]>();
 
   constructor(core: Core) {
-    this.own = core.own;
-    this.own.follow(selectServices(), {
+    this.writer = core.own;
+    this.writer.follow(selectServices(), {
       changed: (_, events) => events.forEach((event) => this.#restore(event)),
     });
   }
@@ -83,7 +83,7 @@ export class ProvidedAddress {
   }
 
   get #present(): Instance | null {
-    return this.#all.own.view.instance(this.key);
+    return this.#all.writer.view.instance(this.key);
   }
 
   /** Calls of `provide` and `withdraw` must not overlap. */
@@ -126,7 +126,7 @@ export class ProvidedAddress {
     if (declared === null || this.#restoring !== null || !isNeeded(this.#present)) return;
     // `#restoring` must be set before the registration begins.
     this.#restoring = Promise.resolve()
-      .then(() => this.#register(this.#all.own, declared, isNeeded))
+      .then(() => this.#register(this.#all.writer, declared, isNeeded))
       .finally(() => (this.#restoring = null))
       // It may have changed again meanwhile.
       .then(

@@ -43,7 +43,7 @@ export class ProvidedService {
   /** The client is gone. Resolves with the number of its addresses. */
   async leave(): Promise<number> {
     const { size } = this.addresses;
-    await this.#next(() => this.#withdraw(this.#all.own, () => true, true));
+    await this.#next(() => this.#withdraw(this.#all.writer, () => true, true));
     return size;
   }
 

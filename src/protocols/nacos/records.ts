@@ -1,6 +1,7 @@
 /** Small JSON records that the gateway keeps in keys. They are validated on every read, like any other input. */
 
 import type { z } from "zod";
+import type { Caller } from "../../serving/contract.ts";
 import type { Comparison, Key, Put } from "../../state/keyspace/model.ts";
 import type { KeyspaceView } from "../../state/keyspace/view.ts";
 
@@ -25,4 +26,14 @@ export function putRecord(name: string, record: object, lease = ""): Put {
 /** Holds if nobody has written the key since this member read it. */
 export function isUnchanged(keyspace: KeyspaceView, name: string): Comparison {
   return { name, target: "modRevision", is: "=", value: keyspace.key(name)?.modRevision ?? 0 };
+}
+
+/** For the records of namespaces, which no grant covers, and for counting. Check what the token may see first. */
+export function allRecords(caller: Caller): KeyspaceView {
+  return caller.core.own.view;
+}
+
+/** For a change of such records. Check the right with `must` first. */
+export function recordWriter(caller: Caller): Caller {
+  return caller.unrestricted;
 }

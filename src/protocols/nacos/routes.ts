@@ -2,6 +2,7 @@
 
 import type { Route } from "../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
+import { listenToConfigurations } from "./configuration-requests.ts";
 import { nacosRoute as route, type Handler } from "./http-call.ts";
 import * as search from "./http-configuration-search.ts";
 import * as configurations from "./http-configurations.ts";
@@ -36,7 +37,7 @@ export const nacosRoutes: readonly Route[] = [
     // In version 3 this is also the heartbeat.
     route("POST", path, path.startsWith("v3") ? keep : write, instances.register),
     route("DELETE", path, keep, instances.deregister),
-    route("GET", `${path}/list`, read, instances.list),
+    route("GET", `${path}/list`, policies.discover, instances.list),
   ]),
   ...["v1", "v2"].flatMap((version) => [
     route("GET", `${version}/ns/instance`, read, instances.read),
@@ -60,7 +61,7 @@ export const nacosRoutes: readonly Route[] = [
   route("GET", "v1/cs/configs", readConfiguration, readVersion1),
   route("POST", "v1/cs/configs", writeConfiguration, writeVersion1),
   route("DELETE", "v1/cs/configs", writeConfiguration, configurations.erase),
-  route("POST", "v1/cs/configs/listener", readConfiguration, configurations.waitForChange),
+  route("POST", "v1/cs/configs/listener", listenToConfigurations, configurations.waitForChange),
   route("GET", "v1/cs/history", readConfiguration, readHistory),
   route("GET", "v2/cs/config", readConfiguration, configurations.read),
   route("POST", "v2/cs/config", writeConfiguration, configurations.write),

@@ -67,8 +67,7 @@ export async function currentList(caller: Caller, wanted: Wanted): Promise<Servi
   // The time at which the instances are read. A later one would let this list replace a newer one.
   const time = listTime(caller.core);
   const selection = await inTurns(selectHosts(caller.view, wanted), caller);
-  caller.core.clients.reads(caller, { namespace: wanted.namespace, service: serviceOf(wanted.service) });
-  if (selection.hosts.length === 0) caller.confirmAbsence();
+  if (selection.hosts.length === 0) caller.requireCaughtUp();
   return serviceInfo(wanted, selection, time);
 }
 

@@ -35,27 +35,19 @@ export const prometheusEndpoints: readonly Endpoint[] = [
     handle: (call) => {
       const { caller, query } = call;
       const { namespace = caller.namespace } = query;
-      caller.core.clients.reads(caller, { namespace, prefix: "" });
+      caller.discovers({ namespace, prefix: "" });
       return listTargets(call, query, null);
     },
   }),
   read({
     id: "listTargetsOfService",
-    policy: policies.readService,
+    policy: policies.discover,
     path: "/http_sd/{service}",
     summary: "The instances of one service, as targets for Prometheus.",
     params: { service: serviceName },
     query,
     answers,
-    handle: (call) => {
-      const {
-        caller,
-        params: { service },
-        query,
-      } = call;
-      caller.core.clients.reads(caller, { namespace: query.namespace ?? caller.namespace, service });
-      return listTargets(call, query, service);
-    },
+    handle: (call) => listTargets(call, call.query, call.params.service),
   }),
 ];
 
@@ -83,7 +75,6 @@ async function listTargets(
     revision,
     encode: (piece) => within("[", withCommas(texts(piece)), "]"),
   });
-  if (body === "[]") call.caller.confirmAbsence();
   return { kind: "whole", status: 200, headers, content: { mediaType: "application/json", body } };
 }
 

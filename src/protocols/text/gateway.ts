@@ -13,7 +13,7 @@ import type { Gateway } from "../gateway.ts";
 export const textEndpoints: readonly Endpoint[] = [
   read({
     id: "listAsText",
-    policy: policies.readService,
+    policy: policies.discover,
     path: "/text/{service}",
     summary: "One line `host:port` for each instance.",
     params: { service: serviceName },
@@ -27,9 +27,7 @@ export const textEndpoints: readonly Endpoint[] = [
     answers: [{ status: 200, description: "The lines.", schema: null, mediaTypes: ["text/plain"] }],
     handle: async ({ caller, params: { service }, query }) => {
       const { namespace = caller.namespace } = query;
-      caller.core.clients.reads(caller, { namespace, service });
       const instances = caller.view.instances(namespace, service, toFilter(query));
-      if (instances.length === 0) caller.confirmAbsence();
       return longText(
         { caller },
         linesOf(instances.slice(0, query.limit), query.column ?? null),

@@ -14,7 +14,7 @@ import { discover, type XdsFeeds } from "./stream.ts";
 export const streamPath = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources";
 
 /** The token is in the first message, so it is checked there. */
-const connect: Policy = { right: "open", scope: "nothing", priority: "read" };
+const connect: Policy = { right: "open", scope: "nothing", priority: "read", shows: "nothing" };
 
 /** Programs that follow the same service send the same bytes. These are decoded once. */
 function remembered<Value>(type: Message<Value>): Message<Value> {

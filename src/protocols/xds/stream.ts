@@ -74,7 +74,10 @@ async function admit(
   { node, versionInfo }: DiscoveryRequest,
 ): Promise<Client> {
   // gRPC cannot send a token in a header.
-  const caller = await call.caller.admit(policies.readService, metadataOf(node, "token"));
+  const caller = await call.caller.admit(
+    { ...policies.readService, shows: "nothing" },
+    metadataOf(node, "token"),
+  );
   const subscription = call.stayOpen();
   subscription.bind(caller);
   // The client may come from a member that was further ahead. It must not get anything older than it has.
@@ -196,7 +199,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
 
   /** Envoy asks for all clusters, and deletes those that a response lacks. */
   #followServices(): Promise<void> {
-    this.#caller.confirmAbsence();
+    this.#caller.requireCaughtUp();
     this.#services ??= this.#feeds.services.subscribe(
       this.#caller,
       servicesTopic(this.#namespace),
@@ -265,7 +268,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
         this,
       );
       this.#followed.set(name, feed);
-      if (feed.value.isEmpty) this.#caller.confirmAbsence();
+      if (feed.value.isEmpty) this.#caller.requireCaughtUp();
     } catch (error) {
       if (!(error instanceof RollcallError && error.code === "forbidden")) throw error;
       // It must not end the stream, which all channels of the program share.

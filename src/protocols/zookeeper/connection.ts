@@ -9,7 +9,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { JuteError, JuteReader, JuteWriter } from "../../base/lib/jute.ts";
 import { StreamClosed } from "../../base/net/frame-reader.ts";
 import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
-import type { Caller, Core, Subscription } from "../../serving/contract.ts";
+import type { Caller, Subscription, ServingCore } from "../../serving/contract.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { timeouts } from "../../serving/timeouts.ts";
 import { drained } from "../../base/net/slow-reader.ts";
@@ -48,7 +48,7 @@ export interface ZooKeeperPort extends SharedServer {
 
 export class Connection implements Watcher {
   readonly #port: ZooKeeperPort;
-  readonly #core: Core;
+  readonly #core: ServingCore;
   readonly #socket: Socket;
   readonly #watches: Watches;
   readonly #login: Login;

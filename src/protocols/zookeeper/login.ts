@@ -16,7 +16,7 @@ export const policies = {
   connect: shared.probe,
   session: shared.inspectMember,
   /** A consumer needs no grant on keys: it sees the nodes that announce the services that it may read. */
-  read: { right: "read", scope: "nothing", priority: "read" },
+  read: { right: "read", scope: "nothing", priority: "read", shows: "data" },
   write: shared.writeKeys,
 } as const satisfies Record<string, Policy>;
 

@@ -80,7 +80,7 @@ export function readKeys(registry: MachineView, range: KeyRange, query: KeyQuery
 /** Records a client that lists the keys of one service as its consumer. */
 export function recordConsumer(caller: Caller, range: KeyRange): void {
   const consumed = consumedBy(caller, range);
-  if (consumed !== null) caller.core.clients.reads(caller, consumed);
+  if (consumed !== null) caller.discovers(consumed);
 }
 
 /** The services that a client discovers when it lists this range; null for none. */

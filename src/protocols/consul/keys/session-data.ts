@@ -4,7 +4,7 @@ import { z } from "zod";
 import { checksOf } from "../../../serving/legacy/any-version.ts";
 import { keyRoots, type Lease } from "../../../state/keyspace/model.ts";
 import { nodesPlace } from "../../../state/registry/model.ts";
-import type { Caller, Core } from "../../../serving/contract.ts";
+import type { Caller, ServingCore } from "../../../serving/contract.ts";
 import { serviceResource } from "../../../serving/rights.ts";
 import { Directory } from "../directory.ts";
 import { readJson } from "../facts.ts";
@@ -55,7 +55,7 @@ export function failingCheck(caller: Caller, session: SessionData): string | nul
 const lookEveryMs = 500;
 
 /** The leader looks at the sessions only after a check has failed. */
-export function endFailedSessions(core: Core): void {
+export function endFailedSessions(core: ServingCore): void {
   let seenFailures = -1;
   core.whileLeader("end Consul sessions whose checks fail", lookEveryMs, async (own) => {
     await core.shared(Directory).catchUp();

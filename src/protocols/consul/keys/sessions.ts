@@ -141,7 +141,7 @@ async function answerSessions(call: ConsulCall, listed: () => readonly Lease[]):
   const seen = call.query.get("index") ?? "";
   if (!["", "0"].includes(seen)) await waitUntil(call, [], () => indexOf(listed()) !== seen, lookEveryMs);
   const sessions = listed();
-  if (sessions.length === 0) call.caller.confirmAbsence();
+  if (sessions.length === 0) call.caller.requireCaughtUp();
   const headers = { ...queryHeaders(call, 0), "X-Consul-Index": indexOf(sessions) };
   const sorting = sortInSteps(sessions, (left, right) => compareText(left.id, right.id));
   const sorted = await inTurns(sorting, call.caller);

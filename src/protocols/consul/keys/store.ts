@@ -3,6 +3,7 @@
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { readBytes } from "../../../serving/listeners/http/body.ts";
 import { invalidArgument } from "../../../serving/input/invalid.ts";
+import { waitFor } from "../../../serving/wait.ts";
 import type { RegistryEvent } from "../../../state/machine/commands.ts";
 import { isWithin } from "../../../state/keyspace/keys-before.ts";
 import { keyRoots, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
@@ -28,7 +29,6 @@ export async function readKeys(call: ConsulCall): Promise<HttpResponse> {
   const headers = queryHeaders(call, await revisionAfter(call, range));
   const keys = keysIn(call.caller.view, range);
   recordConsumer(call.caller, range);
-  if (keys.length === 0) call.caller.confirmAbsence();
   if (keys.length === 0 && isList && name === "") return json(200, [], headers);
   if (keys.length === 0) return { kind: "whole", status: 404, headers, content: null };
   // Consul accepts the misspelling too.
@@ -57,7 +57,7 @@ async function revisionAfter(call: ConsulCall, range: KeyRange): Promise<number>
   const waitMs = call.exchange.startedAtMs + waitMsOf(call) - performance.now();
   const hasChanged =
     (revision === null ? hasChangedSince(caller.view, range, seen) : revision > seen) ||
-    (await caller.waitFor({ awaited: [selectKeys(range)], waitMs })) === "met";
+    (await waitFor(caller, { awaited: [selectKeys(range)], waitMs })) === "met";
   return keyRevision() ?? (hasChanged ? caller.view.revision : seen);
 }
 

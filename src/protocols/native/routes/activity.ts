@@ -13,12 +13,12 @@ export const whoAmI: Endpoint = read({
   path: "/v1/whoami",
   summary: "What the token of this request may do. Without tokens, every client has full access.",
   answers: [{ status: 200, description: "The rights.", schema: schemas.caller }],
-  handle: ({ caller: { name, identity, rights } }) =>
+  handle: ({ caller: { name, token, rights } }) =>
     json(200, {
       name,
       rights: accessRights.filter((right) => rights.has(right, null)),
       namespace: rights.onlyNamespace,
-      servicePrefix: identity.token?.servicePrefix ?? null,
+      servicePrefix: token?.servicePrefix ?? null,
       grants: grantsJson(rights.grants),
     }),
 });

@@ -23,7 +23,8 @@ export const listClients: Endpoint = read({
   summary: "The clients of all members and protocols. A member forgets its clients when it restarts.",
   query,
   answers,
-  handle: async ({ caller, query: { limit } }) => json(200, listOf(await caller.clients(null), limit, false)),
+  handle: async ({ caller, query: { limit } }) =>
+    json(200, listOf(await caller.cluster.clients(null), limit, false)),
 });
 
 export const listConsumers: Endpoint = read({
@@ -35,7 +36,7 @@ export const listConsumers: Endpoint = read({
   query,
   answers,
   handle: async ({ caller, namespace, params: { service }, query: { limit } }) =>
-    json(200, listOf(await caller.clients({ namespace, service }), limit, true)),
+    json(200, listOf(await caller.cluster.clients({ namespace, service }), limit, true)),
 });
 
 function listOf(byMember: ClientsByMember, limit: number, areConsumers: boolean): ClientList {

@@ -58,8 +58,7 @@ export const addMember: Endpoint = write({
   answers: [{ status: 200, description: "The cluster with the new member.", schema: schemas.cluster }],
   errors: ["conflict"],
   handle: async ({ caller, body: { id, peerUrl, clientUrl }, options }) => {
-    await caller
-      .operateCluster()
+    await caller.cluster
       .changeMembership({ kind: "addLearner", id, peerUrl, clientUrl }, options.timeoutMs)
       .catch((error: unknown) => explainRefusal(error, caller.member, id, `${id} is a member already`));
     return clusterResponse({ caller });
@@ -79,8 +78,7 @@ export const promoteMember: Endpoint = write({
   errors: ["conflict", "not_found"],
   handle: async ({ caller, params: { id }, options }) => {
     await mustBeMember(caller.member, id);
-    await caller
-      .operateCluster()
+    await caller.cluster
       .changeMembership({ kind: "promote", id }, options.timeoutMs)
       .catch((error: unknown) =>
         explainRefusal(error, caller.member, id, `${id} is a voter already`, isVoter),
@@ -102,7 +100,7 @@ export const removeMember: Endpoint = write({
   errors: ["conflict", "not_found"],
   handle: async ({ caller, params: { id }, options }) => {
     await mustBeMember(caller.member, id);
-    await caller.operateCluster().changeMembership({ kind: "remove", id }, options.timeoutMs);
+    await caller.cluster.changeMembership({ kind: "remove", id }, options.timeoutMs);
     return clusterResponse({ caller });
   },
 });
@@ -120,7 +118,7 @@ export const transferLeadership: Endpoint = write({
   errors: ["conflict", "not_found"],
   handle: async ({ caller, body: { to }, options }) => {
     if (to !== undefined) await mustBeMember(caller.member, to);
-    await caller.operateCluster().transferLeadership(to ?? null, options.timeoutMs);
+    await caller.cluster.transferLeadership(to ?? null, options.timeoutMs);
     return json(200, { leader: caller.member.leader(), term: caller.member.term() });
   },
 });
@@ -136,7 +134,7 @@ export const compact: Endpoint = write({
   answers: [
     { status: 200, description: "The last index that the snapshot covers.", schema: schemas.compacted },
   ],
-  handle: async ({ caller }) => json(200, { index: await caller.operateCluster().compact() }),
+  handle: async ({ caller }) => json(200, { index: await caller.cluster.compact() }),
 });
 
 export const backup: Endpoint = read({
@@ -149,8 +147,7 @@ export const backup: Endpoint = read({
     { status: 200, description: "The backup.", schema: null, mediaTypes: ["application/octet-stream"] },
   ],
   handle: async ({ caller, exchange }) => {
-    const bytes = await caller.operateCluster().backup();
-    caller.releaseSlot();
+    const bytes = await caller.cluster.backup();
     const isCompressed = takesGzip(exchange.request);
     return {
       kind: "stream",

@@ -2,6 +2,7 @@
 
 import type { Explanation, Json } from "../../../api/types.ts";
 import { joinNames } from "../../../base/lib/names.ts";
+import { waitFor } from "../../../serving/wait.ts";
 import { matches } from "../../../state/registry/query.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import type { InstanceFilter, ServiceSummary } from "../../../state/registry/view.ts";
@@ -45,7 +46,7 @@ const query = {
 
 export const discover: Endpoint = read({
   id: "discoverInstances",
-  policy: policies.readService,
+  policy: policies.discover,
   path: "/v1/services/{service}/instances",
   summary: "The instances of a service. An unknown service has none.",
   params: { service: serviceName },
@@ -75,15 +76,14 @@ export const discover: Endpoint = read({
       filter: toFilter(query),
       limit: query.limit ?? null,
     };
-    caller.core.clients.reads(caller, list);
     const afterRevision = revisionIn(caller.member.clusterId, query.afterRevision);
     const summary = (): ServiceSummary => caller.view.service(namespace, params.service);
     if (afterRevision !== null)
-      await caller.waitFor(
+      await waitFor(
+        caller,
         { awaited: [list], waitMs: level.waitMs },
         () => summary().revision > afterRevision,
       );
-    if (summary().instances.total === 0) caller.confirmAbsence();
     return query.order === "id"
       ? encodedList(call, list)
       : longText(call, listText(call, list, query), "application/json");
@@ -132,15 +132,13 @@ function encodedList(call: EndpointCall, list: List): Promise<HttpResponse<never
   });
 }
 
-function* listText(
-  { caller: { view, core } }: EndpointCall,
-  list: List,
-  { order, nearZone = "" }: OrderQuery,
-): LongText {
+function* listText({ caller }: EndpointCall, list: List, { order, nearZone = "" }: OrderQuery): LongText {
+  const { view, core } = caller;
   const { namespace, service, filter, limit } = list;
   const { revision, protected: isProtected } = view.service(namespace, service);
   const trafficSplit = splitJson(view.settings(namespace, service).trafficSplit);
   const found = yield* filterInSteps(view.instances(namespace, service), (one) => matches(one, filter));
+  if (found.length === 0) caller.requireCaughtUp();
   const instances = yield* ordered(found, {
     order,
     nearZone,

@@ -121,7 +121,6 @@ export const get: Endpoint = read({
   handle: (call) => {
     const key = keyOf(call);
     const instance = call.caller.view.instance(key);
-    if (instance === null) call.caller.confirmAbsence();
     if (instance === null)
       throw new RollcallError(
         "not_registered",
@@ -157,7 +156,7 @@ export const drain: Endpoint = write({
         ...(reason === undefined ? {} : { reason }),
       }),
     );
-    const waitingFor = await call.caller.awaitSubscribers(revision, waitMs);
+    const waitingFor = await call.caller.cluster.awaitSubscribers(revision, waitMs);
     if (waitingFor.length === 0) return json(200, { revision, propagated: true });
     return json(200, { revision, propagated: false, waitingFor });
   },

@@ -2,7 +2,12 @@
 
 import type { ErrorCode } from "../../../base/lib/errors.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
-import type { Renewal, RenewalResult } from "../../../serving/member.ts";
+import {
+  renewalError,
+  type Renewal,
+  type RenewalResult,
+  type FailedRenewal,
+} from "../../../serving/member.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { keyOf, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
@@ -11,7 +16,6 @@ import { body, bodySizes, optionalBody } from "../../../serving/listeners/http/b
 import { leftAfterRenewalMs, renewAfterMs, renewedJson } from "../schema/render.ts";
 import { serviceName } from "../../../serving/input/schema-parts.ts";
 import { renewal, renewals } from "../schema/request-schemas.ts";
-import { renewalError, type FailedRenewal } from "../../../serving/member.ts";
 
 export const renewOne: Endpoint = write({
   id: "renewInstance",
@@ -59,7 +63,7 @@ export const renewMany: Endpoint = write({
           ? { ok: true as const, expiresInMs: expiresInMs(result.ttlMs), incarnation: result.incarnation }
           : { ok: false as const, code: result.code, detail: result.detail },
       ),
-      renewAfterMs: renewAfterMs(shortestTtlMs(results), call.caller.core),
+      renewAfterMs: renewAfterMs(shortestTtlMs(results), call.exchange.server.core),
     });
   },
 });

@@ -9,6 +9,7 @@ import { policies } from "../../../serving/policy.ts";
 import * as schemas from "../../../api/schemas.ts";
 import { noBody } from "../../../serving/listeners/http/body.ts";
 import { badCursor, pageParameters } from "../../../serving/listeners/http/parameters.ts";
+import { allRecords } from "../../nacos/records.ts";
 import { serviceJson } from "../schema/render.ts";
 import { serviceName, text } from "../../../serving/input/schema-parts.ts";
 import { ifChangedHeader } from "../../../serving/listeners/http/preconditions.ts";
@@ -83,7 +84,7 @@ export const listNamespaces: Endpoint = read({
   handle: ({ caller, query: { limit, cursor } }) => {
     const after = nameIn(cursor);
     const withServices = caller.view.namespaces();
-    const others = new Set(configurationCounts(caller.unrestricted.view, caller.view).keys());
+    const others = new Set(configurationCounts(allRecords(caller), caller.view).keys());
     for (const { name } of withServices) others.delete(name);
     const rows = [...withServices, ...[...others].map((name) => ({ name, services: 0, instances: 0 }))]
       .filter(({ name }) => after === null || name > after)

@@ -68,7 +68,7 @@ const tokenChange = strict({
 
 export const listTokens: Endpoint = read({
   id: "listTokens",
-  policy: policies.manageTokens,
+  policy: policies.listTokens,
   path: "/v1/tokens",
   summary: "The tokens, sorted by name, without their secrets.",
   query: pageParameters,

@@ -65,6 +65,12 @@ export const watchServices: Endpoint = watch({
     subscription.onEnd(() => watched.giveBack(names));
     // The client may come from a member that was further ahead. It must not get anything older than it has.
     await caller.read({ minRevision: afterRevision, waitMs: core.limits.watch.behindWaitMs });
+    // The view refuses these queries if the snapshot would have a false absence.
+    if (afterRevision === null) {
+      for (const service of filter.services) caller.view.service(namespace, service);
+      for (const prefix of names.length === 0 ? [""] : filter.prefixes)
+        caller.view.services(namespace, { prefix, after: null, limit: 1 });
+    }
     return {
       kind: "stream",
       mediaType: mediaTypes[format],

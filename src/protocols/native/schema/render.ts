@@ -3,6 +3,7 @@
  * `undefined`, because the compiler does not check the names in a conditional spread.
  */
 
+import type { Exchange } from "../../../serving/listeners/http/exchange.ts";
 import type { ResponseHeaders } from "../../../serving/listeners/http/response.ts";
 import { revisionTag } from "../../../serving/listeners/http/preconditions.ts";
 import type { HistoryEventJson, InstanceJson, Json, ServiceJson, SettingsJson } from "../../../api/types.ts";
@@ -15,7 +16,7 @@ import {
 } from "../../../state/registry/model.ts";
 import { isSuspect, statusCause } from "../../../state/registry/status.ts";
 import type { HistoryEvent, ServiceSummary } from "../../../state/registry/view.ts";
-import type { Caller, Core, SuccessOf } from "../../../serving/contract.ts";
+import type { Caller, SuccessOf, ServingCore } from "../../../serving/contract.ts";
 import { checkJson, serviceCheckJson } from "./checks.ts";
 
 /**
@@ -129,7 +130,7 @@ const renewalStretch = 1 / 2;
 /** What the response to a write needs beside the result. */
 export interface RenderContext {
   readonly caller: Caller;
-  readonly exchange: { readonly startedAtMs: number };
+  readonly exchange: Exchange;
 }
 
 /** When to renew next, in milliseconds from now. */
@@ -138,7 +139,7 @@ export function renewAfterMs(
   {
     random,
     overload,
-  }: Pick<Core, "random"> & { readonly overload: { readonly pressure: { readonly load: number } } },
+  }: Pick<ServingCore, "random"> & { readonly overload: { readonly pressure: { readonly load: number } } },
 ): number {
   const share = renewalShare * (1 + renewalStretch * overload.pressure.load);
   return Math.floor(ttlMs * share * (1 - renewalJitter * random()));
@@ -159,21 +160,21 @@ export function renewedJson(
   return {
     ttlMs,
     expiresInMs: leftAfterRenewalMs(ttlMs, context),
-    renewAfterMs: renewAfterMs(ttlMs, context.caller.core),
+    renewAfterMs: renewAfterMs(ttlMs, context.exchange.server.core),
     incarnation,
   };
 }
 
 export function registeredJson(
   { instance, revision, created, changed }: SuccessOf<"register">,
-  { caller }: RenderContext,
+  { caller, exchange }: RenderContext,
 ): Json<"registered"> {
   return {
     instance: singleInstanceJson(caller, instance),
     revision,
     created,
     changed,
-    renewAfterMs: renewAfterMs(instance.declared.ttlMs, caller.core),
+    renewAfterMs: renewAfterMs(instance.declared.ttlMs, exchange.server.core),
   };
 }
 

@@ -106,10 +106,7 @@ export const keyEndpoints: readonly Endpoint[] = [
     handle: ({ caller, params, query }) => {
       const [store, key] = [stores[params.store], keyFromText(query.key)];
       const stored = caller.view.key(store.nameOf(key));
-      if (stored === null) {
-        caller.confirmAbsence();
-        throw noSuchKey(key);
-      }
+      if (stored === null) throw noSuchKey(key);
       store.mustBeReadable?.(caller, key);
       const bytes = Buffer.from(store.valueOf(stored));
       const value = isUtf8(bytes) ? { value: bytes.toString() } : { valueBase64: bytes.toString("base64") };
@@ -162,7 +159,7 @@ export const keyEndpoints: readonly Endpoint[] = [
       const after = cursor === undefined ? null : keyFromText(cursor);
       // One more than asked for tells whether there is a next page.
       const found = listKeys(caller, store, { prefix: keyFromText(prefix), after, limit: limit + 1 });
-      if (found.length === 0) caller.confirmAbsence();
+      if (found.length === 0) caller.requireCaughtUp();
       const page = firstThatFit(found.slice(0, limit)).map((stored) => listedKey(store, stored));
       return json(200, { keys: page, next: found.length > page.length ? page.at(-1)?.key : undefined });
     },

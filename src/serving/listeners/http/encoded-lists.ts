@@ -63,6 +63,8 @@ export function encodedOnce(
     const room = { bytes: cache.bytesMax * 0.75 };
     const text = list.encode((service, at, encode) => piece(cache, `piece ${service}`, at, encode, room));
     const { body, isCompressed } = yield* bodyOf(text, mayCompress);
+    // The protocol may have filtered out all that the view has found.
+    if (body === "[]" || body === "{}" || body === "null") caller.requireCaughtUp();
     // The digest tells apart two clusters at the same address that have reached the same revision.
     const digest = createHash("sha256");
     for (const chunk of [body].flat()) {

@@ -12,7 +12,7 @@ import type { AddressInfo, Server as NetServer } from "node:net";
 import type { TlsCredentials } from "../../../base/lib/tls-credentials.ts";
 import { Connections } from "../../../base/net/connections.ts";
 import { hostAndPort } from "../../../base/lib/host-and-port.ts";
-import type { Core } from "../../contract.ts";
+import type { ServingCore } from "../../contract.ts";
 import type { MemberCore } from "../../core.ts";
 import { serveRequest } from "./app.ts";
 import { listenAtOnePort, listenersDefault } from "./connections/listeners.ts";
@@ -58,7 +58,7 @@ export interface HttpServerOptions {
 
 /** What a protocol that is not HTTP/1.1 shares with the other ports. */
 export interface SharedServer {
-  readonly core: Core;
+  readonly core: ServingCore;
   /** The name of the gateway, for its requests and metrics. */
   readonly protocol: string;
   /** Tell it of each request, so that connections in use are not closed as idle. */

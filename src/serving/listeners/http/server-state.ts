@@ -1,9 +1,9 @@
 /** What the HTTP/1.1 servers of a member respond with. */
 
-import type { Core } from "../../contract.ts";
+import type { ServingCore } from "../../contract.ts";
 
 export interface ServerState {
-  readonly core: Core;
+  readonly core: ServingCore;
   /** Host names with a dot that lead to this member, in lower case. */
   readonly hostNames: ReadonlySet<string>;
   /** Hosts whose web pages may use this member, in lower case. */

@@ -1,0 +1,56 @@
+/** What `diagnosis/` finds wrong with this member, its cluster and all services, whatever the token of the request. */
+
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { ServingCore } from "../../serving/contract.ts";
+import { serviceJson } from "./schema/render.ts";
+import { onCheck, problemsSeenByOne } from "../../api/diagnosis/cluster.ts";
+import { problemsOfService } from "../../api/diagnosis/service.ts";
+import type { Verdict } from "../../api/diagnosis/verdict.ts";
+import type { MeasuredService } from "../../base/observability/service-metrics.ts";
+import type { RegistryView } from "../../state/registry/view.ts";
+import { clusterFacts } from "./routes/cluster.ts";
+import { problemsOfQuota, problemsOfToken } from "../../api/diagnosis/teams.ts";
+import type { MachineView } from "../../state/machine/view.ts";
+
+export async function survey(core: ServingCore) {
+  const { member, memberId, own } = core;
+  if (member === null)
+    return { services: [], problems: core.readiness().map((check) => onCheck(memberId, check)) };
+  const services = await measured(own.view);
+  const problems = [
+    ...problemsSeenByOne(await clusterFacts(own), member.staleMs()),
+    ...services.flatMap((one) => one.problems),
+    ...problemsOfTeams(own.view),
+  ];
+  return { services, problems };
+}
+
+function problemsOfTeams(registry: MachineView): readonly Verdict[] {
+  const ofTokens = [...registry.administration.tokens.all()].flatMap(({ name, lifetimeMs, secret }) =>
+    problemsOfToken({ name, lifetimeMs, expiresAtMs: secret.expiresAt }, Date.now()),
+  );
+  return [...registry.quotas().flatMap(problemsOfQuota), ...ofTokens];
+}
+
+/** There may be 100,000 services, so other work gets its turn after so many. */
+const servicesPerTurn = 500;
+
+async function measured(registry: RegistryView): Promise<readonly MeasuredService[]> {
+  const found: MeasuredService[] = [];
+  for (const { name: namespace } of registry.namespaces()) {
+    let after: string | null = null;
+    do {
+      const page = registry.services(namespace, { prefix: "", after, limit: servicesPerTurn });
+      for (const service of page) {
+        const { name, instances } = service;
+        const problems = problemsOfService(serviceJson(service), Date.now());
+        // A service that was stopped on purpose has no metrics, or each short-lived job would leave one behind.
+        if (instances.total > 0 || problems.length > 0)
+          found.push({ namespace, name, up: instances.up, problems });
+      }
+      after = page.length < servicesPerTurn ? null : page.at(-1)!.name;
+      await nextTurn();
+    } while (after !== null);
+  }
+  return found;
+}
