@@ -10,7 +10,8 @@ import { serveConsul } from "../protocols/serve-consul.ts";
 test.each(["/v1/services/web/instances", "/text/web", "/http_sd/web"])(
   "a starting member serves %s from its disk, but does not say that no instance has a tag",
   async (path) => {
-    const { member, get, register } = await serve({ gateways: [...textEndpoints, ...prometheusEndpoints] });
+    const { member, port, register } = await serve({ gateways: [...textEndpoints, ...prometheusEndpoints] });
+    const get = (target: string) => fetch(`http://127.0.0.1:${port}${target}`);
     await register("a");
     member.stale = unknownStaleMs;
     expect([(await get(path)).status, (await get(`${path}?tag=new`)).status]).toEqual([200, 503]);
