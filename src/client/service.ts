@@ -10,7 +10,7 @@ import { Balancer } from "./balancer.ts";
 import type { Cancel, Clock } from "./clock.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { RegistryError } from "./errors.ts";
-import { Follower, type ListSource } from "./follower.ts";
+import { ListUpdater, type ListSource } from "./list-updater.ts";
 import { matches } from "./instance-set.ts";
 import type { PickRequest, Policy, PolicyFunction } from "./policies.ts";
 import { RetryBudget } from "./retry-budget.ts";
@@ -99,7 +99,7 @@ export class Service extends EventEmitter<ServiceEvents> {
   readonly #parts: ServiceParts;
   readonly #options: ServiceOptions;
   readonly #staleAfterMs: number;
-  readonly #follower: Follower;
+  readonly #updater: ListUpdater;
   readonly #balancer: Balancer;
   readonly #called: CalledService;
   readonly #closed = new AbortController();
@@ -134,7 +134,7 @@ export class Service extends EventEmitter<ServiceEvents> {
       attempted: (attempt) => this.emit("attempt", attempt),
       ejected: (instance, forMs) => this.emit("ejected", { instance, forMs }),
     };
-    this.#follower = new Follower(
+    this.#updater = new ListUpdater(
       cluster,
       { namespace: options.namespace ?? "default", name },
       { watchIdleMs, saved },
@@ -144,11 +144,11 @@ export class Service extends EventEmitter<ServiceEvents> {
         confirmed: () => this.#confirmed(),
       },
     );
-    this.#running = this.#follower.run();
+    this.#running = this.#updater.run();
   }
 
   get state(): ServiceState {
-    const { ageMs, revision, source, lastError } = this.#follower;
+    const { ageMs, revision, source, lastError } = this.#updater;
     const stale = ageMs >= this.#staleAfterMs;
     return { instances: this.#instances, revision, ageMs, stale, source, lastError };
   }
@@ -175,11 +175,11 @@ export class Service extends EventEmitter<ServiceEvents> {
     } = {},
   ): Promise<this> {
     const { min = 1, timeoutMs = foreverMs, signal } = options;
-    const isListed = (): boolean => this.#follower.source !== "none" && this.#instances.length >= min;
+    const isListed = (): boolean => this.#updater.source !== "none" && this.#instances.length >= min;
     if (await this.#until(isListed, timeoutMs, signal)) return this;
-    const cause = this.#follower.lastError;
+    const cause = this.#updater.lastError;
     const why =
-      this.#follower.source === "none"
+      this.#updater.source === "none"
         ? `no list after ${timeoutMs} ms; the registry does not answer${cause instanceof Error ? `: ${cause.message}` : ""}`
         : `${this.#instances.length} instances after ${timeoutMs} ms, waiting for ${min}`;
     throw new RegistryError("timeout", `${this.name}: ${why}`, { retryable: true, cause });
@@ -250,7 +250,7 @@ export class Service extends EventEmitter<ServiceEvents> {
   async stop(): Promise<void> {
     if (this.#closed.signal.aborted) return this.#running;
     this.#closed.abort(new RegistryError("closed", `${this.name}: the list was closed`));
-    this.#follower.close();
+    this.#updater.close();
     this.#cancelStale();
     this.#parts.ended();
     return this.#running;
@@ -265,7 +265,7 @@ export class Service extends EventEmitter<ServiceEvents> {
     signal,
   }: ServiceRequestInit): Promise<number> {
     this.#closed.signal.throwIfAborted();
-    if (this.#follower.source !== "none") return timeoutMs;
+    if (this.#updater.source !== "none") return timeoutMs;
     const { clock } = this.#parts;
     const startedAt = clock.now();
     await this.ready({ min: 0, timeoutMs, ...(signal == null ? {} : { signal }) });
@@ -288,7 +288,7 @@ export class Service extends EventEmitter<ServiceEvents> {
 
   #confirmed(): void {
     this.#cancelStale();
-    const leftMs = this.#staleAfterMs - this.#follower.ageMs;
+    const leftMs = this.#staleAfterMs - this.#updater.ageMs;
     this.#cancelStale = this.#parts.cluster.clock.after(Math.max(0, leftMs), () => this.#turned(true));
     if (leftMs > 0) this.#turned(false);
   }

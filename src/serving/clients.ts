@@ -9,7 +9,7 @@ import type { IncomingRequest } from "./request.ts";
 import { serviceResource, type Rights } from "./rights.ts";
 
 /** A `Caller`, or what a protocol without tokens knows of its client. */
-export interface Who {
+export interface Requester {
   readonly request: Pick<IncomingRequest, "protocol" | "address">;
   /** Of the token. */
   readonly name: string | null;
@@ -57,19 +57,19 @@ export class Clients {
   #bytes = 0;
 
   /** The core calls it for every request. */
-  requested(who: Who): void {
-    this.#clientOf(who);
+  requested(requester: Requester): void {
+    this.#clientOf(requester);
   }
 
   /** A client discovers a service, or lists the instances of many. */
-  reads(who: Who, consumed: Consumed): void {
-    this.#usesOf(this.#clientOf(who), who.rights, consumed);
+  reads(requester: Requester, consumed: Consumed): void {
+    this.#usesOf(this.#clientOf(requester), requester.rights, consumed);
   }
 
   /** `reads` for a subscription. Returns how to end it. `follow` and feeds call it, so protocols do not. */
-  subscribes(who: Who, consumed: Consumed): () => void {
-    const client = this.#clientOf(who);
-    const uses = [client, ...this.#usesOf(client, who.rights, consumed)];
+  subscribes(requester: Requester, consumed: Consumed): () => void {
+    const client = this.#clientOf(requester);
+    const uses = [client, ...this.#usesOf(client, requester.rights, consumed)];
     for (const use of uses) use.subscriptions += 1;
     return () => {
       const atMs = performance.now();
@@ -93,7 +93,7 @@ export class Clients {
     });
   }
 
-  #clientOf({ request: { protocol, address }, name: token }: Who): Client {
+  #clientOf({ request: { protocol, address }, name: token }: Requester): Client {
     const key = `${protocol} ${address} ${token ?? ""}`;
     const atMs = performance.now();
     const known = this.#clients.get(key);

@@ -17,14 +17,14 @@ export function clusterOperations(
   slot: Slot | null,
 ): ClusterOperations {
   const { protocol, address } = caller.request;
-  const who = { by: caller.name, protocol, address };
+  const actor = { by: caller.name, protocol, address };
   const record = async (action: Action): Promise<void> => {
-    const options = { timeoutMs: recordMs, idempotencyKey: crypto.randomUUID(), by: who.by, origin: who };
+    const options = { timeoutMs: recordMs, idempotencyKey: crypto.randomUUID(), by: actor.by, origin: actor };
     try {
       await member.submit({ kind: "recordAction", ...action }, options);
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error;
-      caller.core.logger.warn({ ...action, ...who, reason: error.message }, "audit: not stored");
+      caller.core.logger.warn({ ...action, ...actor, reason: error.message }, "audit: not stored");
     }
   };
   const mustOperate = (): void => caller.must("operate", clusterResource);
@@ -49,7 +49,7 @@ export function clusterOperations(
     backup: async () => {
       mustOperate();
       // Only logged, because a backup must work without a leader.
-      caller.core.logger.info({ action: "backup", ...who }, "audit");
+      caller.core.logger.info({ action: "backup", ...actor }, "audit");
       const bytes = await member.backup();
       slot?.release();
       return bytes;

@@ -136,8 +136,8 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   consumers: {
     name: "a client that only reads is no consumer",
     file: "serving/clients.ts",
-    find: "reads(who: Who, consumed: Consumed): void {",
-    replace: "reads(who: Who, consumed: Consumed): void { if (consumed) return;",
+    find: "reads(requester: Requester, consumed: Consumed): void {",
+    replace: "reads(requester: Requester, consumed: Consumed): void { if (consumed) return;",
     caughtBy: "Prometheus",
     error: /consumers: expected \{ clients: \[\]/,
   },

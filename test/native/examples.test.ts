@@ -14,15 +14,15 @@ test("every endpoint has an example and a policy, and there are no others", () =
   for (const { id, policy } of endpoints) expect(known, id).toContainEqual(policy);
 });
 
-type Answered = Endpoint["answers"][number];
+type Documented = Endpoint["responses"][number];
 
 function takes({ body: rule }: Endpoint, body: unknown): boolean {
   if (rule === null || (body === undefined && !rule.isRequired)) return body === undefined;
   return rule.schema.safeParse(body).success;
 }
 
-/** The answer after its schema has parsed it. A text if there is no schema. */
-function answers(documented: Answered | undefined, response: unknown): unknown {
+/** The response after its schema has parsed it. A text if there is no schema. */
+function parsed(documented: Documented | undefined, response: unknown): unknown {
   return documented?.schema === null ? String(response) : documented?.schema.parse(response);
 }
 
@@ -34,10 +34,10 @@ test.each(endpoints)("the example of $id matches its schemas", (endpoint) => {
   parseNamed(readQuery(query, endpoint.query, errors), z.object(endpoint.query), errors);
   expect(errors).toEqual([]);
   expect(takes(endpoint, body)).toBe(true);
-  const [first, second] = endpoint.answers;
-  expect(answers(first, response)).toEqual(response);
+  const [first, second] = endpoint.responses;
+  expect(parsed(first, response)).toEqual(response);
   const hasOther = second !== undefined && second.schema !== null;
-  expect(hasOther ? answers(second, otherResponse) : undefined).toEqual(otherResponse);
+  expect(hasOther ? parsed(second, otherResponse) : undefined).toEqual(otherResponse);
 });
 
 test("/docs has every endpoint, runs no script and loads nothing from elsewhere", async () => {

@@ -151,7 +151,7 @@ function checkShape(method: string, target: string, { status, headers, json, tex
   const endpoint = [...endpoints, ...storeEndpoints].find(
     (each) => each.method === method && pathsOf(each).some((template) => asPattern(template).test(path)),
   );
-  const answer = endpoint?.answers.find((possible) => possible.status === status);
+  const answer = endpoint?.responses.find((possible) => possible.status === status);
   if (answer === undefined)
     throw new Error(`${method} ${target} answered ${status}, which is not documented`);
   answer.schema?.parse(json);

@@ -8,7 +8,7 @@ import { encodedOnce, type List } from "../../src/serving/listeners/http/encoded
 import { policies } from "../../src/serving/policy.ts";
 import { ResponseCache } from "../../src/serving/response-cache.ts";
 import { aToken } from "../guarantees/world.ts";
-import { anArrival, localCore } from "../support/local-core.ts";
+import { aRequest, localCore } from "../support/local-core.ts";
 
 type Respond = (request: IncomingMessage, list: List) => ReturnType<typeof encodedOnce>;
 
@@ -180,7 +180,7 @@ test("tokens that see different things share no response, and each one that gets
   );
   const { core } = localCore({ tokens });
   const callers = tokens.map(({ name }) =>
-    core.identify(anArrival(new PassThrough(), name), policies.readService),
+    core.identify(aRequest(new PassThrough(), name), policies.readService),
   );
   const lists = [];
   for (const caller of callers)

@@ -9,7 +9,7 @@ import { policies } from "../../src/serving/policy.ts";
 import { noOutput } from "../../src/serving/request.ts";
 import { rollcall, type Ended } from "../cli/commands.ts";
 import { servedMember } from "../cli/served-member.ts";
-import { anArrival } from "../support/local-core.ts";
+import { aRequest } from "../support/local-core.ts";
 import { serve, type Reply, type Served } from "./harness.ts";
 import { failureLimits } from "../../src/serving/tokens.ts";
 
@@ -122,7 +122,7 @@ test.each([
 ])("the subscriptions of a stored token end when it %s, and not when it is rotated", async (_, end) => {
   const served = await secured();
   const subscribe = (secret: string) =>
-    served.core.identify(anArrival(noOutput, secret), policies.readService).subscribe();
+    served.core.identify(aRequest(noOutput, secret), policies.readService).subscribe();
   const subscription = subscribe(await served.add({ lifetimeMs: dayMs }));
   const witness = subscribe(await served.add({ name: "witness" }));
   await served.as("admin", "POST", "/v1/tokens/shop/rotate");

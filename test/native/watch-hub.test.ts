@@ -6,7 +6,7 @@ import type { MemberCore } from "../../src/serving/core.ts";
 import type { WatchLimits } from "../../src/serving/limits.ts";
 import { policies } from "../../src/serving/policy.ts";
 import { register } from "../support/commands.ts";
-import { anArrival, localCore } from "../support/local-core.ts";
+import { aRequest, localCore } from "../support/local-core.ts";
 
 const filter = { namespace: "default", services: ["web"], prefixes: [] };
 
@@ -18,7 +18,7 @@ function aHub(watchLimits: Partial<WatchLimits> = {}) {
 
 /** Subscribes now. Returns the function that opens the watch. */
 function subscribe(core: MemberCore, output: Writable): (afterRevision: number | null) => void {
-  const subscription = core.identify(anArrival(output), policies.listServices).subscribe();
+  const subscription = core.identify(aRequest(output), policies.listServices).subscribe();
   // The stream only uses what every writable has.
   const response = output as unknown as ServerResponse;
   return (afterRevision) =>

@@ -14,7 +14,7 @@ import { policies } from "../../src/serving/policy.ts";
 import { until } from "../native/harness.ts";
 import type { LocalMember } from "../support/local-member.ts";
 import type { Fields } from "../support/nacos-client.ts";
-import { anArrival } from "../support/local-core.ts";
+import { aRequest } from "../support/local-core.ts";
 import { checkAsyncProperty, damaged } from "../support/property.ts";
 import { serveHttp, token } from "./serve-nacos.ts";
 
@@ -321,7 +321,7 @@ test("exports and imports stop when their client has gone", async () => {
   const { core, publish } = await serveConfigurations();
   await publish("1");
   const listed = await listConfigurations(core.own, "default", () => true);
-  const caller = core.identify(anArrival({ destroyed: true, on: () => {} }), policies.writeConfigurations);
+  const caller = core.identify(aRequest({ destroyed: true, on: () => {} }), policies.writeConfigurations);
   await expect(exportArchive(caller, listed, "current")).rejects.toThrow("has disconnected");
   await expect(readArchive(caller, zipOf({ "G/a": "1" }), "default")).rejects.toThrow("has disconnected");
 });

@@ -17,7 +17,7 @@ import { RollcallError, type ErrorCode } from "../../src/base/lib/errors.ts";
 import { eventLoop } from "../../src/cluster/runtime/event-loop.ts";
 import { policies } from "../../src/serving/policy.ts";
 import { serve, until } from "../native/harness.ts";
-import { anArrival, localCore } from "../support/local-core.ts";
+import { aRequest, localCore } from "../support/local-core.ts";
 import type { Fields, NacosClient } from "../support/nacos-client.ts";
 import { listen, serveHttp, serveNacos, token } from "./serve-nacos.ts";
 
@@ -566,7 +566,7 @@ test("people search configurations, and change what nobody else has changed", as
 
 test("services that a client no longer provides do not count against its limit", async () => {
   const output = new Writable();
-  const caller = localCore().core.identify(anArrival(output), policies.probe);
+  const caller = localCore().core.identify(aRequest(output), policies.probe);
   const client = new Client(caller.subscribe(), { output, end: () => {} } as unknown as PayloadStream);
   const provide = (i: number) => client.provide(caller, placeOf(caller, "", `job${i}`, ""), []);
   for (let i = 0; i < 10_000; i += 1) await provide(i);
@@ -578,7 +578,7 @@ test("a connection renews its address after an update, and after another connect
   const { core, member } = localCore();
   const [first, second] = [0, 1].map(() => {
     const output = new Writable();
-    const caller = core.identify(anArrival(output), policies.keepInstance);
+    const caller = core.identify(aRequest(output), policies.keepInstance);
     return {
       caller,
       client: new Client(caller.subscribe(), { output, end: () => {} } as unknown as PayloadStream),

@@ -1,18 +1,18 @@
 import { expect, test } from "vitest";
 import { parseGrants } from "../../src/base/lib/access-token.ts";
-import { clientLimits, Clients, type Who } from "../../src/serving/clients.ts";
+import { clientLimits, Clients, type Requester } from "../../src/serving/clients.ts";
 import { Rights } from "../../src/serving/rights.ts";
 
 const namespace = "default";
 const web = { namespace, service: "web" };
 
-function who(address: string, rights = Rights.all): Who {
+function requester(address: string, rights = Rights.all): Requester {
   return { request: { protocol: "test", address }, name: null, rights };
 }
 
 test("a client is subscribed until its last subscription ends", () => {
   const clients = new Clients();
-  const [first, second] = [clients.subscribes(who("a"), web), clients.subscribes(who("a"), web)];
+  const [first, second] = [clients.subscribes(requester("a"), web), clients.subscribes(requester("a"), web)];
   first();
   first();
   expect(clients.list(web)).toMatchObject([{ address: "a", isSubscribed: true, isByName: true }]);
@@ -23,7 +23,7 @@ test("a client is subscribed until its last subscription ends", () => {
 
 test("a client that lists all services consumes only those that its token covers", () => {
   const clients = new Clients();
-  const limited = who("a", new Rights(parseGrants({ read: ["services:we"] })!));
+  const limited = requester("a", new Rights(parseGrants({ read: ["services:we"] })!));
   clients.reads(limited, { namespace, prefix: "" });
   clients.reads(limited, { namespace, service: "pay" });
   expect(clients.list(web)).toMatchObject([{ isByName: false }]);
@@ -33,17 +33,17 @@ test("a client that lists all services consumes only those that its token covers
 test("a client that reads too many services counts as a consumer of the whole namespace", () => {
   const clients = new Clients();
   for (let i = 0; i < clientLimits.servicesPerClient; i += 1)
-    clients.reads(who("a"), { namespace, service: `s${i}` });
+    clients.reads(requester("a"), { namespace, service: `s${i}` });
   expect(clients.list(web)).toEqual([]);
-  clients.reads(who("a"), web);
+  clients.reads(requester("a"), web);
   expect(clients.list(web)).toMatchObject([{ isByName: false }]);
 });
 
 test("a flood of addresses displaces the oldest clients, but no subscriber", () => {
   const clients = new Clients();
-  clients.reads(who("early"), web);
-  clients.subscribes(who("subscriber"), web);
-  for (let i = 0; i < 120_000; i += 1) clients.reads(who(String(i)), web);
+  clients.reads(requester("early"), web);
+  clients.subscribes(requester("subscriber"), web);
+  for (let i = 0; i < 120_000; i += 1) clients.reads(requester(String(i)), web);
   const addresses = new Set(clients.list(null).map(({ address }) => address));
   expect(addresses.size).toBeLessThan(clientLimits.bytes / 500);
   expect(["early", "subscriber", "119999"].map((address) => addresses.has(address))).toEqual([

@@ -5,7 +5,7 @@ import { Feeds, type FeedSubscriber, type Topic } from "../../src/serving/feeds.
 import { policies } from "../../src/serving/policy.ts";
 import { aToken } from "../guarantees/world.ts";
 import { register } from "../support/commands.ts";
-import { anArrival, localCore } from "../support/local-core.ts";
+import { aRequest, localCore } from "../support/local-core.ts";
 
 /** The ids of a service, as text. */
 function idsOf(service: string, gatherMs = 0, onRead = (): void => {}): Topic<string> {
@@ -72,7 +72,7 @@ test("a token cannot join the feed of a service that it does not cover", () => {
   const { core } = localCore({ tokens: [aToken("a", { read: ["services:a-"] })] });
   const feeds = new Feeds<string>();
   feeds.subscribe(core.own, idsOf("web"), aSubscriber());
-  const caller = core.identify(anArrival(new PassThrough(), "a"), policies.readService);
+  const caller = core.identify(aRequest(new PassThrough(), "a"), policies.readService);
   expect(() => feeds.subscribe(caller, idsOf("web"), aSubscriber())).toThrow(
     'may not read the service "default/web"',
   );

@@ -9,7 +9,7 @@ import { Machine } from "../../src/state/machine/machine.ts";
 import { aToken } from "../guarantees/world.ts";
 import { put, transaction } from "../keyspace/keys.ts";
 import { register } from "../support/commands.ts";
-import { anArrival, localCore } from "../support/local-core.ts";
+import { aRequest, localCore } from "../support/local-core.ts";
 
 const web = { namespace: "default", service: "web" };
 const all = { namespace: "default", prefix: "" };
@@ -36,7 +36,7 @@ test("followers of services get the changes of a turn together, each from its ow
 
 test("a follower gets only what its token covers, and is a consumer until it is closed", async () => {
   const { core, member } = localCore({ tokens: [aToken("a", { read: ["services:a-"] })] });
-  const caller = core.identify(anArrival(new PassThrough(), "a"), policies.listServices);
+  const caller = core.identify(aRequest(new PassThrough(), "a"), policies.listServices);
   expect(() => callsOf(caller, [web])).toThrow('may not read the service "default/web"');
   const own = { ...web, service: "a-web" };
   const following = caller.follow(selectServices([own]), { changed: () => {} });

@@ -3,12 +3,12 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Core, SubscriptionOptions } from "../../src/serving/contract.ts";
 import { policies } from "../../src/serving/policy.ts";
 import { aToken } from "../guarantees/world.ts";
-import { anArrival, localCore } from "../support/local-core.ts";
+import { aRequest, localCore } from "../support/local-core.ts";
 
 /** Returns the causes with which the subscription has ended. */
 function subscribe(core: Core, token: string | null, options: SubscriptionOptions = {}): string[] {
   const causes: string[] = [];
-  const caller = core.identify(anArrival(new PassThrough(), token), policies.listServices);
+  const caller = core.identify(aRequest(new PassThrough(), token), policies.listServices);
   caller.subscribe(options).onEnd(({ cause }) => void causes.push(cause));
   return causes;
 }
@@ -25,7 +25,7 @@ test("a subscription ends when its token is removed or narrowed, and outlives a 
 
 test("a token that was removed while its request waited opens nothing", () => {
   const { core } = localCore({ tokens: [aToken("a"), aToken("b")] });
-  const caller = core.identify(anArrival(new PassThrough(), "a"), policies.listServices);
+  const caller = core.identify(aRequest(new PassThrough(), "a"), policies.listServices);
   core.setTokens([aToken("b")]);
   expect(() => caller.subscribe()).toThrow("The token was removed");
 });
@@ -34,7 +34,7 @@ test("an election sends nobody away; a member that stays without a leader does, 
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const { core, member } = localCore();
-  const { address } = anArrival(new PassThrough());
+  const { address } = aRequest(new PassThrough());
   const [leaving, staying] = [subscribe(core, null), subscribe(core, null, { staysWithoutLeader: true })];
   member.leaderId = null;
   vi.advanceTimersByTime(2_500);

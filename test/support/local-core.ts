@@ -19,7 +19,7 @@ export function localCore(options: Partial<CoreOptions> = {}): {
   return { core, member };
 }
 
-export function anArrival(output: Output, token: string | null = null): IncomingRequest {
+export function aRequest(output: Output, token: string | null = null): IncomingRequest {
   return {
     protocol: "test",
     address: "10.0.0.9",

@@ -6,7 +6,7 @@ import { useMemberSettings } from "../../../src/cli/member-process.ts";
 import * as etcd from "../../../src/protocols/etcd/messages.ts";
 import { releaseEndedCalls } from "../../../src/serving/listeners/grpc/ended-calls.ts";
 import { Responder, type Encoded } from "../../../src/serving/listeners/grpc/framing.ts";
-import { answerOf } from "../../../src/protocols/nacos/payload.ts";
+import { successOf } from "../../../src/protocols/nacos/payload.ts";
 
 useMemberSettings();
 
@@ -26,7 +26,7 @@ const responses = new Map<string, Encoded>([
   ["/etcdserverpb.KV/Put", etcd.putResponse.encode({ header })],
   ["/etcdserverpb.Lease/LeaseGrant", etcd.leaseGrantResponse.encode(lease)],
   ["/etcdserverpb.Lease/LeaseKeepAlive", etcd.leaseKeepAliveResponse.encode(lease)],
-  ["/Request/request", answerOf("HealthCheckResponse").message],
+  ["/Request/request", successOf("HealthCheckResponse").message],
 ]);
 
 createServer({ streamResetBurst: 1_000_000, streamResetRate: 1_000_000 })

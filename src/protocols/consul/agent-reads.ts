@@ -15,7 +15,7 @@ import {
 } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { longJson } from "../../serving/listeners/http/long-response.ts";
-import { answerForAll, waitUntil } from "./blocking.ts";
+import { respondForAll, waitUntil } from "./blocking.ts";
 import { filterOf, type ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
 import { shapes } from "./filter/selectors.ts";
@@ -30,7 +30,7 @@ export function agentServices(call: ConsulCall): Promise<HttpResponse> {
       new JsonPairs(services.map((one) => (isKept(one) ? ([one.ID, one] as const) : undefined))),
     );
   }
-  return answerForAll(call, list, call.machine);
+  return respondForAll(call, list, call.machine);
 }
 
 export function agentChecks(call: ConsulCall): Promise<HttpResponse> {
@@ -45,7 +45,7 @@ export function agentChecks(call: ConsulCall): Promise<HttpResponse> {
     yield* forEachInSteps(yield* ownServices(now), (instance) => add(checksJson(instance)));
     yield* jsonText(new JsonPairs(byId));
   }
-  return answerForAll(call, list, call.machine);
+  return respondForAll(call, list, call.machine);
 }
 
 /** Tools such as Nomad deregister what they find here and do not run, so copies and other machines stay out. */

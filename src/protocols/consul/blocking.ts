@@ -38,7 +38,7 @@ const listParameters = ["passing", "tag", "node-meta", "filter", "peer", "near"]
 export type MakeList = (call: ConsulCall, piece: Piece) => LongText;
 
 /** Responds with what `make` says about one service. Only a change of it, or of its nodes, ends a blocking query. */
-export async function answerForService(
+export async function respondForService(
   call: ConsulCall,
   service: string,
   make: MakeList,
@@ -54,7 +54,7 @@ export async function answerForService(
 }
 
 /** Responds with what `make` says about all services or nodes. Give `machine` if that differs between machines. */
-export async function answerForAll(call: ConsulCall, make: MakeList, machine = ""): Promise<HttpResponse> {
+export async function respondForAll(call: ConsulCall, make: MakeList, machine = ""): Promise<HttpResponse> {
   const revision = (): number => call.directory.servicesRevision;
   const awaited = [{ namespace: call.namespace, service: "" }, nodesPlace];
   if (await waitForChange(call, awaited, revision)) await setTimeout(gatherMs);
@@ -62,7 +62,7 @@ export async function answerForAll(call: ConsulCall, make: MakeList, machine = "
 }
 
 /** For responses that are quick to make, or that change without a revision. */
-export function answerNow(call: ConsulCall, value: object): HttpResponse {
+export function respondNow(call: ConsulCall, value: object): HttpResponse {
   return json(200, value, queryHeaders(call, call.caller.view.revision));
 }
 

@@ -25,7 +25,7 @@ import {
   sortInSteps,
   type Steps,
 } from "../../base/lib/steps.ts";
-import { answerForAll, answerForService, answerNow } from "./blocking.ts";
+import { respondForAll, respondForService, respondNow } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
 import { shapes } from "./filter/selectors.ts";
@@ -47,9 +47,9 @@ export async function healthService(call: ConsulCall): Promise<HttpResponse> {
   if (goFlag(call.query.get("passing") || "true") === null)
     throw invalidArgument([{ pointer: "passing", detail: "must be true or false" }]);
   const isKept = filterOf(call, shapes.health);
-  if (isOfServers(call)) return answerNow(call, (await consulService(call)).filter(isKept));
+  if (isOfServers(call)) return respondNow(call, (await consulService(call)).filter(isKept));
   const isPassingOnly = hasFlag(call, "passing");
-  return answerForInstances(call, (now, instance) => {
+  return respondForInstances(call, (now, instance) => {
     const { node } = factsOf(instance);
     const Checks = [...nodeChecksJson(now, node), ...checksJson(instance)];
     if (isPassingOnly && Checks.some(({ Status }) => Status !== "passing")) return [];
@@ -58,11 +58,11 @@ export async function healthService(call: ConsulCall): Promise<HttpResponse> {
 }
 
 /** Responds with the items that `describe` makes of each instance of the service in the path. */
-function answerForInstances(
+function respondForInstances(
   call: ConsulCall,
   describe: (now: ConsulCall, instance: Instance) => readonly object[],
 ): Promise<HttpResponse> {
-  return answerForService(call, serviceIn(call), function* (now) {
+  return respondForService(call, serviceIn(call), function* (now) {
     const instances = yield* instancesFor(now);
     yield* jsonText(itemsOf(instances, (instance) => describe(now, instance)));
   });
@@ -84,9 +84,9 @@ export async function catalogService(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.catalogService);
   if (isOfServers(call)) {
     const servers = (await consulService(call)).map(({ Node, Service }) => catalogJson(Node, Service));
-    return answerNow(call, servers.filter(isKept));
+    return respondNow(call, servers.filter(isKept));
   }
-  return answerForInstances(call, (now, instance) => [onNodeJson(now, instance)].filter(isKept));
+  return respondForInstances(call, (now, instance) => [onNodeJson(now, instance)].filter(isKept));
 }
 
 /** Unless somebody has registered a service with this name. */
@@ -100,7 +100,7 @@ function onNodeJson(call: ConsulCall, instance: Instance) {
 
 export function healthChecks(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.check);
-  return answerForInstances(call, (_, instance) => checksJson(instance).filter(isKept));
+  return respondForInstances(call, (_, instance) => checksJson(instance).filter(isKept));
 }
 
 export function healthState(call: ConsulCall): Promise<HttpResponse> {
@@ -129,7 +129,7 @@ export function healthState(call: ConsulCall): Promise<HttpResponse> {
     yield* within("[", withCommas([jsonItems(ofNodes), ...texts]), "]");
   }
   // Only the list of passing checks has the caller's machine.
-  return answerForAll(
+  return respondForAll(
     call,
     list,
     ["any", "passing"].includes(state) || call.query.has("near") ? call.machine : "",
@@ -138,7 +138,7 @@ export function healthState(call: ConsulCall): Promise<HttpResponse> {
 
 export function healthNode(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.check);
-  return answerForNode(call, [], (now, node, services) => {
+  return respondForNode(call, [], (now, node, services) => {
     const checks = (instance: Instance | null): CheckJson[] =>
       (instance === null ? nodeChecksJson(now, node) : checksJson(instance)).filter(isKept);
     return itemsOf([null, ...services], checks);
@@ -155,7 +155,7 @@ export function services(call: ConsulCall): Promise<HttpResponse> {
     call.region === undefined &&
     !query.has("node-meta") &&
     passes({ ServiceID: "consul", ServiceName: "consul" });
-  return answerForAll(call, function* (now) {
+  return respondForAll(call, function* (now) {
     const isMeant = isMeantNode(now);
     const isKept = (instance: Instance): boolean =>
       (!query.has("node-meta") || isMeant(factsOf(instance).node)) &&
@@ -178,7 +178,7 @@ export function nodes(call: ConsulCall): Promise<HttpResponse> {
     const names = yield* nearFirst(now, yield* filterInSteps(all, isMeantNode(now)), (name) => name);
     yield* jsonText(itemsOf(names, (name) => [nodeJson(now, name)].filter(isKept)));
   }
-  return answerForAll(call, list, call.machine);
+  return respondForAll(call, list, call.machine);
 }
 
 /** A node with its services by id. `null` if there is none. */
@@ -199,13 +199,13 @@ function withServices(
   shape: (services: IteratorObject<ReturnType<typeof serviceJson> | undefined>) => object,
 ): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.service);
-  return answerForNode(call, null, (now, node, services) => ({
+  return respondForNode(call, null, (now, node, services) => ({
     Node: nodeJson(now, node),
     Services: shape(itemsOf(services, (instance) => [serviceJson(instance)].filter(isKept))),
   }));
 }
 
-function answerForNode(
+function respondForNode(
   call: ConsulCall,
   unknown: object | null,
   make: (now: ConsulCall, node: string, services: readonly Instance[]) => object,
@@ -218,7 +218,7 @@ function answerForNode(
     yield* jsonText(node === null ? unknown : make(now, node, services));
   }
   // A machine without services is a node only for its own clients.
-  return answerForAll(call, describe, isSameName(given, call.machine) ? call.machine : "");
+  return respondForAll(call, describe, isSameName(given, call.machine) ? call.machine : "");
 }
 
 /** The caller's machine, the nodes of the services that it may read, and the registered nodes if it may read those. */
@@ -242,7 +242,7 @@ export function datacenters({ datacenter, namespace, caller }: ConsulCall): Http
 
 /** For lists that are empty in a cluster without a service mesh. */
 export function nothing(call: ConsulCall): Promise<HttpResponse> {
-  return answerForAll(call, () => ["[]"]);
+  return respondForAll(call, () => ["[]"]);
 }
 
 function serviceIn({ names }: ConsulCall): string {

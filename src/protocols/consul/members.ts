@@ -1,7 +1,7 @@
 /** The members of the cluster as Consul's servers, and the machine that asks as an agent. */
 
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
-import { answerNow } from "./blocking.ts";
+import { respondNow } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
 import { shapes } from "./filter/selectors.ts";
 import { machineId, nodeChecksJson, nodeJson } from "./instances.ts";
@@ -49,7 +49,7 @@ export async function members(call: ConsulCall): Promise<HttpResponse> {
     ...memberJson(call, name),
     Name: isWide ? `${name}.${datacenter}` : name,
   }));
-  return answerNow(call, listed.filter(filterOf(call, shapes.member)));
+  return respondNow(call, listed.filter(filterOf(call, shapes.member)));
 }
 
 function memberJson({ datacenter }: ConsulCall, node: string) {

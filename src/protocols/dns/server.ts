@@ -51,7 +51,7 @@ export class DnsServer {
     // Node reads at most 32 datagrams in a row, so a flood of queries leaves time for everything else.
     udp.on("message", (message, client) => {
       // It fails if the port has closed meanwhile.
-      this.#answerDatagram(message, client).catch(() => {});
+      this.#serveDatagram(message, client).catch(() => {});
     });
     udp.on("error", (err) => options.core.logger.warn({ err }, "DNS over UDP failed"));
     const connections = new Connections(connectionsMax, () => {});
@@ -63,7 +63,7 @@ export class DnsServer {
       // A connection that breaks concerns only its client.
       pipeline(
         socket,
-        (chunks: AsyncIterable<Buffer>) => this.#answerStream(chunks, remoteIp(socket)),
+        (chunks: AsyncIterable<Buffer>) => this.#serveStream(chunks, remoteIp(socket)),
         socket,
       ).catch(() => {});
     });
@@ -77,7 +77,7 @@ export class DnsServer {
     ]);
   }
 
-  async #answerDatagram(
+  async #serveDatagram(
     message: Buffer,
     client: { readonly address: string; readonly port: number },
   ): Promise<void> {
@@ -96,7 +96,7 @@ export class DnsServer {
   }
 
   /** Over TCP, the length comes before each message, in two bytes. */
-  async *#answerStream(chunks: AsyncIterable<Buffer>, address: string): AsyncGenerator<Buffer> {
+  async *#serveStream(chunks: AsyncIterable<Buffer>, address: string): AsyncGenerator<Buffer> {
     let received: Buffer = Buffer.alloc(0);
     for await (const chunk of chunks) {
       received = Buffer.concat([received, chunk]);

@@ -63,19 +63,19 @@ export function readLimitOf(request: RangeRequest): number | undefined {
 }
 
 /** `count`: the number of keys in the range, including those that were not read. */
-export function rangeAnswer(
+export function rangeResult(
   request: RangeRequest,
   found: KeysFound,
   budget = new ReadBudget(),
 ): Steps<RangeResult> {
   budget.visited(found.count);
-  return answerInSteps(request, found, budget);
+  return resultInSteps(request, found, budget);
 }
 
 /** Longer lists are sent in turns. */
 const keysPerTurn = 1_000;
 
-function* answerInSteps(
+function* resultInSteps(
   request: RangeRequest,
   { keys, count }: KeysFound,
   budget: ReadBudget,

@@ -19,7 +19,7 @@ import {
   type TxnResponse,
 } from "./messages.ts";
 import { latin1, rangeOf } from "./names.ts";
-import { checkRange, rangeAnswer, ReadBudget, readLimitOf, type RangeResult } from "./range.ts";
+import { checkRange, rangeResult, ReadBudget, readLimitOf, type RangeResult } from "./range.ts";
 import { mustSeeRange } from "./rights.ts";
 import { comparisonOf } from "./transaction.ts";
 
@@ -58,13 +58,13 @@ export function readRange(caller: Caller, request: RangeRequest, budget: ReadBud
   const { revision } = request;
   if (revision > view.revision) throw etcdError("futureRevision");
   if (revision > 0 && revision < firstReadable(caller)) throw etcdError("compacted");
-  const asked = rangeOf(request);
+  const requested = rangeOf(request);
   const at = revision > 0 ? revision : undefined;
-  const found = readKeys(view, asked, { limit: readLimitOf(request), at });
+  const found = readKeys(view, requested, { limit: readLimitOf(request), at });
   if (found === null) throw etcdError("compacted");
   // A range is filtered, but "no such key" would be wrong.
-  if (found.count === 0 && asked.end === undefined) mustSeeRange(caller, asked);
-  return rangeAnswer(request, found, budget);
+  if (found.count === 0 && requested.end === undefined) mustSeeRange(caller, requested);
+  return rangeResult(request, found, budget);
 }
 
 export function isReadOnly({ success, failure }: TxnRequest): boolean {

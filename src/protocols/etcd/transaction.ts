@@ -28,7 +28,7 @@ import {
 import { keyValueOf, latin1, leaseNameOf, nameOf, rangeOf } from "./names.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
 import { finish } from "../../base/lib/steps.ts";
-import { checkRange, rangeAnswer, readLimitOf } from "./range.ts";
+import { checkRange, rangeResult, readLimitOf } from "./range.ts";
 
 /** Comparisons or operations in one list, less those of the transaction around it. */
 const listMax = 128;
@@ -230,7 +230,7 @@ function responseOf(
       return {
         range: {
           header,
-          ...(revisions.past.get(request.range) ?? finish(rangeAnswer(request.range, result))),
+          ...(revisions.past.get(request.range) ?? finish(rangeResult(request.range, result))),
         },
       };
     case "branch": {

@@ -49,7 +49,7 @@ export async function deleteRange(
   return { ...responses[0]?.deleteRange, header };
 }
 
-function change({ caller }: GrpcCall, operation: RequestOp): Promise<TransactionAnswer> {
+function change({ caller }: GrpcCall, operation: RequestOp): Promise<TransactionOutcome> {
   return transact(caller, { compare: [], success: [operation], failure: [] });
 }
 
@@ -63,13 +63,13 @@ export async function txn(
   return readOnlyTransaction(await call.caller.admit(policy), request);
 }
 
-interface TransactionAnswer {
+interface TransactionOutcome {
   readonly header: Header;
   readonly succeeded: boolean;
   readonly responses: readonly Sendable<ResponseOp>[];
 }
 
-async function transact(caller: Caller, request: TxnRequest): Promise<TransactionAnswer> {
+async function transact(caller: Caller, request: TxnRequest): Promise<TransactionOutcome> {
   const ofPast = rangesIn(request).filter(({ revision }) => revision > 0);
   const past = ofPast.length === 0 ? noPastReads : await readPast(caller, ofPast);
   // The oldest key of etcd has revision 2. Clients look for keys that are older than their own, and a limit of 0 would be

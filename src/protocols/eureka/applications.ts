@@ -76,6 +76,6 @@ function hashcodeOfCounts(counts: ReadonlyMap<string, number>): string {
 }
 
 /** The service of the application in the path. Eureka writes names in upper case, and other protocols in lower case. */
-export function serviceOf({ app = "" }: PathNames): string {
+export function serviceInPath({ app = "" }: PathNames): string {
   return app.toLowerCase();
 }

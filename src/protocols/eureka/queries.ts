@@ -15,7 +15,7 @@ import { type LongText } from "../../base/lib/long-text.ts";
 import { filterInSteps, groupInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { longText } from "../../serving/listeners/http/long-response.ts";
-import { Applications, hashcodeOf, serviceOf, type Lookup } from "./applications.ts";
+import { Applications, hashcodeOf, serviceInPath, type Lookup } from "./applications.ts";
 import { jsonFormat, xmlFormat, type Format } from "./formats.ts";
 import { instanceJson } from "./instances.ts";
 import { ChangeWindow, recentChanges } from "./recent-changes.ts";
@@ -29,7 +29,7 @@ class ApplicationsFeed extends InstanceFeed<Applications> {
 export function allApplications(call: HttpCall): Promise<HttpResponse> {
   const { caller } = call;
   const { view, namespace } = caller;
-  return answerEncodedOnce(call, "all", function* (format, piece) {
+  return respondEncodedOnce(call, "all", function* (format, piece) {
     const { revision } = view;
     const services = listedServices(view, namespace);
     const hashcode = yield* hashcodeOf(services.values().flatMap(({ instances }) => instances));
@@ -51,7 +51,7 @@ export async function changedApplications(call: HttpCall): Promise<HttpResponse>
     : null;
   await feed?.catchUp(namespace);
   const isMissingSome = core.shared(ChangeWindow).isIncomplete(view);
-  return answerEncodedOnce(call, `changes ${isMissingSome}`, function* (format) {
+  return respondEncodedOnce(call, `changes ${isMissingSome}`, function* (format) {
     const { revision } = view;
     // No client has this hash code, so all of them fetch everything.
     const known = isMissingSome ? "MISSING_1_" : feed?.indexOf(namespace).hashcode;
@@ -71,7 +71,7 @@ export async function changedApplications(call: HttpCall): Promise<HttpResponse>
 }
 
 /** Every client asks every 30 s, so a response is encoded once for each revision. */
-async function answerEncodedOnce(
+async function respondEncodedOnce(
   call: HttpCall,
   what: string,
   list: (format: Format, piece: Piece) => LongText,
@@ -90,7 +90,7 @@ async function answerEncodedOnce(
 
 export function oneApplication(call: HttpCall): Promise<HttpResponse> {
   const { view, namespace } = call.caller;
-  const instances = instancesNamed(view, namespace, serviceOf(call.names));
+  const instances = instancesNamed(view, namespace, serviceInPath(call.names));
   const { service } = instances[0] ?? notFound(call);
   const format = formatFor(call);
   const application = format.application(service.toUpperCase(), [instancesText(format, instances)]);
@@ -101,15 +101,15 @@ export function oneInstance(call: HttpCall): HttpResponse {
   const { view, namespace } = call.caller;
   const { id = "" } = call.names;
   const [instance] = view
-    .spellings(namespace, serviceOf(call.names))
+    .spellings(namespace, serviceInPath(call.names))
     .flatMap((service) => view.instance({ namespace, service, id }) ?? []);
-  return answerInstance(call, instance);
+  return respondWithInstance(call, instance);
 }
 
 export async function instanceById(call: HttpCall): Promise<HttpResponse> {
   await call.caller.core.shared(ApplicationsFeed).catchUp(call.caller.namespace);
   const [instance] = await inTurns(find(call.caller, "id", call.names["id"]), call.caller);
-  return answerInstance(call, instance);
+  return respondWithInstance(call, instance);
 }
 
 export function byVip(call: HttpCall): Promise<HttpResponse> {
@@ -154,7 +154,7 @@ function notFound({ caller }: HttpCall): never {
   throw new RollcallError("not_registered", "There is no such application or instance.");
 }
 
-function answerInstance(call: HttpCall, instance: Instance | undefined): HttpResponse {
+function respondWithInstance(call: HttpCall, instance: Instance | undefined): HttpResponse {
   const format = formatFor(call);
   return text(200, format.instance(instanceJson(instance ?? notFound(call))), format.mediaType);
 }

@@ -8,7 +8,7 @@ import { bodySizes, readText } from "../../serving/listeners/http/body.ts";
 import type { Instance, InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import { overrideStatusOf } from "../common/services.ts";
-import { serviceOf } from "./applications.ts";
+import { serviceInPath } from "./applications.ts";
 import { fieldsOf, prefixes } from "./fields.ts";
 import { readInstance, splitMetadata } from "./registration-body.ts";
 import { statusFrom, statusNames } from "./statuses.ts";
@@ -23,7 +23,7 @@ const registered: HttpResponse = { ...done, status: 204 };
 
 export async function register(call: HttpCall): Promise<HttpResponse> {
   const content = await readText(call.exchange, { bytesMax: bodySizes.bytesMax, ...call.bodyLimits });
-  const service = serviceOf(call.names);
+  const service = serviceInPath(call.names);
   const { id, declared, overriddenStatus, lastDirtyTimestamp } = readInstance(content, service);
   const key = { namespace: call.caller.namespace, service, id };
   const present = call.caller.view.instance(key);
@@ -122,7 +122,7 @@ function statusIn({ query }: HttpCall): InstanceStatus | null {
 
 /** The instance in the path. If it registered through another protocol, its service may have capital letters. */
 function keyOf({ names, caller: { view, namespace } }: HttpCall): InstanceKey {
-  const usual = { namespace, service: serviceOf(names), id: names["id"] ?? "" };
+  const usual = { namespace, service: serviceInPath(names), id: names["id"] ?? "" };
   const keys = view.spellings(namespace, usual.service).map((service) => ({ ...usual, service }));
   const found = keys.filter((key) => view.instance(key) !== null);
   return found.find(({ service }) => service === usual.service) ?? found[0] ?? usual;

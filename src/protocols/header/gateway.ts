@@ -42,7 +42,7 @@ function list(path: string, header: string): Endpoint {
     summary: `The addresses of a service in the header ${header}, separated by commas.`,
     params,
     query,
-    answers: [{ status: 200, description: "The header has the list.", schema: null }],
+    responses: [{ status: 200, description: "The header has the list.", schema: null }],
     handle: async ({ caller, params: { service }, query: { namespace = caller.namespace } }) => {
       const addresses = await addressesOf(caller, namespace, service);
       if (addresses.length === 0) caller.requireCaughtUp();
@@ -62,7 +62,7 @@ function heartbeat(path: string, header: string, ttlMs: number): Endpoint {
     query,
     keepsResult: false,
     body: noBody,
-    answers: [
+    responses: [
       { status: 200, description: "The address is listed.", schema: null },
       { status: 500, description: "The header is missing.", schema: null },
     ],

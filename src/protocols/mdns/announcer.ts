@@ -70,8 +70,10 @@ export async function respond(
   { service, address }: { readonly service: string; readonly address: string },
 ): Promise<readonly Buffer[]> {
   const query = decoded(message);
-  const isAsked = query?.questions?.some(({ name, type }) => name.toLowerCase() === kind && type === "PTR");
-  if (query?.type !== "query" || isAsked !== true || core.member === null) return [];
+  const isRequested = query?.questions?.some(
+    ({ name, type }) => name.toLowerCase() === kind && type === "PTR",
+  );
+  if (query?.type !== "query" || isRequested !== true || core.member === null) return [];
   let responses: readonly Buffer[] = [];
   const request = datagram("mdns", "udp", address, (thrown) => {
     if (!(thrown instanceof RollcallError)) core.reportBug("mDNS query failed", thrown);

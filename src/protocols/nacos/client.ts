@@ -12,7 +12,7 @@ import { frameOf } from "../../serving/listeners/grpc/framing.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
 import { nameOf, type GivenName } from "./configuration-fields.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
-import { registryPlace, serviceOf, type Place } from "./names.ts";
+import { registryPlace, registryServiceName, type Place } from "./names.ts";
 import { messageOf, type PayloadStream } from "./payload.ts";
 import { ProvidedService } from "./provided-service.ts";
 import { notificationOf, Pushes } from "./pushes.ts";
@@ -173,5 +173,5 @@ export class Client implements PresentClient {
 }
 
 function topicOf({ namespace, service, clusters }: Wanted): string {
-  return JSON.stringify([namespace, serviceOf(service), clusters]);
+  return JSON.stringify([namespace, registryServiceName(service), clusters]);
 }

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { policies } from "../../serving/policy.ts";
 import { givenName, listenedMax, nameOf, readPublication } from "./configuration-fields.ts";
 import { always, findConfiguration, hasChanged, ifCasMd5, publish, remove } from "./configurations.ts";
-import { answerOf, optionalText as text, failureOf } from "./payload.ts";
+import { successOf, optionalText as text, failureOf } from "./payload.ts";
 import { requestType, type RequestType } from "./request-type.ts";
 
 /** Nacos' code for a configuration that does not exist. */
@@ -28,7 +28,7 @@ export const configurationRequests: readonly (readonly [name: string, type: Requ
       }
       const { content, encryptedDataKey, type: contentType, md5, modifiedAt: lastModified } = found;
       const fields = { content, encryptedDataKey, contentType, md5, lastModified, beta: false };
-      return answerOf("ConfigQueryResponse", fields);
+      return successOf("ConfigQueryResponse", fields);
     }),
   ],
   [
@@ -40,19 +40,19 @@ export const configurationRequests: readonly (readonly [name: string, type: Requ
         casMd5: text,
         additionMap: z.record(z.string(), z.string().nullable()).nullish(),
       }),
-      async (asked, { content, casMd5, additionMap, ...given }) => {
+      async (context, { content, casMd5, additionMap, ...given }) => {
         const published = readPublication({ ...additionMap, content });
-        const isWritten = await publish(asked, nameOf(asked.caller, given), published, ifCasMd5(casMd5));
-        if (isWritten) return answerOf("ConfigPublishResponse");
+        const isWritten = await publish(context, nameOf(context.caller, given), published, ifCasMd5(casMd5));
+        if (isWritten) return successOf("ConfigPublishResponse");
         return failureOf("ConfigPublishResponse", 412, 500, "Cas publish fail, server md5 may have changed.");
       },
     ),
   ],
   [
     "ConfigRemoveRequest",
-    requestType(policies.writeConfigurations, taggedName, async (asked, given) => {
-      if (given.tag === "") await remove(asked, nameOf(asked.caller, given), always);
-      return answerOf("ConfigRemoveResponse");
+    requestType(policies.writeConfigurations, taggedName, async (context, given) => {
+      if (given.tag === "") await remove(context, nameOf(context.caller, given), always);
+      return successOf("ConfigRemoveResponse");
     }),
   ],
   [
@@ -75,7 +75,7 @@ export const configurationRequests: readonly (readonly [name: string, type: Requ
           return isChanged;
         });
         const changedConfigs = changed.map(({ dataId, group, tenant }) => ({ dataId, group, tenant }));
-        return answerOf("ConfigChangeBatchListenResponse", { changedConfigs });
+        return successOf("ConfigChangeBatchListenResponse", { changedConfigs });
       },
     ),
   ],

@@ -64,7 +64,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     summary:
       "The configurations of a namespace whose group and data id have all words of the search. With `deleted`, those that can be restored.",
     query: { ...query, search, limit: integerParameter(1, 1_000).default(200), deleted: flag },
-    answers: [{ status: 200, description: "The first matches.", schema: null }],
+    responses: [{ status: 200, description: "The first matches.", schema: null }],
     handle: async ({
       caller,
       query: { namespace = caller.namespace, search, limit, deleted: areDeleted },
@@ -83,7 +83,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     path: "/v1/configurations/export",
     summary: "The configurations of a namespace that match the search, as a ZIP in Nacos' format.",
     query: { ...query, search },
-    answers: [{ status: 200, description: "The ZIP.", schema: null, mediaTypes: ["application/zip"] }],
+    responses: [{ status: 200, description: "The ZIP.", schema: null, mediaTypes: ["application/zip"] }],
     handle: async ({ caller, query: { namespace = caller.namespace, search } }) => {
       const listed = await configurations.listConfigurations(caller, namespace, matching(search));
       return exportArchive(caller, listed, "current");
@@ -100,7 +100,9 @@ export const configurationEndpoints: readonly Endpoint[] = [
     keepsResult: false,
     body: zipBody,
     errors: ["conflict"],
-    answers: [{ status: 200, description: "What was imported, skipped, and not recognized.", schema: null }],
+    responses: [
+      { status: 200, description: "What was imported, skipped, and not recognized.", schema: null },
+    ],
     handle: async (call) => {
       const { namespace = call.caller.namespace, ifPresent } = call.query;
       const { configurations: given, unrecognized } = await readArchive(call.caller, call.body, namespace);
@@ -132,7 +134,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
       "One configuration with its earlier versions, the newest first. With `deleted`, one that can be restored.",
     params,
     query: { ...query, deleted: flag },
-    answers: [{ status: 200, description: "The configuration.", schema: null }],
+    responses: [{ status: 200, description: "The configuration.", schema: null }],
     handle: ({ caller, params: { group, dataId }, query: { namespace = caller.namespace, deleted } }) => {
       const find = deleted ? configurations.findDeleted : configurations.findConfiguration;
       const found = find(caller.view, { namespace, group, dataId });
@@ -164,7 +166,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
       }),
       { bytesMax: bodyBytesMax },
     ),
-    answers: [{ status: 200, description: "The configuration is published.", schema: null }],
+    responses: [{ status: 200, description: "The configuration is published.", schema: null }],
     handle: async (call) => {
       const { ifMd5, ifAbsent, description: desc, ...given } = call.body;
       const named = { namespace: call.query.namespace ?? call.caller.namespace, ...call.params };
@@ -190,7 +192,9 @@ export const configurationEndpoints: readonly Endpoint[] = [
     query: { ...query, ifMd5: md5, purge: flag },
     keepsResult: false,
     body: noBody,
-    answers: [{ status: 200, description: "The configuration is deleted, or did not exist.", schema: null }],
+    responses: [
+      { status: 200, description: "The configuration is deleted, or did not exist.", schema: null },
+    ],
     handle: async (call) => {
       const { namespace = call.caller.namespace, ifMd5, purge } = call.query;
       const remove = purge ? configurations.purge : configurations.remove;
@@ -211,7 +215,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     keepsResult: false,
     body: noBody,
     errors: ["not_found", "conflict"],
-    answers: [{ status: 200, description: "The configuration is published.", schema: null }],
+    responses: [{ status: 200, description: "The configuration is published.", schema: null }],
     handle: async (call) => {
       const { group, dataId } = call.params;
       const outcome = await configurations.restore(call, {

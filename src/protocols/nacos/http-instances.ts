@@ -104,7 +104,7 @@ export async function replaceUpdate(call: NacosCall): Promise<HttpResponse> {
   if (!(await registrations.update(call.caller, key, () => update, { endsDrain: given.enabled === true }))) {
     if (!serviceExists(call.caller.view, place))
       return failure(call, "noService", `service not found: ${groupedName(place.service)}`);
-    await registrations.parkUpdate(call.caller, key, update);
+    await registrations.retainUpdate(call.caller, key, update);
   }
   return success(call, "ok");
 }

@@ -14,7 +14,7 @@ import {
   defaultGroup,
   groupedName,
   namespaceOf,
-  serviceOf,
+  registryServiceName,
   tenantOf,
   type Place,
 } from "./names.ts";
@@ -96,7 +96,7 @@ export function remove(call: NacosCall): Promise<HttpResponse> {
 }
 
 function isEphemeral(record: ServiceRecord | null, registry: MachineView, place: Place): boolean {
-  const [first] = registry.instances(place.namespace, serviceOf(place.service));
+  const [first] = registry.instances(place.namespace, registryServiceName(place.service));
   return first === undefined ? (record?.ephemeral ?? true) : !isPersistent(first);
 }
 

@@ -47,13 +47,13 @@ export function placeOf(token: Token, namespace: string, serviceName: string, gr
 }
 
 export function registryPlace({ namespace, service }: Place): Pick<InstanceKey, "namespace" | "service"> {
-  return { namespace, service: serviceOf(service) };
+  return { namespace, service: registryServiceName(service) };
 }
 
 /** Throws `invalid_argument` unless the registry could have this service. */
 export function checkPlace({ namespace, service }: Place): void {
   readNamespace({ namespace }, namespace);
-  if (!isServiceName(serviceOf(service)))
+  if (!isServiceName(registryServiceName(service)))
     throw new RollcallError("invalid_argument", `The service name must have ${serviceNameRule}.`);
 }
 
@@ -69,6 +69,6 @@ export function groupedName({ group, name }: NacosService): string {
 }
 
 /** The name in the registry. The default group is left out, so that clients of all protocols find the service. */
-export function serviceOf(service: NacosService): string {
+export function registryServiceName(service: NacosService): string {
   return service.group === defaultGroup ? service.name : groupedName(service);
 }

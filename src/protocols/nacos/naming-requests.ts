@@ -7,9 +7,9 @@ import { leaseMs } from "./client.ts";
 import { declarationOf, givenInstance, idOf } from "./instances.ts";
 import { defaultGroup, namespaceOf, placeOf, registryPlace, type Place } from "./names.ts";
 import { pageOf } from "./parameters.ts";
-import { answerOf, longAnswerOf, optionalFlag as flag, optionalText as text } from "./payload.ts";
+import { successOf, longSuccessOf, optionalFlag as flag, optionalText as text } from "./payload.ts";
 import { deregisterUnlessConnected, registerPersistent } from "./registrations.ts";
-import { requestType, type Asked, type RequestType } from "./request-type.ts";
+import { requestType, type RequestContext, type RequestType } from "./request-type.ts";
 import { currentList, withLongHosts } from "./service-info.ts";
 import { hasInstances, servicesOf } from "./services.ts";
 
@@ -21,7 +21,7 @@ const service = {
 
 /** Throws `forbidden` unless the token has the right on the service. */
 function placeIn(
-  { caller }: Asked,
+  { caller }: RequestContext,
   right: "read" | "write",
   given: { readonly namespace: string; readonly serviceName: string; readonly groupName: string },
 ): Place {
@@ -42,11 +42,11 @@ const instanceRequest = z.object({
 export const namingRequests: readonly (readonly [name: string, type: RequestType])[] = [
   [
     "InstanceRequest",
-    requestType(keepInstance, instanceRequest, async (asked, { type, instance, ...given }) => {
+    requestType(keepInstance, instanceRequest, async (context, { type, instance, ...given }) => {
       // Whatever the client had in this service, it now has this instance, or none.
       const declared = type === "registerInstance" ? [declarationOf(instance, leaseMs)] : [];
-      await asked.client.provide(asked.caller, placeIn(asked, "write", given), declared);
-      return answerOf("InstanceResponse", { type });
+      await context.client.provide(context.caller, placeIn(context, "write", given), declared);
+      return successOf("InstanceResponse", { type });
     }),
   ],
   [
@@ -58,20 +58,20 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
         type: z.enum(["batchRegisterInstance"]),
         instances: z.array(givenInstance).max(10_000),
       }),
-      async (asked, { type, instances, ...given }) => {
+      async (context, { type, instances, ...given }) => {
         const declared = instances.map((one) => declarationOf(one, leaseMs));
-        await asked.client.provide(asked.caller, placeIn(asked, "write", given), declared);
-        return answerOf("BatchInstanceResponse", { type });
+        await context.client.provide(context.caller, placeIn(context, "write", given), declared);
+        return successOf("BatchInstanceResponse", { type });
       },
     ),
   ],
   [
     "PersistentInstanceRequest",
-    requestType(keepInstance, instanceRequest, async (asked, { type, instance, ...given }) => {
-      const key = { ...registryPlace(placeIn(asked, "write", given)), id: idOf(instance) };
-      if (type === "registerInstance") await registerPersistent(asked.caller, key, instance);
-      else await deregisterUnlessConnected(asked.caller, key);
-      return answerOf("InstanceResponse", { type });
+    requestType(keepInstance, instanceRequest, async (context, { type, instance, ...given }) => {
+      const key = { ...registryPlace(placeIn(context, "write", given)), id: idOf(instance) };
+      if (type === "registerInstance") await registerPersistent(context.caller, key, instance);
+      else await deregisterUnlessConnected(context.caller, key);
+      return successOf("InstanceResponse", { type });
     }),
   ],
   [
@@ -79,18 +79,18 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
     requestType(
       policies.discover,
       z.object({ ...service, subscribe: flag, clusters: text }),
-      async (asked, { subscribe, clusters, ...given }) => {
-        const wanted = { ...placeIn(asked, "read", given), clusters, healthyOnly: false };
-        const { client, caller } = asked;
+      async (context, { subscribe, clusters, ...given }) => {
+        const wanted = { ...placeIn(context, "read", given), clusters, healthyOnly: false };
+        const { client, caller } = context;
         if (subscribe) {
           // The shared list does not come from this view, so a starting member would not refuse an empty one.
           if (!hasInstances(caller.view, wanted)) caller.requireCaughtUp();
           const list = await client.subscribe(caller, wanted);
-          return answerOf("SubscribeServiceResponse", {}, list.encodeWith);
+          return successOf("SubscribeServiceResponse", {}, list.encodeWith);
         }
         client.unsubscribe(wanted);
         const serviceInfo = withLongHosts(await currentList(caller, wanted));
-        return longAnswerOf(caller, "SubscribeServiceResponse", { serviceInfo });
+        return longSuccessOf(caller, "SubscribeServiceResponse", { serviceInfo });
       },
     ),
   ],
@@ -99,10 +99,10 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
     requestType(
       policies.discover,
       z.object({ ...service, cluster: text, healthyOnly: flag }),
-      async (asked, { cluster, healthyOnly, ...given }) => {
-        const wanted = { ...placeIn(asked, "read", given), clusters: cluster, healthyOnly };
-        const serviceInfo = withLongHosts(await currentList(asked.caller, wanted));
-        return longAnswerOf(asked.caller, "QueryServiceResponse", { serviceInfo });
+      async (context, { cluster, healthyOnly, ...given }) => {
+        const wanted = { ...placeIn(context, "read", given), clusters: cluster, healthyOnly };
+        const serviceInfo = withLongHosts(await currentList(context.caller, wanted));
+        return longSuccessOf(context.caller, "QueryServiceResponse", { serviceInfo });
       },
     ),
   ],
@@ -121,7 +121,7 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
         const services = servicesOf(caller.view, namespace, given.groupName || defaultGroup);
         if (services.length === 0) caller.requireCaughtUp();
         const serviceNames = pageOf(services, pageNo, pageSize).map(({ name }) => name);
-        return answerOf("ServiceListResponse", { count: services.length, serviceNames });
+        return successOf("ServiceListResponse", { count: services.length, serviceNames });
       },
     ),
   ],

@@ -48,7 +48,7 @@ export function tokenOf({ metadata: described }: Payload): string | null {
 }
 
 /** An encoded response, with its outcome as an HTTP status for the metrics. */
-export interface Reply {
+export interface NacosResponse {
   readonly message: Encoded;
   readonly status: number;
 }
@@ -77,12 +77,12 @@ function headOf(field: number, length: number): Uint8Array {
 const succeeded = { resultCode: 200, errorCode: 0, success: true };
 
 /** Java's clients look at `resultCode`, and those in Go at `success`. */
-export function answerOf(type: string, fields: object = {}, encode = asJson): Reply {
+export function successOf(type: string, fields: object = {}, encode = asJson): NacosResponse {
   return { message: messageOf(type, { ...succeeded, ...fields }, encode), status: 200 };
 }
 
-/** `answerOf` for fields with long lists. `jsonText` says how to write them. */
-export async function longAnswerOf(caller: Caller, type: string, fields: object): Promise<Reply> {
+/** `successOf` for fields with long lists. `jsonText` says how to write them. */
+export async function longSuccessOf(caller: Caller, type: string, fields: object): Promise<NacosResponse> {
   const { body: json } = await inTurns(bodyOf(jsonText({ ...succeeded, ...fields }), false), caller);
   return { message: encodePayload(type, partsOf(json)), status: 200 };
 }
@@ -98,7 +98,7 @@ export function failureOf(
   errorCode: number,
   reason: string,
   fields = {},
-): Reply {
+): NacosResponse {
   return {
     message: messageOf(type, { resultCode: 500, errorCode, success: false, message: reason, ...fields }),
     status,
@@ -106,7 +106,7 @@ export function failureOf(
 }
 
 /** Clients treat it as an exception, in response to any request. */
-export function errorOf(status: number, errorCode: number, reason: string): Reply {
+export function errorResponse(status: number, errorCode: number, reason: string): NacosResponse {
   return failureOf("ErrorResponse", status, errorCode, reason);
 }
 

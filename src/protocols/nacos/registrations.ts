@@ -24,7 +24,7 @@ import { declarationOf, heartbeatTimes, isPersistent, metadataOf, type GivenInst
 import { putRecord, recordIn } from "./records.ts";
 
 /** How long an update waits for an instance that has left, as in Nacos. */
-const parkedMs = 60_000;
+const retainedMs = 60_000;
 
 /** Whether a gRPC connection provides the instance. */
 export function isOfConnection({ session }: Instance): boolean {
@@ -48,7 +48,9 @@ export function register(
     // Nothing is taken over from the copy that a link keeps.
     const present = found === null || isCopy(found.declared.metadata) ? null : found;
     const update =
-      present === null ? recordIn(instanceUpdate, view.key(parkedKeyName(key))) : updateOf(present.declared);
+      present === null
+        ? recordIn(instanceUpdate, view.key(retainedKeyName(key)))
+        : updateOf(present.declared);
     const registration = make(present, (declared) =>
       update === null ? declared : withUpdate(declared, update),
     );
@@ -152,7 +154,7 @@ export async function deregister(
   const isMeant = instance !== null && (incarnation === null || incarnation === instance.incarnation);
   const kept = isMeant ? updateOf(instance.declared) : null;
   // A full keyspace must not keep a dead instance listed.
-  if (kept !== null) await parkUpdate(caller, key, kept).catch(() => {});
+  if (kept !== null) await retainUpdate(caller, key, kept).catch(() => {});
   const result = await caller.attempt({ kind: "deregister", ...key, ...which });
   if (!result.ok && result.code !== "not_registered" && result.code !== "superseded")
     throw new RollcallError(result.code, result.detail);
@@ -169,13 +171,13 @@ export async function deregisterUnlessConnected(caller: Caller, key: InstanceKey
 }
 
 /** Applies to the instance if it registers within a minute. */
-export async function parkUpdate(caller: Caller, key: InstanceKey, parked: Update): Promise<void> {
+export async function retainUpdate(caller: Caller, key: InstanceKey, retained: Update): Promise<void> {
   const id = `${keyRoots.nacos}update/${randomUUID()}`;
-  await caller.write({ kind: "grantLease", id, ttlMs: parkedMs, atEnd: "delete", data: new Uint8Array() });
-  const success = [putRecord(parkedKeyName(key), parked, id)];
+  await caller.write({ kind: "grantLease", id, ttlMs: retainedMs, atEnd: "delete", data: new Uint8Array() });
+  const success = [putRecord(retainedKeyName(key), retained, id)];
   await caller.write({ kind: "transaction", compare: [], success, failure: [] });
 }
 
-function parkedKeyName({ namespace, service, id }: InstanceKey): string {
+function retainedKeyName({ namespace, service, id }: InstanceKey): string {
   return nacosKeyName(".updates", namespace, service, id);
 }

@@ -5,10 +5,10 @@ import type { Caller } from "../../serving/contract.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import type { Policy } from "../../serving/policy.ts";
 import type { Client } from "./client.ts";
-import type { Reply } from "./payload.ts";
+import type { NacosResponse } from "./payload.ts";
 
 /** A request that was admitted under the policy of its type. */
-export interface Asked {
+export interface RequestContext {
   readonly client: Client;
   readonly caller: Caller;
 }
@@ -16,13 +16,13 @@ export interface Asked {
 export interface RequestType {
   readonly policy: Policy;
   /** Throws a RollcallError. */
-  readonly answer: (asked: Asked, fields: unknown) => Promise<Reply> | Reply;
+  readonly handle: (context: RequestContext, fields: unknown) => Promise<NacosResponse> | NacosResponse;
 }
 
 export function requestType<Schema extends z.ZodType>(
   policy: Policy,
   schema: Schema,
-  answer: (asked: Asked, fields: z.output<Schema>) => Promise<Reply> | Reply,
+  handle: (context: RequestContext, fields: z.output<Schema>) => Promise<NacosResponse> | NacosResponse,
 ): RequestType {
-  return { policy, answer: (asked, fields) => answer(asked, parseWith(schema, fields)) };
+  return { policy, handle: (context, fields) => handle(context, parseWith(schema, fields)) };
 }

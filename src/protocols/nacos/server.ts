@@ -11,14 +11,14 @@ import { Clients } from "./clients.ts";
 import { configurationRequests } from "./configuration-requests.ts";
 import { namingRequests } from "./naming-requests.ts";
 import {
-  answerOf,
-  errorOf,
+  successOf,
+  errorResponse,
   fieldsOf,
   payload,
   tokenOf,
   typeOf,
   type Payload,
-  type Reply,
+  type NacosResponse,
 } from "./payload.ts";
 
 /** Clients add it to the port that they know. */
@@ -30,7 +30,7 @@ const codes = { noSetup: 301, unknownType: 302, forbidden: 403 } as const;
 const requestTypes = new Map([...namingRequests, ...configurationRequests]);
 
 /** Every idle client asks for it every 5 s. */
-const healthy = answerOf("HealthCheckResponse");
+const healthy = successOf("HealthCheckResponse");
 
 export function nacosServer(shared: SharedServer): ProtocolServer {
   const clients = new Clients();
@@ -38,10 +38,10 @@ export function nacosServer(shared: SharedServer): ProtocolServer {
   const { probe } = policies;
   const request = unary(probe, payload, payload, async (call, message) => {
     const type = typeOf(message);
-    const { status, message: reply } = await answer(clients, call, message);
+    const { status, message: response } = await dispatch(clients, call, message);
     const isKnown = requestTypes.has(type) || type === "HealthCheckRequest" || type === "ServerCheckRequest";
     call.measureAs(isKnown ? type : "other", status);
-    return reply;
+    return response;
   });
   const stream = streaming(probe, payload, payload, (call, messages) => clients.serve(call, messages));
   const methods = new Map([
@@ -51,30 +51,30 @@ export function nacosServer(shared: SharedServer): ProtocolServer {
   return grpcServer(shared, { methods });
 }
 
-async function answer(clients: Clients, call: GrpcCall, request: Payload): Promise<Reply> {
+async function dispatch(clients: Clients, call: GrpcCall, request: Payload): Promise<NacosResponse> {
   const { socket } = call;
   const name = typeOf(request);
   // The client only looks for a server.
   if (name === "ServerCheckRequest") {
     const connectionId = `${call.caller.member.id}_${socket.remoteAddress}_${socket.remotePort}`;
-    return answerOf("ServerCheckResponse", { connectionId });
+    return successOf("ServerCheckResponse", { connectionId });
   }
   const client = await clients.of(socket);
-  if (client === null) return errorOf(409, codes.noSetup, "Connection is unregistered.");
+  if (client === null) return errorResponse(409, codes.noSetup, "Connection is unregistered.");
   client.presence.heard();
   if (name === "HealthCheckRequest") return healthy;
   const type = requestTypes.get(name);
   if (type === undefined)
-    return errorOf(404, codes.unknownType, `Rollcall does not support ${preview(name)}.`);
+    return errorResponse(404, codes.unknownType, `Rollcall does not support ${preview(name)}.`);
   try {
     return await client.requests.record(async () => {
       const caller = await call.caller.admit(type.policy, tokenOf(request));
-      return type.answer({ client, caller }, fieldsOf(request));
+      return type.handle({ client, caller }, fieldsOf(request));
     });
   } catch (error) {
     if (!(error instanceof RollcallError) || error.code === "internal") throw error;
     const { status } = problemKinds[error.code];
     // After this code clients log in again.
-    return errorOf(status, status === 401 ? codes.forbidden : status, error.message);
+    return errorResponse(status, status === 401 ? codes.forbidden : status, error.message);
   }
 }

@@ -6,7 +6,7 @@ import type { Caller } from "../../serving/contract.ts";
 import { filterInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { listTime } from "./list-clock.ts";
-import { groupedName, serviceOf, type Place } from "./names.ts";
+import { groupedName, registryServiceName, type Place } from "./names.ts";
 import { findServiceRecord } from "./services.ts";
 
 /** What a client wants of a service. */
@@ -18,7 +18,7 @@ export interface Wanted extends Place {
 
 /** Includes disabled instances. */
 export function allHosts(registry: MachineView, { namespace, service }: Place): Steps<Host[]> {
-  return mapInSteps(registry.instances(namespace, serviceOf(service)), (instance) =>
+  return mapInSteps(registry.instances(namespace, registryServiceName(service)), (instance) =>
     hostOf(instance, service),
   );
 }

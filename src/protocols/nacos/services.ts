@@ -7,7 +7,7 @@ import { z } from "zod";
 import { nacosKeyName, nacosKeysBelow, namesInKey } from "../../state/keyspace/configuration-keys.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { compareText } from "../../base/lib/names.ts";
-import { readService, serviceOf, type NacosService, type Place } from "./names.ts";
+import { readService, registryServiceName, type NacosService, type Place } from "./names.ts";
 import { recordIn } from "./records.ts";
 
 const folder = ".services";
@@ -22,7 +22,7 @@ const serviceRecord = z.object({
 export type ServiceRecord = z.output<typeof serviceRecord>;
 
 export function serviceKeyName({ namespace, service }: Place): string {
-  return nacosKeyName(folder, namespace, serviceOf(service));
+  return nacosKeyName(folder, namespace, registryServiceName(service));
 }
 
 export function findServiceRecord(registry: MachineView, place: Place): ServiceRecord | null {
@@ -30,7 +30,7 @@ export function findServiceRecord(registry: MachineView, place: Place): ServiceR
 }
 
 export function hasInstances(registry: MachineView, { namespace, service }: Place): boolean {
-  return registry.service(namespace, serviceOf(service)).instances.total > 0;
+  return registry.service(namespace, registryServiceName(service)).instances.total > 0;
 }
 
 export function serviceExists(registry: MachineView, place: Place): boolean {
@@ -39,7 +39,7 @@ export function serviceExists(registry: MachineView, place: Place): boolean {
 
 /** The services of one group, or with null of all groups. Sorted by their names in the registry. */
 export function servicesOf(registry: MachineView, namespace: string, group: string | null): NacosService[] {
-  const prefix = group === null ? "" : serviceOf({ group, name: "" });
+  const prefix = group === null ? "" : registryServiceName({ group, name: "" });
   const withInstances = registry
     .services(namespace, { prefix, after: null, limit: Infinity })
     .filter(({ instances }) => instances.total > 0)

@@ -22,7 +22,7 @@ import type { Gateway } from "../gateway.ts";
 
 const { limit: _, ...filters } = filterParameters;
 const query = { ...filters, namespace: name.optional() };
-const answers = [{ status: 200, description: "One group for each instance.", schema: null }];
+const responses = [{ status: 200, description: "One group for each instance.", schema: null }];
 
 export const prometheusEndpoints: readonly Endpoint[] = [
   read({
@@ -31,7 +31,7 @@ export const prometheusEndpoints: readonly Endpoint[] = [
     path: "/http_sd",
     summary: "The instances of all services, as targets for Prometheus.",
     query,
-    answers,
+    responses,
     handle: (call) => {
       const { caller, query } = call;
       const { namespace = caller.namespace } = query;
@@ -46,7 +46,7 @@ export const prometheusEndpoints: readonly Endpoint[] = [
     summary: "The instances of one service, as targets for Prometheus.",
     params: { service: serviceName },
     query,
-    answers,
+    responses,
     handle: (call) => listTargets(call, call.query, call.params.service),
   }),
 ];
@@ -54,12 +54,12 @@ export const prometheusEndpoints: readonly Endpoint[] = [
 /** `only`: a service, or null for all. */
 async function listTargets(
   call: EndpointCall,
-  asked: Parameters<typeof query>,
+  requested: Parameters<typeof query>,
   only: string | null,
 ): Promise<HttpResponse> {
   const { view } = call.caller;
-  const { namespace = call.caller.namespace } = asked;
-  const filter = toFilter({ status: ["any"], ...asked });
+  const { namespace = call.caller.namespace } = requested;
+  const filter = toFilter({ status: ["any"], ...requested });
   const name = joinNames("prometheus", namespace, filterKey(filter));
   const revision = (): number => (only === null ? view : view.service(namespace, only)).revision;
   const textOf = (instances: readonly Instance[]): LongText =>

@@ -24,7 +24,7 @@ export const textEndpoints: readonly Endpoint[] = [
         .optional()
         .describe("A second column after the address, separated by a space."),
     },
-    answers: [{ status: 200, description: "The lines.", schema: null, mediaTypes: ["text/plain"] }],
+    responses: [{ status: 200, description: "The lines.", schema: null, mediaTypes: ["text/plain"] }],
     handle: async ({ caller, params: { service }, query }) => {
       const { namespace = caller.namespace } = query;
       const instances = caller.view.instances(namespace, service, toFilter(query));

@@ -20,7 +20,7 @@ export class Figures {
   maxMs = 0;
   #sumMs = 0;
 
-  answered(ms: number): void {
+  responded(ms: number): void {
     this.sent += 1;
     this.minMs = this.sent === 1 ? ms : Math.min(this.minMs, ms);
     this.maxMs = Math.max(this.maxMs, ms);
@@ -41,8 +41,8 @@ export interface ServerFacts {
   readonly clientPort: number;
 }
 
-export async function answerCommand(command: string, asked: ServerFacts): Promise<string> {
-  const { member, clientPort } = asked;
+export async function runCommand(command: string, facts: ServerFacts): Promise<string> {
+  const { member, clientPort } = facts;
   const isServing = member.leader() !== null;
   switch (command) {
     case "ruok":
@@ -56,12 +56,12 @@ export async function answerCommand(command: string, asked: ServerFacts): Promis
       return lines("=", { clientPort, minSessionTimeout, maxSessionTimeout, serverId: member.id });
     }
     case "srvr":
-      return isServing ? lines(": ", await stateOf(asked)) : notServing;
+      return isServing ? lines(": ", await stateOf(facts)) : notServing;
     case "stat":
       // Monitors look for the empty line after the list of clients, which is left out.
-      return isServing ? (await answerCommand("srvr", asked)).replace("\n", "\nClients:\n\n") : notServing;
+      return isServing ? (await runCommand("srvr", facts)).replace("\n", "\nClients:\n\n") : notServing;
     case "mntr":
-      return isServing ? lines("\t", await measurementsOf(asked)) : notServing;
+      return isServing ? lines("\t", await measurementsOf(facts)) : notServing;
     default:
       return `${command} is not executed because it is not in the whitelist.\n`;
   }

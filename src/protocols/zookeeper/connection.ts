@@ -15,14 +15,14 @@ import { timeouts } from "../../serving/timeouts.ts";
 import { drained } from "../../base/net/slow-reader.ts";
 import { hasPermission, permissions } from "./access-lists.ts";
 import { clientOf, unscopedView, type Client } from "./client.ts";
-import { answerCommand, type Figures } from "./commands.ts";
+import { runCommand, type Figures } from "./commands.ts";
 import { httpStatusOf, toZooKeeperError, ZooKeeperError, zooKeeperErrors } from "./errors.ts";
 import { NoLengthError, requestsFrom } from "./frames.ts";
 import { Login, policies } from "./login.ts";
 import { readTogether, writeTogether } from "./multi.ts";
 import { seesNode } from "./node-rights.ts";
 import { operationName, operations } from "./operations.ts";
-import { answerRead } from "./reads.ts";
+import { serveRead } from "./reads.ts";
 import { Session } from "./session.ts";
 import { pathOf } from "./tree.ts";
 import { Watches, type Watcher, type WatchEvent } from "./watches.ts";
@@ -85,14 +85,14 @@ export class Connection implements Watcher {
       for await (const request of requestsFrom(socket, (bytes) => held.add(bytes))) {
         if (this.#isEnding) break;
         this.#isBusy = true;
-        await (this.#session === null ? this.#connect(request) : this.#answer(this.#session, request));
+        await (this.#session === null ? this.#connect(request) : this.#respond(this.#session, request));
         this.#isBusy = false;
         if (this.#isEnding) break;
         if (socket.writableNeedDrain) await drained({ output: socket });
       }
     } catch (error) {
       if (error instanceof NoLengthError && this.#session === null && /^[a-z]{4}$/.test(error.bytes))
-        socket.write(await this.#answerCommand(error.bytes));
+        socket.write(await this.#runCommand(error.bytes));
       else if (isBug(error)) throw error;
     } finally {
       const { sessions } = this.#port;
@@ -132,12 +132,12 @@ export class Connection implements Watcher {
     this.#socket.destroy();
   }
 
-  #answerCommand(command: string): Promise<string> {
+  #runCommand(command: string): Promise<string> {
     const { figures, sessions } = this.#port;
     const [{ member }, view] = [this.#caller, unscopedView(this.#caller)];
     const [connections, watches] = [sessions.size, this.#watches.count];
     const clientPort = this.#socket.localPort ?? 0;
-    return answerCommand(command, { member, registry: view, figures, connections, watches, clientPort });
+    return runCommand(command, { member, registry: view, figures, connections, watches, clientPort });
   }
 
   /** Everything that is sent before the event loop goes on leaves in one write. */
@@ -194,14 +194,14 @@ export class Connection implements Watcher {
     });
     if (session !== null) await this.#claim(session, this.#login.withoutPassword());
     // A timeout of 0 means that the session has expired.
-    const answer = new JuteWriter()
+    const response = new JuteWriter()
       .int(protocol)
       .int(session?.timeoutMs ?? 0)
       .long(session?.id ?? 0);
-    answer.buffer(session?.password ?? Buffer.alloc(16));
+    response.buffer(session?.password ?? Buffer.alloc(16));
     // Old clients do not ask for a session that can only read.
-    if (request.hasMore) answer.boolean(false);
-    this.#send(answer);
+    if (request.hasMore) response.boolean(false);
+    this.#send(response);
     if (session === null) return this.end();
     this.#session = session;
     this.#port.sessions.get(session.name)?.end();
@@ -218,7 +218,7 @@ export class Connection implements Watcher {
 
   // ------------------------------------------------------------------ requests
 
-  async #answer(session: Session, bytes: Buffer): Promise<void> {
+  async #respond(session: Session, bytes: Buffer): Promise<void> {
     const header = new JuteReader(bytes);
     const [number, operation] = [header.int(), header.int()];
     const startedAtMs = performance.now();
@@ -228,14 +228,14 @@ export class Connection implements Watcher {
     const thrown = await this.#serve(operationName(operation), policyOf(operation), (caller) =>
       this.#carryOut(caller, session, operation, bytes.subarray(requestHeaderBytes), body),
     );
-    figures.answered(performance.now() - startedAtMs);
+    figures.responded(performance.now() - startedAtMs);
     const code = thrown === undefined ? 0 : toZooKeeperError(thrown)?.code;
     if (code === undefined) throw thrown;
     if (code === zooKeeperErrors.sessionExpired || code === zooKeeperErrors.authFailed) this.#isEnding = true;
     // ZooKeeper promises that a client is notified of a change before it can read it.
     await this.#caller.keysDelivered();
-    const answer = new JuteWriter().int(number).long(this.#caller.view.revision).int(code);
-    this.#send(code === 0 ? answer.append(body) : answer);
+    const response = new JuteWriter().int(number).long(this.#caller.view.revision).int(code);
+    this.#send(code === 0 ? response.append(body) : response);
   }
 
   #carryOut(
@@ -243,7 +243,7 @@ export class Connection implements Watcher {
     session: Session,
     operation: number,
     bytes: Buffer,
-    answer: JuteWriter,
+    response: JuteWriter,
   ): Promise<void> {
     switch (operation) {
       case operations.ping:
@@ -260,18 +260,18 @@ export class Connection implements Watcher {
     if (!session.isClaimed) throw new ZooKeeperError("noAuth");
     session.mustBeAlive();
     const client = clientOf(caller, session, this.#login.identities);
-    if (!writes.has(operation)) return this.#read(client, operation, bytes, answer);
-    return caller.update("ZooKeeper ACLs", () => write(client, operation, new JuteReader(bytes), answer));
+    if (!writes.has(operation)) return this.#read(client, operation, bytes, response);
+    return caller.update("ZooKeeper ACLs", () => write(client, operation, new JuteReader(bytes), response));
   }
 
-  async #read(client: Client, operation: number, bytes: Buffer, answer: JuteWriter): Promise<void> {
+  async #read(client: Client, operation: number, bytes: Buffer, response: JuteWriter): Promise<void> {
     const consistency = operation === operations.sync ? "linearizable" : "local";
     await client.caller.read({ consistency, waitMs: timeouts.writeMsDefault, maxStaleMs: staleMsMax });
     // A new watch is only for changes that the client does not see now.
     await this.#caller.keysDelivered();
     const reader = { ...client, watches: this.#watches, watcher: this };
-    if (operation === operations.multiRead) readTogether(reader, new JuteReader(bytes), answer);
-    else answerRead(reader, operation, new JuteReader(bytes), answer);
+    if (operation === operations.multiRead) readTogether(reader, new JuteReader(bytes), response);
+    else serveRead(reader, operation, new JuteReader(bytes), response);
   }
 }
 
@@ -296,12 +296,12 @@ async function write(
   client: Client,
   operation: number,
   request: JuteReader,
-  answer: JuteWriter,
+  response: JuteWriter,
 ): Promise<void> {
-  if (operation === operations.multi) return writeTogether(client, request, answer);
+  if (operation === operations.multi) return writeTogether(client, request, response);
   const one = readWrite(operation, request, client);
   const [results = []] = await carryOut(client, [one]);
-  one.answer(answer, results, client.registry);
+  one.writeResponse(response, results, client.registry);
 }
 
 function uncork(socket: Socket): void {

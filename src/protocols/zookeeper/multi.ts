@@ -5,10 +5,10 @@ import type { Client } from "./client.ts";
 import { toZooKeeperError, zooKeeperErrors } from "./errors.ts";
 import { JuteWriter, type JuteReader } from "../../base/lib/jute.ts";
 import { operations } from "./operations.ts";
-import { answerRead, type Reader } from "./reads.ts";
+import { serveRead, type Reader } from "./reads.ts";
 import { carryOut, readWrite, WriteFailed, type Write } from "./writes.ts";
 
-export async function writeTogether(by: Client, request: JuteReader, answer: JuteWriter): Promise<void> {
+export async function writeTogether(by: Client, request: JuteReader, response: JuteWriter): Promise<void> {
   const writes: Write[] = [];
   let count = 0;
   let failed: WriteFailed | null = null;
@@ -22,35 +22,35 @@ export async function writeTogether(by: Client, request: JuteReader, answer: Jut
     }
     count += 1;
   }
-  if (failed !== null) return writeFailures(answer, count, failed);
+  if (failed !== null) return writeFailures(response, count, failed);
   let results: readonly (readonly OperationResult[])[];
   try {
     results = await carryOut(by, writes);
   } catch (error) {
     if (!(error instanceof WriteFailed)) throw error;
-    return writeFailures(answer, count, error);
+    return writeFailures(response, count, error);
   }
   for (const [i, write] of writes.entries()) {
     const { createContainer, create2 } = operations;
-    writeHeader(answer, write.operation === createContainer ? create2 : write.operation, 0);
-    write.answer(answer, results[i] ?? [], by.registry);
+    writeHeader(response, write.operation === createContainer ? create2 : write.operation, 0);
+    write.writeResponse(response, results[i] ?? [], by.registry);
   }
-  writeEnd(answer);
+  writeEnd(response);
 }
 
-export function readTogether(reader: Reader, request: JuteReader, answer: JuteWriter): void {
+export function readTogether(reader: Reader, request: JuteReader, response: JuteWriter): void {
   for (const operation of operationsIn(request)) {
     const result = new JuteWriter();
     try {
-      answerRead(reader, operation, request, result);
-      writeHeader(answer, operation, 0).append(result);
+      serveRead(reader, operation, request, result);
+      writeHeader(response, operation, 0).append(result);
     } catch (thrown) {
       const error = toZooKeeperError(thrown);
       if (error === null) throw thrown;
-      writeError(answer, error.code);
+      writeError(response, error.code);
     }
   }
-  writeEnd(answer);
+  writeEnd(response);
 }
 
 /** The request of each follows when it is given. */
@@ -64,20 +64,20 @@ function* operationsIn(request: JuteReader): Generator<number, void> {
 }
 
 /** Each write has its own error: none before the one that failed, and another one after it. */
-function writeFailures(answer: JuteWriter, count: number, { position, code }: WriteFailed): void {
+function writeFailures(response: JuteWriter, count: number, { position, code }: WriteFailed): void {
   for (let i = 0; i < count; i += 1)
-    writeError(answer, i < position ? 0 : i === position ? code : zooKeeperErrors.runtimeInconsistency);
-  writeEnd(answer);
+    writeError(response, i < position ? 0 : i === position ? code : zooKeeperErrors.runtimeInconsistency);
+  writeEnd(response);
 }
 
-function writeHeader(answer: JuteWriter, operation: number, error: number): JuteWriter {
-  return answer.int(operation).boolean(false).int(error);
+function writeHeader(response: JuteWriter, operation: number, error: number): JuteWriter {
+  return response.int(operation).boolean(false).int(error);
 }
 
-function writeError(answer: JuteWriter, error: number): void {
-  writeHeader(answer, -1, error).int(error);
+function writeError(response: JuteWriter, error: number): void {
+  writeHeader(response, -1, error).int(error);
 }
 
-function writeEnd(answer: JuteWriter): void {
-  answer.int(-1).boolean(true).int(-1);
+function writeEnd(response: JuteWriter): void {
+  response.int(-1).boolean(true).int(-1);
 }

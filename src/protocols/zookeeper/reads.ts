@@ -35,7 +35,7 @@ export interface Reader extends Client {
 const watchesMax = 100_000;
 
 /** Nothing may happen between reading a node and watching it, so this does not wait. */
-export function answerRead(reader: Reader, operation: number, request: JuteReader, writer: JuteWriter): void {
+export function serveRead(reader: Reader, operation: number, request: JuteReader, writer: JuteWriter): void {
   const { registry, session, identities } = reader;
   switch (operation) {
     case operations.exists:

@@ -47,7 +47,7 @@ export interface Write {
   /** Holds while the ACL that has permitted the write is unchanged. */
   readonly permit: Comparison;
   /** Writes the answer from the results of the steps. */
-  answer(writer: JuteWriter, results: readonly OperationResult[], registry: MachineView): void;
+  writeResponse(writer: JuteWriter, results: readonly OperationResult[], registry: MachineView): void;
 }
 
 type Step = Write["steps"][number];
@@ -196,7 +196,7 @@ function readCreate(operation: number, request: JuteReader, by: Client): Write {
     operation,
     permit,
     steps,
-    answer: (writer, results, registry) => {
+    writeResponse: (writer, results, registry) => {
       const node = writtenBy(results);
       writer.text(pathOf(node.name));
       if (operation !== operations.create) writeStat(writer, registry, node, data?.length ?? 0);
@@ -252,7 +252,7 @@ function readDelete(request: JuteReader, by: Client): Write {
       check({ ...childrenOf(path), target: "version", is: "=", value: 0 }, "notEmpty"),
       ...removalOf(path).map((step) => ({ step })),
     ],
-    answer: () => {},
+    writeResponse: () => {},
   };
 }
 
@@ -275,7 +275,8 @@ function readSetData(request: JuteReader, by: Client): Write {
       { step: { kind: "put", name: nodeName(path), value: data ?? noData, instance } },
       ...(data === null ? [{ step: { kind: "put", name: nullName(path), value: noData } } as const] : []),
     ],
-    answer: (writer, results, registry) => writeStat(writer, registry, writtenBy(results), data?.length ?? 0),
+    writeResponse: (writer, results, registry) =>
+      writeStat(writer, registry, writtenBy(results), data?.length ?? 0),
   };
 }
 
@@ -300,7 +301,7 @@ function readSetAcl(request: JuteReader, by: Client): Write {
       { step: { kind: "branch", compare: [isFirst], success: [put], failure: [] } },
       { step: put },
     ],
-    answer: (writer, _results, registry) => {
+    writeResponse: (writer, _results, registry) => {
       const node = nodeAt(registry, path);
       if (node !== null) writeStat(writer, registry, node, node.value.length);
     },
@@ -315,6 +316,6 @@ function readCheck(request: JuteReader, by: Client): Write {
     operation: operations.check,
     permit,
     steps: [...mustExist(path), ...mustHaveVersion(path, version)],
-    answer: () => {},
+    writeResponse: () => {},
   };
 }

@@ -71,12 +71,12 @@ export function keysIn(registry: MachineView, range: KeyRange): readonly Key[] {
 }
 
 /** The most bytes of values in one answer. More would keep the member from its other work for too long. */
-const answerBytesMax = 32 * 1024 * 1024;
+const responseBytesMax = 32 * 1024 * 1024;
 
 /** Decodes keys for an answer, as they are read. Throws `too_large`. */
 export function entriesOf(keys: readonly Key[]): IteratorObject<Entry> {
   const bytes = keys.reduce((sum, { value }) => sum + value.length, 0);
-  if (bytes <= answerBytesMax) return keys.values().map(entryOf);
+  if (bytes <= responseBytesMax) return keys.values().map(entryOf);
   throw new RollcallError("too_large", `These keys take ${bytes} bytes. Ask for a longer prefix.`);
 }
 

@@ -108,16 +108,16 @@ export async function destroySession(call: ConsulCall): Promise<HttpResponse> {
 }
 
 export function sessionInfo(call: ConsulCall): Promise<HttpResponse> {
-  return answerSessions(call, () => [call.caller.view.lease(leaseIdIn(call)) ?? []].flat());
+  return respondWithSessions(call, () => [call.caller.view.lease(leaseIdIn(call)) ?? []].flat());
 }
 
 export function listSessions(call: ConsulCall): Promise<HttpResponse> {
-  return answerSessions(call, () => sessionsFor(call));
+  return respondWithSessions(call, () => sessionsFor(call));
 }
 
 export function sessionsOnNode(call: ConsulCall): Promise<HttpResponse> {
   const { node = "" } = call.names;
-  return answerSessions(call, () =>
+  return respondWithSessions(call, () =>
     sessionsFor(call).filter((lease) => isSameName(sessionJson(lease).Node, node)),
   );
 }
@@ -137,7 +137,7 @@ function indexOf(sessions: readonly Lease[]): string {
   return String(sessions.reduce((sum, { id }) => sum + crc32(id), 1));
 }
 
-async function answerSessions(call: ConsulCall, listed: () => readonly Lease[]): Promise<HttpResponse> {
+async function respondWithSessions(call: ConsulCall, listed: () => readonly Lease[]): Promise<HttpResponse> {
   const seen = call.query.get("index") ?? "";
   if (!["", "0"].includes(seen)) await waitUntil(call, [], () => indexOf(listed()) !== seen, lookEveryMs);
   const sessions = listed();

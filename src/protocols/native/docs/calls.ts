@@ -22,7 +22,7 @@ export interface DocumentedCall {
   /** What the command prints. Empty for a document. */
   readonly output: string;
   /** Status and meaning. */
-  readonly answers: readonly Row[];
+  readonly responses: readonly Row[];
 }
 
 type Row = readonly string[];
@@ -98,7 +98,7 @@ function callOf(method: string, path: string, operation: Operation, schemas: Sch
     ]),
     fields: bodyFields(operation, schemas),
     ...exampleOf(method, path, operationId),
-    answers: Object.entries(responses).map(([status, { description }]) => [status, description]),
+    responses: Object.entries(responses).map(([status, { description }]) => [status, description]),
   };
 }
 

@@ -52,7 +52,7 @@ function section(call: DocumentedCall): string {
     table(["Field of the body", "Meaning"], call.fields) +
     `<pre class="call">${escape(call.command)}</pre>` +
     (call.output === "" ? "" : `<pre>${escape(call.output)}</pre>`) +
-    table(["Status", "Meaning"], call.answers) +
+    table(["Status", "Meaning"], call.responses) +
     "</section>"
   );
 }

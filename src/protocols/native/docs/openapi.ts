@@ -146,19 +146,19 @@ interface Response {
  * endpoint if it is overloaded.
  */
 function together(
-  answers: Readonly<Record<string, Response>>,
+  successes: Readonly<Record<string, Response>>,
   problems: Readonly<Record<string, Response>>,
 ): Json {
   const both = Object.keys(problems).map((status) => {
-    const [answer, problem] = [answers[status], problems[status]];
-    if (answer === undefined || problem === undefined) return [status, problem];
-    const description = `${answer.description} Or: ${problem.description}`;
+    const [success, problem] = [successes[status], problems[status]];
+    if (success === undefined || problem === undefined) return [status, problem];
+    const description = `${success.description} Or: ${problem.description}`;
     return [
       status,
-      { ...answer, ...problem, description, content: { ...answer.content, ...problem.content } },
+      { ...success, ...problem, description, content: { ...success.content, ...problem.content } },
     ];
   });
-  return { ...answers, ...(Object.fromEntries(both) as Json) };
+  return { ...successes, ...(Object.fromEntries(both) as Json) };
 }
 
 function withHeaders(path: string, responses: Json): Json {
@@ -230,8 +230,11 @@ function exampleOf(value: unknown): Json {
   return value === undefined ? {} : { example: value };
 }
 
-function successesOf({ id, answers }: Endpoint, components: Components): Readonly<Record<string, Response>> {
-  const responses = answers.map(({ status, description, schema, isTagged, mediaTypes = [json] }, i) => {
+function successesOf(
+  { id, responses }: Endpoint,
+  components: Components,
+): Readonly<Record<string, Response>> {
+  const entries = responses.map(({ status, description, schema, isTagged, mediaTypes = [json] }, i) => {
     const about = { description, ...(isTagged === true ? { headers: referencesTo(["ETag"]) } : {}) };
     if (schema === null && mediaTypes.includes(json) && status === 304) return [String(status), about];
     const example = exampleOf([allExamples[id]?.response, allExamples[id]?.otherResponse][i]);
@@ -241,7 +244,7 @@ function successesOf({ id, answers }: Endpoint, components: Components): Readonl
       { ...about, content: Object.fromEntries(mediaTypes.map((type) => [type, content])) },
     ];
   });
-  return Object.fromEntries(responses) as Record<string, Response>;
+  return Object.fromEntries(entries) as Record<string, Response>;
 }
 
 /** OpenAPI has one response for each status, so codes with the same status share one. */

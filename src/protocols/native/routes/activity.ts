@@ -12,7 +12,7 @@ export const whoAmI: Endpoint = read({
   policy: policies.logIn,
   path: "/v1/whoami",
   summary: "What the token of this request may do. Without tokens, every client has full access.",
-  answers: [{ status: 200, description: "The rights.", schema: schemas.caller }],
+  responses: [{ status: 200, description: "The rights.", schema: schemas.caller }],
   handle: ({ caller: { name, token, rights } }) =>
     json(200, {
       name,
@@ -29,6 +29,6 @@ export const getActivity: Endpoint = server({
   path: "/v1/activity",
   summary:
     "What this member did in the last 15 minutes, in steps of 5 s. Registrations and expiries count the whole cluster. All other figures count this member.",
-  answers: [{ status: 200, description: "The steps, the oldest first.", schema: schemas.activity }],
+  responses: [{ status: 200, description: "The steps, the oldest first.", schema: schemas.activity }],
   handle: ({ core }) => json(200, core.metrics.activity.recent()),
 });

@@ -20,7 +20,7 @@ export const listAudit: Endpoint = read({
     limit: integerParameter(1, 1_000).default(100).describe("The most entries in a page."),
     cursor: pageParameters.cursor,
   },
-  answers: [
+  responses: [
     {
       status: 200,
       description: "One page.",

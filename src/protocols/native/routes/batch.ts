@@ -23,7 +23,7 @@ export const applyBatch: Endpoint = write({
   summary:
     "Register, patch, deregister and renew many instances. An operation that fails does not stop the others.",
   body: body(batch, { bytesMax: bodySizes.bulkBytesMax }),
-  answers: [
+  responses: [
     { status: 200, description: "The result of each operation, in order.", schema: schemas.batchResults },
   ],
   errors: ["storage_full"],

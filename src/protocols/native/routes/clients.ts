@@ -12,7 +12,7 @@ import { policies } from "../../../serving/policy.ts";
 const query = {
   limit: integerParameter(1, 100_000).default(1_000).describe("The most clients in the response."),
 };
-const answers = [
+const responses = [
   { status: 200, description: "Subscribers first, then the most recent.", schema: clientList },
 ];
 
@@ -22,7 +22,7 @@ export const listClients: Endpoint = read({
   path: "/v1/clients",
   summary: "The clients of all members and protocols. A member forgets its clients when it restarts.",
   query,
-  answers,
+  responses,
   handle: async ({ caller, query: { limit } }) =>
     json(200, listOf(await caller.cluster.clients(null), limit, false)),
 });
@@ -34,7 +34,7 @@ export const listConsumers: Endpoint = read({
   summary: "The clients that discover a service, through any member and protocol.",
   params: { service: serviceName },
   query,
-  answers,
+  responses,
   handle: async ({ caller, namespace, params: { service }, query: { limit } }) =>
     json(200, listOf(await caller.cluster.clients({ namespace, service }), limit, true)),
 });

@@ -22,7 +22,7 @@ export const getCluster: Endpoint = read({
   kind: "diagnostic",
   path: "/v1/cluster",
   summary: "The cluster as this member sees it. What it says about the other members comes from the leader.",
-  answers: [{ status: 200, description: "The cluster.", schema: schemas.cluster }],
+  responses: [{ status: 200, description: "The cluster.", schema: schemas.cluster }],
   handle: clusterResponse,
 });
 
@@ -32,7 +32,7 @@ export const getHash: Endpoint = read({
   kind: "diagnostic",
   path: "/v1/cluster/hash",
   summary: "A hash of the replicated state. Members with the same `appliedIndex` have the same hash.",
-  answers: [{ status: 200, description: "The hash.", schema: schemas.stateHash }],
+  responses: [{ status: 200, description: "The hash.", schema: schemas.stateHash }],
   handle: async ({ caller }) => {
     const { member } = caller;
     const { raft } = await member.cluster();
@@ -55,7 +55,7 @@ export const addMember: Endpoint = write({
   summary: "Add a running member, as a learner. It receives the log, but does not vote until it is promoted.",
   keepsResult: false,
   body: body(newMember),
-  answers: [{ status: 200, description: "The cluster with the new member.", schema: schemas.cluster }],
+  responses: [{ status: 200, description: "The cluster with the new member.", schema: schemas.cluster }],
   errors: ["conflict"],
   handle: async ({ caller, body: { id, peerUrl, clientUrl }, options }) => {
     await caller.cluster
@@ -74,7 +74,7 @@ export const promoteMember: Endpoint = write({
   params: { id: name },
   keepsResult: false,
   body: noBody,
-  answers: [{ status: 200, description: "The cluster with the new voter.", schema: schemas.cluster }],
+  responses: [{ status: 200, description: "The cluster with the new voter.", schema: schemas.cluster }],
   errors: ["conflict", "not_found"],
   handle: async ({ caller, params: { id }, options }) => {
     await mustBeMember(caller.member, id);
@@ -96,7 +96,7 @@ export const removeMember: Endpoint = write({
   params: { id: name },
   keepsResult: false,
   body: noBody,
-  answers: [{ status: 200, description: "The cluster without the member.", schema: schemas.cluster }],
+  responses: [{ status: 200, description: "The cluster without the member.", schema: schemas.cluster }],
   errors: ["conflict", "not_found"],
   handle: async ({ caller, params: { id }, options }) => {
     await mustBeMember(caller.member, id);
@@ -114,7 +114,7 @@ export const transferLeadership: Endpoint = write({
     "Transfer leadership to the member `to`, or to the voter with the most complete log. Responds once that member leads.",
   keepsResult: false,
   body: optionalBody(leadership),
-  answers: [{ status: 200, description: "The new leader.", schema: schemas.leader }],
+  responses: [{ status: 200, description: "The new leader.", schema: schemas.leader }],
   errors: ["conflict", "not_found"],
   handle: async ({ caller, body: { to }, options }) => {
     if (to !== undefined) await mustBeMember(caller.member, to);
@@ -131,7 +131,7 @@ export const compact: Endpoint = write({
   summary: "Write a snapshot on this member, and remove the log entries that it covers.",
   keepsResult: false,
   body: noBody,
-  answers: [
+  responses: [
     { status: 200, description: "The last index that the snapshot covers.", schema: schemas.compacted },
   ],
   handle: async ({ caller }) => json(200, { index: await caller.cluster.compact() }),
@@ -143,7 +143,7 @@ export const backup: Endpoint = read({
   policy: policies.operateCluster,
   path: "/v1/cluster/backup",
   summary: "A consistent backup of everything that this member has applied, for `rollcall restore`.",
-  answers: [
+  responses: [
     { status: 200, description: "The backup.", schema: null, mediaTypes: ["application/octet-stream"] },
   ],
   handle: async ({ caller, exchange }) => {

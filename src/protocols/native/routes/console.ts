@@ -40,7 +40,7 @@ export const consolePage: Endpoint = server({
   policy: policies.console,
   path: "/",
   summary: "The console, for browsers: only requests that accept `text/html` get it.",
-  answers: [{ status: 200, description: "The page.", schema: null, mediaTypes: ["text/html"] }],
+  responses: [{ status: 200, description: "The page.", schema: null, mediaTypes: ["text/html"] }],
   errors: ["not_found"],
   handle: async (_state, _params, { request }) => {
     if (request.headers.accept?.includes("text/html") !== true)
@@ -73,7 +73,7 @@ export const consoleFile: Endpoint = server({
   params: {
     file: z.string().regex(/^[\w-]+\.(?:js|css|svg)$/, { error: "is not the name of a file of the console" }),
   },
-  answers: [{ status: 200, description: "The file.", schema: null, mediaTypes: ["text/javascript"] }],
+  responses: [{ status: 200, description: "The file.", schema: null, mediaTypes: ["text/javascript"] }],
   errors: ["not_found"],
   handle: async (_state, { file }, { request }) => {
     const found = await files.fetch(`console/${file}`);

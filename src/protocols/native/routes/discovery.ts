@@ -52,7 +52,7 @@ export const discover: Endpoint = read({
   params: { service: serviceName },
   query,
   headers: [ifChangedHeader],
-  answers: [
+  responses: [
     {
       status: 200,
       description: "The list. With `order=id` it has an `ETag`.",
@@ -97,7 +97,7 @@ export const explain: Endpoint = read({
   summary: "Why discovery with these filters returns an instance, or does not.",
   params: { service: serviceName },
   query: filterParameters,
-  answers: [{ status: 200, description: "Every instance, with reasons.", schema: schemas.explanation }],
+  responses: [{ status: 200, description: "Every instance, with reasons.", schema: schemas.explanation }],
   handle: ({ caller, namespace, params, query }) => {
     const explained = caller.view.explain(namespace, params.service, toFilter(query));
     return longJson({ caller }, 200, {

@@ -15,7 +15,7 @@ export const openapi: Endpoint = server({
   policy: policies.documentation,
   path: "/openapi.json",
   summary: "This API, as OpenAPI 3.1.",
-  answers: [{ status: 200, description: "The document.", schema: null, mediaTypes: ["application/json"] }],
+  responses: [{ status: 200, description: "The document.", schema: null, mediaTypes: ["application/json"] }],
   handle: async (state) => json(200, await state.openapi()),
 });
 
@@ -27,7 +27,7 @@ export const documentation: Endpoint = server({
   policy: policies.documentation,
   path: "/docs",
   summary: "This API, as a page to read.",
-  answers: [{ status: 200, description: "The page.", schema: null, mediaTypes: ["text/html"] }],
+  responses: [{ status: 200, description: "The page.", schema: null, mediaTypes: ["text/html"] }],
   handle: async (state, _params, { request }) => ({
     ...text(200, linkedFrom(request, (page ??= docsPage(await state.openapi()))), "text/html; charset=utf-8"),
     headers: pageHeaders,
@@ -39,7 +39,7 @@ export const documentationStyle: Endpoint = server({
   policy: policies.documentation,
   path: "/docs/style.css",
   summary: "The style sheet of that page.",
-  answers: [{ status: 200, description: "The style sheet.", schema: null, mediaTypes: ["text/css"] }],
+  responses: [{ status: 200, description: "The style sheet.", schema: null, mediaTypes: ["text/css"] }],
   handle: () => text(200, pageStyle, "text/css; charset=utf-8"),
 });
 
@@ -49,6 +49,6 @@ export const errorPage: Endpoint = server({
   path: "/errors/{code}",
   summary: "What an error code means, and what to do. The `type` of every error leads here.",
   params: { code: oneOf(errorCodes) },
-  answers: [{ status: 200, description: "The meaning.", schema: schemas.errorPage }],
+  responses: [{ status: 200, description: "The meaning.", schema: schemas.errorPage }],
   handle: (_state, { code }) => json(200, { code, ...problemKinds[code] }),
 });

@@ -15,7 +15,7 @@ export const live: Endpoint = server({
   path: "/livez",
   summary:
     "Whether the process works. It says nothing about the cluster, because a restart would not help that. If the disk has a problem, the text names it.",
-  answers: [{ status: 200, description: "The process works.", schema: null, mediaTypes: plain }],
+  responses: [{ status: 200, description: "The process works.", schema: null, mediaTypes: plain }],
   handle: ({ core }) => {
     const disk = core.checks().find(({ name }) => name === "disk");
     return text(200, disk === undefined || disk.detail === "" ? "ok\n" : `ok, but ${disk.detail}\n`);
@@ -24,7 +24,7 @@ export const live: Endpoint = server({
 
 const readiness = {
   policy: policies.probe,
-  answers: [
+  responses: [
     { status: 200, description: "Ready.", schema: null, mediaTypes: plain },
     { status: 503, description: "Not ready. The lines with [-] say why.", schema: null, mediaTypes: plain },
   ],

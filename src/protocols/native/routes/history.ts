@@ -36,7 +36,7 @@ export const listHistory: Endpoint = read({
       .describe("The maximum number of events."),
     cursor: pageParameters.cursor,
   },
-  answers: [{ status: 200, description: "One page, newest first.", schema: schemas.history }],
+  responses: [{ status: 200, description: "One page, newest first.", schema: schemas.history }],
   handle: ({ caller, namespace, params, query }) => {
     const { id = null, type: types = historyTypes, limit, cursor } = query;
     // One more than asked for tells whether there is a next page.
@@ -77,7 +77,7 @@ export const listRecentEvents: Endpoint = read({
       .describe("The maximum number of events."),
     cursor: pageParameters.cursor,
   },
-  answers: [{ status: 200, description: "One page, newest first.", schema: schemas.recentEvents }],
+  responses: [{ status: 200, description: "One page, newest first.", schema: schemas.recentEvents }],
   handle: async ({ caller, query }) => {
     const { view } = caller;
     const { namespace = caller.namespace, prefix, type: types = historyTypes, limit, cursor } = query;

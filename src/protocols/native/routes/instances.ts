@@ -2,7 +2,7 @@
 
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
-import { keyOf, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { keyInPath, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
 import * as schemas from "../../../api/schemas.ts";
 import { body, noBody, optionalBody } from "../../../serving/listeners/http/body.ts";
@@ -35,7 +35,7 @@ export const register: Endpoint = write({
   params,
   headers: [ifMatchHeader, ifAbsentHeader],
   body: body(instanceRegistration),
-  answers: [
+  responses: [
     { status: 201, description: "The instance is new.", schema: schemas.registered, isTagged: true },
     {
       status: 200,
@@ -48,7 +48,7 @@ export const register: Endpoint = write({
   handle: async (call) => {
     const registered = await call.write({
       kind: "register",
-      ...keyOf(call),
+      ...keyInPath(call),
       declared: toDeclaration(call.body),
       session: call.body.session ?? null,
       ...preconditions(call.exchange.request),
@@ -68,7 +68,7 @@ export const patch: Endpoint = write({
   query: { incarnation },
   headers: [ifMatchHeader],
   body: body(instancePatch, { mediaTypes: ["application/merge-patch+json", "application/json"] }),
-  answers: [
+  responses: [
     {
       status: 200,
       description: "The instance after the change.",
@@ -82,7 +82,7 @@ export const patch: Endpoint = write({
     const patched = await call.write(
       completePatch(call.caller, {
         kind: "patch",
-        ...keyOf(call),
+        ...keyInPath(call),
         changes: toChanges(call.body),
         incarnation: call.query.incarnation ?? null,
         ifRevision,
@@ -101,11 +101,11 @@ export const deregister: Endpoint = write({
   params,
   query: { incarnation },
   body: noBody,
-  answers: [{ status: 200, description: "The instance is gone.", schema: schemas.deregistered }],
+  responses: [{ status: 200, description: "The instance is gone.", schema: schemas.deregistered }],
   errors: ["not_registered", "superseded"],
   handle: async (call) => {
     const { incarnation = null } = call.query;
-    const { revision } = await call.write({ kind: "deregister", ...keyOf(call), incarnation });
+    const { revision } = await call.write({ kind: "deregister", ...keyInPath(call), incarnation });
     return json(200, { revision });
   },
 });
@@ -116,10 +116,10 @@ export const get: Endpoint = read({
   path,
   summary: "One instance, with the time that is left of its lease.",
   params,
-  answers: [{ status: 200, description: "The instance.", schema: schemas.singleInstance, isTagged: true }],
+  responses: [{ status: 200, description: "The instance.", schema: schemas.singleInstance, isTagged: true }],
   errors: ["not_registered"],
   handle: (call) => {
-    const key = keyOf(call);
+    const key = keyInPath(call);
     const instance = call.caller.view.instance(key);
     if (instance === null)
       throw new RollcallError(
@@ -141,7 +141,7 @@ export const drain: Endpoint = write({
   params,
   query: { incarnation },
   body: optionalBody(drainRequest),
-  answers: [
+  responses: [
     { status: 200, description: "Whether all watches have been sent the change.", schema: schemas.drained },
   ],
   errors: ["not_registered", "superseded", "storage_full"],
@@ -150,7 +150,7 @@ export const drain: Endpoint = write({
     const { revision } = await call.write(
       drainPatch(call.caller, {
         kind: "patch",
-        ...keyOf(call),
+        ...keyInPath(call),
         incarnation: call.query.incarnation ?? null,
         ifRevision: null,
         ...(reason === undefined ? {} : { reason }),

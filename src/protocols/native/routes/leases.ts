@@ -20,7 +20,7 @@ export const getLeases: Endpoint = read({
       .default([])
       .describe("An instance. Instances that are not registered are left out."),
   },
-  answers: [{ status: 200, description: "The leases, by id.", schema: schemas.leases }],
+  responses: [{ status: 200, description: "The leases, by id.", schema: schemas.leases }],
   handle: ({ caller, namespace, params: { service }, query }) => {
     const now = caller.member.clusterNow();
     const leases = query.id.flatMap((id) => {

@@ -15,7 +15,7 @@ export const metrics: Endpoint = server({
   path: "/metrics",
   summary:
     "Metrics of this member, for Prometheus. Per-service metrics are only for tokens that cover all services.",
-  answers: [
+  responses: [
     { status: 200, description: "Prometheus text format.", schema: null, mediaTypes: ["text/plain"] },
   ],
   handle: async ({ core }, _, __, caller) => {

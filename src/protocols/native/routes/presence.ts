@@ -32,7 +32,7 @@ export const attachPresence: Endpoint = write({
     "`renewedBy: client`.",
   keepsResult: false,
   body: streamedBody(presence, [ndjson]),
-  answers: [
+  responses: [
     {
       status: 200,
       description: "A stream that stays open while the client lives.",

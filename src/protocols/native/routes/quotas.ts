@@ -31,7 +31,7 @@ export const listQuotas: Endpoint = read({
   path: "/v1/quotas",
   summary:
     "The quotas, with what is used of them. A token without a right on the cluster gets its own, and those of the namespaces in which it may write.",
-  answers: [{ status: 200, description: "The quotas.", schema: quotas }],
+  responses: [{ status: 200, description: "The quotas.", schema: quotas }],
   handle: ({ caller: { view } }) =>
     json(200, {
       quotas: view
@@ -50,7 +50,7 @@ export const putQuota: Endpoint = write({
   summary: "Set the quota of a namespace or a token. What is stored already stays, even above the quota.",
   params,
   body: body(quotaLimits),
-  answers: [{ status: 200, description: "The quota.", schema: quota }],
+  responses: [{ status: 200, description: "The quota.", schema: quota }],
   errors: ["storage_full"],
   handle: async (call) => {
     const { instances = null, bytes = null } = call.body;
@@ -69,7 +69,7 @@ export const deleteQuota: Endpoint = write({
   summary: "Remove a quota.",
   params,
   body: noBody,
-  answers: [
+  responses: [
     {
       status: 200,
       description: "The quota is removed.",

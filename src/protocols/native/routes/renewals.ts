@@ -9,7 +9,7 @@ import {
   type FailedRenewal,
 } from "../../../serving/member.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
-import { keyOf, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { keyInPath, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
 import * as schemas from "../../../api/schemas.ts";
 import { body, bodySizes, optionalBody } from "../../../serving/listeners/http/body.ts";
@@ -26,11 +26,11 @@ export const renewOne: Endpoint = write({
   params: { service: serviceName, id: serviceName },
   keepsResult: false,
   body: optionalBody(renewal),
-  answers: [{ status: 200, description: "Renewed.", schema: schemas.renewed }],
+  responses: [{ status: 200, description: "Renewed.", schema: schemas.renewed }],
   errors: ["not_registered", "superseded"],
   handle: async (call) => {
     const { incarnation = null, status = null, load } = call.body;
-    const renewal = { key: keyOf(call), incarnation, status, loadPercent: percent(load) };
+    const renewal = { key: keyInPath(call), incarnation, status, loadPercent: percent(load) };
     return json(200, renewedJson(await call.caller.renew(renewal, call.options.timeoutMs), call));
   },
 });
@@ -43,7 +43,7 @@ export const renewMany: Endpoint = write({
   summary: "Renew many leases. There is one result for each, in order.",
   keepsResult: false,
   body: body(renewals, { bytesMax: bodySizes.bulkBytesMax }),
-  answers: [{ status: 200, description: "The result of each renewal.", schema: schemas.renewalResults }],
+  responses: [{ status: 200, description: "The result of each renewal.", schema: schemas.renewalResults }],
   handle: async (call) => {
     const renewals = call.body.renewals.map(
       ({ namespace = call.namespace, service, id, incarnation = null, load }): Renewal => ({

@@ -25,7 +25,7 @@ export const listServices: Endpoint = read({
     ...pageParameters,
   },
   headers: [ifChangedHeader],
-  answers: [
+  responses: [
     { status: 200, description: "One page.", schema: schemas.services, isTagged: true },
     {
       status: 304,
@@ -65,7 +65,7 @@ export const removeService: Endpoint = write({
   summary: "Forget a service that has no instances, with its settings and its history.",
   params: { service: serviceName },
   body: noBody,
-  answers: [{ status: 200, description: "The service is forgotten.", schema: schemas.deregistered }],
+  responses: [{ status: 200, description: "The service is forgotten.", schema: schemas.deregistered }],
   errors: ["not_found", "conflict"],
   handle: async (call) => {
     const { namespace, params } = call;
@@ -80,7 +80,7 @@ export const listNamespaces: Endpoint = read({
   path: "/v1/namespaces",
   summary: "The namespaces that have services or configurations, sorted by name.",
   query: pageParameters,
-  answers: [{ status: 200, description: "One page.", schema: schemas.namespaces }],
+  responses: [{ status: 200, description: "One page.", schema: schemas.namespaces }],
   handle: ({ caller, query: { limit, cursor } }) => {
     const after = nameIn(cursor);
     const withServices = caller.view.namespaces();

@@ -1,7 +1,7 @@
 /** What operators set: mass-expiry protection and the traffic split of a service, and overrides of an instance. */
 
 import { json } from "../../../serving/listeners/http/response.ts";
-import { keyOf, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import { keyInPath, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
 import * as schemas from "../../../api/schemas.ts";
 import { body, noBody } from "../../../serving/listeners/http/body.ts";
@@ -18,7 +18,7 @@ export const getSettings: Endpoint = read({
   path: settingsPath,
   summary: "The settings of a service.",
   params: { service: serviceName },
-  answers: [{ status: 200, description: "All settings.", schema: schemas.serviceSettings }],
+  responses: [{ status: 200, description: "All settings.", schema: schemas.serviceSettings }],
   handle: ({ caller: { view }, namespace, params }) =>
     json(200, {
       settings: settingsJson(view.settings(namespace, params.service)),
@@ -34,7 +34,9 @@ export const putSettings: Endpoint = write({
   summary: "Change settings of a service. Settings that the body does not name stay as they are.",
   params: { service: serviceName },
   body: body(settingsChange),
-  answers: [{ status: 200, description: "All settings, after the change.", schema: schemas.serviceSettings }],
+  responses: [
+    { status: 200, description: "All settings, after the change.", schema: schemas.serviceSettings },
+  ],
   errors: ["storage_full"],
   handle: async (call) => {
     const { namespace, params, body } = call;
@@ -53,7 +55,7 @@ export const putOverride: Endpoint = write({
     "Override the weight, tags or status that the client declares. The override stays when the client registers again.",
   params: { service: serviceName, id: serviceName },
   body: body(override),
-  answers: [
+  responses: [
     {
       status: 200,
       description: "The instance with the override.",
@@ -65,7 +67,7 @@ export const putOverride: Endpoint = write({
   handle: async (call) => {
     const { weight = null, tags = null, status = null, reason, endsInMs = null } = call.body;
     const override = { weight, tags, status, reason, endsInMs };
-    const result = await call.write({ kind: "setOverride", ...keyOf(call), override });
+    const result = await call.write({ kind: "setOverride", ...keyInPath(call), override });
     return json(200, changedJson(result, call), tagOf(result));
   },
 });
@@ -78,7 +80,7 @@ export const deleteOverride: Endpoint = write({
   summary: "Remove the override of an instance.",
   params: { service: serviceName, id: serviceName },
   body: noBody,
-  answers: [
+  responses: [
     {
       status: 200,
       description: "The instance as the client declares it.",
@@ -88,7 +90,7 @@ export const deleteOverride: Endpoint = write({
   ],
   errors: ["not_registered"],
   handle: async (call) => {
-    const result = await call.write({ kind: "setOverride", ...keyOf(call), override: null });
+    const result = await call.write({ kind: "setOverride", ...keyInPath(call), override: null });
     return json(200, changedJson(result, call), tagOf(result));
   },
 });

@@ -72,7 +72,7 @@ export const listTokens: Endpoint = read({
   path: "/v1/tokens",
   summary: "The tokens, sorted by name, without their secrets.",
   query: pageParameters,
-  answers: [{ status: 200, description: "One page.", schema: tokens }],
+  responses: [{ status: 200, description: "One page.", schema: tokens }],
   handle: ({ caller, query: { limit, cursor = "" } }) => {
     const rows = [...caller.core.fileTokens, ...caller.view.administration.tokens.all()]
       .filter((one) => one.name > cursor)
@@ -89,7 +89,7 @@ export const addToken: Endpoint = write({
   path: "/v1/tokens",
   summary: "Make a token, and store its hash in the cluster.",
   body: body(newToken),
-  answers: [{ status: 201, description: "The token.", schema: tokenWithSecret }],
+  responses: [{ status: 201, description: "The token.", schema: tokenWithSecret }],
   errors: ["conflict", "storage_full"],
   handle: async ({ caller, body: given, write: submit }) => {
     // Otherwise anybody could leave a token behind, for the day when the cluster asks for one.
@@ -115,7 +115,7 @@ export const rotateToken: Endpoint = write({
     "Give a token a new secret, with a new lifetime of the same length. Its name, leases and quota stay.",
   params: { name },
   body: optionalBody(rotation),
-  answers: [{ status: 200, description: "The token.", schema: tokenWithSecret }],
+  responses: [{ status: 200, description: "The token.", schema: tokenWithSecret }],
   errors: ["not_found", "conflict"],
   handle: async ({
     caller,
@@ -138,7 +138,7 @@ export const changeToken: Endpoint = write({
   summary: "Replace the grants or the lifetime of a token. New grants end its watches and connections.",
   params: { name },
   body: body(tokenChange),
-  answers: [{ status: 200, description: "The token.", schema: token }],
+  responses: [{ status: 200, description: "The token.", schema: token }],
   errors: ["not_found", "conflict"],
   handle: async ({ caller, params, body: change, write: submit }) => {
     mustNotBeOnlyInFile(caller, params.name);
@@ -161,7 +161,7 @@ export const removeToken: Endpoint = write({
   summary: "Revoke a token. Its watches and connections end. What it has stored stays.",
   params: { name },
   body: noBody,
-  answers: [
+  responses: [
     { status: 200, description: "The token is revoked.", schema: z.strictObject({ name: z.string() }) },
   ],
   errors: ["not_found", "conflict"],

@@ -20,7 +20,7 @@ export const getUsage: Endpoint = read({
   policy: policies.readCluster,
   path: "/v1/usage",
   summary: `Storage use: the ${listedMax} largest namespaces, tokens, services and prefixes of keys.`,
-  answers: [{ status: 200, description: "Each list has the largest first.", schema: usage }],
+  responses: [{ status: 200, description: "Each list has the largest first.", schema: usage }],
   handle: async ({ caller: { view } }) =>
     json(200, {
       instanceBytes: view.usage.instanceBytes,

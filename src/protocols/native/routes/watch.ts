@@ -42,7 +42,7 @@ export const watchServices: Endpoint = watch({
       ),
   },
   headers: [{ name: "Last-Event-ID", description: "The revision to resume after." }],
-  answers: [
+  responses: [
     {
       status: 200,
       description: "A stream that stays open.",

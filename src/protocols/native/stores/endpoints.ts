@@ -77,7 +77,7 @@ export const keyEndpoints: readonly Endpoint[] = [
       // Escapes make a value longer in JSON.
       { bytesMax: 4 * 1024 * 1024 },
     ),
-    answers: [written],
+    responses: [written],
     errors: ["precondition_failed", "conflict", "storage_full"],
     handle: async ({ caller, params, query, body: { value, valueBase64 = "", ifRevision }, options }) => {
       const [store, key] = [stores[params.store], keyFromText(query.key)];
@@ -95,7 +95,7 @@ export const keyEndpoints: readonly Endpoint[] = [
     summary: "One key with its value. A value that is not UTF-8 comes as `valueBase64`.",
     params,
     query: { key },
-    answers: [
+    responses: [
       {
         status: 200,
         description: "The key.",
@@ -123,7 +123,7 @@ export const keyEndpoints: readonly Endpoint[] = [
     query: { key, ifRevision: integerParameter(1, Number.MAX_SAFE_INTEGER).optional().describe(ifRevision) },
     keepsResult: false,
     body: noBody,
-    answers: [written],
+    responses: [written],
     errors: ["not_found", "precondition_failed", "conflict"],
     handle: async ({ caller, params, query, options: { timeoutMs } }) => {
       const [store, key] = [stores[params.store], keyFromText(query.key)];
@@ -147,7 +147,7 @@ export const keyEndpoints: readonly Endpoint[] = [
       limit: pageParameters.limit,
       cursor: text(keyChars).optional().describe("The `next` of the previous page."),
     },
-    answers: [
+    responses: [
       {
         status: 200,
         description: "One page.",

@@ -55,7 +55,7 @@ interface Description<Json = unknown> {
   readonly policy: Policy;
   /** Those that only some endpoints take. */
   readonly headers?: readonly RequestHeader[];
-  readonly answers: readonly PossibleResponse<Json>[];
+  readonly responses: readonly PossibleResponse<Json>[];
   /**
    * Error codes that only some endpoints give. `docs/openapi.ts` adds those of every endpoint of the kind.
    */
@@ -178,7 +178,7 @@ export function read<Json, Params extends ParameterShape = None, Query extends P
     handle: async (call) => {
       const [checked, level] = check(call);
       call.exchange.server.core.mustBeRunning();
-      if (kind === "read" || isLevelAsked(level)) await awaitLevel(checked.caller, level);
+      if (kind === "read" || isLevelRequested(level)) await awaitLevel(checked.caller, level);
       return endpoint.handle({ ...checked, level });
     },
   };
@@ -302,16 +302,16 @@ function checkerOf<
     const errors: FieldError[] = [];
     const place = "namespace" in names ? parseNamed(names, namespaceSchema, errors) : caller;
     const params = parseNamed(names, paramsSchema, errors);
-    const asked = parseQuery(queryOf(exchange.request.url ?? ""), errors);
-    if (!place || !params || !asked) throw invalidArgument(errors);
-    const { query, sharedQuery } = asked;
+    const parsedQuery = parseQuery(queryOf(exchange.request.url ?? ""), errors);
+    if (!place || !params || !parsedQuery) throw invalidArgument(errors);
+    const { query, sharedQuery } = parsedQuery;
     return [{ caller, exchange, namespace: place.namespace, params, query }, sharedQuery];
   };
 }
 
 type ReadLevel = Parameters<typeof readParameters>;
 
-function isLevelAsked({ consistency, minRevision, maxStaleMs }: ReadLevel): boolean {
+function isLevelRequested({ consistency, minRevision, maxStaleMs }: ReadLevel): boolean {
   return consistency === "linearizable" || minRevision !== undefined || maxStaleMs !== undefined;
 }
 
@@ -322,7 +322,7 @@ function awaitLevel(caller: Caller, level: ReadLevel): Promise<void> {
 }
 
 /** The instance that a path names. */
-export function keyOf(call: {
+export function keyInPath(call: {
   readonly namespace: string;
   readonly params: { readonly service: string; readonly id: string };
 }): InstanceKey {

@@ -151,7 +151,7 @@ export function createHttpServer(core: MemberCore, options: HttpServerOptions): 
     // Node would refuse an unknown `Expect`, without a reason. It may be ignored (RFC 9110, 10.1.1).
     server.on("checkExpectation", serve);
     server.on("clientError", (error: UnreadableError, socket) =>
-      refuseUnreadable(state, error, socket, pipelining.unanswered(socket)),
+      refuseUnreadable(state, error, socket, pipelining.pendingResponse(socket)),
     );
     servers.push(server);
     return server;

@@ -117,9 +117,9 @@ export function toFilter(query: Parameters<typeof filterParameters>): InstanceFi
   };
 }
 
-function toStatuses(asked: readonly (InstanceStatus | "any")[]): InstanceStatus[] | null {
-  if (asked.includes("any")) return null;
-  return instanceStatuses.filter((status) => asked.includes(status));
+function toStatuses(requested: readonly (InstanceStatus | "any")[]): InstanceStatus[] | null {
+  if (requested.includes("any")) return null;
+  return instanceStatuses.filter((status) => requested.includes(status));
 }
 
 /** The same text for every way to write the same filter. */

@@ -55,24 +55,24 @@ export function text(status: number, body: string, mediaType = "text/plain; char
  * A client that does not take a large answer within this time is disconnected, so that a few of them cannot
  * hold all memory. Milliseconds.
  */
-const answerTakenWithinMs = 60_000;
+const takenWithinMs = 60_000;
 /** The kernel's socket buffer takes this much at once, so that nothing waits in this process. */
-const smallAnswerBytes = 64 * 1024;
+const smallResponseBytes = 64 * 1024;
 
-export function respond(server: ServerState, exchange: Exchange, answer: HttpResponse): void {
-  if (answer.kind === "whole")
-    return respondWhole(server, exchange, answer.status, answer.headers, answer.content);
+export function respond(server: ServerState, exchange: Exchange, result: HttpResponse): void {
+  if (result.kind === "whole")
+    return respondWhole(server, exchange, result.status, result.headers, result.content);
   const { request, response } = exchange;
   if (response.destroyed) return;
   response.writeHead(200, {
     ...commonHeaders(server, exchange.requestId),
-    ...answer.headers,
-    "Content-Type": answer.mediaType,
+    ...result.headers,
+    "Content-Type": result.mediaType,
   });
   if (request.method === "HEAD") return void response.end();
   // The client must see that the stream is open, even while there is nothing to send.
   response.flushHeaders();
-  answer.open(response);
+  result.open(response);
 }
 
 export function respondProblem(server: ServerState, exchange: Exchange, error: ReportedError): void {
@@ -99,7 +99,7 @@ function respondWhole(
   const body = content?.body;
   if (Array.isArray(body)) sendChunks(response, body, 0);
   else response.end(body);
-  if (length > smallAnswerBytes) disconnectUnlessTaken(response);
+  if (length > smallResponseBytes) disconnectUnlessTaken(response);
 }
 
 /** One in each turn, because TLS encrypts all that is written at once. */
@@ -112,7 +112,7 @@ function sendChunks(response: ServerResponse, chunks: readonly Uint8Array[], fro
 }
 
 function disconnectUnlessTaken(response: ServerResponse): void {
-  const timer = setTimeout(() => response.destroy(), answerTakenWithinMs);
+  const timer = setTimeout(() => response.destroy(), takenWithinMs);
   timer.unref();
   response.once("close", () => clearTimeout(timer));
 }

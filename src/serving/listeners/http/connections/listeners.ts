@@ -31,18 +31,18 @@ interface Address {
  * Resolves with the address at which all of the servers listen. Rejects if the port is taken, also by a
  * process that would share it.
  */
-export async function listenAtOnePort(servers: readonly Server[], asked: Address): Promise<AddressInfo> {
+export async function listenAtOnePort(servers: readonly Server[], requested: Address): Promise<AddressInfo> {
   const [first, ...others] = servers;
   if (first === undefined) throw new Error("there is no server to listen with");
-  if (asked.port !== 0 && others.length > 0) await checkFree(asked);
-  const bound = await listen(first, { ...asked, reusePort: others.length > 0 });
-  for (const server of others) await listen(server, { ...asked, port: bound.port, reusePort: true });
+  if (requested.port !== 0 && others.length > 0) await checkFree(requested);
+  const bound = await listen(first, { ...requested, reusePort: others.length > 0 });
+  for (const server of others) await listen(server, { ...requested, port: bound.port, reusePort: true });
   return bound;
 }
 
-async function checkFree(asked: Address): Promise<void> {
+async function checkFree(requested: Address): Promise<void> {
   const probe = createServer((socket) => socket.destroy());
-  await listen(probe, { ...asked, reusePort: false });
+  await listen(probe, { ...requested, reusePort: false });
   await new Promise((resolve) => probe.close(resolve));
 }
 

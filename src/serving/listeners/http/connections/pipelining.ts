@@ -31,7 +31,7 @@ export class Pipelining {
   readonly #open = new WeakMap<Duplex, OpenRequests>();
 
   /** The newest request of the connection, unless it is answered already. */
-  unanswered(socket: Duplex): ServerResponse | null {
+  pendingResponse(socket: Duplex): ServerResponse | null {
     const newest = this.#open.get(socket)?.newest ?? null;
     return newest === null || newest.writableFinished || newest.closed ? null : newest;
   }

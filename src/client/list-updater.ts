@@ -16,7 +16,7 @@ import type { SavedLists } from "./saved-lists.ts";
 import type { Instance, ServiceList } from "./types.ts";
 import { watch } from "./watch.ts";
 
-export interface FollowerListener {
+export interface ListListener {
   /** The instances or the traffic split have changed, or this is the first list. */
   readonly changed: (instances: readonly Instance[], split: TrafficSplit) => void;
   /** The load that instances report, by id, 0 to 1. Comes every 2 s. */
@@ -37,12 +37,12 @@ const failureBounds = { firstMs: 100, maxMs: 5_000 };
 /** With the default TTL every instance that lives has registered with a new cluster after this time. */
 const inheritedMs = 30_000;
 
-export class Follower {
+export class ListUpdater {
   readonly #cluster: ClusterClient;
   readonly #service: { readonly namespace: string; readonly name: string };
   readonly #watchIdleMs: number;
   readonly #saved: SavedLists | undefined;
-  readonly #listener: FollowerListener;
+  readonly #listener: ListListener;
   readonly #set: InstanceSet;
   readonly #stop = new AbortController();
   #source: ListSource = "none";
@@ -59,7 +59,7 @@ export class Follower {
     cluster: ClusterClient,
     service: { readonly namespace: string; readonly name: string },
     options: { readonly watchIdleMs: number; readonly saved: SavedLists | undefined },
-    listener: FollowerListener,
+    listener: ListListener,
   ) {
     this.#cluster = cluster;
     this.#service = service;
