@@ -37,7 +37,7 @@ import type { Policy } from "./policy.ts";
 import { resourceInWords, Rights, serviceResource, type Resource } from "./rights.ts";
 import type { RunningMember } from "./running-member.ts";
 import type { Slot } from "./slot.ts";
-import { timeouts } from "./timeouts.ts";
+import { timeouts } from "./limits.ts";
 import type { Identity } from "./tokens.ts";
 import { Conflict, type Retries } from "./update.ts";
 import { View } from "./view.ts";

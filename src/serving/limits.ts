@@ -1,4 +1,12 @@
-/** The limits of streams and connections that stay open, in all protocols together. */
+/** The timeouts of requests, and the limits of streams and connections that stay open, in all protocols together. */
+
+/** How long a write and a waiting read may take. Milliseconds. */
+export const timeouts = {
+  writeMsDefault: 5_000,
+  writeMsMax: 60_000,
+  waitMsDefault: 5_000,
+  waitMsMax: 600_000,
+} as const;
 
 export interface WatchLimits {
   /** Open watches and long polls together. */

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { z } from "zod";
 import { commandNames } from "../../src/cli/program.ts";
-import { storeEndpoints } from "../../src/protocols/native/own-endpoints.ts";
+import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import * as schemas from "../../src/api/schemas.ts";
 import { must } from "../../src/cluster/raft/assert.ts";
 import { backupBytes, backupFormat } from "../../src/cluster/replica/snapshots/backup.ts";

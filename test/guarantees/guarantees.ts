@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, vi } from "vitest";
 import type { AccessToken, GrantsJson } from "../../src/base/lib/access-token.ts";
 import { effective, type Instance } from "../../src/state/registry/model.ts";
-import { timeouts } from "../../src/serving/timeouts.ts";
+import { timeouts } from "../../src/serving/limits.ts";
 import { deregister, register } from "../support/commands.ts";
 import type { LocalMember } from "../support/local-member.ts";
 import { host, type Driver, type Guarantee, type Lacking } from "./driver.ts";

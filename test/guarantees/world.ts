@@ -4,8 +4,7 @@ import { createHash } from "node:crypto";
 import { expect, onTestFinished } from "vitest";
 import { gateways, type GatewayName } from "../../src/base/config/gateways.ts";
 import { defaultConfig, type Config } from "../../src/base/config/options.ts";
-import { storeEndpoints } from "../../src/protocols/native/own-endpoints.ts";
-import { nativeRoutes } from "../../src/protocols/native/endpoints.ts";
+import { storeEndpoints, nativeRoutes } from "../../src/protocols/native/endpoints.ts";
 import {
   accessRights,
   parseGrants,

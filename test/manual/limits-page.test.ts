@@ -9,7 +9,6 @@ import { eventLimits } from "../../src/state/machine/events.ts";
 import { bodySizes } from "../../src/serving/listeners/http/body.ts";
 import { registryLimits as registry } from "../../src/state/registry/limits.ts";
 import { clientLimits } from "../../src/serving/clients.ts";
-import { timeouts } from "../../src/serving/timeouts.ts";
 import { administrationLimits as administration } from "../../src/state/administration/commands.ts";
 import { framedBytesMax } from "../../src/protocols/native/watch/frames.ts";
 import { auditKinds } from "../../src/base/lib/audit.ts";
@@ -19,7 +18,7 @@ import { responseCacheBytesMax } from "../../src/serving/response-cache.ts";
 import { connectionLimits } from "../../src/serving/listeners/http/http-server.ts";
 import { defaultReplicaSettings as replica } from "../../src/cluster/replica/settings.ts";
 import { emptyHeapBytes, heapLimitOfRegistry } from "../../src/cluster/runtime/memory.ts";
-import { defaultPresenceLimits, defaultWatchLimits } from "../../src/serving/limits.ts";
+import { timeouts, defaultPresenceLimits, defaultWatchLimits } from "../../src/serving/limits.ts";
 import { bodyBytesMaxDefault } from "../../src/serving/overload/overload.ts";
 
 const count = (value: number): string => value.toLocaleString("en-US");

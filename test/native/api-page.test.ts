@@ -2,7 +2,7 @@
 // npm run unit -- api-page --update
 
 import { expect, test } from "vitest";
-import { storeEndpoints } from "../../src/protocols/native/own-endpoints.ts";
+import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import { callsOf, type DocumentedCall } from "../../src/protocols/native/docs/calls.ts";
 import { guide } from "../../src/protocols/native/docs/guide.ts";
 import { openApiDocument } from "../../src/protocols/native/docs/openapi.ts";

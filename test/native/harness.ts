@@ -6,9 +6,8 @@
 import { request, type IncomingHttpHeaders, type IncomingMessage, type RequestOptions } from "node:http";
 import { connect } from "node:net";
 import { onTestFinished } from "vitest";
-import { storeEndpoints } from "../../src/protocols/native/own-endpoints.ts";
 import { problem as problemSchema } from "../../src/api/schemas.ts";
-import { endpoints, nativeRoutes, pathsOf } from "../../src/protocols/native/endpoints.ts";
+import { storeEndpoints, endpoints, nativeRoutes, pathsOf } from "../../src/protocols/native/endpoints.ts";
 import {
   createHttpServer,
   type HttpServer,

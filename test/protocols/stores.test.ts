@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { defaultConfig } from "../../src/base/config/options.ts";
-import { storeEndpoints } from "../../src/protocols/native/own-endpoints.ts";
+import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import { keyAsText, keyFromText } from "../../src/protocols/native/stores/key-text.ts";
 import { digestIdentity, permissions, writeAccessList } from "../../src/protocols/zookeeper/access-lists.ts";
 import { keyPath, keyStoreNames, type KeyStoreName } from "../../src/api/key-stores.ts";

@@ -8,7 +8,7 @@ import { Command } from "commander";
 import { addGlobalOptions } from "../../src/cli/global-options.ts";
 import { commandNames } from "../../src/cli/program.ts";
 import { flagOf, optionNames, variableOf } from "../../src/base/config/options.ts";
-import { storeEndpoints } from "../../src/protocols/native/own-endpoints.ts";
+import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import { openApiDocument } from "../../src/protocols/native/docs/openapi.ts";
 import { finish } from "../../src/base/lib/steps.ts";
 import { Metrics } from "../../src/base/observability/metrics.ts";

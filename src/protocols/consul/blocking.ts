@@ -11,7 +11,7 @@ import { encodedOnce, type Piece } from "../../serving/listeners/http/encoded-li
 import { waitFor, type Changing } from "../../serving/wait.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
-import { timeouts } from "../../serving/timeouts.ts";
+import { timeouts } from "../../serving/limits.ts";
 import { instancesNamed } from "../common/services.ts";
 import { silenceMsOf } from "../common/regions.ts";
 import { type LongText } from "../../base/lib/long-text.ts";

@@ -15,11 +15,12 @@ import { finish } from "../../base/lib/steps.ts";
 import { changeRecord, readRecord } from "../common/records.ts";
 import { queryHeaders, waitUntil } from "./blocking.ts";
 import { filterOf, type ConsulCall } from "./call.ts";
-import { factsOf, readJson } from "./facts.ts";
+import { factsOf } from "./facts.ts";
 import { shapes } from "./filter/selectors.ts";
 import { goPattern } from "./go-pattern.ts";
 import { tagsOf } from "./instances.ts";
 import { servicesOn } from "./lookup.ts";
+import { parseStored } from "../../serving/input/json.ts";
 
 const storedEvents = z.array(
   z.object({
@@ -128,7 +129,7 @@ const decoded = new WeakMap<Key, readonly Event[]>();
 
 function eventsIn(stored: Key | null): readonly Event[] {
   if (stored === null) return [];
-  const events = decoded.get(stored) ?? readJson(Buffer.from(stored.value).toString(), storedEvents) ?? [];
+  const events = decoded.get(stored) ?? parseStored(Buffer.from(stored.value).toString(), storedEvents) ?? [];
   decoded.set(stored, events);
   return events;
 }

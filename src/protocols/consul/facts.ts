@@ -7,6 +7,7 @@ import { z } from "zod";
 import { markOf, marks, readUntyped } from "../../serving/legacy/untyped-checks.ts";
 import { cachedPerInstance } from "../../base/lib/instance-cache.ts";
 import type { Instance } from "../../state/registry/model.ts";
+import { parseStored } from "../../serving/input/json.ts";
 
 export const storedProxy = z.object({
   DestinationServiceName: z.string(),
@@ -83,14 +84,5 @@ export function nodeAddressesOf(node: Instance): z.output<typeof nodeAddresses> 
 }
 
 function readMark<Value>({ declared }: Instance, mark: string, schema: z.ZodType<Value>): Value | undefined {
-  return readJson(markOf(declared, mark) ?? "null", schema);
-}
-
-/** For stored texts: undefined unless the text is JSON of this schema. */
-export function readJson<Value>(text: string, schema: z.ZodType<Value>): Value | undefined {
-  try {
-    return schema.safeParse(JSON.parse(text)).data;
-  } catch {
-    return undefined;
-  }
+  return parseStored(markOf(declared, mark) ?? "null", schema);
 }

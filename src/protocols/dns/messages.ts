@@ -82,7 +82,7 @@ export async function respond(message: Buffer, from: Origin, options: DnsOptions
   let response: Buffer | null = null;
   const request = datagram("dns", from.transport, from.address, (thrown) => {
     if (!(thrown instanceof RollcallError)) return core.reportBug("DNS query failed", thrown);
-    const question = decoded(message)?.questions?.find(({ name }) => isPlain(name));
+    const question = decodePacket(message)?.questions?.find(({ name }) => isPlain(name));
     response = encode(responseTo(message, codes.failed, question));
   });
   await core.serve(request, policies.discover, async (caller) => {
@@ -98,7 +98,7 @@ async function responseFor(
   from: Origin,
   { domains, datacenter }: DnsOptions,
 ): Promise<Buffer> {
-  const query = decoded(message);
+  const query = decodePacket(message);
   const [question, ...others] = query?.questions ?? [];
   if (query === null || question === undefined || others.length > 0 || !isPlain(question.name))
     return encode(responseTo(message, codes.malformed));
@@ -127,7 +127,7 @@ async function responseFor(
   return withRecords(head, records, edns === undefined ? [] : [encodeRecord(ownEdns)], bytesMax);
 }
 
-function decoded(message: Buffer): DecodedPacket | null {
+export function decodePacket(message: Buffer): DecodedPacket | null {
   try {
     return decode(message);
   } catch {

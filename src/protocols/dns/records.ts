@@ -6,9 +6,15 @@ import type { Caller } from "../../serving/contract.ts";
 import type { MemberFacts } from "../../serving/member.ts";
 import { ordered } from "../../serving/ordering.ts";
 import { canonicalIp } from "../../base/net/ip-address.ts";
-import { effective, statusOf, type Declaration, type Instance } from "../../state/registry/model.ts";
+import {
+  effective,
+  nodesPlace,
+  statusOf,
+  type Declaration,
+  type Instance,
+} from "../../state/registry/model.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
-import { isNodeUp } from "../consul/health.ts";
+import { factsOf } from "../consul/facts.ts";
 import { portOf, serversOf } from "../consul/servers.ts";
 import { regionsOf } from "../common/regions.ts";
 import { instancesNamed } from "../common/services.ts";
@@ -155,6 +161,12 @@ function* findInstances(
     if (instances.length > 0) return instances;
   }
   return [];
+}
+
+/** False if its node is in maintenance, or has a critical check. From the rule `nodeStatus` on, its status says so. */
+function isNodeUp(registry: RegistryView, instance: Instance): boolean {
+  const node = registry.instance({ ...nodesPlace, id: factsOf(instance).node });
+  return node === null || statusOf(node) === "up";
 }
 
 /** One name that is too long would make the whole response unreadable (RFC 1035, 2.3.4). */

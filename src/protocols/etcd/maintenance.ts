@@ -3,7 +3,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { rollcall } from "../../base/lib/own-command.ts";
-import { timeouts } from "../../serving/timeouts.ts";
+import { timeouts } from "../../serving/limits.ts";
 import { GrpcError } from "../../serving/listeners/grpc/errors.ts";
 import type { GrpcCall } from "../../serving/listeners/grpc/method.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";

@@ -7,7 +7,7 @@ import { hash } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { isIP, isIPv4 } from "node:net";
-import { AUTHORITATIVE_ANSWER, decode, encode, type Answer, type DecodedPacket } from "dns-packet";
+import { AUTHORITATIVE_ANSWER, encode, type Answer, type DecodedPacket } from "dns-packet";
 import { givenMetadata } from "../../base/lib/reserved.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
@@ -17,6 +17,7 @@ import { policies } from "../../serving/policy.ts";
 import { datagram } from "../../serving/request.ts";
 import { effective, type Instance } from "../../state/registry/model.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
+import { decodePacket } from "../dns/messages.ts";
 import { labelOfIp } from "../dns/names.ts";
 
 /** The address for queries and responses (RFC 6762, 3). */
@@ -69,7 +70,7 @@ export async function respond(
   message: Buffer,
   { service, address }: { readonly service: string; readonly address: string },
 ): Promise<readonly Buffer[]> {
-  const query = decoded(message);
+  const query = decodePacket(message);
   const isRequested = query?.questions?.some(
     ({ name, type }) => name.toLowerCase() === kind && type === "PTR",
   );
@@ -96,14 +97,6 @@ function responsesTo(query: DecodedPacket, registry: RegistryView, service: stri
     .map((instance) =>
       encode({ type: "response", flags: AUTHORITATIVE_ANSWER, answers: recordsOf(instance) }),
     );
-}
-
-function decoded(message: Buffer): DecodedPacket | null {
-  try {
-    return decode(message);
-  } catch {
-    return null;
-  }
 }
 
 /** A label has no dots, and at most 63 bytes. An id that needs more is replaced by its hash. */

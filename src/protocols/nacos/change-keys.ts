@@ -3,7 +3,7 @@
 import { writeIf } from "../../serving/update.ts";
 import type { Operation } from "../../state/keyspace/model.ts";
 import type { Caller, WriteLimits } from "../../serving/contract.ts";
-import { timeouts } from "../../serving/timeouts.ts";
+import { timeouts } from "../../serving/limits.ts";
 import { isUnchanged } from "./records.ts";
 
 /** A request. Only those of our own API have options. */

@@ -19,7 +19,7 @@ import {
   type Place,
 } from "./names.ts";
 import { invalidParameter, pageOf, type Parameters } from "./parameters.ts";
-import { parseRecord, putRecord } from "./records.ts";
+import { putRecord } from "./records.ts";
 import { allHosts } from "./service-info.ts";
 import {
   findServiceRecord,
@@ -29,6 +29,7 @@ import {
   servicesOf,
   type ServiceRecord,
 } from "./services.ts";
+import { parseStored } from "../../serving/input/json.ts";
 
 const noSelector = { type: "none", contextType: "NONE" };
 
@@ -37,7 +38,7 @@ const metadataCharsMax = 16_384;
 
 function recordFrom({ parameters, api }: NacosCall): ServiceRecord {
   const selector = parameters.text("selector");
-  if (selector !== "" && parseRecord(z.object({ type: z.literal("none") }), selector) === null)
+  if (selector !== "" && parseStored(selector, z.object({ type: z.literal("none") })) === undefined)
     throw invalidParameter("selector", 'must have the type "none": label selectors are not supported');
   const protectThreshold = parameters.number("protectThreshold") ?? 0;
   if (protectThreshold < 0 || protectThreshold > 1)

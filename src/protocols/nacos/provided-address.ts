@@ -8,7 +8,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isCopy } from "../../base/lib/link-marks.ts";
-import { joinNames } from "../../base/lib/names.ts";
+import { keyText } from "../../state/registry/data/registration.ts";
 import type { RegistryEvent } from "../../state/machine/commands.ts";
 import type { Declaration, Instance, InstanceKey } from "../../state/registry/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
@@ -52,10 +52,6 @@ export class ProvidedAddresses {
     for (const address of this.#byKey.get(keyText(event.type === "put" ? event.instance : event)) ?? [])
       address.restore();
   }
-}
-
-function keyText({ namespace, service, id }: InstanceKey): string {
-  return joinNames(namespace, service, id);
 }
 
 export class ProvidedAddress {

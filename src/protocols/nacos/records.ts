@@ -4,19 +4,11 @@ import type { z } from "zod";
 import type { Caller } from "../../serving/contract.ts";
 import type { Comparison, Key, Put } from "../../state/keyspace/model.ts";
 import type { KeyspaceView } from "../../state/keyspace/view.ts";
-
-/** Null if the text is not JSON of this shape. */
-export function parseRecord<Schema extends z.ZodType>(schema: Schema, text: string): z.output<Schema> | null {
-  try {
-    return schema.safeParse(JSON.parse(text)).data ?? null;
-  } catch {
-    return null;
-  }
-}
+import { parseStored } from "../../serving/input/json.ts";
 
 /** Null if the key is missing or has another shape. */
-export function recordIn<Schema extends z.ZodType>(schema: Schema, key: Key | null): z.output<Schema> | null {
-  return key === null ? null : parseRecord(schema, Buffer.from(key.value).toString());
+export function recordIn<Value>(schema: z.ZodType<Value>, key: Key | null): Value | null {
+  return key === null ? null : (parseStored(Buffer.from(key.value).toString(), schema) ?? null);
 }
 
 export function putRecord(name: string, record: object, lease = ""): Put {

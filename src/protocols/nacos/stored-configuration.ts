@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { z } from "zod";
 import { keyspaceLimits } from "../../state/keyspace/limits.ts";
 import type { Key } from "../../state/keyspace/model.ts";
-import { parseRecord } from "./records.ts";
+import { parseStored } from "../../serving/input/json.ts";
 
 /** Fields for people and searches. Clients never receive them. */
 const details = z.object({
@@ -70,8 +70,8 @@ export function configurationIn(key: Key | null): Configuration | null {
 export function decodeConfiguration({ value, modifiedAt, modRevision }: Key): Configuration | null {
   const text = Buffer.from(value).toString();
   const end = text.indexOf("\n");
-  const found = parseRecord(stored, end < 0 ? text : text.slice(0, end));
-  if (found === null) return null;
+  const found = parseStored(end < 0 ? text : text.slice(0, end), stored);
+  if (found === undefined) return null;
   const content = end < 0 ? found.content : text.slice(end + 1);
   return {
     ...found,

@@ -1,6 +1,7 @@
 /** The list of all endpoints, in the order of /openapi.json. An endpoint exists by being in it. */
 
 import type { Endpoint, Route } from "../../serving/listeners/http/endpoint.ts";
+import { configurationEndpoints } from "../nacos/endpoints.ts";
 import { getActivity, whoAmI } from "./routes/activity.ts";
 import { applyBatch } from "./routes/batch.ts";
 import { listClients, listConsumers } from "./routes/clients.ts";
@@ -31,6 +32,7 @@ import { deleteQuota, listQuotas, putQuota } from "./routes/quotas.ts";
 import { addToken, changeToken, listTokens, removeToken, rotateToken } from "./routes/tokens.ts";
 import { getUsage } from "./routes/usage.ts";
 import { watchServices } from "./routes/watch.ts";
+import { keyEndpoints } from "./stores/endpoints.ts";
 
 export const endpoints: readonly Endpoint[] = [
   register,
@@ -88,6 +90,9 @@ export const endpoints: readonly Endpoint[] = [
   documentationStyle,
   errorPage,
 ];
+
+/** The endpoints that need to know how gateways store their data. */
+export const storeEndpoints: readonly Endpoint[] = [...keyEndpoints, ...configurationEndpoints];
 
 const defaultTree = "/v1/services";
 

@@ -11,7 +11,7 @@ import { StreamClosed } from "../../base/net/frame-reader.ts";
 import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
 import type { Caller, Subscription, ServingCore } from "../../serving/contract.ts";
 import type { Policy } from "../../serving/policy.ts";
-import { timeouts } from "../../serving/timeouts.ts";
+import { timeouts } from "../../serving/limits.ts";
 import { drained } from "../../base/net/slow-reader.ts";
 import { hasPermission, permissions } from "./access-lists.ts";
 import { clientOf, unscopedView, type Client } from "./client.ts";

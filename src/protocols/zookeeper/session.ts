@@ -11,7 +11,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { mayUseLease } from "../../serving/lease-owners.ts";
 import { renewalError } from "../../serving/member.ts";
-import { timeouts } from "../../serving/timeouts.ts";
+import { timeouts } from "../../serving/limits.ts";
 import { writerOf } from "./client.ts";
 import { continueSession } from "./continued-sessions.ts";
 import { ZooKeeperError } from "./errors.ts";

@@ -36,3 +36,12 @@ export function parseJson(text: string, revive?: Parameters<typeof JSON.parse>[1
 export function parseForeignJson(text: string, revive?: Parameters<typeof JSON.parse>[1]): unknown {
   return parseJson(withWholeCharacters(text), revive);
 }
+
+/** For stored texts: undefined unless the text is JSON of this schema. */
+export function parseStored<Value>(text: string, schema: z.ZodType<Value>): Value | undefined {
+  try {
+    return schema.safeParse(JSON.parse(text)).data;
+  } catch {
+    return undefined;
+  }
+}

@@ -21,6 +21,7 @@ import {
 import type { Monitoring, Register } from "../../state/registry/commands.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import type { Declaration, Instance, InstanceStatus } from "../../state/registry/model.ts";
+import { parseStored } from "../input/json.ts";
 
 export const marks = {
   consul: "rollcall.consul",
@@ -78,12 +79,7 @@ const storedResults = z.record(z.string(), z.tuple([z.enum(checkStatuses), z.str
 
 /** Metadata can be written through the HTTP API too, so it may be anything. */
 function parse<Value>(schema: z.ZodType<Value>, text: string | undefined): Value | undefined {
-  if (text === undefined || text === "") return undefined;
-  try {
-    return schema.parse(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
+  return text === undefined || text === "" ? undefined : parseStored(text, schema);
 }
 
 export function markOf({ metadata }: Declaration, mark: string): string | undefined {

@@ -57,6 +57,13 @@ export interface KeyRange {
   readonly end?: string | undefined;
 }
 
+/** All names that begin with this one. It has a root, so it has a byte below 0xff. */
+export function prefixRange(name: string): { readonly name: string; readonly end: string } {
+  let last = name.length - 1;
+  while (name[last] === "\xff") last -= 1;
+  return { name, end: name.slice(0, last) + String.fromCharCode(name.charCodeAt(last) + 1) };
+}
+
 /**
  * A condition on every key of a range. If there is none, the numbers count as 0 and the lease as "", so that
  * `version = 0` means that no such key exists. No condition on a value holds then.

@@ -4,7 +4,13 @@ import type { Caller } from "../../../serving/contract.ts";
 import { keyResource } from "../../../serving/key-resources.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { writeIf } from "../../../serving/update.ts";
-import { keyRoots, type Comparison, type Key, type Operation } from "../../../state/keyspace/model.ts";
+import {
+  keyRoots,
+  prefixRange,
+  type Comparison,
+  type Key,
+  type Operation,
+} from "../../../state/keyspace/model.ts";
 import { describedInstance } from "../../common/keys/described-instance.ts";
 import { stillDrained } from "../../common/keys/drained-providers.ts";
 import { compareText } from "../../../base/lib/names.ts";
@@ -273,10 +279,5 @@ function write(
 
 /** All keys that begin with the prefix. */
 export function treeOf(prefix: string): { readonly name: string; readonly end: string } {
-  const name = keyRoots.consul + prefix;
-  const bytes = Buffer.from(name, "latin1");
-  // The root has no byte 0xff, so there always is a next prefix.
-  const last = bytes.findLastIndex((byte) => byte < 0xff);
-  bytes[last]! += 1;
-  return { name, end: bytes.toString("latin1", 0, last + 1) };
+  return prefixRange(keyRoots.consul + prefix);
 }

@@ -7,7 +7,7 @@ import { nodesPlace } from "../../../state/registry/model.ts";
 import type { Caller, ServingCore } from "../../../serving/contract.ts";
 import { serviceResource } from "../../../serving/rights.ts";
 import { Directory } from "../directory.ts";
-import { readJson } from "../facts.ts";
+import { parseStored } from "../../../serving/input/json.ts";
 import { aliveCheckId } from "../instances.ts";
 
 const storedData = z.object({
@@ -27,7 +27,7 @@ const decoded = new WeakMap<Uint8Array, SessionData>();
 
 export function sessionDataOf({ data }: Lease): SessionData {
   const found =
-    decoded.get(data) ?? readJson(Buffer.from(data).toString(), storedData) ?? storedData.parse({});
+    decoded.get(data) ?? parseStored(Buffer.from(data).toString(), storedData) ?? storedData.parse({});
   decoded.set(data, found);
   return found;
 }

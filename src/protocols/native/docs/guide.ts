@@ -8,9 +8,8 @@ import { nameRule, serviceNameRule } from "../../../base/lib/names.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import { unknownStaleMs } from "../../../serving/member.ts";
 import { priorities } from "../../../serving/policy.ts";
-import { defaultPresenceLimits, defaultWatchLimits } from "../../../serving/limits.ts";
+import { timeouts, defaultPresenceLimits, defaultWatchLimits } from "../../../serving/limits.ts";
 import { bodySizes } from "../../../serving/listeners/http/body.ts";
-import { timeouts } from "../../../serving/timeouts.ts";
 import { problemKinds, statusOf } from "../../../serving/listeners/http/problem.ts";
 import { loadsMax } from "../watch/loads.ts";
 

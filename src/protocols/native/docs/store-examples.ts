@@ -1,4 +1,4 @@
-/** Examples of the endpoints for keys and configurations, which `protocols/native/own-endpoints.ts` lists. */
+/** Examples of the endpoints for keys and configurations, which `protocols/native/endpoints.ts` lists. */
 
 import { examples, type Example } from "./examples.ts";
 

@@ -16,7 +16,7 @@ import {
   type PresentInstance,
 } from "../../../serving/presence.ts";
 import type { Subscription } from "../../../serving/contract.ts";
-import { timeouts } from "../../../serving/timeouts.ts";
+import { timeouts } from "../../../serving/limits.ts";
 
 /** What the cluster knows about a connection, from its attachment. */
 export interface Attachment {

@@ -11,7 +11,7 @@ import type { ServiceSettings } from "../../../state/registry/model.ts";
 import { changes, declaration, session, tags, version, weight } from "../../../serving/input/registration.ts";
 import { orders } from "../../../serving/ordering.ts";
 import { namespaceParameter } from "../../../serving/listeners/http/parameters.ts";
-import { timeouts } from "../../../serving/timeouts.ts";
+import { timeouts } from "../../../serving/limits.ts";
 import {
   counter,
   integer,

@@ -1,11 +1,11 @@
 /** The stores whose keys are one sorted list: etcd's and Consul's. */
 
-import { keyRoots, type Key, type Put } from "../../../state/keyspace/model.ts";
+import { keyRoots, prefixRange, type Key, type Put } from "../../../state/keyspace/model.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { entryOf, packContent } from "../../consul/keys/entry.ts";
 import { describedInstance } from "../../common/keys/described-instance.ts";
 import { stillDrained } from "../../common/keys/drained-providers.ts";
-import { prefixRange, rangeAfter, type Store } from "./store.ts";
+import { rangeAfter, type Store } from "./store.ts";
 
 /** The key keeps its lease, and the instance that it announces follows the new value. */
 export function putKeepingLease(

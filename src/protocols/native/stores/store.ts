@@ -31,13 +31,6 @@ export interface Change {
   readonly by?: Caller;
 }
 
-/** All names that begin with this one. It has a root, so it has a byte below 0xff. */
-export function prefixRange(name: string): Required<KeyRange> & { readonly end: string } {
-  let last = name.length - 1;
-  while (name[last] === "\xff") last -= 1;
-  return { name, end: name.slice(0, last) + String.fromCharCode(name.charCodeAt(last) + 1) };
-}
-
 /** The part of a range that follows a name. */
 export function rangeAfter(range: KeyRange, name: string): KeyRange {
   return name < range.name ? range : { ...range, name: `${name}\0` };

@@ -1,6 +1,6 @@
 /** ZooKeeper's nodes, with the rules of its tree and its ACLs. A list has the shallower nodes first. */
 
-import { keyRoots, type KeyRange } from "../../../state/keyspace/model.ts";
+import { keyRoots, prefixRange, type KeyRange } from "../../../state/keyspace/model.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { allKeysResource, keyResource } from "../../../serving/key-resources.ts";
@@ -12,7 +12,7 @@ import { ZooKeeperError } from "../../zookeeper/errors.ts";
 import { checkPath, childrenOf, createdName, nodeName, parentOf, removalOf } from "../../zookeeper/tree.ts";
 import { putKeepingLease } from "./flat-stores.ts";
 import { keyAsText } from "./key-text.ts";
-import { prefixRange, rangeAfter, type Change, type Store } from "./store.ts";
+import { rangeAfter, type Change, type Store } from "./store.ts";
 
 const root = keyRoots.zookeeper;
 

@@ -11,7 +11,7 @@ import { instanceStatuses, type InstanceStatus } from "../../../state/registry/m
 import { compareText, serviceNameChars } from "../../../base/lib/names.ts";
 import type { InstanceFilter } from "../../../state/registry/view.ts";
 import { unknownStaleMs } from "../../member.ts";
-import { timeouts } from "../../timeouts.ts";
+import { timeouts } from "../../limits.ts";
 import { fieldErrors, invalidArgument, preview, unknownName } from "../../input/invalid.ts";
 import { integerRule, name, oneOf, text } from "../../input/schema-parts.ts";
 
