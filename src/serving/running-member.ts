@@ -27,7 +27,7 @@ export class RunningMember {
     this.member = member;
     this.subscriptions = new Subscriptions(core.limits, core.metrics, tokens);
     this.cursor = new Cursor(core, member);
-    this.#stopEvents = member.onEvents(() => this.cursor.wake());
+    this.#stopEvents = member.onEvents((events) => this.cursor.wake(events.length));
     member.setWatchProgress((revision, budgetMs, done) => whenSent(this, { revision, budgetMs }, done));
     member.setLocalClients((query) => core.clients.list(query));
     const { withoutLeaderMsMax } = core.limits.watch;

@@ -419,9 +419,7 @@ test("a drain ends when the watches have been sent the change, and not before", 
 test("a drain does not wait for ever for a client that reads nothing", async () => {
   // Without a sync between them, all changes go to the watch in one piece, which is more than the kernel
   // buffers.
-  const served = await serve({
-    watchLimits: { bufferBytesMax: 1_024, syncEveryMs: 3_600_000, missedChangesMax: Infinity },
-  });
+  const served = await serve({ watchLimits: { bufferBytesMax: 1_024, syncEveryMs: 3_600_000 } });
   const { member } = served;
   const watching = await watch(served);
   await watching.next(1);

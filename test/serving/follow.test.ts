@@ -1,6 +1,7 @@
 import { PassThrough } from "node:stream";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import type { Steps } from "../../src/base/lib/steps.ts";
 import { selectKeys } from "../../src/protocols/common/keys/key-selection.ts";
 import type { Caller } from "../../src/serving/contract.ts";
 import { selectServices, serviceOf } from "../../src/serving/follow/selection.ts";
@@ -78,4 +79,66 @@ test("followers of keys are up to date while thousands of streams still wait for
   expect([revisions, streams.at(-1)]).toEqual([[2], []]);
   expect(await member.awaitWatches(2, 30_000)).toEqual([]);
   expect(new Set(streams.map(String))).toEqual(new Set(["1 web"]));
+});
+
+test("followers of services get a change while followers of keys are still being notified of an earlier one", async () => {
+  const { core, member } = localCore();
+  const stream = callsOf(core.own, [web]);
+  let isBusy = true;
+  onTestFinished(() => void (isBusy = false));
+  function* notifyMany(): Steps<void> {
+    while (isBusy) yield;
+  }
+  core.own.follow(selectKeys({ name: "a" }), { changed: notifyMany });
+  member.commit(transaction([put("a", "")]));
+  await nextTurn();
+  member.commit(register("a"));
+  await expect.poll(() => stream).toEqual(["2 web"]);
+  expect(await member.awaitWatches(2, 0)).not.toEqual([]);
+  isBusy = false;
+  expect(await member.awaitWatches(2, 30_000)).toEqual([]);
+});
+
+test("a stream collects nothing from a snapshot with more than missedChangesMax changes, and other followers get all", async () => {
+  const { core, member } = localCore({ watchLimits: { missedChangesMax: 2 } });
+  const seen: string[] = [];
+  const changesIn = (): [] => (seen.push("collected"), []);
+  core.own.follow(
+    { ...selectServices([all]), changesIn },
+    { changed: () => {}, lost: (from) => void seen.push(`lost before ${from}`) },
+  );
+  const feed = callsOf(core.own, [web]);
+  const revisions: number[] = [];
+  core.own.follow(selectKeys({ name: "a" }), {
+    changed: (revision) => void revisions.push(revision),
+    lost: () => void seen.push("lost a key"),
+  });
+  member.isSilent = true;
+  member.commit(register("a"));
+  member.commit(transaction([put("a", "")]));
+  member.commit(register("b"));
+  member.isSilent = false;
+  member.tell([]);
+  await member.awaitWatches(3, 30_000);
+  expect([seen, feed, revisions]).toEqual([["lost before 4"], ["1 web, 3 web"], [2]]);
+});
+
+test("a gap during a long delivery does not count a change as delivered to followers that never got it", async () => {
+  const { core, member } = localCore();
+  const followers = Array.from({ length: 5_000 }, () => {
+    const sink = {
+      isNotified: false,
+      changed: (): void => void (sink.isNotified = true),
+      lost: (): void => void (sink.isNotified = true),
+    };
+    return { sink, following: core.own.follow(selectServices([web]), sink) };
+  });
+  member.commit(register("a"));
+  await nextTurn();
+  const restored = Machine.load(member.registry.takeChanges().puts);
+  restored.leapAhead();
+  member.replaceRegistry(restored);
+  const last = followers.at(-1)!;
+  while (last.following.deliveredRevision() === 0) await nextTurn();
+  expect(last.sink.isNotified).toBe(true);
 });

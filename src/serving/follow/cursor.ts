@@ -2,9 +2,6 @@
  * The one reader of the member's events for all protocols. It delivers each change to its followers, in order and
  * without a gap. That can take longer than a heartbeat may wait, so it happens after the turn in which the member has
  * applied the change, and in slices of a few milliseconds.
- *
- * Reading notifies the followers of keys at once, and collects batches for the others. Flushing delivers the batches.
- * Each has its own slice of a turn, so that ZooKeeper's responses never wait for thousands of streams.
  */
 
 import type { Steps } from "../../base/lib/steps.ts";
@@ -39,41 +36,74 @@ interface Found {
   readonly changes: readonly unknown[];
 }
 
-type Batches = Map<Group<Follower>, Found[]>;
+type Start = Pick<Follower, "selection" | "sink" | "rights" | "from">;
 
+/**
+ * Followers with and without batches are served apart, each at their own pace. So ZooKeeper's responses never wait for
+ * thousands of streams, and the consumers of services never wait for thousands of watches of keys.
+ */
 export class Cursor {
+  readonly #batched: Reader;
+  readonly #unbatched: Reader;
+
+  constructor(core: Core, member: Pick<RegistryMember, "registry">) {
+    this.#batched = new Reader(core, member, true);
+    this.#unbatched = new Reader(core, member, false);
+  }
+
+  /** `Caller.follow`, after its checks. Each of `atClose` is called once, however following ends. */
+  follow(start: Start, atClose: readonly (() => void)[]): Following {
+    return (start.selection.isBatched ? this.#batched : this.#unbatched).follow(start, atClose);
+  }
+
+  /** For drains: whether every sink has passed on every change up to this revision. */
+  hasDelivered(revision: number): boolean {
+    return this.#batched.hasDelivered(revision) && this.#unbatched.hasDelivered(revision);
+  }
+
+  /** See `Caller.keysDelivered`. */
+  whenRead(): Promise<void> {
+    return this.#unbatched.whenDone();
+  }
+
+  /**
+   * Call it whenever the state may have changed, with the number of events that the member has just applied. It only
+   * plans the work, so the member may still be applying entries.
+   */
+  wake(applied = 0): void {
+    this.#unbatched.wake(applied);
+    this.#batched.wake(applied);
+  }
+}
+
+/** Works in rounds. A round delivers all changes that were applied before it began. */
+class Reader {
   readonly #core: Core;
   readonly #member: Pick<RegistryMember, "registry">;
+  readonly #isBatched: boolean;
   readonly #current = new FollowerIndex<Follower>();
   /** Followers that may need past changes before they join the current ones. */
   readonly #joining = new Set<Follower>();
   /** The promises that sinks have returned, each with the first revision that it stands for. */
   readonly #unfinished = new Map<Promise<void>, number>();
   readonly #waiters: (() => void)[] = [];
-  /** The events up to this revision have been read. */
-  #readRevision: number;
-  /** The batches up to this revision have been delivered too. */
   #deliveredRevision: number;
-  #batches: Batches = new Map();
-  /** When the oldest change was applied that no flush has taken yet. */
+  /** The events that the member has applied since the last round began. Those from a snapshot do not count. */
+  #applied = 0;
+  /** When the oldest change was applied that no round has taken yet. */
   #appliedAtMs: number | null = null;
-  #reading: Steps<void> | null = null;
-  #flushing: Steps<void> | null = null;
+  #round: Steps<void> | null = null;
   #isPlanned = false;
   #sliceEndsMs = 0;
 
-  constructor(core: Core, member: Pick<RegistryMember, "registry">) {
+  constructor(core: Core, member: Pick<RegistryMember, "registry">, isBatched: boolean) {
     this.#core = core;
     this.#member = member;
-    this.#readRevision = member.registry.revision;
+    this.#isBatched = isBatched;
     this.#deliveredRevision = member.registry.revision;
   }
 
-  /** `Caller.follow`, after its checks. Each of `atClose` is called once, however following ends. */
-  follow(
-    start: Pick<Follower, "selection" | "sink" | "rights" | "from">,
-    atClose: readonly (() => void)[],
-  ): Following {
+  follow(start: Start, atClose: readonly (() => void)[]): Following {
     const close = (): void => {
       if (follower.isClosed) return;
       follower.isClosed = true;
@@ -89,33 +119,29 @@ export class Cursor {
     return { close, deliveredRevision: () => this.#deliveredRevision };
   }
 
-  /** For drains: whether every sink has passed on every change up to this revision. */
   hasDelivered(revision: number): boolean {
     return (
       this.#deliveredRevision >= revision && this.#unfinished.values().every((first) => first > revision)
     );
   }
 
-  /** See `Caller.keysDelivered`. */
-  whenRead(): Promise<void> {
-    if (this.#hasReadAll) return Promise.resolve();
+  whenDone(): Promise<void> {
+    if (this.#isDone) return Promise.resolve();
     this.wake();
     return new Promise((resolve) => this.#waiters.push(resolve));
   }
 
-  /** Call it whenever the state may have changed. It only plans the work, so the member may still be applying entries. */
-  wake(): void {
-    if (this.#readRevision !== this.#member.registry.revision) this.#appliedAtMs ??= performance.now();
-    const isDone =
-      this.#hasReadAll && this.#flushing === null && this.#deliveredRevision === this.#readRevision;
-    if (isDone || this.#isPlanned) return;
+  wake(applied = 0): void {
+    this.#applied += applied;
+    if (applied > 0) this.#appliedAtMs ??= performance.now();
+    if (this.#isDone || this.#isPlanned) return;
     this.#isPlanned = true;
     setImmediate(() => this.#takeTurn());
   }
 
-  get #hasReadAll(): boolean {
+  get #isDone(): boolean {
     const { revision } = this.#member.registry;
-    return this.#reading === null && this.#readRevision === revision && this.#joining.size === 0;
+    return this.#round === null && this.#deliveredRevision === revision && this.#joining.size === 0;
   }
 
   get #isSliceOver(): boolean {
@@ -124,56 +150,48 @@ export class Cursor {
 
   #takeTurn(): void {
     this.#isPlanned = false;
-    if (this.#runSlice((this.#reading ??= this.#read()))) this.#reading = null;
-    if (this.#reading === null) this.#flushing ??= this.#flush();
-    if (this.#flushing !== null && this.#runSlice(this.#flushing)) this.#flushing = null;
-    if (this.#hasReadAll) for (const resolve of this.#waiters.splice(0)) resolve();
+    this.#sliceEndsMs = performance.now() + sliceMs;
+    this.#round ??= this.#deliverRound();
+    for (let steps = 0; steps < stepsPerSlice; steps += 1) {
+      if (this.#round.next().done === true) this.#round = null;
+      if (this.#round === null || this.#isSliceOver) break;
+    }
+    if (this.#isDone) for (const resolve of this.#waiters.splice(0)) resolve();
     this.wake();
   }
 
-  /** Returns whether the work has ended. */
-  #runSlice(work: Steps<void>): boolean {
-    this.#sliceEndsMs = performance.now() + sliceMs;
-    for (let steps = 0; steps < stepsPerSlice; steps += 1) {
-      if (work.next().done === true) return true;
-      if (this.#isSliceOver) break;
-    }
-    return false;
-  }
-
-  *#read(): Steps<void> {
+  *#deliverRound(): Steps<void> {
     const { revision } = this.#member.registry;
+    const [missed, appliedAtMs] = [revision - this.#deliveredRevision, this.#appliedAtMs];
+    // A snapshot from the leader can bring a whole window of events, too many to collect for each of thousands of filters.
+    const isFar =
+      this.#isBatched && missed > Math.max(this.#applied, this.#core.limits.watch.missedChangesMax);
+    [this.#applied, this.#appliedAtMs] = [0, null];
     try {
-      yield* this.#deliverNew();
-      if (this.#joining.size > 0) yield* this.#deliverPast(revision);
+      yield* this.#deliverNew(isFar);
+      if (this.#joining.size > 0) yield* this.#deliverPast(revision, isFar);
     } catch (bug) {
       this.#fail([...this.#current.all(), ...this.#joining], revision, bug);
     }
-    this.#readRevision = revision;
-  }
-
-  *#flush(): Steps<void> {
-    const [batches, revision, appliedAtMs] = [this.#batches, this.#readRevision, this.#appliedAtMs];
-    [this.#batches, this.#appliedAtMs] = [new Map(), null];
-    for (const [group, batch] of batches) yield* this.#notify(group, batch);
     this.#deliveredRevision = revision;
-    if (appliedAtMs !== null && !this.#current.isEmpty)
+    if (this.#isBatched && appliedAtMs !== null && !this.#current.isEmpty)
       this.#core.metrics.changesDelivered(performance.now() - appliedAtMs);
   }
 
-  *#deliverNew(): Steps<void> {
-    const events = this.#current.isEmpty ? [] : this.#member.registry.eventsSince(this.#readRevision);
-    if (events !== null) return yield* this.#deliver(this.#current, events, this.#batches);
+  *#deliverNew(isFar: boolean): Steps<void> {
+    if (this.#current.isEmpty) return;
+    const events = isFar ? null : this.#member.registry.eventsSince(this.#deliveredRevision);
+    if (events !== null) return yield* this.#deliver(this.#current, events);
     // A gap: the member has installed a snapshot, or has compacted the events. Every follower joins again.
     for (const follower of this.#current.all()) {
-      follower.from = Math.max(follower.from, this.#readRevision + 1);
+      follower.from = Math.max(follower.from, this.#deliveredRevision + 1);
       this.#current.delete(follower);
       this.#joining.add(follower);
     }
   }
 
   /** For all followers together, because after a restart thousands continue from about the same revision. */
-  *#deliverPast(revision: number): Steps<void> {
+  *#deliverPast(revision: number, isFar: boolean): Steps<void> {
     const { registry } = this.#member;
     const joining = [...this.#joining];
     const oldest = registry.compactedRevision + 1;
@@ -185,12 +203,11 @@ export class Cursor {
     const known = events === undefined ? Math.max(oldest, revision + 1) : oldest;
     const index = new FollowerIndex<Follower>();
     for (const follower of joining) {
-      if (follower.from >= known) index.add(follower);
-      else yield this.#lose(follower, known);
+      const from = isFar && follower.sink.lost !== undefined ? Math.max(known, revision + 1) : known;
+      if (follower.from >= from) index.add(follower);
+      else yield this.#lose(follower, from);
     }
-    const batches: Batches = new Map();
-    yield* this.#deliver(index, events ?? [], batches);
-    for (const [group, batch] of batches) yield* this.#notify(group, batch);
+    yield* this.#deliver(index, events ?? []);
     for (const follower of joining) {
       if (!this.#joining.delete(follower)) continue;
       follower.from = Math.max(follower.from, revision + 1);
@@ -204,8 +221,9 @@ export class Cursor {
     }
   }
 
-  *#deliver(index: FollowerIndex<Follower>, events: readonly RegistryEvent[], batches: Batches): Steps<void> {
+  *#deliver(index: FollowerIndex<Follower>, events: readonly RegistryEvent[]): Steps<void> {
     const { registry } = this.#member;
+    const batches = new Map<Group<Follower>, Found[]>();
     for (const event of events) {
       const { revision } = event;
       for (const group of index.near(event, registry)) {
@@ -213,7 +231,7 @@ export class Cursor {
         try {
           const found = { revision, changes: group.selection.changesIn(event, registry, events) };
           if (found.changes.length === 0) continue;
-          if (!group.selection.isBatched) yield* this.#notify(group, [found]);
+          if (!this.#isBatched) yield* this.#notify(group, [found]);
           else if (batches.has(group)) batches.get(group)!.push(found);
           else batches.set(group, [found]);
         } catch (bug) {
@@ -222,6 +240,7 @@ export class Cursor {
       }
       if (this.#isSliceOver) yield;
     }
+    for (const [group, batch] of batches) yield* this.#notify(group, batch);
   }
 
   *#notify({ selection, followers }: Group<Follower>, batch: readonly Found[]): Steps<void> {
@@ -244,7 +263,7 @@ export class Cursor {
       } catch (bug) {
         this.#fail([follower], last, bug);
       }
-      if (selection.isBatched || this.#isSliceOver) yield;
+      if (this.#isBatched || this.#isSliceOver) yield;
     }
   }
 

@@ -83,10 +83,7 @@ export class WatchHub {
 
   #follow(caller: Caller, audience: Audience, stream: WatchStream): void {
     const following = caller.follow(audience.selection, {
-      changed: (_, events) => {
-        if (events.length > this.#limits.missedChangesMax) stream.reset();
-        else stream.deliver(this.#deliveryOf(audience, events));
-      },
+      changed: (_, events) => stream.deliver(this.#deliveryOf(audience, events)),
       lost: (_, bug) => {
         // The client connects again, and resumes where it was.
         if (bug !== undefined) return stream.disconnect();
