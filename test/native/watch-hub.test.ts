@@ -1,6 +1,7 @@
 import type { ServerResponse } from "node:http";
 import { PassThrough, Writable } from "node:stream";
 import { expect, test } from "vitest";
+import type { WatchFilter } from "../../src/protocols/native/watch/filter.ts";
 import { WatchHub } from "../../src/protocols/native/watch/hub.ts";
 import type { MemberCore } from "../../src/serving/core.ts";
 import type { WatchLimits } from "../../src/serving/limits.ts";
@@ -17,12 +18,16 @@ function aHub(watchLimits: Partial<WatchLimits> = {}) {
 }
 
 /** Subscribes now. Returns the function that opens the watch. */
-function subscribe(core: MemberCore, output: Writable): (afterRevision: number | null) => void {
+function subscribe(
+  core: MemberCore,
+  output: Writable,
+  wanted: WatchFilter = filter,
+): (afterRevision: number | null) => void {
   const subscription = core.identify(aRequest(output), policies.listServices).subscribe();
   // The stream only uses what every writable has.
   const response = output as unknown as ServerResponse;
   return (afterRevision) =>
-    core.shared(WatchHub).open(subscription, response, filter, "ndjson", afterRevision);
+    core.shared(WatchHub).open(subscription, response, wanted, "ndjson", afterRevision);
 }
 
 /** Opens a watch in this turn of the event loop. Returns what it has been sent so far, as "revision type". */
@@ -205,4 +210,18 @@ test("a watch that waited for a revision while the member stopped is ended too",
   const late = watch(core, 0, () => core.stop());
   await delivered();
   expect(late()).toEqual(["1 put", "1 sync", "1 goaway"]);
+});
+
+test("a watch of a service and one of its name with a line break as a prefix share nothing", async () => {
+  const { core, member } = aHub();
+  member.commit(register("a"));
+  const outputs = [{ ...filter, services: [], prefixes: ["web\n"] }, filter].map((one) => {
+    const output = new PassThrough();
+    subscribe(core, output, one)(null);
+    return output;
+  });
+  member.commit(register("b"));
+  await delivered();
+  const ids = outputs.map((output) => String(output.read()).match(/"id":"."/g));
+  expect(ids).toEqual([null, ['"id":"a"', '"id":"b"']]);
 });

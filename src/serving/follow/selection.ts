@@ -33,9 +33,9 @@ export interface Sink<Change> {
   /** The changes from before the call of `follow` have been delivered. */
   caughtUp?(): void;
   /**
-   * Following has ended, because the changes before `from` are no longer known or a bug prevented their delivery. The
-   * bug is logged already. A sink that needs only the newest state has no `lost`: it gets `changed` without changes
-   * instead, and following continues.
+   * Following has ended, because the changes before `from` are no longer known, are too many for a batch, or a bug
+   * prevented their delivery. The bug is logged already. A sink that needs only the newest state has no `lost`: it gets
+   * `changed` without changes instead, and following continues.
    */
   lost?(from: number, bug?: Error): void;
 }
@@ -46,9 +46,10 @@ export interface Following {
   readonly close: () => void;
 }
 
-/** The path of a prefix is the beginning of the paths of its services. No other path begins with that of a service. */
+/** The path of a prefix is the beginning of the paths of its services. JSON keeps the two apart, whatever the names. */
 export function servicePath(of: Consumed): string {
-  return "service" in of ? `${of.namespace}\n${of.service}\n` : `${of.namespace}\n${of.prefix}`;
+  const path = JSON.stringify([of.namespace, "service" in of ? of.service : of.prefix]);
+  return "service" in of ? path : path.slice(0, -'"]'.length);
 }
 
 export function serviceOf(event: ServiceEvent): { readonly namespace: string; readonly service: string } {
@@ -58,7 +59,7 @@ export function serviceOf(event: ServiceEvent): { readonly namespace: string; re
 /** The events of these services, or without a list, of all services in all namespaces. */
 export function selectServices(consumed?: readonly Consumed[]): Selection<ServiceEvent> {
   const paths = new Set(consumed?.map(servicePath) ?? [""]);
-  const prefixes = [...paths].filter((path) => !/\n.*\n/s.test(path));
+  const prefixes = consumed?.filter((one) => !("service" in one)).map(servicePath) ?? [""];
   const isSelected = (path: string): boolean =>
     paths.has(path) || prefixes.some((prefix) => path.startsWith(prefix));
   return {
