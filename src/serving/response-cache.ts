@@ -10,6 +10,9 @@ import type { Rights } from "./rights.ts";
 
 export const responseCacheBytesMax = 64 * 1024 * 1024;
 
+/** Reads of keys get this share of the cache. Every write outdates all of them, so they must not push out the lists. */
+const keysShare = 1 / 16;
+
 /** What an entry costs beside its bytes and its name, roughly: its other fields and the map's own memory. */
 const entryOverheadBytes = 512;
 
@@ -29,6 +32,8 @@ export class ResponseCache {
   readonly bytesMax: number;
   readonly #entries: LRUCache<string, Entry>;
   readonly #building = new Map<string, Promise<Entry>>();
+  /** The entries for reads of keys, which all have one revision. */
+  #ofKeys = { revision: -1, keys: [] as string[], bytes: 0 };
 
   constructor(_: Core | null, bytesMax = responseCacheBytesMax) {
     this.bytesMax = bytesMax;
@@ -87,6 +92,15 @@ export class ResponseCache {
     { encoded, consumed }: { readonly encoded: Uint8Array; readonly consumed: Consumed | null },
   ): Uint8Array {
     if (consumed !== null) caller.discovers(consumed);
+    if (revision !== caller.view.revision) return encoded;
+    if (revision !== this.#ofKeys.revision) {
+      for (const key of this.#ofKeys.keys) this.#entries.delete(key);
+      this.#ofKeys = { revision, keys: [], bytes: 0 };
+    }
+    const key = keyOf(caller.rights, request);
+    this.#ofKeys.bytes += costOf(key, encoded);
+    if (this.#ofKeys.bytes > this.bytesMax * keysShare) return encoded;
+    this.#ofKeys.keys.push(key);
     this.set(caller.rights, request, { body: unpooled(encoded), revision, consumed });
     return encoded;
   }

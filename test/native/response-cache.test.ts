@@ -8,6 +8,7 @@ import { encodedOnce, type List } from "../../src/serving/listeners/http/encoded
 import { policies } from "../../src/serving/policy.ts";
 import { ResponseCache } from "../../src/serving/response-cache.ts";
 import { aToken } from "../guarantees/world.ts";
+import { register } from "../support/commands.ts";
 import { aRequest, localCore } from "../support/local-core.ts";
 
 type Respond = (request: IncomingMessage, list: List) => ReturnType<typeof encodedOnce>;
@@ -201,4 +202,29 @@ test("tokens that see different things share no response, and each one that gets
     undefined,
   ]);
   expect(core.clients.list(consumed).map(({ token }) => token)).toEqual(["a", "twin"]);
+});
+
+test.each([
+  ["at one revision", 0],
+  ["between writes", 1],
+])("reads of many keys %s push no list out of the cache", async (_, writes) => {
+  const { core, member } = localCore();
+  const [caller, cache] = [core.own, new ResponseCache(null, 64_000)];
+  const ask = () =>
+    encodedOnce(
+      { caller, exchange: { request: plain } },
+      list("a", 1, () => "a list"),
+      cache,
+    );
+  const read = (name: string): void =>
+    void cache.keep(caller, name, caller.view.revision, { encoded: Buffer.alloc(1_000), consumed: null });
+  const first = await ask();
+  for (let i = 0; i < 100; i += 1) {
+    if (writes > 0) member.commit(register(`i${i}`));
+    read(`key ${i}`);
+  }
+  expect(await ask()).toBe(first);
+  member.commit(register("last"));
+  read("key");
+  expect(cache.find(caller, "key")).toHaveLength(1_000);
 });
