@@ -4,6 +4,7 @@
  */
 
 import { LRUCache } from "lru-cache";
+import type { Json } from "../../../api/types.ts";
 import type { ServiceEvent } from "../../../state/registry/commands.ts";
 import { bytesOf } from "../../../state/registry/data/service-change.ts";
 import { instanceJson, splitJson } from "../schema/render.ts";
@@ -16,9 +17,9 @@ export const mediaTypes: Readonly<Record<WatchFormat, string>> = {
   ndjson: "application/x-ndjson",
 };
 
-function frame(format: WatchFormat, type: string, revision: number, body: object): string {
-  const data = JSON.stringify({ type, revision, ...body });
-  return format === "ndjson" ? `${data}\n` : `id: ${revision}\nevent: ${type}\ndata: ${data}\n\n`;
+function frame(format: WatchFormat, event: Json<"watchEvent">): string {
+  const data = JSON.stringify(event);
+  return format === "ndjson" ? `${data}\n` : `id: ${event.revision}\nevent: ${event.type}\ndata: ${data}\n\n`;
 }
 
 /** One change, encoded when it is first needed, and then shared by all streams. */
@@ -63,18 +64,24 @@ export class RecentFrames {
 }
 
 function encode(format: WatchFormat, event: ServiceEvent): string {
-  const { type, revision } = event;
+  const { revision } = event;
   switch (event.type) {
     case "put":
-      return frame(format, type, revision, { instance: instanceJson(event.instance) });
+      return frame(format, { type: "put", revision, instance: instanceJson(event.instance) });
     case "delete": {
       const { namespace, service, id, reason } = event;
-      return frame(format, type, revision, { namespace, service, id, reason });
+      return frame(format, { type: "delete", revision, namespace, service, id, reason });
     }
     case "service": {
       const { namespace, service, trafficSplit = [] } = event;
-      const body = { namespace, service, protected: event.protected, trafficSplit: splitJson(trafficSplit) };
-      return frame(format, type, revision, body);
+      return frame(format, {
+        type: "service",
+        revision,
+        namespace,
+        service,
+        protected: event.protected,
+        trafficSplit: splitJson(trafficSplit),
+      });
     }
   }
 }
@@ -84,11 +91,11 @@ function encode(format: WatchFormat, event: ServiceEvent): string {
  * cluster would look up to date.
  */
 export function syncFrame(format: WatchFormat, revision: number, staleMs: number, loads?: Loads): Buffer {
-  return Buffer.from(frame(format, "sync", revision, { staleMs, loads }));
+  return Buffer.from(frame(format, { type: "sync", revision, staleMs, loads }));
 }
 
 /** The last event of a member that stops: the client should connect to another one after this time. */
 export function goawayFrame(format: WatchFormat, revision: number, reconnectInMs: number): Buffer {
   const retry = format === "sse" ? `retry: ${reconnectInMs}\n` : "";
-  return Buffer.from(`${retry}${frame(format, "goaway", revision, { reconnectInMs })}`);
+  return Buffer.from(`${retry}${frame(format, { type: "goaway", revision, reconnectInMs })}`);
 }

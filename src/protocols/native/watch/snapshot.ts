@@ -5,6 +5,7 @@
  * nothing: the member takes 0.4 GB instead of 3.5 GB.
  */
 
+import type { Json } from "../../../api/types.ts";
 import type { Instance } from "../../../state/registry/model.ts";
 import type { RegistryView } from "../../../state/registry/view.ts";
 import { unpooled, type ResponseCache } from "../../../serving/response-cache.ts";
@@ -15,6 +16,8 @@ import type { WatchFormat } from "./frames.ts";
 
 /** Roughly; a chunk has at least one instance. */
 const chunkBytes = 64 * 1024;
+
+type SnapshotEvent = Extract<Json<"watchEvent">, { type: "snapshot" }>;
 
 export interface SnapshotChunk {
   readonly body: Buffer;
@@ -37,8 +40,9 @@ export class Snapshot {
     this.#key = `snapshot ${format} ${selectionOf(filter).id}`;
     this.#cache = cache;
     this.#parts.push(format === "sse" ? `id: ${revision}\nevent: snapshot\ndata: ` : "");
-    this.#parts.push(`{"type":"snapshot","revision":${revision},"services":{`);
-    const splits: [service: string, split: object][] = [];
+    const empty: SnapshotEvent = { type: "snapshot", revision, services: {} };
+    this.#parts.push(JSON.stringify(empty).slice(0, -"}}".length));
+    const splits: [service: string, split: Record<string, number>][] = [];
     for (const [index, service] of servicesIn(registry, filter).entries()) {
       this.#parts.push(`${index === 0 ? "" : ","}${JSON.stringify(service)}:[`);
       for (const instance of registry.instances(filter.namespace, service)) this.#parts.push(instance);
@@ -46,8 +50,8 @@ export class Snapshot {
       const { trafficSplit } = registry.settings(filter.namespace, service);
       if (trafficSplit.length > 0) splits.push([service, Object.fromEntries(trafficSplit)]);
     }
-    const trafficSplits = JSON.stringify(Object.fromEntries(splits));
-    this.#parts.push(splits.length === 0 ? "}}" : `},"trafficSplits":${trafficSplits}}`);
+    const rest: Partial<SnapshotEvent> = { trafficSplits: Object.fromEntries(splits) };
+    this.#parts.push(splits.length === 0 ? "}}" : `},${JSON.stringify(rest).slice("{".length)}`);
     this.#parts.push(format === "sse" ? "\n\n" : "\n");
   }
 
