@@ -171,7 +171,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: 'keyResource(name)?.kind !== "services"',
     replace: "true",
     caughtBy: "every route",
-    error: /^\+ +"nacos ServiceQueryRequest"/m,
+    error: /^\+ +"nacos \/nacos\/v1\/ns\/catalog\/services"/m,
   },
   routesWithoutMajority: {
     name: "old data is refused at the routes of our own API",
