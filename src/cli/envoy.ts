@@ -15,7 +15,7 @@ interface Settings {
   readonly caFile: string | undefined;
 }
 
-/** `members`: where they serve xDS. `node`: who the Envoy is. */
+/** `members`: where they serve xDS. `node`: the Envoy's identity. */
 export function forEnvoy(
   members: readonly HostAndPort[],
   node: object,

@@ -1,4 +1,4 @@
-/** Asks the cluster for the facts that `diagnosis/` judges, for `status` and `doctor`. */
+/** Asks the cluster for the facts that `api/diagnosis/` judges, for `status` and `doctor`. */
 
 import type { Cluster, Json, LargestUsers, ServiceJson } from "../api/types.ts";
 import { problemsOf } from "../api/diagnosis/cluster.ts";

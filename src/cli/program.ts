@@ -267,7 +267,7 @@ async function defineOptions(command: Command): Promise<void> {
   file?.define(command);
 }
 
-/** `defaults`: of the global options, with the environment. */
+/** `defaults` are the default values of the global options, including values from the environment. */
 async function completeWords(words: readonly string[], defaults: OptionValues): Promise<void> {
   const { complete, takesValue } = await import("./commands/completion.ts");
   const program = buildProgram();

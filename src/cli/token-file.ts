@@ -46,7 +46,7 @@ export function changeTokens(
   if (before !== null) mustBePlain(file);
   const unfinished = `${file}.new`;
   try {
-    // Fails while another command has it: of two changes at once, one would be lost.
+    // Fails while another command has it. Otherwise one of two simultaneous changes would be lost.
     writeFileSync(unfinished, "", { flag: "wx", mode: 0o600 });
     try {
       const text = asText(change(tokensIn(path) ?? []));

@@ -1,5 +1,5 @@
 /**
- * Leader election: of several processes exactly one holds the instance `leader` of the service `NAME:leader`. When it
+ * Leader election: exactly one of several processes holds the instance `leader` of the service `NAME:leader`. When it
  * goes away, the next one takes over.
  *
  * A process that was paused may believe for a moment that it still leads. So whatever the leader changes elsewhere

@@ -9,7 +9,7 @@ import { useResponse } from "./use-response.ts";
 const askEveryMs = 10_000;
 const shownMax = 50;
 
-/** `path`: that of the service. */
+/** `path` is the service's path. */
 export function Consumers({ path }: { readonly path: string }) {
   const [turn, setTurn] = useState(0);
   useEffect(() => {

@@ -1,4 +1,6 @@
-/** What a gateway exports as `gateway` from the `gateway.ts` in its folder. `base/config/gateways.ts` lists them all. */
+/**
+ * What a gateway exports as `gateway` from the `gateway.ts` in its folder. `base/config/gateways.ts` lists them all.
+ */
 
 import type { Address } from "../base/config/option-kinds.ts";
 import type { Config } from "../base/config/options.ts";

@@ -1,5 +1,5 @@
 /**
- * Who uses this member, and which services they read. It is kept in memory only, so a member forgets it at a restart.
+ * The clients of this member, and the services that they read. They are kept in memory only, so a restart forgets them.
  */
 
 import { AgedMap } from "../base/lib/aged-map.ts";
@@ -11,7 +11,7 @@ import { serviceResource, type Rights } from "./rights.ts";
 /** A `Caller`, or what a protocol without tokens knows of its client. */
 export interface Requester {
   readonly request: Pick<IncomingRequest, "protocol" | "address">;
-  /** Of the token. */
+  /** The name of the token. */
   readonly name: string | null;
   readonly rights: Rights;
 }

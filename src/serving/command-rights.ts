@@ -64,7 +64,7 @@ export function needsOf(command: Command, onServices: AccessRight): readonly Nee
   }
 }
 
-/** Of both branches, whichever is taken. */
+/** The rights that both branches need, whichever is taken. */
 function needsOfTransaction({ compare, success, failure }: TransactionParts): readonly Need[] {
   return [...onKeys("see", compare), ...[...success, ...failure].flatMap(needsOfOperation)];
 }

@@ -55,7 +55,7 @@ export interface ServingCore extends Core {
 
   /**
    * Runs a job while the member runs, with a pause of `everyMs` before each run. A run that the cluster refuses is
-   * simply tried again the next time.
+   * simply retried the next time.
    */
   every(name: string, everyMs: number, job: (own: Caller) => void | Promise<void>): void;
   /** The same, only on the leader. Around an election two members may run it at once. */
@@ -154,7 +154,7 @@ export interface Core {
   /** In [0, 1). */
   readonly random: () => number;
   readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
-  /** Who uses this member. The caller keeps it up to date. */
+  /** The clients of this member. The caller keeps them up to date. */
   readonly clients: Clients;
   /** False if everybody may do everything. */
   readonly hasTokens: boolean;

@@ -1,4 +1,4 @@
-/** A request's place among those in flight, from its arrival to its metrics. */
+/** A request's place among those in flight, from admission until its metrics are recorded. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { RollcallError } from "../base/lib/errors.ts";

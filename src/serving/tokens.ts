@@ -152,7 +152,7 @@ export class Tokens {
   }
 
   /**
-   * The time of this lookup tells about digests only, and so nothing about tokens. `echo TOKEN | sha256sum` makes the
+   * The duration of this lookup depends only on digests, so it reveals nothing about tokens. `echo TOKEN | sha256sum` makes the
    * digest of a token and a line break.
    */
   #withSecret(secret: string): Identity | undefined {

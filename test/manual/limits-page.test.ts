@@ -175,7 +175,7 @@ const local = [
   [
     "Labels of metrics",
     `fixed sets, the members, and ${count(measuredServicesMax)} services`,
-    "observability/",
+    "base/observability/",
   ],
 ];
 

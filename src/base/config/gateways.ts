@@ -1,6 +1,6 @@
 /**
  * The list of gateways. An entry yields the gateway's options, their help and their validation at start. Its code is
- * `gateways/NAME/gateway.ts`, which a member loads by this name.
+ * `protocols/NAME/gateway.ts`, which a member loads by this name.
  */
 
 import {

@@ -1,7 +1,7 @@
 /**
  * All errors that a caller can get. The codes are the same in the core of the registry, over HTTP and in the client.
  *
- * `http/schema/problem.ts` is the only place that knows their HTTP status.
+ * `serving/listeners/http/problem.ts` is the only place that knows their HTTP status.
  */
 
 export const errorCodes = [

@@ -12,14 +12,14 @@ export type TrafficSplit = readonly (readonly [version: string, percent: number]
 /** The same as an object, as the HTTP API has it. */
 export type TrafficSplitJson = Readonly<Record<string, number>>;
 
-/** Instances that share a percentage: those of one version, or of all versions that the split does not name. */
+/** Instances that share a percentage. They have one version, or any version that the split does not name. */
 export interface Part<Of> {
   readonly percent: number;
   readonly instances: readonly Of[];
 }
 
 /**
- * `instances`: those that can be called. A version without any is left out, so that its share goes to the others. If
+ * `instances` are the callable instances. A version without any is left out, so that its share goes to the others. If
  * none of them has a share, they get the calls anyway: a forgotten split must not stop a service.
  */
 export function partsOf<Of>(

@@ -1,5 +1,5 @@
 /**
- * Looks up the host names that clients have given: those of checks and of instances. Each lookup takes one of libuv's
+ * Looks up the host names that clients have given in checks and instances. Each lookup takes one of libuv's
  * threads until the DNS server responds, and cannot be cancelled. So they wait here, and not in libuv's own queue,
  * where the names of the other members would wait behind them.
  */

@@ -360,7 +360,7 @@ export class Metrics {
     return this.#registry.contentType;
   }
 
-  /** The body of `/metrics`. `problems`: of the members and of all services. */
+  /** The body of `/metrics`. `problems` covers the members and all services. */
   render(problems: readonly Verdict[] = []): Promise<string> {
     this.#takeProblems(problems);
     this.#logLinesDropped.reset();

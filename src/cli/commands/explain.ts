@@ -77,7 +77,7 @@ function withChecks(row: Explanation, instance: InstanceJson | undefined): Expla
   return { ...row, reasons: [...row.reasons.map((reason) => reason.replace(cause, "")), ...remarks] };
 }
 
-/** `shares`: those of the traffic split; empty if there is none. */
+/** `shares` come from the traffic split, and are empty without one. */
 function remarksOn(instance: InstanceJson, shares: readonly VersionShare[]): readonly string[] {
   const remark = remarkOn(instance);
   const share = shares.find(({ version }) => version === (instance.version ?? null));

@@ -19,7 +19,7 @@ export class History<T> {
     this.#changes = [{ index, value }];
   }
 
-  /** The value in force: that of the newest change. */
+  /** The newest change, whose value is in force. */
   get latest(): Change<T> {
     return must(this.#changes.at(-1), "a history is never empty");
   }

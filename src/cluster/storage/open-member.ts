@@ -93,7 +93,7 @@ export class OpenedStorage {
   }
 
   /**
-   * Resolves once this member belongs to the cluster for good. `first`: of a cluster that it creates; null
+   * Resolves once this member belongs to the cluster for good. `first` describes a cluster that it creates, and is null
    * when it is added to one.
    */
   join(clusterId: string, first: Membership | null): Promise<void> {

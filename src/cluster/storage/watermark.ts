@@ -61,7 +61,7 @@ export class WatermarkFile {
   readonly #file: DiskFile;
   #generation: number;
 
-  /** `generation`: of the newest slot that can be read, 0 for none. */
+  /** `generation` comes from the newest slot that can be read, and is 0 if there is none. */
   constructor(file: DiskFile, generation: number) {
     this.#file = file;
     this.#generation = generation;

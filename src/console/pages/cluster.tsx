@@ -1,4 +1,4 @@
-/** The members: who leads, what is wrong, what happens if one of them stops, and what this one did lately. */
+/** Shows the members, the leader, problems, what happens if a member stops, and this member's recent activity. */
 
 import { useState } from "preact/hooks";
 import type { Cluster, ClusterMember, Election, Json } from "../../api/types.ts";

@@ -1,6 +1,7 @@
 /**
- * Follows Consul's catalog. Two blocking queries report every change: that of the checks names the service, and that of
- * the catalog covers instances without checks. One query for each service would exceed Consul's limit of connections.
+ * Follows Consul's catalog. Two blocking queries report every change. The query for checks names the service, and the
+ * query for the catalog covers instances without checks. One query for each service would exceed Consul's limit of
+ * connections.
  */
 
 import { hash } from "node:crypto";

@@ -4,7 +4,7 @@ import type { Caller } from "../../serving/contract.ts";
 import type { Instance, InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
 import type { InstanceFilter, RegistryView, ServiceSummary } from "../../state/registry/view.ts";
 
-/** Those that have instances. Other registries know no others. */
+/** Services with instances. Other registries do not list empty services. */
 export function servicesIn(registry: RegistryView, namespace: string): ServiceSummary[] {
   return registry.services(namespace).filter(({ instances }) => instances.total > 0);
 }

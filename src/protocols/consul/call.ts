@@ -31,7 +31,7 @@ export interface ConsulCall extends HttpCall {
   readonly datacenter: string;
   /** The other region that `dc` names. `datacenter` and `namespace` are then those of its copy here. */
   readonly region?: Region;
-  /** Of services. Keys, sessions and events have none. */
+  /** The namespace of services. Keys, sessions and events have none. */
   readonly namespace: string;
   /** The node of the caller. */
   readonly machine: string;

@@ -37,7 +37,7 @@ export function nodeJson(call: ConsulCall, name: string) {
   };
 }
 
-/** A UUID for each machine. Traefik tells instances apart by the ids of their node and their service. */
+/** A UUID for each machine. Traefik distinguishes instances by the ids of their node and their service. */
 export const machineId = memoize((name) =>
   createHash("sha256")
     .update(name)

@@ -30,7 +30,7 @@ export function bestOf({ caller }: ConsulCall, id: string, found: readonly Insta
 
 export interface Found {
   readonly instance: Instance;
-  /** Of the service or the check, without a node behind it. */
+  /** The id of the service or the check, without the node as a suffix. */
   readonly id: string;
 }
 
@@ -80,7 +80,7 @@ export function* servicesOn(call: ConsulCall, node: string): Steps<Instance[]> {
   );
 }
 
-/** Every instance on a node, whatever the token: of all namespaces, and the node itself. Oldest first. */
+/** Every instance on a node, in all namespaces and whatever the token, and the node itself. Oldest first. */
 export function* allOn({ directory, caller }: ConsulCall, node: string): Steps<Instance[]> {
   const [ofDirectory, ofRegistry] = [[...directory.on(node)], caller.core.own.view.instancesOn(node)];
   const registered = new Set<Instance>();

@@ -1,4 +1,4 @@
-/** What an agent says about its process and its machine. Here it is the member that answers. */
+/** What an agent says about its process and its machine. Here it is the member that responds. */
 
 import { cpus, freemem, hostname, platform, release, totalmem, uptime } from "node:os";
 import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";

@@ -13,7 +13,7 @@ import { factsOf, isAmbiguous, type Facts } from "./facts.ts";
 import { nodeRecord, allOn } from "./lookup.ts";
 import { describeMachine, type Described } from "./service-definitions.ts";
 
-/** Checks to add or replace. Those that are there already stay, except the ones that `isRemoved` names. */
+/** Checks to add or replace. Existing checks stay, except the ones that `isRemoved` names. */
 export interface CheckChanges {
   readonly checks: readonly DeclaredCheck[];
   readonly definitions?: Facts["definitions"];

@@ -54,7 +54,7 @@ const recordBytesMin = 16;
 /** A compressed name that stands for the name in the question (RFC 1035, 4.1.4). */
 const questionPointer = Buffer.from([0xc0, headerBytes]);
 
-/** Tells clients how much may be sent to this server over UDP (RFC 6891). */
+/** Announces how much may be sent to this server over UDP (RFC 6891). */
 const ownEdns: Answer = {
   type: "OPT",
   name: ".",
@@ -67,7 +67,7 @@ const ownEdns: Answer = {
 };
 
 /**
- * Without a leader, answers come from this member's own state, but not forever: DNS cannot tell their age.
+ * Without a leader, answers come from this member's own state, but not forever: DNS cannot report their age.
  * Milliseconds.
  */
 const staleMsMax = 3_600_000;

@@ -4,7 +4,7 @@
 
 import { bytesOfIp, ipOfBytes } from "../../base/net/ip-address.ts";
 
-/** A possible meaning of a name. Of several meanings, the first that has instances counts. */
+/** A possible meaning of a name. If there are several, the first one with instances counts. */
 export type Meaning =
   | { readonly kind: "service"; readonly namespace: string; readonly candidates: readonly Candidate[] }
   | { readonly kind: "node"; readonly name: string }

@@ -24,7 +24,7 @@ import { labelOfIp, meaningOf, type Meaning } from "./names.ts";
 import { hostOfRegisteredNode } from "./nodes.ts";
 
 /**
- * How long resolvers may keep an answer, seconds, even a negative one. Short, because nothing tells them that an
+ * How long resolvers may keep an answer, seconds, even a negative one. Short, because nothing notifies them that an
  * instance is gone.
  */
 const ttl = 1;
@@ -120,7 +120,7 @@ function known(answers: readonly Answer[]): Records {
   return { isKnown: true, answers, additionals: [] };
 }
 
-/** What records tell of an instance. */
+/** The facts about an instance that go into records. */
 type Target = Pick<Declaration, "host" | "port" | "weight">;
 
 /** Consul lists its servers as a service. Here these are the members. */

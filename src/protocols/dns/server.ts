@@ -16,7 +16,7 @@ interface DnsServerOptions extends DnsOptions {
 const connectionsMax = 200;
 /** A TCP connection that is idle for this long is closed, milliseconds. */
 const idleMs = 10_000;
-/** No query that can be answered is longer. */
+/** No valid query is longer. */
 const queryBytesMax = 4_096;
 
 export class DnsServer {

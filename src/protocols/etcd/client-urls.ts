@@ -10,7 +10,8 @@ import type { ClusterPicture } from "../../serving/member.ts";
 import { readRecord, replaceRecord } from "../common/records.ts";
 
 /**
- * By member id. Without those that take no clients of etcd, or have just started. `socket`: of a client of this one.
+ * By member id. Leaves out members that serve no etcd clients, or have just started. `socket` is a client's connection
+ * to this member.
  */
 export function clientUrls(
   caller: Caller,

@@ -76,7 +76,7 @@ export function toEtcdError(thrown: unknown, headers: IncomingHttpHeaders): Grpc
   const isResumed = headers[":path"] === "/etcdserverpb.Watch/Watch" && headers["hasleader"] !== "true";
   if (thrown.code === "no_leader" && isResumed)
     return new GrpcError("unavailable", `etcdserver: ${thrown.message}`);
-  // Only the message tells the client which quota it has reached.
+  // Only the message says which quota the client has reached.
   if (thrown.code === "storage_full" && thrown.message.includes("quota"))
     return new GrpcError("resourceExhausted", `etcdserver: ${thrown.message}`);
   const name = names[thrown.code];

@@ -1,4 +1,4 @@
-/** The header of every answer: which member of which cluster answered, and at which revision. */
+/** The header of every response: which member of which cluster responded, and at which revision. */
 
 import { createHash } from "node:crypto";
 import type { Caller } from "../../serving/contract.ts";

@@ -34,7 +34,7 @@ export async function alarm(call: GrpcCall, { action }: AlarmRequest): Promise<S
   return { header, alarms: isFull ? [{ memberId, alarm: alarmTypes.noSpace }] : [] };
 }
 
-/** Answers calls for work that Rollcall does by itself, or does not need. */
+/** Handles calls for work that Rollcall does by itself, or does not need. */
 export async function done(call: GrpcCall): Promise<Sendable<HeaderOnly>> {
   await call.caller.read({ consistency: "linearizable" });
   return { header: headerOf(call.caller) };

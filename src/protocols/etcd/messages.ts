@@ -36,7 +36,7 @@ const keyValue = message({
 });
 export type KeyValue = Decoded<typeof keyValue>;
 
-/** The answer to calls that return nothing. */
+/** The response to calls that return nothing. */
 export const headerOnly = message({ header: [1, embedded(() => header)] });
 export type HeaderOnly = Decoded<typeof headerOnly>;
 

@@ -1,4 +1,4 @@
-/** Requests that only read keys. This member answers them from its memory, without an entry in the log. */
+/** Requests that only read keys. This member serves them from its memory, without an entry in the log. */
 
 import { holdsForAll } from "../../state/keyspace/comparison.ts";
 import type { Caller } from "../../serving/contract.ts";
@@ -43,7 +43,7 @@ export async function range(
 }
 
 /**
- * Resolves when this member may answer these reads. The client may know a revision from another member, which this one
+ * Resolves when this member may serve these reads. The client may know a revision from another member, which this one
  * has not reached yet: etcd's transactional memory (STM) does.
  */
 export function untilReadable(caller: Caller, ranges: readonly RangeRequest[]): Promise<void> {
@@ -73,7 +73,7 @@ export function isReadOnly({ success, failure }: TxnRequest): boolean {
   );
 }
 
-/** Of both branches, whichever is taken. */
+/** The range reads in both branches, whichever is taken. */
 export function rangesIn({ success, failure }: TxnRequest): readonly RangeRequest[] {
   return [...success, ...failure].flatMap(({ range: read, txn }) => {
     if (txn !== null) return rangesIn(txn);

@@ -152,7 +152,7 @@ function operationsOf(registry: MachineView, operations: readonly RequestOp[]): 
 
 function operationOf(registry: MachineView, { range, put, deleteRange, txn }: RequestOp): Operation {
   if (range !== null) {
-    // Those at old revisions are in `PastReads`.
+    // Reads at old revisions are in `PastReads`.
     const limit = range.revision > 0 ? 0 : readLimitOf(range);
     return { kind: "read", ...rangeOf(range), limit };
   }
@@ -175,7 +175,7 @@ function operationOf(registry: MachineView, { range, put, deleteRange, txn }: Re
   throw etcdError("keyNotFound");
 }
 
-/** The answers to reads at old revisions. */
+/** The results of reads at old revisions. */
 export type PastReads = ReadonlyMap<RangeRequest, Omit<Sendable<RangeResponse>, "header">>;
 
 interface Revisions {
@@ -190,7 +190,7 @@ interface TransactionOutcome {
 }
 
 /**
- * The answers to the operations of the chosen list, each with the revision after it: `before` until the first change,
+ * The responses to the operations of the chosen list, each with the revision after it: `before` until the first change,
  * and `after` from then on.
  */
 export function responsesOf(

@@ -104,7 +104,7 @@ export function fieldsOf(instance: Registered): Fields {
     if (isField(name) && fieldPatterns[name].test(value)) fields[name] = value;
   }
   const { id, declared } = instance;
-  // Clients tell instances apart by these two, so metadata cannot give an instance the identity of another.
+  // Clients distinguish instances by these two, so metadata cannot give an instance the identity of another.
   if (fields.hostName !== `[${declared.host}]`) fields.hostName = declared.host;
   if (fields.instanceId !== undefined || impliedId(fields, dataCenterOf(declared)) !== id)
     fields.instanceId = id;

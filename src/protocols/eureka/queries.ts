@@ -1,4 +1,4 @@
-/** Answers the reads of Eureka's clients: all applications, recent changes, one application, or one instance. */
+/** Serves the reads of Eureka clients: all applications, recent changes, one application, or one instance. */
 
 import { preferred } from "../../serving/listeners/http/accept.ts";
 import { encodedOnce, type Piece } from "../../serving/listeners/http/encoded-lists.ts";
@@ -159,7 +159,7 @@ function respondWithInstance(call: HttpCall, instance: Instance | undefined): Ht
   return text(200, format.instance(instanceJson(instance ?? notFound(call))), format.mediaType);
 }
 
-/** Eureka's server writes XML unless it is told otherwise. */
+/** Eureka's server writes XML unless the client asks for another format. */
 function formatFor({ exchange }: HttpCall): Format {
   const wanted = preferred(exchange.request.headers.accept, [xmlFormat.mediaType, jsonFormat.mediaType]);
   return wanted === jsonFormat.mediaType ? jsonFormat : xmlFormat;

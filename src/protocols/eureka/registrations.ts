@@ -13,7 +13,7 @@ import { fieldsOf, prefixes } from "./fields.ts";
 import { readInstance, splitMetadata } from "./registration-body.ts";
 import { statusFrom, statusNames } from "./statuses.ts";
 
-/** Tells the overrides that follow Eureka's rules from those of an operator. */
+/** Distinguishes the overrides that follow Eureka's rules from an operator's overrides. */
 const overrideReason = "status set through Eureka's API";
 
 const done = { kind: "whole", status: 200, headers: {}, content: null } as const satisfies HttpResponse;
@@ -75,7 +75,7 @@ export async function deregister(call: HttpCall): Promise<HttpResponse> {
   return done;
 }
 
-/** Each query parameter is one pair. Of a repeated one, the first value counts. */
+/** Each query parameter is one pair. If a parameter is repeated, its first value counts. */
 export async function setMetadata(call: HttpCall): Promise<HttpResponse> {
   const given = [...new Map([...call.query].toReversed())];
   const { metadata, ...lifted } = splitMetadata(given);

@@ -26,7 +26,7 @@ export const multicast = { host: "224.0.0.251", port: 5_353 } as const;
 /** The name that rpcx's clients query, whatever the name of their service. */
 const kind = "_rpcxservices.local";
 
-/** Seconds. Short, because nothing tells clients that an instance is gone. */
+/** Seconds. Short, because nothing notifies clients that an instance is gone. */
 const ttl = 10;
 /** Each takes a datagram of its own. */
 const instancesMax = 100;

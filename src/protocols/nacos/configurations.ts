@@ -71,7 +71,7 @@ export interface Listed extends ConfigurationName {
   readonly key: Key;
 }
 
-/** Those that `isWanted`, sorted by group and data id. */
+/** The configurations that `isWanted` accepts, sorted by group and data id. */
 export function listConfigurations(
   caller: Caller,
   namespace: string,

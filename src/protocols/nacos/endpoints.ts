@@ -21,7 +21,7 @@ import * as configurations from "./configurations.ts";
 
 const path = "/v1/configurations/{group}/{dataId}";
 const params = { group: serviceName, dataId: serviceName };
-/** Default: that of the token. */
+/** Default: the token's namespace. */
 const query = { namespace: name.optional() };
 const search = text(512, 0).default("");
 const flag = z

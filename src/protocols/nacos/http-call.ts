@@ -113,7 +113,7 @@ export function refusal(api: NacosCall["api"], { code, message }: RollcallError)
   return failure({ api }, failureOf[code] ?? "other", message, status === 401 ? 403 : status);
 }
 
-/** For "does not exist". Throws `unavailable` at a member that cannot tell yet. */
+/** For "does not exist". Throws `unavailable` at a member that has not caught up yet. */
 export function absent(call: NacosCall, kind: Failure, detail: string, status?: number): HttpResponse {
   call.caller.requireCaughtUp();
   return failure(call, kind, detail, status);

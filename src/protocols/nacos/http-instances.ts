@@ -144,7 +144,7 @@ export function removeMetadata(call: NacosCall): Promise<HttpResponse> {
 
 const addresses = z.object({ instances: z.array(givenInstance.pick({ ip: true, port: true })) });
 
-/** Of the instances that the request names, or of all. */
+/** Updates the instances that the request names, or else all instances of the service. */
 async function updateMetadata(
   call: NacosCall,
   change: (earlier: Update["metadata"], given: Update["metadata"]) => Update["metadata"],

@@ -57,7 +57,7 @@ export class ProvidedAddresses {
 export class ProvidedAddress {
   readonly key: InstanceKey;
   readonly #all: ProvidedAddresses;
-  /** Of the connection. */
+  /** The connection's session. */
   readonly #session: string;
   /** Null unless the connection provides the address. */
   #declared: Declaration | null = null;
@@ -70,7 +70,7 @@ export class ProvidedAddress {
     this.#session = session;
   }
 
-  /** The registration to renew: that of whichever connection owns the instance. Null if the address was withdrawn. */
+  /** The registration to renew, whichever connection owns the instance. Null if the address was withdrawn. */
   get renewed(): PresentInstance | null {
     if (this.#declared === null) return null;
     const present = this.#present;

@@ -1,5 +1,5 @@
 /**
- * Tells why a client has closed its connection. Usually its process has ended. But a client also gives up on a member
+ * Decides why a client has closed its connection. Usually its process has ended. But a client also gives up on a member
  * that is slow or unavailable, and then registers at another member.
  */
 

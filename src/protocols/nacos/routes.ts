@@ -17,7 +17,7 @@ const { readConfigurations: readConfiguration, writeConfigurations: writeConfigu
 /** A namespace is listed for a token that may read some of its services or configurations. */
 const readNamespaces = { ...list, scope: "nothing" } as const;
 
-/** Version 1 tells the operations at one path apart by their parameters. */
+/** Version 1 distinguishes the operations at one path by their parameters. */
 const readVersion1: Handler = (call) => {
   const { parameters } = call;
   if (parameters.flag("export") === true || parameters.flag("exportV2") === true)

@@ -30,7 +30,7 @@ const version = details.extend({
   by: z.string().nullable(),
   /** Milliseconds since 1970. */
   modifiedAt: z.number(),
-  /** Of its publication. Null if it was replaced by a release that did not record it. */
+  /** The revision of its publication. Null if it was replaced by a release that did not record it. */
   revision: z.number().nullable().default(null),
   /** Whether it created the configuration. */
   isFirst: z.boolean().default(false),

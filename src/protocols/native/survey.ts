@@ -1,4 +1,6 @@
-/** What `diagnosis/` finds wrong with this member, its cluster and all services, whatever the token of the request. */
+/**
+ * What `api/diagnosis/` finds wrong with this member, its cluster and all services, whatever the token of the request.
+ */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ServingCore } from "../../serving/contract.ts";

@@ -1,5 +1,5 @@
 /**
- * ZooKeeper's ACLs: who may do what with a node.
+ * ZooKeeper's ACLs give identities permissions on a node.
  * https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#sc_ZooKeeperAccessControl
  *
  * With tokens, a request needs both: the grant of its token, and the permission in the ACL.
@@ -26,10 +26,10 @@ export interface Entry extends Identity {
   readonly permissions: number;
 }
 
-/** Who a client is. */
+/** The identities of a client. */
 export interface Identities {
   readonly all: readonly Identity[];
-  /** Those that the scheme `auth` stands for. */
+  /** The identities that the scheme `auth` stands for. */
   readonly creator: readonly Identity[];
   /** Like ZooKeeper's super user, an operator passes every ACL. */
   readonly isSuper: boolean;

@@ -1,6 +1,6 @@
 /**
  * The connection of a client. Its requests are carried out one after the other, because ZooKeeper promises this
- * order. So a client that sends faster than it is answered has to wait.
+ * order. So a client that sends faster than it gets responses has to wait.
  */
 
 import type { Socket } from "node:net";
@@ -28,7 +28,7 @@ import { pathOf } from "./tree.ts";
 import { Watches, type Watcher, type WatchEvent } from "./watches.ts";
 import { carryOut, readWrite } from "./writes.ts";
 
-/** A member without a leader answers reads for this long, milliseconds. Then clients have to find another one. */
+/** A member without a leader serves reads for this long, milliseconds. Then clients have to find another one. */
 const staleMsMax = 5_000;
 
 /** A client that does not read what it gets is disconnected, bytes. */
@@ -103,7 +103,7 @@ export class Connection implements Watcher {
     }
   }
 
-  /** Answers the present request, and disconnects. The client continues its session elsewhere. */
+  /** Responds to the current request, and disconnects. The client continues its session elsewhere. */
   end(): void {
     this.#isEnding = true;
     if (!this.#isBusy) this.#socket.destroySoon();
@@ -308,7 +308,7 @@ function uncork(socket: Socket): void {
   socket.uncork();
 }
 
-/** Everything else is the fault of the client, or of the network, or tells it to use another member. */
+/** Everything else is the fault of the client, or of the network, or sends the client to another member. */
 function isBug(error: unknown): boolean {
   const isExpected =
     error instanceof RollcallError || error instanceof JuteError || error instanceof StreamClosed;

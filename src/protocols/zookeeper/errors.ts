@@ -48,8 +48,8 @@ const names: Partial<Record<ErrorCode, ZooKeeperErrorName>> = {
 };
 
 /**
- * The error to answer with. Null if ZooKeeper has none: then the connection must end. The client goes to another
- * member with its session, and treats writes without an answer as perhaps done.
+ * The error code for the response. Null if ZooKeeper has none: then the connection must end. The client goes to another
+ * member with its session, and treats writes without a response as perhaps done.
  */
 export function toZooKeeperError(thrown: unknown): ZooKeeperError | null {
   if (thrown instanceof ZooKeeperError) return thrown;

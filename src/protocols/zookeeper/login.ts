@@ -87,7 +87,7 @@ export class Login {
       if (caller.name === null) return caller;
       const identity = tokenIdentity(caller.name);
       const all = [...this.identities.all.filter(({ scheme }) => scheme !== "token"), identity];
-      // This user name opts out of `auth`, for a library that cannot be told to create open nodes.
+      // This user name opts out of `auth`, for a library that cannot be configured to create open nodes.
       const creator = user === `${anyone.id}:` ? anyone : identity;
       this.identities = { all, creator: [creator], isSuper: isKeysOperator(caller) };
       return caller;

@@ -194,7 +194,7 @@ function watchAgain(reader: Reader, operation: number, request: JuteReader): voi
   for (const path of ofTree) watch(reader, path, watched.tree);
 }
 
-/** Whether a node has gained or lost children since that revision. True if the revision is too old to tell. */
+/** Whether a node has gained or lost children since that revision. True if the revision is too old to know. */
 function childrenChangedSince(registry: MachineView, revision: number): (path: string) => boolean {
   const events = registry.eventsSince(revision);
   if (events === null) return () => true;

@@ -39,7 +39,7 @@ export function sessionName(id: bigint): string {
   return `${root}${BigInt.asUintN(64, id).toString(16).padStart(16, "0")}`;
 }
 
-/** Its version tells the newest connection of a session from those before. */
+/** Its version distinguishes the newest connection of a session from earlier ones. */
 export function resumedName(session: string): string {
   return `${root}resumed/${session.slice(root.length)}`;
 }
@@ -143,7 +143,7 @@ export function dataOf(registry: MachineView, { name, value, modRevision }: Key)
   return isNull ? null : value;
 }
 
-/** The names of the visible children, without their paths. Those of drained providers are left out. */
+/** The names of the visible children, without their paths. Drained providers are left out. */
 export function childNames(
   registry: MachineView,
   path: string,
@@ -169,7 +169,9 @@ export function descendantCount(registry: MachineView, path: string): number {
   }
 }
 
-/** Instances that were registered in any way, as consumers of rpcx look for them: see `keys/consumer-keys.ts`. */
+/**
+ * Instances that were registered in any way, as consumers of rpcx look for them: see `common/keys/consumer-keys.ts`.
+ */
 function rpcxChildren(registry: MachineView, path: string): readonly Key[] {
   const range = rpcxRange(path);
   return range === null ? [] : rpcxKeys(registry, range);

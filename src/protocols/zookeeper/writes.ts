@@ -46,7 +46,7 @@ export interface Write {
   readonly steps: readonly { readonly step: Operation; readonly error?: ZooKeeperErrorName }[];
   /** Holds while the ACL that has permitted the write is unchanged. */
   readonly permit: Comparison;
-  /** Writes the answer from the results of the steps. */
+  /** Writes the response from the results of the steps. */
   writeResponse(writer: JuteWriter, results: readonly OperationResult[], registry: MachineView): void;
 }
 
@@ -109,7 +109,7 @@ export async function carryOut(
     // This member did not have the newest ACL. Now it has, so the request can be read again.
     if ((registry.key(resumed)?.version ?? 0) === session.resumed)
       throw new Conflict("conflict", "The ACL was changed concurrently.");
-    // Like ZooKeeper, which ends the connection without an answer.
+    // Like ZooKeeper, which ends the connection without a response.
     throw new RollcallError("conflict", "The client has continued its session on another connection.");
   }
   let end = 0;
@@ -138,7 +138,7 @@ function mustExist(path: string): readonly Step[] {
   return [check({ name: nodeName(path), target: "version", is: ">", value: 0 }, "noNode")];
 }
 
-/** `version`: of the data. -1 for any. */
+/** `version` is the version of the data, or -1 for any. */
 function mustHaveVersion(path: string, version: number): readonly Step[] {
   if (version === -1) return [];
   return [check({ name: nodeName(path), target: "version", is: "=", value: version + 1 }, "badVersion")];

@@ -21,7 +21,7 @@ export function invalidArgument(errors: readonly FieldError[]): RollcallError {
   });
 }
 
-/** For body fields and query parameters that do not exist. `known`: those that do. */
+/** For body fields and query parameters that do not exist. `known` lists the names that do. */
 export function unknownName(name: string, known: readonly string[], kind: "field" | "parameter"): string {
   const meant = name.length > suggestionCharsMax ? null : nearestName(name, known);
   if (meant !== null) return `is not a known ${kind}; did you mean "${meant}"?`;

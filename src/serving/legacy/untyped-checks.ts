@@ -187,7 +187,7 @@ function loginOf({ username, password }: URL): (readonly [string, string])[] {
 
 // ------------------------------------------------------------------ writing
 
-/** A registration in the untyped form. `results`: those of its checks; `before`: the status that it had. */
+/** A registration in the untyped form. `results` are its check results, and `before` is its previous status. */
 export function writeUntyped(
   { monitoring, ...command }: Register & { readonly monitoring: Monitoring },
   results: Results,

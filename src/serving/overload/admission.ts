@@ -17,7 +17,7 @@ export interface AdmissionLimits {
   /**
    * With fewer requests than this in flight, or done in this turn of the event loop, nothing is refused for
    * the pressure. The loop is then busy with the member's own work, such as catching up after a start, and
-   * refusing a few clients would not help. Those done in this turn count, because a read ends within the turn
+   * refusing a few clients would not help. Requests done in this turn count, because a read ends within the turn
    * in which it begins, so that hundreds of them are never in flight together.
    */
   readonly servedAnyway: number;
@@ -52,7 +52,7 @@ export class Admission {
   #inFlight = 0;
   #doneInTurn = 0;
 
-  /** `refused` is told of each refusal. */
+  /** `refused` is called for each refusal. */
   constructor(
     limits: AdmissionLimits,
     pressure: Pick<Pressure, "update" | "level">,

@@ -42,7 +42,7 @@ export class BodyMemory {
 
   #refuseLargest(): void {
     let largest: HeldBody | null = null;
-    // Of equally large bodies an older one is refused, because it may be stuck.
+    // If bodies are equally large, an older one is refused, because it may be stuck.
     for (const body of this.#bodies)
       if (body.refuse !== null && body.bytes >= (largest?.bytes ?? 1)) largest = body;
     if (largest === null) return;

@@ -4,7 +4,7 @@
  *
  * Two times have a target: the event-loop lag, for which every client waits, and the time that requests wait for
  * earlier ones. The pressure rises while one of them is above its target, and falls
- * while both are below. So it does not matter how many clients there are. As long as each is answered in time,
+ * while both are below. So it does not matter how many clients there are. As long as each gets its response in time,
  * all are served; what would have to wait longer is refused at once.
  *
  * Only lag by this thread's own work counts. When others use the processor, refusing clients would not help.
@@ -23,7 +23,7 @@ export interface PressureLimits {
   readonly waitMs: number;
 }
 
-/** Clients usually give up after some seconds, so an answer after one is still of use. */
+/** Clients usually give up after some seconds, so a response after one second is still useful. */
 export const defaultPressureLimits: PressureLimits = { lagMs: 50, waitMs: 1_000 };
 
 export const pressureMax = 3;

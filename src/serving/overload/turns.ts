@@ -10,7 +10,7 @@ export const requestsPerTurn = 64;
 
 export class Turns {
   #begun = 0;
-  /** In order of arrival. `sinceMs` is of the monotonic clock. */
+  /** Oldest first. `sinceMs` is on the monotonic clock. */
   readonly #waiting: { readonly sinceMs: number; readonly begin: () => void }[] = [];
 
   /** How long the next request has waited, milliseconds. */

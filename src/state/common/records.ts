@@ -88,7 +88,7 @@ export class ChangedRecords {
     record.isChanged = true;
   }
 
-  /** At once, because another record may follow under the same key: that of an instance that comes back. */
+  /** At once, because another record may follow under the same key when an instance comes back. */
   remove(record: Recorded): void {
     this.#replace(record, record.recordKey, null);
   }

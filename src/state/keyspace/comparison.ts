@@ -2,7 +2,7 @@
 
 import type { Comparison, Key } from "./model.ts";
 
-/** `keys`: those in the range of the comparison. */
+/** `keys` are the keys in the range of the comparison. */
 export function holdsForAll(comparison: Comparison, keys: Iterable<Key>): boolean {
   let isEmpty = true;
   for (const key of keys) {

@@ -138,7 +138,7 @@ export type OperationResult =
   | { readonly kind: "put"; readonly key: KeyFacts; readonly before: Key | null }
   /** `before` is empty unless it was asked for. */
   | { readonly kind: "delete"; readonly count: number; readonly before: readonly Key[] }
-  /** `count`: of all keys in the range, also beyond the limit. */
+  /** `count` includes all keys in the range, also beyond the limit. */
   | { readonly kind: "read"; readonly keys: readonly Key[]; readonly count: number }
   | { readonly kind: "check" }
   | { readonly kind: "branch"; readonly succeeded: boolean; readonly results: readonly OperationResult[] };

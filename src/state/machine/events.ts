@@ -24,7 +24,7 @@ export const eventLimits = {
   keptMsBefore4: 600_000,
 } as const;
 
-/** An event with a record of its own: of keys, or from before version 5 of the commands. */
+/** An event with a record of its own. It is about keys, or is from before version 5 of the commands. */
 class KeptEvent extends Recorded {
   readonly event: RegistryEvent;
   /** Cluster time. */
@@ -123,7 +123,7 @@ export class EventWindow {
     return low;
   }
 
-  /** @param newest The registry's revision: that of the newest event, also when the window is empty. */
+  /** @param newest The registry's revision. It is the revision of the newest event, also when the window is empty. */
   since(revision: number, newest: number): EventsSince {
     const missed = Math.max(0, newest - revision);
     if (missed > this.size) return null;

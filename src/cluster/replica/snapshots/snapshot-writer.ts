@@ -215,7 +215,7 @@ export class SnapshotWriter {
   }
 }
 
-/** Both as one: of two changes of a record the later one counts. */
+/** Joins both. If both change a record, the later change counts. */
 function joined(earlier: StateChanges | null, later: StateChanges): StateChanges {
   if (earlier === null) return later;
   const puts = new Map(earlier.puts);

@@ -1,6 +1,6 @@
 /**
  * Describes a data folder or a backup, for people: whose it is, how the member voted, what log and snapshot
- * hold, and what is damaged. Changes nothing. Meant for a member that is stopped: of a running one it may
+ * hold, and what is damaged. Changes nothing. Meant for a member that is stopped. For a running member it may
  * show an earlier state.
  */
 

@@ -124,7 +124,7 @@ function isOmitted({ consumers }: Listing, instance: Instance): boolean {
 /**
  * The changes of keys that watches of the range see when an instance changes.
  *
- * @param environmentOf For an instance that was removed, because the event does not tell.
+ * @param environmentOf For an instance that was removed, because the event does not name it.
  */
 export function changesForConsumers(
   registry: MachineView,

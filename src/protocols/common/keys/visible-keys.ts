@@ -1,5 +1,5 @@
 /**
- * Which keys a limited token sees: those that its grants cover, and those that announce an instance of a service that
+ * A limited token sees the keys that its grants cover, and the keys that announce an instance of a service that
  * it may read. So a consumer discovers another team's service without any right on that team's keys.
  */
 

@@ -54,7 +54,7 @@ type Decision = { readonly operations: readonly Operation[]; readonly after: Ent
 export interface ChangeResult {
   /** The changes that their keys do not allow. If there is one, nothing is changed. */
   readonly refused: readonly { readonly position: number; readonly why: RollcallError }[];
-  /** For each change what the answer has of it: the keys that were read, and those that were written. */
+  /** Each change's part of the response: the keys that were read, and those that were written. */
   readonly shown: readonly IteratorObject<Entry>[];
   readonly hasWritten: boolean;
 }

@@ -70,10 +70,10 @@ export function keysIn(registry: MachineView, range: KeyRange): readonly Key[] {
   });
 }
 
-/** The most bytes of values in one answer. More would keep the member from its other work for too long. */
+/** The most bytes of values in one response. More would keep the member from its other work for too long. */
 const responseBytesMax = 32 * 1024 * 1024;
 
-/** Decodes keys for an answer, as they are read. Throws `too_large`. */
+/** Decodes keys for a response, as they are read. Throws `too_large`. */
 export function entriesOf(keys: readonly Key[]): IteratorObject<Entry> {
   const bytes = keys.reduce((sum, { value }) => sum + value.length, 0);
   if (bytes <= responseBytesMax) return keys.values().map(entryOf);

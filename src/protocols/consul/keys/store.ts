@@ -42,9 +42,9 @@ export async function readKeys(call: ConsulCall): Promise<HttpResponse> {
 }
 
 /**
- * Waits for a change if the client wants it, and gives the revision of the answer. For one key it is that of the
- * key, because libkv sends it back in `cas`. Otherwise the answer has all changes up to the revision, which stays
- * the same after a wait in vain.
+ * Waits for a change if the client wants it, and gives the revision of the response. For one key it is the key's
+ * revision, because libkv sends it back in `cas`. Otherwise the response has all changes up to the revision, which
+ * stays the same after a wait that timed out.
  */
 async function revisionAfter(call: ConsulCall, range: KeyRange): Promise<number> {
   const { caller } = call;

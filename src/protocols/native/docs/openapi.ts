@@ -43,7 +43,7 @@ const errorsOf: Readonly<Record<Endpoint["kind"], readonly ErrorCode[]>> = {
 const accessErrors: readonly ErrorCode[] = ["unauthenticated", "forbidden", "rate_limited"];
 const bodyErrors: readonly ErrorCode[] = ["unsupported_media_type", "too_large"];
 
-/** `more`: endpoints of our API that are written outside of `http/`. */
+/** `more`: endpoints of our API that are not in `endpoints`. */
 export function* openApiDocument(more: readonly Endpoint[] = []): Steps<Json> {
   const components = new Components();
   const paths: Record<string, Json> = {};

@@ -20,7 +20,7 @@ export async function* linesOf(
   let parts: Buffer[] = [];
   let bytes = 0;
   const held = memory.hold(response, () => request.destroy());
-  // Leaving the loop must not close the connection: the client still gets an answer on it.
+  // Leaving the loop must not close the connection: the client still gets a response on it.
   const chunks: AsyncIterable<Buffer> = request.iterator({ destroyOnReturn: false });
   try {
     for await (let rest of chunks) {

@@ -33,7 +33,7 @@ export class PresenceSession implements PresentClient {
   readonly #response: ServerResponse;
   readonly #attachment: Attachment;
   readonly #presence: Presence;
-  /** Those whose registration still exists. */
+  /** The instances that are still registered. */
   #instances: readonly PresentInstance[];
 
   constructor(subscription: Subscription, response: ServerResponse, attachment: Attachment) {
@@ -48,7 +48,9 @@ export class PresenceSession implements PresentClient {
     this.#presence = new Presence(subscription, this);
   }
 
-  /** Listens to the client until it is gone. Answers each line, so that the client knows that this member is there. */
+  /**
+   * Listens to the client until it is gone. Responds to each line, so that the client knows that this member is there.
+   */
   async follow(lines: AsyncIterable<string>): Promise<void> {
     if (this.#attachment.renewedBy === "client") return;
     try {

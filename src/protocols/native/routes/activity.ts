@@ -1,4 +1,4 @@
-/** For people who look at this member: who they are to it, and what it did lately. */
+/** Shows the caller's identity and rights, and this member's recent activity. */
 
 import { accessRights, grantsJson } from "../../../base/lib/access-token.ts";
 import { json } from "../../../serving/listeners/http/response.ts";

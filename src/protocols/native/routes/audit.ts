@@ -1,4 +1,4 @@
-/** The audit trail: who changed what. */
+/** Lists the audit trail, which records changes and their authors. */
 
 import { auditPage } from "../../../api/schemas.ts";
 import { auditKinds } from "../../../base/lib/audit.ts";
@@ -30,7 +30,7 @@ export const listAudit: Endpoint = read({
   handle: ({ caller, query: { limit, cursor, ...filter } }) => {
     if (cursor !== undefined && !/^\d{1,15}$/.test(cursor)) throw badCursor(cursor);
     const before = cursor === undefined ? undefined : Number(cursor);
-    // One more than asked for tells whether there is a next page.
+    // One extra item shows whether there is a next page.
     const found = caller.view.administration.audit({ ...filter, before, limit: limit + 1 });
     const entries = found
       .slice(0, limit)

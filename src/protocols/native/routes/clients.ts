@@ -1,4 +1,4 @@
-/** Who uses the cluster, and who consumes a service, through any protocol and any member. */
+/** Lists the clients of the cluster and the consumers of a service, across all protocols and members. */
 
 import type { ClientList, ClusterClient } from "../../../api/types.ts";
 import { clientList } from "../../../api/schemas.ts";

@@ -259,7 +259,7 @@ function rowOf({ peers }: ClusterPicture, id: string): Progress {
   if (peer === undefined)
     return { reachable: false, lastContactMs: null, matchIndex: null, appliedIndex: null, version: null };
   const { reachable, lastContactMs, matchIndex, appliedIndex, version } = peer;
-  // A new leader knows the progress of a member only after its first answer.
+  // A new leader knows the progress of a member only after its first response.
   if (lastContactMs === null)
     return { reachable, lastContactMs, matchIndex: null, appliedIndex: null, version };
   return { reachable, lastContactMs, matchIndex, appliedIndex, version };

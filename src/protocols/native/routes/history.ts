@@ -39,7 +39,7 @@ export const listHistory: Endpoint = read({
   responses: [{ status: 200, description: "One page, newest first.", schema: schemas.history }],
   handle: ({ caller, namespace, params, query }) => {
     const { id = null, type: types = historyTypes, limit, cursor } = query;
-    // One more than asked for tells whether there is a next page.
+    // One extra item shows whether there is a next page.
     const events = caller.view.history(namespace, params.service, {
       id,
       types,

@@ -1,4 +1,4 @@
-/** What Prometheus reads: figures, and what `diagnosis/` says is wrong. */
+/** What Prometheus reads: figures, and what `api/diagnosis/` says is wrong. */
 
 import { renderServices } from "../../../base/observability/service-metrics.ts";
 import { text } from "../../../serving/listeners/http/response.ts";

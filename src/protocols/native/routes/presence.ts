@@ -79,7 +79,7 @@ export const attachPresence: Endpoint = write({
   },
 });
 
-/** Once a client has its answer, the rest of its body is only in the way of its next request. */
+/** Once a client has its response, the rest of its body is only in the way of its next request. */
 async function dropRest({ request }: Exchange, lines: AsyncGenerator<string, void>): Promise<void> {
   await lines.return();
   request.resume();

@@ -38,13 +38,13 @@ export const listServices: Endpoint = read({
     const { prefix, limit, cursor } = call.query;
     const { view } = call.caller;
     const after = nameIn(cursor);
-    // Forgetting a service is no change that watches tell, so it has no revision.
+    // Forgetting a service is not a change that watches report, so it has no revision.
     const count = view.serviceCount(call.namespace);
     return respondEncoded(call, {
       query: JSON.stringify(["services", call.namespace, prefix, limit, after, count]),
       revision: () => view.revision,
       encode: () => {
-        // One more than asked for tells whether there is a next page.
+        // One extra item shows whether there is a next page.
         const rows = view.services(call.namespace, { prefix, after, limit: limit + 1 }).map(serviceJson);
         const page: Json<"services"> = {
           revision: view.revision,

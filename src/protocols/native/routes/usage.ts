@@ -1,4 +1,4 @@
-/** Who stores how much: the largest namespaces, tokens, services and prefixes of keys. */
+/** Storage usage: the largest namespaces, tokens, services and prefixes of keys. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { LargestUsers } from "../../../api/types.ts";

@@ -157,7 +157,7 @@ export const keyEndpoints: readonly Endpoint[] = [
     handle: ({ caller, params, query: { prefix, limit, cursor } }) => {
       const store = stores[params.store];
       const after = cursor === undefined ? null : keyFromText(cursor);
-      // One more than asked for tells whether there is a next page.
+      // One extra item shows whether there is a next page.
       const found = listKeys(caller, store, { prefix: keyFromText(prefix), after, limit: limit + 1 });
       if (found.length === 0) caller.requireCaughtUp();
       const page = firstThatFit(found.slice(0, limit)).map((stored) => listedKey(store, stored));

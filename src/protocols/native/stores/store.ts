@@ -64,8 +64,8 @@ export function noSuchKey(key: string): RollcallError {
 }
 
 /**
- * Decides on the newest state, and writes only if that has not changed meanwhile. `ifRevision`: that of the key's last
- * change, or 0 if it must not exist. Resolves with the revision of the write.
+ * Decides on the newest state, and writes only if that has not changed meanwhile. `ifRevision` is the revision of the
+ * key's last change, or 0 if it must not exist. Resolves with the revision of the write.
  */
 export async function changeKey(
   caller: Caller,

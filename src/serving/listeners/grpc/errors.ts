@@ -58,7 +58,7 @@ const statusOf: Readonly<Record<ErrorCode, GrpcStatus>> = {
   internal: "internal",
 };
 
-/** For protocols without words of their own. Tells nothing about a bug in Rollcall. */
+/** For protocols without words of their own. Reveals nothing about a bug in Rollcall. */
 export function toGrpcError(thrown: unknown): GrpcError {
   if (thrown instanceof GrpcError) return thrown;
   if (!(thrown instanceof RollcallError)) return new GrpcError("internal", "internal error");

@@ -20,7 +20,7 @@ import type { GrpcProtocol } from "./protocol.ts";
 /** The largest message. etcd's own limit is 1.5 MiB for a request, and gRPC adds to it. */
 const messageBytesMax = 2 * 1024 * 1024;
 
-/** After the end of a call, a client has this long to read the rest of the answer, without a pause. */
+/** After the end of a call, a client has this long to read the rest of the response, without a pause. */
 const lastReadMs = 30_000;
 
 export interface Http2Connection {
@@ -137,7 +137,7 @@ export class Http2Call implements IncomingCall, ServedRequest {
     const held = this.#hold(priority);
     try {
       const request = await onlyMessage(this.output, messageBytesMax, held.add);
-      // The client has been told that its call failed.
+      // The client has already been sent the error.
       if (this.#endedBy !== null) throw this.#endedBy;
       return request;
     } finally {

@@ -17,7 +17,7 @@ export function passHttp2(listener: Server, serveHttp2: (socket: Socket) => void
       for (const take of serveHttp1) take.call(listener, socket);
       return;
     }
-    // An HTTP/1.1 server still answers clients that have closed their side. With HTTP/2 such clients have gone, and
+    // An HTTP/1.1 server still responds to clients that have closed their side. With HTTP/2 such clients have gone, and
     // their calls must end.
     socket.allowHalfOpen = false;
     serveHttp2(socket);

@@ -1,4 +1,4 @@
-/** The definition of a gRPC method: its messages, the rights that it needs, and the function that answers it. */
+/** The definition of a gRPC method: its messages, the rights that it needs, and its handler. */
 
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";

@@ -16,7 +16,7 @@ import type { GrpcProtocol } from "./protocol.ts";
 const options = {
   /** The limit for one connection. Clients with this many open calls wait. */
   settings: { maxConcurrentStreams: 10_000 },
-  /** For each connection, in MB: requests that have come in part, and answers that were not read yet. */
+  /** For each connection, in MB: requests that have come in part, and responses that were not read yet. */
   maxSessionMemory: 64,
   /**
    * How many calls a client may cancel at once, and then in each second, before its connection is closed. Every watch
@@ -68,7 +68,7 @@ export function grpcServer(shared: SharedServer, protocol: GrpcProtocol): Protoc
     stop: async (deadlineMs) => {
       const closed = new Promise((resolve) => listener.once("close", resolve));
       listener.close();
-      // Tells clients to use another member, and waits for the calls that have begun.
+      // Asks clients to use another member, and waits for the calls that have begun.
       for (const { close } of connections.values()) close();
       const deadline = setTimeout(() => {
         for (const session of connections.keys()) session.destroy();

@@ -203,7 +203,7 @@ function checkHost({ rawHeaders, httpVersion }: IncomingMessage): void {
 function nothingAt(server: ServerState, { url = "" }: IncomingMessage, seeDocs: string): never {
   checkPath(url);
   const [path = ""] = url.split("?", 1);
-  // Until a member runs, the reason for that is the more useful answer.
+  // Until a member runs, the reason for that is the more useful error.
   if (path === "/v1" || path.startsWith("/v1/")) server.core.mustBeRunning();
   const hint = path.includes("//") ? " It has two slashes in a row." : seeDocs;
   throw new RollcallError("not_found", `There is no endpoint ${shorten(200, path)}.${hint}`);

@@ -2,14 +2,14 @@
  * Slows down clients that are refused and ask again at once. Their connection is not read until the time in
  * `Retry-After` has passed, so TCP holds back what they send. Without this, refusals alone would keep the
  * processor busy in a storm of reads, because a refusal (30 µs) costs nearly as much as a read from memory
- * (40 µs). Clients that wait as they are told notice nothing.
+ * (40 µs). Clients that obey `Retry-After` notice nothing.
  */
 
 import type { Socket } from "node:net";
 
 export interface BackpressureLimits {
   /**
-   * Clients are told to wait for a random time between these, so that they do not all come back together.
+   * Clients are asked to wait for a random time between these, so that they do not all come back together.
    * Milliseconds.
    */
   readonly retryAfterMsMin: number;

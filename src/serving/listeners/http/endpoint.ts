@@ -1,5 +1,5 @@
 /**
- * An endpoint is data: its path, what it takes, what it may answer, and the function that does the work.
+ * An endpoint is data: its path, what it takes, its possible responses, and the function that does the work.
  * Routing, validation, the 405s and /openapi.json are all made from it. `protocols/native/endpoints.ts` lists ours.
  *
  * `read`, `watch`, `write` and `server` make the kinds of endpoints. Each shows what happens to a request of
@@ -35,7 +35,7 @@ import type { ServerState } from "./server-state.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE" | "OPTIONS";
 
-/** One answer that an endpoint may give, for /openapi.json. */
+/** One response that an endpoint may give, for /openapi.json. */
 export interface PossibleResponse<Json = unknown> {
   readonly status: number;
   readonly description: string;
@@ -53,7 +53,7 @@ interface Description<Json = unknown> {
   readonly path: string;
   readonly summary: string;
   readonly policy: Policy;
-  /** Those that only some endpoints take. */
+  /** Request headers that only some endpoints take. */
   readonly headers?: readonly RequestHeader[];
   readonly responses: readonly PossibleResponse<Json>[];
   /**
@@ -243,7 +243,7 @@ export function write<Body, Json, Params extends ParameterShape = None, Query ex
   };
 }
 
-/** Answered by the process, whether or not a member runs in it yet. */
+/** Served by the process, whether or not a member runs in it yet. */
 export function server<Json, Params extends ParameterShape = None>(
   endpoint: Description<Json> & {
     readonly method?: Method;

@@ -2,7 +2,7 @@
  * The ports for clients: their connections, limits and times, and their graceful end. What happens to an HTTP/1.1
  * request is in app.ts.
  *
- * It can listen before a member runs. Until then /livez answers, /readyz says what the member waits for, and
+ * It can listen before a member runs. Until then /livez responds, /readyz says what the member waits for, and
  * everything under /v1 is `unavailable`.
  */
 
@@ -26,7 +26,7 @@ import type { ServerState } from "./server-state.ts";
 export interface HttpTimeouts {
   /** For the headers of a request to arrive. */
   readonly headersMs: number;
-  /** For the body of a request to arrive. The answer may take longer. */
+  /** For the body of a request to arrive. The response may take longer. */
   readonly bodyMs: number;
   /** For an idle connection, until it is closed. */
   readonly keepAliveMs: number;
@@ -52,7 +52,7 @@ export interface HttpServerOptions {
   readonly tls?: TlsCredentials | null;
   /** Host names that lead to this member. Without tokens, others with a dot in them are refused (browsers.ts). */
   readonly hostNames?: readonly string[];
-  /** Those whose web pages may use this member, on any port: addresses of proxies. */
+  /** Hosts whose web pages may use this member, on any port. Meant for the addresses of proxies. */
   readonly allowedHosts?: readonly string[];
 }
 
@@ -61,7 +61,7 @@ export interface SharedServer {
   readonly core: ServingCore;
   /** The name of the gateway, for its requests and metrics. */
   readonly protocol: string;
-  /** Tell it of each request, so that connections in use are not closed as idle. */
+  /** Must be notified of each request, so that connections in use are not closed as idle. */
   readonly connections: Connections;
   readonly tls: TlsCredentials | null;
   /** How long a request may take to arrive, milliseconds. */
@@ -225,7 +225,7 @@ function newServer(timeouts: HttpTimeouts, tls: TlsCredentials | null, ALPNProto
     maxHeaderSize: connectionLimits.headerBytesMax,
     // app.ts checks it, so that the refusal looks like every other one.
     requireHostHeader: false,
-    // Answers and events are small, and should leave at once.
+    // Responses and events are small, and should leave at once.
     noDelay: true,
   };
   const server =
@@ -243,7 +243,7 @@ async function closeAll(servers: readonly Server[], deadlineMs: number): Promise
   const deadline = setTimeout(() => {
     for (const server of servers) server.closeAllConnections();
   }, deadlineMs);
-  // A connection stays open after its answer, for a next request that will not come.
+  // A connection stays open after its response, for a next request that will not come.
   const idle = setInterval(() => {
     for (const server of servers) server.closeIdleConnections();
   }, closeIdleEveryMs);

@@ -67,7 +67,7 @@ export const writeParameters = {
     .describe("The longest time for the whole write, including the wait for a leader."),
 };
 
-/** Every read takes these: how fresh the answer must be. */
+/** Every read takes these: how fresh the response must be. */
 export const readParameters = {
   consistency: oneOf(["local", "linearizable"])
     .default("local")
@@ -143,7 +143,7 @@ export function badCursor(cursor: string): RollcallError {
 }
 
 /**
- * Checks values by name: those of a path, or those of a query. Adds what is wrong to `errors`, and gives null
+ * Checks the values of a path or a query by name. Adds what is wrong to `errors`, and gives null
  * then.
  */
 export function parseNamed<Parsed>(

@@ -59,7 +59,7 @@ export function preconditions(
   };
 }
 
-/** A proxy that compresses an answer makes "42" a weak tag, W/"42". The revision is the same. */
+/** A proxy that compresses a response makes "42" a weak tag, W/"42". The revision is the same. */
 function revisionOf(ifMatch: string): number {
   const digits = /^\s*(?:W\/)?"(\d{1,16})"\s*$/.exec(ifMatch)?.[1];
   const revision = Number(digits ?? Number.NaN);
@@ -87,7 +87,7 @@ export function idempotencyKey(request: IncomingMessage): string | null {
 }
 
 /**
- * Whether `If-None-Match` names this tag, so that the client has the answer already. Weak comparison (RFC
+ * Whether `If-None-Match` names this tag, so that the client has the response already. Weak comparison (RFC
  * 9110, 13.1.2).
  */
 export function clientHas(request: IncomingMessage, etag: string): boolean {

@@ -156,7 +156,7 @@ interface Problem {
   readonly body: Json<"problem">;
 }
 
-/** How long a client is told to wait if the error does not say, milliseconds. */
+/** How long a client is asked to wait if the error does not say, milliseconds. */
 const retryAfterMsDefault = 1_000;
 
 /** On a watch, `revision_not_reached` is 503 instead of 504: the client should connect to another member. */

@@ -1,4 +1,4 @@
-/** What an endpoint answers, and how that is sent: with the headers that every answer carries. */
+/** The response of an endpoint, and how it is sent, with the headers that every response carries. */
 
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
 import { unknownStaleMs } from "../../member.ts";
@@ -52,7 +52,7 @@ export function text(status: number, body: string, mediaType = "text/plain; char
 }
 
 /**
- * A client that does not take a large answer within this time is disconnected, so that a few of them cannot
+ * A client that does not take a large response within this time is disconnected, so that a few of them cannot
  * hold all memory. Milliseconds.
  */
 const takenWithinMs = 60_000;
@@ -118,7 +118,7 @@ function disconnectUnlessTaken(response: ServerResponse): void {
 }
 
 /**
- * Gives a client that is still sending its body, although it has its answer, this long to finish and read it.
+ * Gives a client that is still sending its body, although it has its response, this long to finish and read it.
  */
 export function disconnectAfter(ms: number, request: IncomingMessage): void {
   const timer = setTimeout(() => request.socket.destroy(), ms);
@@ -127,7 +127,7 @@ export function disconnectAfter(ms: number, request: IncomingMessage): void {
 }
 
 /**
- * The headers of every answer, as the member stands when it leaves: the revision of a write includes that
+ * The headers of every response, as the member stands when it leaves: the revision of a write includes that
  * write.
  */
 export function commonHeaders({ core }: ServerState, requestId: string): OutgoingHttpHeaders {

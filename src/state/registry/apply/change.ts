@@ -230,7 +230,7 @@ function announce(
     reason,
     by: envelope.by,
     member: envelope.member,
-    // People read wall clocks: that of the member that brought the command, minus the cluster time since
+    // People read wall clocks. This is the clock of the member that brought the command, minus the cluster time since
     // then.
     lastRenewal: lastRenewal === undefined ? null : envelope.at - (state.now - lastRenewal),
   };

@@ -1,6 +1,6 @@
 /**
- * The namespaces and their services: those with instances, those that became empty lately, and those with
- * settings of their own.
+ * The namespaces and their services. A service is kept if it has instances, became empty lately, or has
+ * settings of its own.
  */
 
 import type { Instance, InstanceKey } from "../model.ts";

@@ -1,5 +1,5 @@
 /**
- * A service's history: who registered, what changed, and when and why an instance left. It has one line for
+ * A service's history: which instances registered, what changed, and when and why an instance left. It has one line for
  * each visible change, and keeps the newest ones: `history-budget.ts` decides how many.
  */
 

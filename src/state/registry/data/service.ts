@@ -41,8 +41,8 @@ export class Service extends Recorded {
   /** Instances that stay listed only because of mass-expiry protection. */
   protectedCount = 0;
   /**
-   * Its history does not go behind this revision: that of its first change, or the one after the last line that the
-   * budget has dropped. 0 for services from before version 5 of the commands.
+   * Its history does not go behind this revision. It is the revision of its first change, or the one after the last
+   * line that the budget has dropped. 0 for services from before version 5 of the commands.
    */
   firstRevision = 0;
   /** Oldest first; only `HistoryBudget` changes it. */

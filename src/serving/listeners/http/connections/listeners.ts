@@ -5,7 +5,7 @@
  * spreads new connections over them.
  *
  * Measured with 600 connections that ask without a pause, and 200 new clients at once: the last of these has
- * its answer after 8 s. With a single socket it takes 22 to 33 s.
+ * its response after 8 s. With a single socket it takes 22 to 33 s.
  */
 
 import { createServer, type AddressInfo, type Server } from "node:net";

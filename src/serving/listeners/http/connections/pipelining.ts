@@ -1,5 +1,5 @@
 /**
- * Clients may send further requests on a connection before they have the answer to the first. Each then waits
+ * Clients may send further requests on a connection before they have the response to the first. Each then waits
  * for the one before it, because it must see what that one has changed (RFC 9112, 9.3.2). Reads could run
  * side by side, but hardly any client sends them like this.
  */
@@ -8,7 +8,7 @@ import type { ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Exchange } from "../exchange.ts";
 
-/** The requests of one connection that are not answered yet. */
+/** The requests of one connection that have no response yet. */
 class OpenRequests {
   newest: ServerResponse | null = null;
   #count = 0;
@@ -30,7 +30,7 @@ export class Pipelining {
   // Written once for each connection, and not with each request: see base/lib/bag.ts.
   readonly #open = new WeakMap<Duplex, OpenRequests>();
 
-  /** The newest request of the connection, unless it is answered already. */
+  /** The newest request of the connection, unless it has its response already. */
   pendingResponse(socket: Duplex): ServerResponse | null {
     const newest = this.#open.get(socket)?.newest ?? null;
     return newest === null || newest.writableFinished || newest.closed ? null : newest;

@@ -1,5 +1,5 @@
 /**
- * Answers what cannot be parsed as HTTP. It never becomes a request, so the answer is written to the socket
+ * Responds to input that cannot be parsed as HTTP. It never becomes a request, so the response is written to the socket
  * by hand.
  */
 
@@ -16,7 +16,7 @@ export interface UnreadableError extends Error {
 }
 
 /**
- * `before`: the newest request of the connection that is not answered yet. What cannot be read may be its own
+ * `before`: the newest request of the connection that has no response yet. What cannot be read may be its own
  * end.
  */
 export function refuseUnreadable(
@@ -25,7 +25,7 @@ export function refuseUnreadable(
   socket: Duplex,
   before: ServerResponse | null,
 ): void {
-  // A complete request is carried out and answered first. Its client would take the refusal for the answer,
+  // A complete request is carried out and gets its response first. Its client would take the refusal for the response,
   // and believe that nothing was done.
   if (before?.req.complete === true && !before.headersSent) {
     socket.pause();
@@ -35,7 +35,7 @@ export function refuseUnreadable(
     });
     return;
   }
-  // An answer is on its way, or is due to an earlier request. The refusal would garble it, or be taken for
+  // A response is on its way, or is due to an earlier request. The refusal would garble it, or be taken for
   // it.
   const isTaken = ("bytesWritten" in socket && socket.bytesWritten !== 0) || before?.socket === null;
   if (!socket.writable || isTaken) socket.destroy();
