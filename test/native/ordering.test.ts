@@ -46,7 +46,7 @@ test("every order returns exactly the given instances", () => {
     OrderInput["order"]
   >;
   checkProperty(
-    "test/http/ordering",
+    "test/native/ordering",
     300,
     fc.tuple(list, order, fc.nat(), fc.nat()),
     ([rows, asked, turn, seed]) => {

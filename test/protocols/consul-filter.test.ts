@@ -69,7 +69,7 @@ test("fuzz: any text is refused as invalid, or gives a filter whose negation is 
     }
   };
   const seen = new Set<unknown>();
-  checkProperty("test/gateways/consul-filter", 2_000, texts, (text) => {
+  checkProperty("test/protocols/consul-filter", 2_000, texts, (text) => {
     const outcome = outcomeOf(text);
     seen.add(outcome);
     if (outcome === "refused" || text.trim() === "") return;

@@ -6,7 +6,7 @@ import { commandVersion, versionBefore } from "../../src/state/common/versions.t
 import { checkAsyncProperty } from "../support/property.ts";
 import { serveConsul } from "./serve-consul.ts";
 
-const file = "test/gateways/consul-round-trip";
+const file = "test/protocols/consul-round-trip";
 const text = fc.string({ unit: "grapheme", maxLength: 8 });
 const name = fc.oneof(
   fc.stringMatching(/^[\w-]{1,8}$/),
