@@ -151,7 +151,7 @@ const local = [
     "serving/follow/cursor.ts",
   ],
   [
-    "Encoded lists, reads of keys, and snapshots for watches",
+    "Encoded lists, snapshots for watches, and in a sixteenth of it, reads of keys",
     size(responseCacheBytesMax),
     "serving/response-cache.ts",
   ],

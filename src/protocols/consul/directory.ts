@@ -8,6 +8,7 @@ import { isCopy } from "../../base/lib/link-marks.ts";
 import { MultiMap } from "../../base/lib/multi-map.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { isLoopback } from "../../base/net/ip-address.ts";
+import { keyText } from "../../state/registry/data/registration.ts";
 import { isNode, type Instance, type InstanceKey } from "../../state/registry/model.ts";
 import type { Core } from "../../serving/contract.ts";
 import { CurrentIndex, type InstanceIndex } from "../common/instance-feed.ts";
@@ -105,10 +106,6 @@ function goodChecks(instance: Instance): string[] {
   return checksOf(instance).flatMap(({ definition, result }) =>
     result.status === "critical" ? [] : definition.id,
   );
-}
-
-function keyText({ namespace, service, id }: InstanceKey): string {
-  return joinNames(namespace, service, id);
 }
 
 function namesOf(instance: Instance): string[] {

@@ -1,12 +1,12 @@
 /** Registers, updates and removes instances, for gRPC and HTTP alike. An update outlives the registration under it. */
 
 import { randomUUID } from "node:crypto";
-import { joinNames } from "../../base/lib/names.ts";
 import { nacosKeyName } from "../../state/keyspace/configuration-keys.ts";
 import { keyRoots } from "../../state/keyspace/model.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
 import type { Deregister, Register } from "../../state/registry/commands.ts";
+import { keyText } from "../../state/registry/data/registration.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import {
   connectionSession,
@@ -43,7 +43,7 @@ export function register(
   make: (present: Instance | null, updated: (declared: Declaration) => Declaration) => Registration | null,
 ): Promise<void> {
   const { view } = caller;
-  return caller.update(joinNames(key.namespace, key.service, key.id), async () => {
+  return caller.update(keyText(key), async () => {
     const found = view.instance(key);
     // Nothing is taken over from the copy that a link keeps.
     const present = found === null || isCopy(found.declared.metadata) ? null : found;
@@ -110,7 +110,7 @@ export function update(
   change: (earlier: Update) => Update,
   { endsDrain = false } = {},
 ): Promise<boolean> {
-  return caller.update(joinNames(key.namespace, key.service, key.id), async () => {
+  return caller.update(keyText(key), async () => {
     if (caller.view.instance(key) === null) await caller.read({ consistency: "linearizable" });
     const instance = instanceAt(caller.view, key);
     if (instance === null) return false;

@@ -19,7 +19,7 @@ export type WatchEvent = (typeof watchEvents)[keyof typeof watchEvents];
 export const watched = { data: 1, children: 2, both: 4, tree: 8 } as const;
 
 export interface Watcher {
-  /** `revision`: of the change. */
+  /** `revision` is the revision of the change. */
   notify(event: WatchEvent, path: string, revision: number): void;
   /** Whether the client may learn the path of this node from a recursive watch. */
   sees(node: Key): boolean;

@@ -88,7 +88,7 @@ class Reader {
   readonly #unfinished = new Map<Promise<void>, number>();
   readonly #waiters: (() => void)[] = [];
   #deliveredRevision: number;
-  /** The events that the member has applied since the last round began. Those from a snapshot do not count. */
+  /** The events that the member has applied since the last round began, without the events of a snapshot. */
   #applied = 0;
   /** When the oldest change was applied that no round has taken yet. */
   #appliedAtMs: number | null = null;
