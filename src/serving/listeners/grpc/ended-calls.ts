@@ -32,5 +32,10 @@ export function stateOf(session: ServerHttp2Session): { streams: Map<number, unk
 
 /** V8 treats the table of a stream's listeners as long-lived, and so all that the listeners refer to. */
 function removeListeners(this: ServerHttp2Stream): void {
-  for (const event of ["data", "end", "wantTrailers", "finish", "close"]) this.removeAllListeners(event);
+  for (const event of ["data", "end", "wantTrailers", "finish", "timeout", "error", "close"])
+    this.removeAllListeners(event);
+  this.on("error", ignore);
 }
+
+/** The client has gone, or has broken the protocol. */
+export function ignore(): void {}

@@ -7,7 +7,7 @@ import { constants, performServerHandshake, type ServerHttp2Session } from "node
 import type { Socket } from "node:net";
 import { remoteIp } from "../../../base/net/ip-address.ts";
 import type { ProtocolServer, SharedServer } from "../http/http-server.ts";
-import { releaseEndedCalls } from "./ended-calls.ts";
+import { releaseEndedCalls, ignore } from "./ended-calls.ts";
 import { Http2Call, type Http2Connection } from "./http2-call.ts";
 import { passHttp2 } from "./http2.ts";
 import { jsonRoute } from "./json.ts";
@@ -78,5 +78,3 @@ export function grpcServer(shared: SharedServer, protocol: GrpcProtocol): Protoc
     },
   };
 }
-
-function ignore(): void {}
