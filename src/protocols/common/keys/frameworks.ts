@@ -51,9 +51,17 @@ function framework<Schema extends z.ZodType>({
   readonly value: Schema;
   readonly read: (names: KeyNames, value: z.output<Schema>) => DescribedInstance | undefined;
 }): Framework {
+  const fields = schema instanceof z.ZodObject ? Object.entries<z.ZodType>(schema.shape) : null;
+  const required = fields?.filter(([, field]) => !field.safeParse(undefined).success).map(([name]) => name);
+  // Most values are no providers. zod's errors and their garbage take a tenth of the time of such a write.
+  const mayMatch = (value: unknown): boolean =>
+    required === undefined
+      ? typeof value === "string"
+      : typeof value === "object" && value !== null && required.every((name) => name in value);
   return {
     ...entry,
     read: (names, value) => {
+      if (!mayMatch(value)) return undefined;
       const parsed = schema.safeParse(value);
       return parsed.success ? read(names, parsed.data) : undefined;
     },
