@@ -31,6 +31,8 @@ export class Api {
   #isExplained = false;
   /** Why what was read last may be old; empty if it is fresh. */
   warning = "";
+  /** False for a command that reports on the members: a member that is starting is a finding, and no reason to wait. */
+  waitsForStart = true;
 
   constructor(connection: Connection) {
     const { servers, transport, timeoutMs } = connection;
@@ -119,7 +121,10 @@ export class Api {
     const goesOn = (failure: RegistryError): boolean => {
       failures.set(failure.server, failure);
       if (failures.size < this.#cluster.members.count) return true;
-      return isPatient && [...failures.values()].some(mayRespondSoon);
+      const passing = [...failures.values()].filter(
+        ({ code }) => this.waitsForStart || code !== "unavailable",
+      );
+      return isPatient && passing.some(mayRespondSoon);
     };
     let isOver = false;
     const explain = async (): Promise<void> => {

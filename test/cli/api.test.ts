@@ -45,6 +45,23 @@ test("a command that reads several lists from a member that is cut off warns onc
   expect(noted.match(/warning/g)).toHaveLength(1);
 });
 
+test.each(["doctor", "status"])(
+  "%s reports on a starting member that refuses its lists, without waiting",
+  async (command) => {
+    let refused = 0;
+    const starting = await fakeApi((question) => {
+      if (question === "GET /v1/cluster") return { body: { clusterId: "c1", leader: null, members: [] } };
+      refused += Number(question === "GET /v1/namespaces");
+      return {
+        status: 503,
+        body: { code: "unavailable", detail: "not heard", retryable: true, outcome: "none" },
+      };
+    });
+    const { printed } = await rollcall(command, "-s", starting.url, "-o", "json");
+    expect([refused, JSON.parse(printed)]).toMatchObject([1, { problems: [{ code: "no_leader" }] }]);
+  },
+);
+
 test("a write goes on at another member under the same key when the first one hangs or breaks", async () => {
   for (const instead of ["hang", "break"] as const) {
     const failing = await fakeApi(() => ({ instead }));

@@ -12,8 +12,18 @@ const shownOfEachCode = 10;
 export function define(command: Command): void {
   command.addHelpText("after", help).action(async () => {
     const { api, connection, namespace, printDone } = contextOf(command);
+    api.waitsForStart = false;
+    const examined = examine(connection);
     const [{ cluster, problems: ofCluster }, { services, problems: ofServices }, ofTeams] = await Promise.all(
-      [examine(connection), examineServices(api, namespace), examineTeams(api)],
+      [
+        examined,
+        examineServices(api, namespace).catch(async (error: unknown) => {
+          // A starting member may refuse the list. The missing leader is the finding then.
+          if (!(error instanceof CommandFailure) || (await examined).cluster.leader !== null) throw error;
+          return { services: [], problems: [] };
+        }),
+        examineTeams(api),
+      ],
     );
     const problems = worstFirst([
       ...(await nameLargestUsers(api, ofCluster)),

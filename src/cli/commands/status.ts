@@ -16,6 +16,7 @@ const shownMax = 10;
 export function define(command: Command): void {
   command.addOption(watchOption()).action(async (options: WatchOptions) => {
     const context = contextOf(command);
+    context.api.waitsForStart = false;
     await show(context, options, async () => {
       const [{ cluster, problems: ofCluster }, ofServices] = await Promise.all([
         examine(context.connection),
