@@ -121,7 +121,8 @@ export class MemberCore implements ServingCore {
   /** `token`: from the message of the request. It wins over what the transport has. */
   #callerOf(request: IncomingRequest, policy: Policy, slot: Slot | null, token?: string): AdmittedCaller {
     const identity = this.#tokens.isOpen ? unlimited : this.#identityOf(request, policy, token?.trim());
-    this.overload.rateLimits.count(request, policy, identity.token?.name ?? null);
+    const rateLimits = this.overload[request.isDatagram === true ? "datagramRateLimits" : "rateLimits"];
+    rateLimits.count(request, policy, identity.token?.name ?? null);
     const caller = new AdmittedCaller(this.#host, request, identity, policy, slot);
     if (policy.right !== "open") this.clients.requested(caller);
     return caller;

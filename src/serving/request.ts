@@ -25,6 +25,8 @@ export interface IncomingRequest {
   credentials(): Credentials | null;
   /** Whether the client has given up, for a transport that knows it before `output` closes. */
   isGone?(): boolean;
+  /** The address may be forged, or that of a resolver. Its requests then have rate limits of their own. */
+  readonly isDatagram?: boolean;
   /** For protocols that can show a client how much of its rate limit is left. */
   reportRate?(usage: RateUsage): void;
 }
@@ -56,6 +58,7 @@ export function datagram(protocol: string, route: string, address: string, fail:
     address,
     output: noOutput,
     credentials: () => null,
+    isDatagram: true,
     route,
     method: "QUERY",
     status: 200,

@@ -8,13 +8,17 @@ import { decode, encode, streamEncode, type Answer, type DecodedPacket, type Pac
 import { expect, onTestFinished, test } from "vitest";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { DnsServer } from "../../src/protocols/dns/server.ts";
+import type { Core } from "../../src/serving/contract.ts";
 import type { CoreOptions } from "../../src/serving/core.ts";
+import { policies } from "../../src/serving/policy.ts";
+import { noOutput } from "../../src/serving/request.ts";
 import { register } from "../support/commands.ts";
-import { localCore } from "../support/local-core.ts";
+import { localCore, aRequest } from "../support/local-core.ts";
 import type { LocalMember } from "../support/local-member.ts";
 import { seededRandom } from "../support/random.ts";
 
 interface Served {
+  readonly core: Core;
   readonly member: LocalMember;
   readonly resolver: Resolver;
   /** Sends a datagram, and gives the response. */
@@ -34,6 +38,7 @@ async function serveDns(options: Partial<CoreOptions> = {}): Promise<Served> {
   const resolver = new Resolver();
   resolver.setServers([`127.0.0.1:${server.port}`]);
   return {
+    core,
     member,
     resolver,
     ask: async (message) => {
@@ -217,11 +222,13 @@ test("without a leader the last known instances are served, until they are too o
   expect(codeOf(await ask(query("web.service.consul")))).toBe(codes.failed);
 });
 
-test("the rate limit for reads applies to each address, and a refused query may be asked elsewhere", async () => {
-  const { member, ask } = await serveDns({ rates: { reads: 0.2, writes: 0 } });
+test("the rate limit for reads applies to each address, apart from its reads in other protocols", async () => {
+  const { core, member, ask } = await serveDns({ rates: { reads: 0.2, writes: 0 } });
   member.commit(register("a", { host: "10.0.0.5" }));
   const asked = query("web.service.consul");
   expect([codeOf(await ask(asked)), codeOf(await ask(asked))]).toEqual([codes.done, codes.done]);
   const refused = await ask(asked);
   expect([codeOf(refused), refused.questions]).toMatchObject([codes.failed, asked.questions]);
+  const overHttp = { ...aRequest(noOutput), address: "127.0.0.1" };
+  expect(() => core.identify(overHttp, policies.readService)).not.toThrow();
 });

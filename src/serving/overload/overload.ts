@@ -25,6 +25,7 @@ export class Overload {
   readonly pressure: Pressure;
   readonly admission: Admission;
   readonly rateLimits: RateLimits;
+  readonly datagramRateLimits: RateLimits;
   readonly #bodyMemory: { readonly high: BodyMemory; readonly others: BodyMemory };
 
   /** `writeWaitMs`: how long a registration waits at present before it is sent to the leader. */
@@ -35,6 +36,7 @@ export class Overload {
     const limits = options.admissionLimits ?? defaultAdmissionLimits;
     this.admission = new Admission(limits, this.pressure, (priority) => metrics.rejected(priority), random);
     this.rateLimits = new RateLimits(options.rates ?? noRates);
+    this.datagramRateLimits = new RateLimits(options.rates ?? noRates);
     this.#bodyMemory = { high: new BodyMemory(bodyBytesMax), others: new BodyMemory(bodyBytesMax) };
     for (const priority of priorities) metrics.rejected(priority, 0);
   }
