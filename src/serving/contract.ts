@@ -106,7 +106,8 @@ export interface Caller extends Identity {
 
   /**
    * Runs an attempt that decides by `view`, and writes only if that state still holds. After a Conflict it is run again,
-   * in turn with the other requests for this subject. Throws `overloaded` when the time for a write is over.
+   * in turn with the other requests for this subject. Throws `overloaded` if no attempt has
+   * succeeded when the timeout is over. An attempt that has begun by then still finishes.
    */
   update<Result>(subject: string, attempt: () => Promise<Result>, limits?: WriteLimits): Promise<Result>;
   /** Resolves once the command is committed and applied here. Throws a RollcallError if it failed. */

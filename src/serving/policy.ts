@@ -57,7 +57,6 @@ export const policies = {
   },
   listQuotas: { right: "read", scope: "nothing", priority: "list", shows: "data" },
   readAudit: { right: "operate", scope: "cluster", priority: "list", shows: "data" },
-  listTokens: { right: "admin", scope: "cluster", priority: "high", shows: "data" },
   manageTokens: { right: "admin", scope: "cluster", priority: "high", shows: "nothing" },
   operateCluster: { right: "operate", scope: "cluster", priority: "high", shows: "nothing" },
 } as const satisfies Record<string, Policy>;

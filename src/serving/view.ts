@@ -9,6 +9,7 @@
  */
 
 import { hasNamespaces } from "../base/lib/access-token.ts";
+import type { AdministrationView, AuditQuery } from "../state/administration/view.ts";
 import type { Quota } from "../state/common/quotas.ts";
 import type { Key, KeyRange } from "../state/keyspace/model.ts";
 import type { KeyQuery, KeysFound, LeaseState } from "../state/keyspace/view.ts";
@@ -78,10 +79,9 @@ export class View implements MachineView {
     return all;
   }
 
-  /** For totals and for operators' tables, in which nobody could see that something is missing. */
+  /** The whole state, if the token covers the cluster. */
   get #forCluster(): MachineView {
     if (this.#isLimited) this.#caller.must("see", clusterResource);
-    this.#ifAbsent(true);
     return this.#all;
   }
 
@@ -136,11 +136,15 @@ export class View implements MachineView {
   }
 
   get usage() {
-    return this.#forCluster.usage;
+    const { usage, instanceCount, keyBytes } = this.#forCluster;
+    this.#ifAbsent(instanceCount + keyBytes === 0);
+    return usage;
   }
 
-  get administration() {
-    return this.#forCluster.administration;
+  get administration(): AdministrationView {
+    const { administration } = this.#forCluster;
+    const audit = (query: AuditQuery) => this.#found(administration.audit(query));
+    return { tokens: administration.tokens, audit };
   }
 
   /** A token without a right on the cluster sees the quotas that can refuse its writes. */

@@ -120,15 +120,6 @@ export const readRows: Readonly<Record<ReadGuarantee, ReadRow>> = {
     exceptions: {
       ...needMajority,
       "its list is always empty": showNoSample.filter((name) => name.startsWith("consul ")),
-      "nobody could see that a total or an operator's table lacks something": [
-        "native /v1/audit",
-        "native /v1/tokens",
-        "native /v1/usage",
-      ],
-      "the sample is of another protocol, so it is not under Nacos' id": [
-        "nacos /nacos/v1/ns/instance",
-        "nacos /nacos/v2/ns/instance",
-      ],
     },
   },
 

@@ -6,6 +6,7 @@ import { connect } from "node:net";
 import { expect, test, vi } from "vitest";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { monitoringRoutes } from "../../src/protocols/native/endpoints.ts";
+import { unknownStaleMs } from "../../src/serving/member.ts";
 import { serve, until, type Served, type ServeOptions } from "../native/harness.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 import { restart, restLong } from "../support/long-rest.ts";
@@ -527,4 +528,13 @@ test("the alarm NOSPACE is on while the keyspace is full", async () => {
   const use = member.registry.keyspaceUse;
   vi.spyOn(member.registry, "keyspaceUse", "get").mockReturnValue({ ...use, bytes: use.bytesMax });
   expect((await post("/v3/maintenance/alarm", {})).json.alarms).toMatchObject([{ alarm: "NOSPACE" }]);
+});
+
+test("a starting member reads a key that it has at an old revision", async () => {
+  const { member, post } = await serveEtcd();
+  const { revision } = (await post("/v3/kv/put", { key: "YQ==", value: "MQ==" })).json.header;
+  await post("/v3/kv/put", { key: "YQ==", value: "Mg==" });
+  member.stale = unknownStaleMs;
+  const { json } = await post("/v3/kv/range", { key: "YQ==", revision, serializable: true });
+  expect(json.kvs).toMatchObject([{ value: "MQ==" }]);
 });

@@ -5,7 +5,7 @@ import { writeIf } from "../../serving/update.ts";
 import { keyRoots, type Key } from "../../state/keyspace/model.ts";
 
 export function readRecord(caller: Caller, name: string): Key | null {
-  return caller.unrestricted.view.key(keyRoots.members + name);
+  return caller.core.own.view.key(keyRoots.members + name);
 }
 
 /** `change` gets the present record, and is called again if that was changed meanwhile. */

@@ -101,7 +101,9 @@ export async function listEvents(call: ConsulCall): Promise<HttpResponse> {
   const index = (): string => indexOf(all().findLast(isMeant));
   const seen = query.get("index") ?? "";
   if (!["", "0"].includes(seen)) await waitUntil(call, [anyKey], () => index() !== seen);
-  return json(200, all().filter(isMeant), { ...queryHeaders(call, 0), "X-Consul-Index": index() });
+  const events = all().filter(isMeant);
+  if (events.length === 0) caller.requireCaughtUp();
+  return json(200, events, { ...queryHeaders(call, 0), "X-Consul-Index": index() });
 }
 
 /** An agent takes an event only if the filters match its node and one of its services. */

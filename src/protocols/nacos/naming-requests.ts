@@ -11,7 +11,7 @@ import { successOf, longSuccessOf, optionalFlag as flag, optionalText as text } 
 import { deregisterUnlessConnected, registerPersistent } from "./registrations.ts";
 import { requestType, type RequestContext, type RequestType } from "./request-type.ts";
 import { currentList, withLongHosts } from "./service-info.ts";
-import { hasInstances, servicesOf } from "./services.ts";
+import { servicesOf } from "./services.ts";
 
 const service = {
   namespace: text,
@@ -83,8 +83,8 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
         const wanted = { ...placeIn(context, "read", given), clusters, healthyOnly: false };
         const { client, caller } = context;
         if (subscribe) {
-          // The shared list does not come from this view, so a starting member would not refuse an empty one.
-          if (!hasInstances(caller.view, wanted)) caller.requireCaughtUp();
+          // The list is shared, so this query makes a starting member refuse an empty one.
+          caller.view.service(wanted.namespace, registryPlace(wanted).service);
           const list = await client.subscribe(caller, wanted);
           return successOf("SubscribeServiceResponse", {}, list.encodeWith);
         }

@@ -100,7 +100,8 @@ export async function registerPersistent(
 /** Also finds an instance of another protocol, which has another id than its address. */
 export function instanceAt(registry: RegistryView, key: InstanceKey): Instance | null {
   const isThere = ({ declared }: Instance): boolean => hostAndPort(declared) === key.id;
-  return registry.instance(key) ?? registry.instances(key.namespace, key.service).find(isThere) ?? null;
+  const all = registry.instances(key.namespace, key.service);
+  return all.find(({ id }) => id === key.id) ?? all.find(isThere) ?? null;
 }
 
 /** Keeps the owner, the lease and the rest of the registration. Resolves with false if there is no such instance. */
@@ -112,7 +113,7 @@ export function update(
 ): Promise<boolean> {
   return caller.update(keyText(key), async () => {
     if (caller.view.instance(key) === null) await caller.read({ consistency: "linearizable" });
-    const instance = instanceAt(caller.view, key);
+    const instance = caller.view.instance(key) ?? instanceAt(caller.view, key);
     if (instance === null) return false;
     const before = instance.declared;
     const after = withUpdate(before, change(updateOf(before) ?? noUpdate));

@@ -68,13 +68,15 @@ const tokenChange = strict({
 
 export const listTokens: Endpoint = read({
   id: "listTokens",
-  policy: policies.listTokens,
+  policy: policies.manageTokens,
   path: "/v1/tokens",
   summary: "The tokens, sorted by name, without their secrets.",
   query: pageParameters,
   responses: [{ status: 200, description: "One page.", schema: tokens }],
   handle: ({ caller, query: { limit, cursor = "" } }) => {
-    const rows = [...caller.core.fileTokens, ...caller.view.administration.tokens.all()]
+    const stored = [...caller.view.administration.tokens.all()];
+    if (stored.length === 0) caller.requireCaughtUp();
+    const rows = [...caller.core.fileTokens, ...stored]
       .filter((one) => one.name > cursor)
       .sort((left, right) => compareText(left.name, right.name));
     const page = rows.slice(0, limit).map((one) => ("secret" in one ? storedJson(one) : fileJson(one)));
