@@ -69,7 +69,6 @@ export class AdmittedCaller implements Caller {
   /** Null for a connection, and for the member itself. */
   readonly #slot: Slot | null;
   #view: MachineView | null = null;
-  #signal: AbortSignal | null = null;
 
   constructor(
     host: CallerHost,
@@ -99,7 +98,7 @@ export class AdmittedCaller implements Caller {
   }
 
   get signal(): AbortSignal {
-    return (this.#signal ??= signalOf(this.request.output));
+    return signalOf(this.request.output);
   }
 
   get core(): Core {

@@ -25,7 +25,7 @@ export interface IncomingRequest {
   credentials(): Credentials | null;
   /** Whether the client has given up, for a transport that knows it before `output` closes. */
   isGone?(): boolean;
-  /** The address may be forged, or that of a resolver. Its requests then have rate limits of their own. */
+  /** A datagram's address may be forged, or belong to a resolver. So datagrams have rate limits of their own. */
   readonly isDatagram?: boolean;
   /** For protocols that can show a client how much of its rate limit is left. */
   reportRate?(usage: RateUsage): void;

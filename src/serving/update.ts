@@ -6,10 +6,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Comparison, Operation } from "../state/keyspace/model.ts";
+import type { KeyspaceView } from "../state/keyspace/view.ts";
 import type { Caller, WriteLimits } from "./contract.ts";
 
 /** A write has met another change. This member has applied that change by now, so a new attempt decides differently. */
 export class Conflict extends RollcallError {}
+
+/** Holds if nobody has written the key since this member read it. */
+export function isUnchanged(keyspace: KeyspaceView, name: string): Comparison {
+  return { name, target: "modRevision", is: "=", value: keyspace.key(name)?.modRevision ?? 0 };
+}
 
 /** Commits the operations, and resolves with their revision. Throws a Conflict if a comparison does not hold. */
 export async function writeIf(

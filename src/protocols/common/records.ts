@@ -1,7 +1,7 @@
 /** The records that gateways keep for themselves. They are keys below a root that no client sees, and need no right. */
 
 import type { Caller } from "../../serving/contract.ts";
-import { writeIf } from "../../serving/update.ts";
+import { writeIf, isUnchanged } from "../../serving/update.ts";
 import { keyRoots, type Key } from "../../state/keyspace/model.ts";
 
 export function readRecord(caller: Caller, name: string): Key | null {
@@ -15,9 +15,9 @@ export async function changeRecord(
   change: (present: Key | null) => Uint8Array,
 ): Promise<void> {
   await caller.update(name, () => {
-    const [key, present] = [keyRoots.members + name, readRecord(caller, name)];
-    const compare = { name: key, target: "modRevision", is: "=", value: present?.modRevision ?? 0 } as const;
-    return writeIf(caller.unrestricted, [compare], [{ kind: "put", name: key, value: change(present) }]);
+    const key = keyRoots.members + name;
+    const put = { kind: "put", name: key, value: change(readRecord(caller, name)) } as const;
+    return writeIf(caller.unrestricted, [isUnchanged(caller.core.own.view, key)], [put]);
   });
 }
 

@@ -1,10 +1,9 @@
 /** Read, decide and write on keys, as one atomic step. */
 
-import { writeIf } from "../../serving/update.ts";
+import { writeIf, isUnchanged } from "../../serving/update.ts";
 import type { Operation } from "../../state/keyspace/model.ts";
 import type { Caller, WriteLimits } from "../../serving/contract.ts";
 import { timeouts } from "../../serving/limits.ts";
-import { isUnchanged } from "./records.ts";
 
 /** A request. Only those of our own API have options. */
 export interface Writer {

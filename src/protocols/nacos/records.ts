@@ -2,7 +2,7 @@
 
 import type { z } from "zod";
 import type { Caller } from "../../serving/contract.ts";
-import type { Comparison, Key, Put } from "../../state/keyspace/model.ts";
+import type { Key, Put } from "../../state/keyspace/model.ts";
 import type { KeyspaceView } from "../../state/keyspace/view.ts";
 import { parseStored } from "../../serving/input/json.ts";
 
@@ -13,11 +13,6 @@ export function recordIn<Value>(schema: z.ZodType<Value>, key: Key | null): Valu
 
 export function putRecord(name: string, record: object, lease = ""): Put {
   return { kind: "put", name, value: Buffer.from(JSON.stringify(record)), lease };
-}
-
-/** Holds if nobody has written the key since this member read it. */
-export function isUnchanged(keyspace: KeyspaceView, name: string): Comparison {
-  return { name, target: "modRevision", is: "=", value: keyspace.key(name)?.modRevision ?? 0 };
 }
 
 /** For the records of namespaces, which no grant covers, and for counting. Check what the token may see first. */

@@ -1,6 +1,6 @@
 /** Requests that change nodes, as transactions on keys. */
 
-import { Conflict } from "../../serving/update.ts";
+import { Conflict, isUnchanged } from "../../serving/update.ts";
 import type { Comparison, KeyFacts, Operation, OperationResult, Put } from "../../state/keyspace/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
@@ -124,8 +124,7 @@ export async function carryOut(
 /** Throws `noAuth` unless the ACL of the node gives the client this permission. */
 function permitOf({ registry, identities }: Client, path: string, wanted: number): Comparison {
   if (!hasPermission(registry, path, wanted, identities)) throw new ZooKeeperError("noAuth");
-  const name = accessListName(path);
-  return { name, target: "modRevision", is: "=", value: registry.key(name)?.modRevision ?? 0 };
+  return isUnchanged(registry, accessListName(path));
 }
 
 function check(comparison: Comparison, error: ZooKeeperErrorName): Step {

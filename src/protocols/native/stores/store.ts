@@ -1,6 +1,6 @@
 /** One protocol's keys as names and values. A `key` is bytes as that protocol's clients know it; a `name` is stored. */
 
-import { writeIf } from "../../../serving/update.ts";
+import { writeIf, isUnchanged } from "../../../serving/update.ts";
 import type { Comparison, Key, KeyRange, Operation } from "../../../state/keyspace/model.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
@@ -90,8 +90,8 @@ export async function changeKey(
       throw new RollcallError("precondition_failed", `The key ${why}.`, { currentRevision });
     }
     const { compare = [], operations, by = caller, isBlind = false } = decide(present);
-    const unchanged = { name, target: "modRevision", is: "=", value: currentRevision } as const;
-    const needed = isBlind && ifRevision === undefined ? compare : [unchanged, ...compare];
+    const needed =
+      isBlind && ifRevision === undefined ? compare : [isUnchanged(caller.view, name), ...compare];
     return writeIf(by, needed, operations, { timeoutMs });
   };
   return caller.update(name, attempt, { timeoutMs });
