@@ -20,6 +20,11 @@ export interface IncomingRequest {
   readonly protocol: string;
   /** The IP address of the client. */
   readonly address: string;
+  /**
+   * Whether the connection that reaches this member has TLS. TLS that ends at a proxy does not count. Absent for
+   * protocols without TLS, such as DNS, and for the member's own requests.
+   */
+  readonly isEncrypted?: boolean;
   readonly output: Output;
   /** Called only if a token is needed. Null for a protocol without tokens, whose clients may read everything. */
   credentials(): Credentials | null;

@@ -2,6 +2,7 @@
 
 import { hostAndPort, hostOfUrl } from "../lib/host-and-port.ts";
 import type { Config } from "./options.ts";
+import { tlsModeOf } from "./tls-modes.ts";
 import { isWildcard } from "./validate.ts";
 
 export interface Urls {
@@ -19,7 +20,9 @@ export function advertisedUrls(
     config.peerAdvertise ?? listed ?? urlOf(config.peerTlsCertFile, config.peerListen.host, ports.peer);
   // 0.0.0.0 is not an address that others can use. The peer URL has one that reaches this machine.
   const clientHost = isWildcard(config.listen.host) ? hostOfUrl(peerUrl) : config.listen.host;
-  return { peerUrl, clientUrl: config.advertise ?? urlOf(config.tlsCertFile, clientHost, ports.client) };
+  // A port in mode `both` keeps its plain URL, which every client can use.
+  const clientCertFile = tlsModeOf(config, "native") === "tls" ? config.tlsCertFile : null;
+  return { peerUrl, clientUrl: config.advertise ?? urlOf(clientCertFile, clientHost, ports.client) };
 }
 
 /** The host names in all URLs that the options give for members, and those that are allowed beside them. */

@@ -21,6 +21,7 @@ import {
   yesOrNo,
   type Option,
 } from "./option-kinds.ts";
+import { tlsModeList } from "./tls-modes.ts";
 
 export const options = {
   id: optionalName(
@@ -72,6 +73,9 @@ export const options = {
     "The certificate of the client port, in PEM. With it, clients use https://. It needs --tls-key-file. All files with certificates, keys and tokens are read again when they change, at the latest after 10 s, and at once after SIGHUP. Connections stay open.",
   ),
   tlsKeyFile: optionalPath("The private key of --tls-cert-file, in PEM."),
+  tlsMode: tlsModeList(
+    "What each client port accepts when there is a --tls-cert-file. both takes TLS and plain connections at the same port, so that clients can move one by one. An entry without PORT applies to all other ports, as in both,etcd=tls. native is the port of --listen. Without --tls-cert-file, every port is plain.",
+  ),
   tlsCaFile: optionalPath(
     "The certificate authority of clients, in PEM. A client with a certificate from this CA needs no token: it has the rights of the token in --auth-tokens-file whose name is the common name (CN) of the certificate.",
   ),

@@ -1,6 +1,7 @@
 /** What a client has shown of itself: its address, its token or certificate, and further passwords. */
 
 import type { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { remoteIp } from "../../base/net/ip-address.ts";
 import { credentialsOf } from "../../serving/listeners/http/credentials.ts";
@@ -36,6 +37,7 @@ export class Login {
     this.request = {
       protocol,
       address,
+      isEncrypted: socket instanceof TLSSocket,
       output: socket,
       credentials: () => credentialsOf(socket, undefined, this.#token),
     };

@@ -2,6 +2,7 @@
 
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { ServedRequest } from "../../request.ts";
 import type { Credentials } from "../../tokens.ts";
@@ -36,6 +37,7 @@ export class Http2Call implements IncomingCall, ServedRequest {
   readonly method = "POST";
   readonly protocol: string;
   readonly address: string;
+  readonly isEncrypted: boolean;
   readonly headers: IncomingHttpHeaders;
   readonly socket: Socket;
   readonly output: ServerHttp2Stream;
@@ -50,6 +52,7 @@ export class Http2Call implements IncomingCall, ServedRequest {
   constructor(connection: Http2Connection, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) {
     this.protocol = connection.shared.protocol;
     this.address = connection.address;
+    this.isEncrypted = connection.socket instanceof TLSSocket;
     this.headers = headers;
     this.socket = connection.socket;
     this.output = stream;

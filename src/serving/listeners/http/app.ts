@@ -12,6 +12,7 @@
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { TLSSocket } from "node:tls";
 import { shorten } from "../../../base/lib/characters.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { isCallerGone } from "../../../base/net/caller-gone.ts";
@@ -85,6 +86,7 @@ class ServedExchange implements Exchange, ServedRequest {
   readonly target: Route | undefined;
   readonly protocol: string;
   readonly address: string;
+  readonly isEncrypted: boolean;
   readonly route: string;
   readonly method: string;
   readonly requestId: string;
@@ -109,6 +111,7 @@ class ServedExchange implements Exchange, ServedRequest {
     this.target = target;
     this.protocol = target?.protocol ?? port.protocol;
     this.address = remoteIp(request.socket);
+    this.isEncrypted = request.socket instanceof TLSSocket;
     // Never the path itself, or metrics would grow with every name.
     this.route = match?.path ?? "other";
     this.method = request.method ?? "";

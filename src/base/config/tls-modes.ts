@@ -1,0 +1,47 @@
+/** Which client ports take TLS, plain connections, or both. */
+
+import { gatewaysWithPort, type GatewayName } from "./gateways.ts";
+import type { Option } from "./option-kinds.ts";
+
+const modes = ["plain", "tls", "both"] as const;
+
+export type TlsMode = (typeof modes)[number];
+
+/** `native` is the port of the HTTP API. */
+export type ClientPort = "native" | GatewayName;
+
+/** By port. `others` is for the ports that are not named. */
+export type TlsModes = Readonly<Partial<Record<ClientPort | "others", TlsMode>>>;
+
+/** DNS has neither tokens nor TLS. */
+const ports: readonly ClientPort[] = [
+  "native",
+  ...gatewaysWithPort.filter(({ port }) => port.hasTokens).map(({ name }) => name),
+];
+
+/** Without a certificate, every port is plain. */
+export function tlsModeOf(
+  { tlsCertFile, tlsMode }: { readonly tlsCertFile: string | null; readonly tlsMode: TlsModes },
+  port: ClientPort,
+): TlsMode {
+  if (tlsCertFile === null || !ports.includes(port)) return "plain";
+  return tlsMode[port] ?? tlsMode.others ?? "tls";
+}
+
+export function tlsModeList(help: string): Option<TlsModes> {
+  const limits = `MODE: ${modes.join(", ")}. PORT: ${ports.join(", ")}`;
+  const parse = (text: string): TlsModes => {
+    const parsed: Partial<Record<ClientPort | "others", TlsMode>> = {};
+    for (const entry of text.toLowerCase().split(",")) {
+      const [, name, value] = /^(?:(\w+)=)?(\w+)$/.exec(entry.trim()) ?? [];
+      const port = name === undefined ? "others" : ports.find((one) => one === name);
+      const mode = modes.find((one) => one === value);
+      if (port === undefined || mode === undefined)
+        throw new Error(`[PORT=]MODE,..., such as both,etcd=tls. ${limits}`);
+      if (port in parsed) throw new Error(`a list with one mode for ${name ?? "the ports that it does not name"}`);
+      parsed[port] = mode;
+    }
+    return parsed;
+  };
+  return { placeholder: "[PORT=]MODE,...", fallback: {}, limits, help, shownDefault: "tls", parse };
+}
