@@ -4,6 +4,7 @@ import { gateways, type GatewayName } from "../base/config/gateways.ts";
 import type { Address } from "../base/config/option-kinds.ts";
 import { flagOf, type Config } from "../base/config/options.ts";
 import { openPort } from "../base/config/start-error.ts";
+import { tlsModeOf } from "../base/config/tls-modes.ts";
 import type { Gateway, GatewayContext } from "../protocols/gateway.ts";
 import { monitoringRoutes } from "../protocols/native/endpoints.ts";
 import type { ServingCore } from "../serving/contract.ts";
@@ -35,6 +36,7 @@ export async function startGateways(
     const { name, switchedBy } = entry;
     const given = config[switchedBy];
     if (given === null) continue;
+    const mode = tlsModeOf(config, name);
     const ports: number[] = [];
     const open = async (listen: Address, begin: () => Promise<number>): Promise<number> => {
       ports.push(await openPort(`--${flagOf(switchedBy)}`, listen, begin));
@@ -48,8 +50,8 @@ export async function startGateways(
         return given;
       },
       monitoringRoutes,
-      serveHttp: (listen, routes) => open(listen, () => server.open(listen, routes, name)),
-      serveTcp: (listen, create) => open(listen, () => server.openProtocol(listen, create, name)),
+      serveHttp: (listen, routes) => open(listen, () => server.open(listen, routes, name, mode)),
+      serveTcp: (listen, create) => open(listen, () => server.openProtocol(listen, create, name, mode)),
       serveOwn: (listen, begin) =>
         open(listen, async () => {
           const own = await begin();

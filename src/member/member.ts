@@ -8,6 +8,7 @@ import { advertisedUrls, knownHostNames, type Urls } from "../base/config/addres
 import { options, type Config } from "../base/config/options.ts";
 import { readSecret } from "../base/config/read-file.ts";
 import { folderError, openPort, StartError } from "../base/config/start-error.ts";
+import { tlsModeOf } from "../base/config/tls-modes.ts";
 import { ownVersion } from "../base/config/version.ts";
 import { runHealthChecks } from "./probes/health-checks.ts";
 import { openApiDocument } from "../protocols/native/docs/openapi.ts";
@@ -154,6 +155,8 @@ export class Member {
       routes,
       openapi: () => (this.#openApi ??= ownWorkInTurns(openApiDocument(storeEndpoints))),
       tls: access.tls,
+      mode: tlsModeOf(config, "native"),
+      trustedProxies: config.trustedProxies,
       hostNames: knownHostNames(config),
       allowedHosts: config.allowedHosts,
       connectionsMax: limits.clients,

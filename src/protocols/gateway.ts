@@ -6,7 +6,8 @@ import type { Address } from "../base/config/option-kinds.ts";
 import type { Config } from "../base/config/options.ts";
 import type { ServingCore } from "../serving/contract.ts";
 import type { Route } from "../serving/listeners/http/endpoint.ts";
-import type { ProtocolServer, SharedServer } from "../serving/listeners/http/http-server.ts";
+import type { ProtocolServer } from "../serving/listeners/acceptor.ts";
+import type { SharedServer } from "../serving/listeners/http/http-server.ts";
 
 export interface Gateway {
   /** Its endpoints at the port of the HTTP API. */

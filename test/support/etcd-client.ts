@@ -5,6 +5,7 @@ import {
   type ClientHttp2Session,
   type ClientHttp2Stream,
   type IncomingHttpHeaders,
+  type SecureClientSessionOptions,
 } from "node:http2";
 import { onTestFinished } from "vitest";
 import * as of from "../../src/protocols/etcd/messages.ts";
@@ -88,8 +89,8 @@ export class EtcdClient {
   readonly headers: Record<string, string> = {};
 
   /** Disconnects when the test ends. */
-  constructor(url: string) {
-    this.#session = connect(url);
+  constructor(url: string, options?: SecureClientSessionOptions) {
+    this.#session = connect(url, options);
     this.#session.on("error", () => {});
     onTestFinished(() => this.#session.destroy());
   }

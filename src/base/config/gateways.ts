@@ -35,7 +35,7 @@ function withPort<const Name extends string, Options extends GatewayEntry["optio
 ) {
   const switchedBy = `${entry.name}Listen` as const;
   const security = hasTokens
-    ? "With --tls-cert-file, clients must use TLS. Any address other than loopback also needs --auth-tokens-file."
+    ? "With --tls-cert-file, clients must use TLS, unless --tls-mode says otherwise. Any address other than loopback also needs --auth-tokens-file."
     : `${entry.title} has no tokens: anyone who can reach this address can look up every service.`;
   const help = `The address for ${entry.title} clients, such as 127.0.0.1:${usual}. ${more}Off by default. ${security}`;
   const listen = { [switchedBy]: optionalAddress(help) } as Record<

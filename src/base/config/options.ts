@@ -61,6 +61,9 @@ export const options = {
     fallback: [],
     help: "Host names by which browsers reach this member, such as registry.example.com. Other programs may use any name. Without --auth-tokens-file a member serves browsers only at IP addresses, localhost, names without a dot, the names in the URLs of the members, and these. Otherwise a web page could use the member through a browser on your network (DNS rebinding). Behind a proxy with plain http, the buttons of the console need it too, unless the proxy passes on the Host that the browser sent, with its port.",
   }),
+  trustedProxies: networkList(
+    "The addresses of your load balancers, such as 10.0.0.5/32. On their connections, a member takes the client's address from the PROXY protocol or from X-Forwarded-For. Anyone in these networks can claim any address, so list only the proxies. Default: none.",
+  ),
   checkNetworks: networkList(
     "The networks that health checks may connect to. The rule applies to the resolved address, and again after each redirect. Default: every address except link-local ones, where clouds keep their metadata service. A link-local network must be listed by itself. Give every member the same list.",
   ),
@@ -70,7 +73,7 @@ export const options = {
   }),
   ...gatewayOptions,
   tlsCertFile: optionalPath(
-    "The certificate of the client port, in PEM. With it, clients use https://. It needs --tls-key-file. All files with certificates, keys and tokens are read again when they change, at the latest after 10 s, and at once after SIGHUP. Connections stay open.",
+    "The certificate of the client port, in PEM. With it, clients use https://, unless --tls-mode says otherwise. It needs --tls-key-file. All files with certificates, keys and tokens are read again when they change, at the latest after 10 s, and at once after SIGHUP. Connections stay open.",
   ),
   tlsKeyFile: optionalPath("The private key of --tls-cert-file, in PEM."),
   tlsMode: tlsModeList(

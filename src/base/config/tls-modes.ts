@@ -1,11 +1,10 @@
 /** Which client ports take TLS, plain connections, or both. */
 
+import type { TlsMode } from "../lib/tls-credentials.ts";
 import { gatewaysWithPort, type GatewayName } from "./gateways.ts";
 import type { Option } from "./option-kinds.ts";
 
-const modes = ["plain", "tls", "both"] as const;
-
-export type TlsMode = (typeof modes)[number];
+const modes: readonly TlsMode[] = ["plain", "tls", "both"];
 
 /** `native` is the port of the HTTP API. */
 export type ClientPort = "native" | GatewayName;
@@ -38,7 +37,8 @@ export function tlsModeList(help: string): Option<TlsModes> {
       const mode = modes.find((one) => one === value);
       if (port === undefined || mode === undefined)
         throw new Error(`[PORT=]MODE,..., such as both,etcd=tls. ${limits}`);
-      if (port in parsed) throw new Error(`a list with one mode for ${name ?? "the ports that it does not name"}`);
+      if (port in parsed)
+        throw new Error(`a list with one mode for ${name ?? "the ports that it does not name"}`);
       parsed[port] = mode;
     }
     return parsed;

@@ -34,3 +34,10 @@ export function withoutBrackets(host: string): string {
 export function hostOfUrl(url: string | URL): string {
   return withoutBrackets(new URL(url).hostname);
 }
+
+/** The URL of the same port for a client with TLS. A port that takes both is advertised with `http://`. */
+export function withTls(url: string): string {
+  if (!url.startsWith("http:")) return url;
+  const { hostname, port } = new URL(url);
+  return `https://${hostname}:${port || 80}`;
+}

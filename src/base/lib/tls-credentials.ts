@@ -6,3 +6,6 @@ export interface TlsCredentials {
   /** The CA whose certificates are accepted from the other side. Null: the other side needs none. */
   readonly ca: string | null;
 }
+
+/** What a port accepts. `both`: plain connections and TLS, at the same port number. */
+export type TlsMode = "plain" | "tls" | "both";

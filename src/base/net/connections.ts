@@ -17,8 +17,8 @@ export class Connections {
   /** The same, for connections that have sent renewals. */
   readonly #idleRenewers = new Set<Socket>();
   readonly #renewers = new WeakSet<Socket>();
-  /** By the client's address and port. With TLS, a request has another socket object than its connection. */
-  readonly #byClient = new Map<string, Socket>();
+  /** With TLS, a request has another socket object than its connection. */
+  readonly #byEndpoints = new Map<string, Socket>();
 
   /** `closed` is called for each connection that is closed because of the limit. */
   constructor(max: number, closed: () => void) {
@@ -41,11 +41,11 @@ export class Connections {
     }
     this.#open.set(socket, 0);
     this.#idle.add(socket);
-    const client = clientOf(socket);
-    this.#byClient.set(client, socket);
+    const endpoints = endpointsOf(socket);
+    this.#byEndpoints.set(endpoints, socket);
     socket.once("close", () => {
       this.#forget(socket);
-      if (this.#byClient.get(client) === socket) this.#byClient.delete(client);
+      if (this.#byEndpoints.get(endpoints) === socket) this.#byEndpoints.delete(endpoints);
     });
   }
 
@@ -65,7 +65,7 @@ export class Connections {
   }
 
   #connectionOf(used: Socket): Socket | undefined {
-    return this.#open.has(used) ? used : this.#byClient.get(clientOf(used));
+    return this.#open.has(used) ? used : this.#byEndpoints.get(endpointsOf(used));
   }
 
   #count(socket: Socket, change: number): void {
@@ -86,8 +86,9 @@ export class Connections {
   }
 }
 
-function clientOf({ remoteAddress, remotePort }: Socket): string {
-  return `${remoteAddress} ${remotePort}`;
+/** Names an open connection. A TLS socket has the same endpoints as the socket that it wraps. */
+export function endpointsOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
 }
 
 function firstOf<Value>(set: ReadonlySet<Value>): Value | undefined {

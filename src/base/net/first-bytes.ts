@@ -26,7 +26,7 @@ export function firstBytes(
     };
     const closed = (): void => finish(null);
     const read = (): void => {
-      for (let chunk: Buffer | null; (chunk = socket.read() as Buffer | null) !== null; ) {
+      for (let chunk: Buffer | null; (chunk = socket.read() as Buffer | null) !== null;) {
         bytes = bytes === null ? chunk : Buffer.concat([bytes, chunk]);
         if (!isEnough(bytes)) continue;
         finish(bytes);

@@ -105,7 +105,8 @@ interface Listed {
 }
 
 function* instancesOf(call: HttpCall, service: string): Steps<Listed[]> {
-  if (service === ownService) return [{ zone: "", addrs: [`http://${ownAddress(call)}`] }];
+  const scheme = call.exchange.isEncrypted === true ? "https" : "http";
+  if (service === ownService) return [{ zone: "", addrs: [`${scheme}://${ownAddress(call)}`] }];
   const { caller, query } = call;
   const [env, zone] = [query.get("env") ?? "", query.get("zone") ?? ""];
   const status = query.get("status") ?? "1";

@@ -4,12 +4,15 @@ import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv6, type AddressInfo, type Server, type Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
+import { clientAddress, TrustedProxies } from "../../base/net/client-address.ts";
 import { Connections } from "../../base/net/connections.ts";
 import { remoteIp } from "../../base/net/ip-address.ts";
 import { respond, type DnsOptions } from "./messages.ts";
 
 interface DnsServerOptions extends DnsOptions {
   readonly listen: { readonly host: string; readonly port: number };
+  /** The networks of the proxies that may name their clients over TCP, in CIDR notation. */
+  readonly trustedProxies?: readonly string[];
 }
 
 /** For a further TCP connection, the oldest one is closed. */
@@ -55,17 +58,14 @@ export class DnsServer {
     });
     udp.on("error", (err) => options.core.logger.warn({ err }, "DNS over UDP failed"));
     const connections = new Connections(connectionsMax, () => {});
+    const proxies = new TrustedProxies(options.trustedProxies);
     tcp.on("connection", (socket) => {
       connections.opened(socket);
       this.#connections.add(socket);
       socket.once("close", () => this.#connections.delete(socket));
       socket.setTimeout(idleMs, () => socket.destroy());
       // A connection that breaks concerns only its client.
-      pipeline(
-        socket,
-        (chunks: AsyncIterable<Buffer>) => this.#serveStream(chunks, remoteIp(socket)),
-        socket,
-      ).catch(() => {});
+      this.#serveConnection(socket, proxies).catch(() => {});
     });
   }
 
@@ -93,6 +93,12 @@ export class DnsServer {
     if (response === null) return;
     // A client that gets no response asks again.
     this.#udp.send(response, client.port, client.address, () => {});
+  }
+
+  async #serveConnection(socket: Socket, proxies: TrustedProxies): Promise<void> {
+    if (proxies.has(remoteIp(socket))) await proxies.readHeader(socket, idleMs);
+    const address = clientAddress(socket);
+    await pipeline(socket, (chunks: AsyncIterable<Buffer>) => this.#serveStream(chunks, address), socket);
   }
 
   /** Over TCP, the length comes before each message, in two bytes. */

@@ -2,7 +2,8 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 import type { Route } from "../../serving/listeners/http/endpoint.ts";
-import type { ProtocolServer, SharedServer } from "../../serving/listeners/http/http-server.ts";
+import type { ProtocolServer } from "../../serving/listeners/acceptor.ts";
+import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
 import { grpcServer } from "../../serving/listeners/grpc/server.ts";
 import { announceClientUrl } from "./client-urls.ts";
 import { toEtcdError } from "./errors.ts";
@@ -15,11 +16,10 @@ const announceEveryMs = 1_000;
 /** `monitoring`: `/metrics`, `/livez` and `/readyz`, which etcd has too. */
 export function etcdServer(shared: SharedServer, monitoring: readonly Route[]): ProtocolServer {
   const protocol = { methods, jsonPaths, pages: [...pages, ...monitoring], errorOf: toEtcdError, tokenOf };
-  const server = grpcServer(shared, protocol);
   shared.core.every("announce the address for etcd clients", announceEveryMs, (own) =>
-    announceClientUrl(own, server.listener),
+    announceClientUrl(own, shared),
   );
-  return server;
+  return grpcServer(shared, protocol);
 }
 
 /** From `Authenticate`. In JSON's requests it is all that `authorization` says. */

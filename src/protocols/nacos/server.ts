@@ -1,7 +1,8 @@
 /** The gRPC port, for Nacos 2 and 3 clients. */
 
 import { RollcallError } from "../../base/lib/errors.ts";
-import type { ProtocolServer, SharedServer } from "../../serving/listeners/http/http-server.ts";
+import type { ProtocolServer } from "../../serving/listeners/acceptor.ts";
+import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
 import { problemKinds } from "../../serving/listeners/http/problem.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import { policies } from "../../serving/policy.ts";
@@ -56,7 +57,7 @@ async function dispatch(clients: Clients, call: GrpcCall, request: Payload): Pro
   const name = typeOf(request);
   // The client only looks for a server.
   if (name === "ServerCheckRequest") {
-    const connectionId = `${call.caller.member.id}_${socket.remoteAddress}_${socket.remotePort}`;
+    const connectionId = `${call.caller.member.id}_${call.caller.request.address}_${socket.remotePort}`;
     return successOf("ServerCheckResponse", { connectionId });
   }
   const client = await clients.of(socket);

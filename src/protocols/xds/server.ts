@@ -1,6 +1,7 @@
 /** The port for clients of xDS. */
 
-import type { ProtocolServer, SharedServer } from "../../serving/listeners/http/http-server.ts";
+import type { ProtocolServer } from "../../serving/listeners/acceptor.ts";
+import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
 import { Feeds } from "../../serving/feeds.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { memoize } from "../../base/lib/memoize.ts";

@@ -3,7 +3,7 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { remoteIp } from "../../base/net/ip-address.ts";
+import { clientAddress } from "../../base/net/client-address.ts";
 import { credentialsOf } from "../../serving/listeners/http/credentials.ts";
 import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
 import type { IncomingRequest } from "../../serving/request.ts";
@@ -32,7 +32,7 @@ export class Login {
   #token: string | null = null;
 
   constructor({ core, protocol }: SharedServer, socket: Socket) {
-    const address = remoteIp(socket);
+    const address = clientAddress(socket);
     this.#core = core;
     this.request = {
       protocol,

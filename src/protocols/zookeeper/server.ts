@@ -1,12 +1,8 @@
 /** The port for clients of ZooKeeper. */
 
-import { createServer, type Socket } from "node:net";
-import { createServer as createTlsServer, Server as TlsServer } from "node:tls";
-import {
-  tlsOptions,
-  type ProtocolServer,
-  type SharedServer,
-} from "../../serving/listeners/http/http-server.ts";
+import type { Socket } from "node:net";
+import type { ProtocolServer } from "../../serving/listeners/acceptor.ts";
+import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { Figures } from "./commands.ts";
 import { removeEmptyContainers } from "./containers.ts";
@@ -16,34 +12,24 @@ import { Connection, type ZooKeeperPort } from "./connection.ts";
 const containersEveryMs = 60_000;
 
 export function zooKeeperServer(shared: SharedServer): ProtocolServer {
-  const { tls, core } = shared;
+  const { core } = shared;
   const port: ZooKeeperPort = { ...shared, sessions: new Map(), figures: new Figures() };
-  const connections = new Map<Socket, Connection>();
-  const accept = (socket: Socket): void => {
+  const connections = new Set<Connection>();
+  const serve = (socket: Socket): void => {
     // The client has gone. `close` follows, and ends everything that belongs to it.
     socket.on("error", () => {});
-    socket.setNoDelay(true);
+    socket.allowHalfOpen = false;
     const connection = connect(port, socket);
     if (connection === null) return void socket.destroy();
-    connections.set(socket, connection);
-    socket.once("close", () => connections.delete(socket));
+    connections.add(connection);
+    socket.once("close", () => connections.delete(connection));
     connection.serve().catch((error: unknown) => core.reportBug("a ZooKeeper request failed", error));
   };
-  const server = tls === null ? createServer(accept) : createTlsServer(tlsOptions(tls), accept);
   core.whileLeader("remove empty ZooKeeper containers", containersEveryMs, removeEmptyContainers);
   return {
-    listener: server,
-    setTls: (changed) => {
-      if (server instanceof TlsServer) server.setSecureContext(tlsOptions(changed));
-    },
-    stop: async (deadlineMs) => {
-      const closed = new Promise((resolve) => server.close(resolve));
-      for (const connection of connections.values()) connection.end();
-      const deadline = setTimeout(() => {
-        for (const socket of connections.keys()) socket.destroy();
-      }, deadlineMs);
-      await closed;
-      clearTimeout(deadline);
+    serve,
+    stop: () => {
+      for (const connection of connections) connection.end();
     },
   };
 }

@@ -1,5 +1,6 @@
 /** The cluster itself: its members, its leader, and what operators do with them. */
 
+import { withTls } from "../../../base/lib/host-and-port.ts";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createGzip } from "node:zlib";
@@ -202,7 +203,7 @@ async function clusterResponse({
 }
 
 /** The cluster as this member sees it. What it says about the other members comes from the leader. */
-export async function clusterFacts({ member, core }: Caller): Promise<Json<"cluster">> {
+export async function clusterFacts({ member, core, request }: Caller): Promise<Json<"cluster">> {
   const picture = await member.cluster();
   const { raft } = picture;
   return {
@@ -219,7 +220,8 @@ export async function clusterFacts({ member, core }: Caller): Promise<Json<"clus
       id,
       role: roleOf(picture, id),
       voter: isVoter(picture, id),
-      clientUrl,
+      // Tools follow these URLs, and must not send their token without TLS.
+      clientUrl: request.isEncrypted === true ? withTls(clientUrl) : clientUrl,
       peerUrl,
       ...(id === picture.member ? ownRow(picture, member.version) : rowOf(picture, id)),
       diskWriteMs: picture.health.get(id)?.writeMs ?? null,

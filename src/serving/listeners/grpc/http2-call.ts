@@ -4,6 +4,7 @@ import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from "nod
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { RollcallError } from "../../../base/lib/errors.ts";
+import { clientAddress } from "../../../base/net/client-address.ts";
 import type { ServedRequest } from "../../request.ts";
 import type { Credentials } from "../../tokens.ts";
 import { credentialsOf } from "../http/credentials.ts";
@@ -28,7 +29,6 @@ export interface Http2Connection {
   readonly shared: SharedServer;
   readonly protocol: GrpcProtocol;
   readonly socket: Socket;
-  readonly address: string;
   /** Sends GOAWAY. The connection ends with its last call. */
   readonly close: () => void;
 }
@@ -51,7 +51,7 @@ export class Http2Call implements IncomingCall, ServedRequest {
 
   constructor(connection: Http2Connection, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) {
     this.protocol = connection.shared.protocol;
-    this.address = connection.address;
+    this.address = clientAddress(connection.socket, headers);
     this.isEncrypted = connection.socket instanceof TLSSocket;
     this.headers = headers;
     this.socket = connection.socket;

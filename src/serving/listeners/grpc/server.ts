@@ -5,11 +5,11 @@
 
 import { constants, performServerHandshake, type ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
-import { remoteIp } from "../../../base/net/ip-address.ts";
-import type { ProtocolServer, SharedServer } from "../http/http-server.ts";
+import { clientAddress } from "../../../base/net/client-address.ts";
+import type { ProtocolServer } from "../acceptor.ts";
+import type { SharedServer } from "../http/http-server.ts";
 import { releaseEndedCalls, ignore } from "./ended-calls.ts";
 import { Http2Call, type Http2Connection } from "./http2-call.ts";
-import { passHttp2 } from "./http2.ts";
 import { jsonRoute } from "./json.ts";
 import type { GrpcProtocol } from "./protocol.ts";
 
@@ -33,11 +33,14 @@ export function grpcServer(shared: SharedServer, protocol: GrpcProtocol): Protoc
   const { methods, jsonPaths = {}, pages = [] } = protocol;
   const connections = new Map<ServerHttp2Session, Http2Connection>();
 
-  const serve = (socket: Socket): void => {
-    const address = remoteIp(socket);
+  const serveHttp2 = (socket: Socket): void => {
+    const address = clientAddress(socket);
     if (shared.core.turnsAway(address)) return void socket.destroy();
+    // An HTTP/1.1 server still responds to clients that have closed their side. With HTTP/2 such clients have gone, and
+    // their calls must end.
+    socket.allowHalfOpen = false;
     const session = performServerHandshake(socket, options);
-    const connection = { shared, protocol, socket, address, close: session.close.bind(session) };
+    const connection = { shared, protocol, socket, close: session.close.bind(session) };
     connections.set(session, connection);
     // Node calls it when a client announces its end (GOAWAY), and then refuses the client's last calls. There is no
     // option for that.
@@ -51,30 +54,27 @@ export function grpcServer(shared: SharedServer, protocol: GrpcProtocol): Protoc
       // Clients that want JSON ask again over HTTP/1.1.
       if (headers["content-type"]?.startsWith("application/grpc") !== true)
         return stream.close(constants.NGHTTP2_HTTP_1_1_REQUIRED);
-      new Http2Call(connection, stream, headers).serve();
+      const call = new Http2Call(connection, stream, headers);
+      // A proxy may send the calls of many clients over one connection.
+      if (call.address !== address && shared.core.turnsAway(call.address))
+        return stream.close(constants.NGHTTP2_REFUSED_STREAM);
+      call.serve();
     });
   };
 
   const routes = Object.entries(jsonPaths).map(([path, name]) =>
     jsonRoute(protocol, path, methods.get(name)!),
   );
-  const listener = shared.serverFor([...pages, ...routes], ["h2", "http/1.1"]);
-  passHttp2(listener, serve);
+  const http1 = shared.serverFor([...pages, ...routes]);
 
   return {
-    listener,
-    // `shared` does it for its servers.
-    setTls: ignore,
-    stop: async (deadlineMs) => {
-      const closed = new Promise((resolve) => listener.once("close", resolve));
-      listener.close();
+    ...http1,
+    tlsNames: ["h2", "http/1.1"],
+    serveHttp2,
+    stop: (closed) => {
+      http1.stop(closed);
       // Asks clients to use another member, and waits for the calls that have begun.
       for (const { close } of connections.values()) close();
-      const deadline = setTimeout(() => {
-        for (const session of connections.keys()) session.destroy();
-      }, deadlineMs);
-      await closed;
-      clearTimeout(deadline);
     },
   };
 }

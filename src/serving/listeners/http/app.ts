@@ -16,8 +16,8 @@ import { TLSSocket } from "node:tls";
 import { shorten } from "../../../base/lib/characters.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { isCallerGone } from "../../../base/net/caller-gone.ts";
+import { clientAddress } from "../../../base/net/client-address.ts";
 import type { Connections } from "../../../base/net/connections.ts";
-import { remoteIp } from "../../../base/net/ip-address.ts";
 import type { RateUsage } from "../../overload/rate-limits.ts";
 import { policies, type Policy } from "../../policy.ts";
 import type { ServedRequest } from "../../request.ts";
@@ -110,7 +110,7 @@ class ServedExchange implements Exchange, ServedRequest {
     this.response = this.output = response;
     this.target = target;
     this.protocol = target?.protocol ?? port.protocol;
-    this.address = remoteIp(request.socket);
+    this.address = clientAddress(request.socket, request.headers);
     this.isEncrypted = request.socket instanceof TLSSocket;
     // Never the path itself, or metrics would grow with every name.
     this.route = match?.path ?? "other";

@@ -6,18 +6,19 @@
  * everything under /v1 is `unavailable`.
  */
 
-import { createServer, type Server } from "node:http";
-import { createServer as createTlsServer, Server as TlsServer } from "node:https";
-import type { AddressInfo, Server as NetServer } from "node:net";
-import type { TlsCredentials } from "../../../base/lib/tls-credentials.ts";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import type { TlsCredentials, TlsMode } from "../../../base/lib/tls-credentials.ts";
+import { TrustedProxies } from "../../../base/net/client-address.ts";
 import { Connections } from "../../../base/net/connections.ts";
 import { hostAndPort } from "../../../base/lib/host-and-port.ts";
 import type { ServingCore } from "../../contract.ts";
 import type { MemberCore } from "../../core.ts";
-import { serveRequest } from "./app.ts";
-import { listenAtOnePort, listenersDefault } from "./connections/listeners.ts";
+import { Acceptor, type ProtocolServer } from "../acceptor.ts";
+import { serveRequest, type Port } from "./app.ts";
+import { listenersDefault } from "./connections/listeners.ts";
 import { Pipelining } from "./connections/pipelining.ts";
-import { refuseUnreadable, type UnreadableError } from "./connections/unreadable.ts";
+import { refusalOfPlain, refuseUnreadable, type UnreadableError } from "./connections/unreadable.ts";
 import type { Route } from "./endpoint.ts";
 import { Backpressure, defaultBackpressureLimits, type BackpressureLimits } from "./backpressure.ts";
 import { routing } from "./routing.ts";
@@ -50,6 +51,10 @@ export interface HttpServerOptions {
   readonly connectionsMax?: number;
   /** Null or absent: plain HTTP. With a CA, certificates of clients stand for tokens (credentials.ts). */
   readonly tls?: TlsCredentials | null;
+  /** For the port of `listen`. Default: `tls`. Without a certificate, every port is plain. */
+  readonly mode?: TlsMode;
+  /** The networks of the proxies that may name their clients, in CIDR notation. */
+  readonly trustedProxies?: readonly string[];
   /** Host names that lead to this member. Without tokens, others with a dot in them are refused (browsers.ts). */
   readonly hostNames?: readonly string[];
   /** Hosts whose web pages may use this member, on any port. Meant for the addresses of proxies. */
@@ -63,22 +68,13 @@ export interface SharedServer {
   readonly protocol: string;
   /** Must be notified of each request, so that connections in use are not closed as idle. */
   readonly connections: Connections;
-  readonly tls: TlsCredentials | null;
+  readonly mode: TlsMode;
+  /** Null unless it listens. */
+  readonly port: () => number | null;
   /** How long a request may take to arrive, milliseconds. */
   readonly bodyMs: number;
-  /**
-   * Makes a server with these endpoints, for a port that speaks HTTP/1.1 too. `protocols`: all that it speaks, as TLS
-   * names them.
-   */
-  readonly serverFor: (endpoints: readonly Route[], protocols?: string[]) => Server;
-}
-
-/** The port of such a protocol. */
-export interface ProtocolServer {
-  readonly listener: NetServer;
-  setTls(tls: TlsCredentials): void;
-  /** Finishes what clients have asked for, and disconnects them after `deadlineMs`. */
-  stop(deadlineMs: number): Promise<void>;
+  /** Serves these endpoints, for a port that speaks HTTP/1.1 too. */
+  readonly serverFor: (endpoints: readonly Route[]) => ProtocolServer;
 }
 
 export interface HttpServer {
@@ -88,12 +84,13 @@ export interface HttpServer {
    * Opens a further port with its own endpoints, for a protocol whose paths would collide with those of the HTTP
    * API. All limits count the requests of all ports together. Resolves with the port; rejects if it is taken.
    */
-  open(listen: Listen, endpoints: readonly Route[], protocol?: string): Promise<number>;
+  open(listen: Listen, endpoints: readonly Route[], protocol?: string, mode?: TlsMode): Promise<number>;
   /** The same for a protocol that is not HTTP/1.1. */
   openProtocol(
     listen: Listen,
     create: (shared: SharedServer) => ProtocolServer,
     protocol?: string,
+    mode?: TlsMode,
   ): Promise<number>;
   /** Certificates are used from the next connection on. */
   setTls(tls: TlsCredentials): void;
@@ -120,7 +117,8 @@ export const connectionLimits = {
 export const nativeProtocol = "native";
 
 export function createHttpServer(core: MemberCore, options: HttpServerOptions): HttpServer {
-  const { tls = null, connectionsMax = connectionLimits.connectionsMax } = options;
+  let { tls = null } = options;
+  const { connectionsMax = connectionLimits.connectionsMax } = options;
   const timeouts = { ...defaultHttpTimeouts, ...options.timeouts };
   const { bodyMs } = timeouts;
   const state: ServerState = {
@@ -135,63 +133,62 @@ export function createHttpServer(core: MemberCore, options: HttpServerOptions): 
   const pipelining = new Pipelining();
   sampleLoad(core, connections, backpressure);
 
-  const servers: Server[] = [];
-  const protocols: ProtocolServer[] = [];
-  const serverFor = (
-    protocol: string,
-    endpoints: readonly Route[],
-    names = ["http/1.1"],
-    find = routing(endpoints),
-  ): Server => {
+  const proxies = new TrustedProxies(options.trustedProxies);
+  const acceptors: Acceptor[] = [];
+  const modeOf = (wanted: TlsMode = "tls"): TlsMode => (tls === null ? "plain" : wanted);
+  const serverFor = (protocol: string, endpoints: readonly Route[]): ProtocolServer => {
     const hasDocs = endpoints.some(({ path }) => path === "/docs");
-    const port = { server: state, protocol, find, hasDocs, connections, backpressure, pipelining };
-    const serve = serveRequest.bind(null, port);
-    const server = newServer(timeouts, tls, names);
-    server.on("request", serve);
-    // Node would refuse an unknown `Expect`, without a reason. It may be ignored (RFC 9110, 10.1.1).
-    server.on("checkExpectation", serve);
-    server.on("clientError", (error: UnreadableError, socket) =>
-      refuseUnreadable(state, error, socket, pipelining.pendingResponse(socket)),
-    );
-    servers.push(server);
-    return server;
-  };
-  const open = (listen: Listen, endpoints: readonly Route[], protocol: string): Promise<AddressInfo> => {
     const find = routing(endpoints);
-    const opened = Array.from({ length: listenersDefault }, () =>
-      serverFor(protocol, endpoints, undefined, find),
+    return http1Server(
+      { server: state, protocol, find, hasDocs, connections, backpressure, pipelining },
+      timeouts,
     );
-    for (const server of opened) server.on("connection", (socket) => connections.opened(socket));
-    return listenAtOnePort(opened, listen);
+  };
+  const open = (
+    listen: Listen,
+    server: ProtocolServer,
+    mode: TlsMode,
+    count = listenersDefault,
+  ): Promise<AddressInfo> => {
+    const acceptor = new Acceptor(server, { mode, tls, proxies, connections, timeoutMs: bodyMs });
+    acceptors.push(acceptor);
+    return acceptor.listen(listen, count);
   };
 
   return {
     start: async () => {
-      const { address: host, port } = await open(options.listen, options.routes, nativeProtocol);
-      return { host, port, url: `${tls === null ? "http" : "https"}://${hostAndPort({ host, port })}` };
+      const mode = modeOf(options.mode);
+      const { address: host, port } = await open(
+        options.listen,
+        serverFor(nativeProtocol, options.routes),
+        mode,
+      );
+      return { host, port, url: `${mode === "tls" ? "https" : "http"}://${hostAndPort({ host, port })}` };
     },
-    open: async (listen, endpoints, protocol = "other") => (await open(listen, endpoints, protocol)).port,
-    openProtocol: async (listen, create, protocol = "other") => {
+    open: async (listen, endpoints, protocol = "other", mode) =>
+      (await open(listen, serverFor(protocol, endpoints), modeOf(mode))).port,
+    openProtocol: async (listen, create, protocol = "other", wanted) => {
+      const mode = modeOf(wanted);
+      let port: number | null = null;
       const server = create({
         core,
         protocol,
         connections,
-        tls,
+        mode,
+        port: () => (core.isStopping ? null : port),
         bodyMs,
-        serverFor: (endpoints, names) => serverFor(protocol, endpoints, names),
+        serverFor: (endpoints) => serverFor(protocol, endpoints),
       });
-      protocols.push(server);
-      server.listener.on("connection", (socket) => connections.opened(socket));
-      return (await listenAtOnePort([server.listener], listen)).port;
+      ({ port } = await open(listen, server, mode, 1));
+      return port;
     },
     setTls: (changed) => {
-      for (const server of servers)
-        if (server instanceof TlsServer) server.setSecureContext(tlsOptions(changed));
-      for (const protocol of protocols) protocol.setTls(changed);
+      tls = changed;
+      for (const acceptor of acceptors) acceptor.setTls(changed);
     },
     stop: async (deadlineMs) => {
       core.stop();
-      await Promise.all([closeAll(servers, deadlineMs), ...protocols.map((one) => one.stop(deadlineMs))]);
+      await Promise.all(acceptors.map((acceptor) => acceptor.stop(deadlineMs)));
     },
   };
 }
@@ -209,13 +206,11 @@ function sampleLoad(core: MemberCore, connections: Connections, backpressure: Ba
   }));
 }
 
-/** A client with an unknown certificate is treated as one without any. */
-export function tlsOptions({ cert, key, ca }: TlsCredentials) {
-  return { cert, key, ca: ca ?? undefined, requestCert: ca !== null, rejectUnauthorized: false };
-}
+/** How often idle connections are closed while the server stops. */
+const closeIdleEveryMs = 20;
 
-function newServer(timeouts: HttpTimeouts, tls: TlsCredentials | null, ALPNProtocols: string[]): Server {
-  const options = {
+function http1Server(port: Port, timeouts: HttpTimeouts): ProtocolServer {
+  const server = createServer({
     headersTimeout: timeouts.headersMs,
     // Each body has its own timer (body.ts), because Node's would also end a presence, whose body
     // stays open.
@@ -225,29 +220,28 @@ function newServer(timeouts: HttpTimeouts, tls: TlsCredentials | null, ALPNProto
     maxHeaderSize: connectionLimits.headerBytesMax,
     // app.ts checks it, so that the refusal looks like every other one.
     requireHostHeader: false,
-    // Responses and events are small, and should leave at once.
-    noDelay: true,
-  };
-  const server =
-    tls === null ? createServer(options) : createTlsServer({ ...options, ...tlsOptions(tls), ALPNProtocols });
+  });
   // Node would silently drop headers beyond a number, perhaps a precondition. `maxHeaderSize` is limit
   // enough.
   server.maxHeadersCount = 0;
-  return server;
-}
-
-/** How often idle connections are closed while the server stops. */
-const closeIdleEveryMs = 20;
-
-async function closeAll(servers: readonly Server[], deadlineMs: number): Promise<void> {
-  const deadline = setTimeout(() => {
-    for (const server of servers) server.closeAllConnections();
-  }, deadlineMs);
-  // A connection stays open after its response, for a next request that will not come.
-  const idle = setInterval(() => {
-    for (const server of servers) server.closeIdleConnections();
-  }, closeIdleEveryMs);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  clearTimeout(deadline);
-  clearInterval(idle);
+  const serve = serveRequest.bind(null, port);
+  server.on("request", serve);
+  // Node would refuse an unknown `Expect`, without a reason. It may be ignored (RFC 9110, 10.1.1).
+  server.on("checkExpectation", serve);
+  server.on("clientError", (error: UnreadableError, socket) =>
+    refuseUnreadable(port.server, error, socket, port.pipelining.pendingResponse(socket)),
+  );
+  // The acceptor listens for it. Node tracks connections and their timeouts only after this event.
+  server.emit("listening");
+  return {
+    tlsNames: ["http/1.1"],
+    serve: (socket) => void server.emit("connection", socket),
+    refusalOfPlain: (begin) => refusalOfPlain(port.server, begin),
+    stop: (closed) => {
+      server.close();
+      // A connection stays open after its response, for a next request that will not come.
+      const idle = setInterval(() => server.closeIdleConnections(), closeIdleEveryMs);
+      void closed.then(() => clearInterval(idle));
+    },
+  };
 }

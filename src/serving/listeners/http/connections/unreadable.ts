@@ -6,6 +6,7 @@
 import { STATUS_CODES, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import { RollcallError } from "../../../../base/lib/errors.ts";
+import { readProxyHeader } from "../../../../base/net/proxy-header.ts";
 import { commonHeaders } from "../response.ts";
 import { nextRequestId } from "../exchange.ts";
 import { describeProblem } from "../problem.ts";
@@ -13,6 +14,7 @@ import type { ServerState } from "../server-state.ts";
 
 export interface UnreadableError extends Error {
   readonly code?: string;
+  readonly rawPacket?: Buffer;
 }
 
 /**
@@ -30,7 +32,7 @@ export function refuseUnreadable(
   if (before?.req.complete === true && !before.headersSent) {
     socket.pause();
     before.once("close", () => {
-      if (socket.writable) socket.end(refusal(server, error));
+      if (socket.writable) socket.end(refusal(server, reasonOf(error)));
       socket.resume();
     });
     return;
@@ -39,12 +41,23 @@ export function refuseUnreadable(
   // it.
   const isTaken = ("bytesWritten" in socket && socket.bytesWritten !== 0) || before?.socket === null;
   if (!socket.writable || isTaken) socket.destroy();
-  else socket.end(refusal(server, error));
+  else socket.end(refusal(server, reasonOf(error)));
 }
 
-function refusal(server: ServerState, unreadable: UnreadableError): string {
+/** For a plain connection to a port that needs TLS. Null unless `begin` looks like HTTP/1.1 or a PROXY header. */
+export function refusalOfPlain(server: ServerState, begin: Buffer): string | null {
+  if (hasProxyHeader(begin)) return refusal(server, untrustedProxy());
+  if (!/^(?!PRI )[A-Z]+ /.test(begin.toString("latin1", 0, 16))) return null;
+  return refusal(server, badRequest("This port needs TLS. Use https:// instead of http://."));
+}
+
+interface Reason {
+  readonly status: number;
+  readonly error: RollcallError;
+}
+
+function refusal(server: ServerState, { status, error }: Reason): string {
   const requestId = nextRequestId();
-  const { status, error } = reasonOf(unreadable);
   const problem = describeProblem(error, { requestId, isRead: false, isWatch: false });
   // A request that was only late may be sent again as it is.
   const body = `${JSON.stringify({ ...problem.body, status, retryable: status === 408 }, null, 2)}\n`;
@@ -58,10 +71,8 @@ function refusal(server: ServerState, unreadable: UnreadableError): string {
   return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}\r\n${lines.join("")}\r\n${body}`;
 }
 
-function reasonOf({ code = "", message }: UnreadableError): {
-  readonly status: number;
-  readonly error: RollcallError;
-} {
+function reasonOf({ code = "", message, rawPacket }: UnreadableError): Reason {
+  if (rawPacket !== undefined && hasProxyHeader(rawPacket)) return untrustedProxy();
   switch (code) {
     case "HPE_HEADER_OVERFLOW":
       return { status: 431, error: new RollcallError("too_large", "The URL and the headers are too long.") };
@@ -71,9 +82,20 @@ function reasonOf({ code = "", message }: UnreadableError): {
         error: new RollcallError("invalid_argument", "The request did not arrive in time."),
       };
     default:
-      return {
-        status: 400,
-        error: new RollcallError("invalid_argument", `This is not a valid HTTP request: ${message}.`),
-      };
+      return badRequest(`This is not a valid HTTP request: ${message}.`);
   }
+}
+
+function hasProxyHeader(bytes: Buffer): boolean {
+  return typeof readProxyHeader(bytes) === "object";
+}
+
+function untrustedProxy(): Reason {
+  return badRequest(
+    "This member accepts one PROXY header, and only from the addresses in --trusted-proxies.",
+  );
+}
+
+function badRequest(detail: string): Reason {
+  return { status: 400, error: new RollcallError("invalid_argument", detail) };
 }

@@ -1,0 +1,156 @@
+/**
+ * One port for clients. It accepts each connection, removes what comes before the protocol, and hands the socket on:
+ *
+ * ```
+ *   PROXY header (only from a trusted proxy) ─▶ TLS or plain, by the first byte ─▶ HTTP/2, or the port's own protocol
+ * ```
+ */
+
+import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { createServer as createTlsServer, type Server as TlsServer, type TLSSocket } from "node:tls";
+import type { HostAndPort } from "../../base/lib/host-and-port.ts";
+import type { TlsCredentials, TlsMode } from "../../base/lib/tls-credentials.ts";
+import { copyClientAddress, type TrustedProxies } from "../../base/net/client-address.ts";
+import { endpointsOf, type Connections } from "../../base/net/connections.ts";
+import { beginsWithTls, firstBytes } from "../../base/net/first-bytes.ts";
+import { remoteIp } from "../../base/net/ip-address.ts";
+import { listenAtOnePort } from "./http/connections/listeners.ts";
+
+/** What a port speaks. Its sockets are plain or have finished their TLS handshake, and allow half-open connections. */
+export interface ProtocolServer {
+  /** The protocols that it offers in a TLS handshake (ALPN). */
+  readonly tlsNames?: string[];
+  readonly serve: (socket: Socket) => void;
+  readonly serveHttp2?: (socket: Socket) => void;
+  /** Its response to a plain client at a port that needs TLS. Null or absent: the client could not read any. */
+  readonly refusalOfPlain?: (begin: Buffer) => string | null;
+  /** Finishes what clients have asked for, and closes their connections. `closed` resolves when none is left. */
+  readonly stop: (closed: Promise<unknown>) => void;
+}
+
+export interface AcceptorOptions {
+  readonly mode: TlsMode;
+  /** Null only in mode `plain`. */
+  readonly tls: TlsCredentials | null;
+  readonly proxies: TrustedProxies;
+  readonly connections: Connections;
+  /** The limit for each step: the PROXY header, the first bytes after it, and the TLS handshake. */
+  readonly timeoutMs: number;
+}
+
+/** The first bytes of every HTTP/2 connection (RFC 9113, 3.4). No HTTP/1.1 connection begins with them. */
+const preface = "PRI";
+
+/** A refused client has this long to read the reason, milliseconds. */
+const lastReadMs = 1_000;
+
+export class Acceptor {
+  readonly #protocol: ProtocolServer;
+  readonly #options: AcceptorOptions;
+  /** It does not listen. It only makes the handshakes. */
+  readonly #tls: TlsServer | null;
+  readonly #listeners: Server[] = [];
+  readonly #sockets = new Set<Socket>();
+  /** The connections that the protocol does not have yet, by `endpointsOf`. */
+  readonly #opening = new Map<string, Socket>();
+
+  constructor(protocol: ProtocolServer, options: AcceptorOptions) {
+    const { mode, tls, timeoutMs } = options;
+    this.#protocol = protocol;
+    this.#options = options;
+    this.#tls =
+      mode === "plain" || tls === null
+        ? null
+        : createTlsServer({
+            ...tlsOptions(tls),
+            ALPNProtocols: protocol.tlsNames,
+            handshakeTimeout: timeoutMs,
+          });
+    this.#tls?.on("secureConnection", (socket) => this.#secured(socket));
+    this.#tls?.on("tlsClientError", (_, socket) => socket.destroy());
+  }
+
+  /** `count`: how many sockets listen. Rejects if the port is taken. */
+  listen(address: HostAndPort, count: number): Promise<AddressInfo> {
+    // Responses and events are small, and should leave at once.
+    const options = { allowHalfOpen: true, noDelay: true };
+    while (this.#listeners.length < count)
+      this.#listeners.push(createServer(options, (socket) => this.#accept(socket)));
+    return listenAtOnePort(this.#listeners, address);
+  }
+
+  /** Certificates are used from the next connection on. */
+  setTls(tls: TlsCredentials): void {
+    this.#tls?.setSecureContext(tlsOptions(tls));
+  }
+
+  /** Resolves when no connection is open. Disconnects what is left after `deadlineMs`. */
+  async stop(deadlineMs: number): Promise<void> {
+    const closed = Promise.all(this.#listeners.map((one) => new Promise((resolve) => one.close(resolve))));
+    for (const socket of this.#opening.values()) socket.destroy();
+    this.#protocol.stop(closed);
+    const deadline = setTimeout(() => {
+      for (const socket of this.#sockets) socket.destroy();
+    }, deadlineMs);
+    await closed;
+    clearTimeout(deadline);
+  }
+
+  #accept(socket: Socket): void {
+    const { connections, proxies } = this.#options;
+    connections.opened(socket);
+    if (socket.destroyed) return;
+    this.#sockets.add(socket);
+    socket.on("close", () => this.#sockets.delete(socket));
+    const isProxy = proxies.has(remoteIp(socket));
+    const hasChoice = this.#tls !== null || this.#protocol.serveHttp2 !== undefined;
+    if (isProxy || hasChoice) void this.#open(socket, isProxy);
+    else this.#protocol.serve(socket);
+  }
+
+  async #open(socket: Socket, isProxy: boolean): Promise<void> {
+    const { mode, proxies, timeoutMs } = this.#options;
+    const endpoints = endpointsOf(socket);
+    this.#opening.set(endpoints, socket);
+    socket.on("close", () => this.#opening.get(endpoints) === socket && this.#opening.delete(endpoints));
+    if (isProxy) await proxies.readHeader(socket, timeoutMs);
+    const begin = await firstBytes(socket, timeoutMs, isEnoughToChoose);
+    if (begin === null || socket.destroyed) return;
+    if (this.#tls !== null && beginsWithTls(begin)) return void this.#tls.emit("connection", socket);
+    if (mode === "tls") return refuse(socket, this.#protocol.refusalOfPlain?.(begin) ?? null);
+    this.#opening.delete(endpoints);
+    this.#handOn(socket, begin.toString("latin1", 0, preface.length) === preface);
+  }
+
+  #secured(socket: TLSSocket): void {
+    const endpoints = endpointsOf(socket);
+    const plain = this.#opening.get(endpoints);
+    // A connection that was reset has no endpoints.
+    if (plain === undefined) return void socket.destroy();
+    this.#opening.delete(endpoints);
+    copyClientAddress(plain, socket);
+    this.#handOn(socket, socket.alpnProtocol === "h2");
+  }
+
+  #handOn(socket: Socket, isHttp2: boolean): void {
+    const { serve, serveHttp2 = serve } = this.#protocol;
+    (isHttp2 ? serveHttp2 : serve)(socket);
+  }
+}
+
+function isEnoughToChoose(begin: Buffer): boolean {
+  return begin.length >= preface.length || !preface.startsWith(begin.toString("latin1"));
+}
+
+function refuse(socket: Socket, response: string | null): void {
+  if (response === null) return void socket.destroy();
+  // Closing with unread bytes would reset the connection, and the client might lose the response.
+  const timer = setTimeout(() => socket.destroy(), lastReadMs);
+  socket.on("close", () => clearTimeout(timer));
+  socket.resume().end(response);
+}
+
+/** A client with an unknown certificate is treated as one without any. */
+function tlsOptions({ cert, key, ca }: TlsCredentials) {
+  return { cert, key, ca: ca ?? undefined, requestCert: ca !== null, rejectUnauthorized: false };
+}
