@@ -175,6 +175,10 @@ export class View implements MachineView {
     return this.#all.revisionBefore(ageMs);
   }
 
+  timeOf(revision: number): number {
+    return this.#all.timeOf(revision);
+  }
+
   stateHash(): string {
     return this.#all.stateHash();
   }

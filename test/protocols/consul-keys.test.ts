@@ -149,6 +149,65 @@ test("a lock whose session ended without a release stays free for the lock delay
   expect((await ask("PUT", `/kv/quick?acquire=${next}`)).json).toBe(true);
 });
 
+/** The key `lock` has just lost its session, which had this delay. `acquire` tries it with another session. */
+async function afterEndOfSession(LockDelay: string) {
+  const served = await serveConsul();
+  const { ask } = served;
+  const [first, next] = [await createSession(ask, { LockDelay }), await createSession(ask, { TTL: "1h" })];
+  await ask("PUT", `/kv/lock?acquire=${first}`);
+  await ask("PUT", `/session/destroy/${first}`);
+  const acquire = async (): Promise<boolean> => (await ask("PUT", `/kv/lock?acquire=${next}`)).json;
+  return { ...served, acquire };
+}
+
+test.each([
+  [29_999, false],
+  [30_000, true],
+])("%i ms after a session with a lock delay of 30 s has ended, the first attempt gets %s", async (ms, gets) => {
+  const { member, acquire } = await afterEndOfSession("30s");
+  member.advance(ms);
+  expect(await acquire()).toBe(gets);
+});
+
+test("a write to the key neither ends its lock delay nor starts it again", async () => {
+  const { ask, member, acquire } = await afterEndOfSession("30s");
+  member.advance(20_000);
+  await ask("PUT", "/kv/lock", "during the delay");
+  member.advance(9_000);
+  expect(await acquire()).toBe(false);
+  member.advance(1_000);
+  await ask("PUT", "/kv/lock", "after the delay");
+  expect(await acquire()).toBe(true);
+});
+
+test("a lock delay lasts, and ends, when later writes have displaced the end of the session from the events", async () => {
+  const { ask, member, acquire } = await afterEndOfSession("30s");
+  const { revision } = member.registry;
+  for (let i = 0; member.registry.compactedRevision <= revision; i += 1)
+    await ask("PUT", "/kv/large", String(i).padEnd(1_500_000));
+  expect(await acquire()).toBe(false);
+  member.advance(30_000);
+  expect(await acquire()).toBe(true);
+});
+
+test("a lock delay ends after the first attempt at the latest, whatever the log says", async () => {
+  const { acquire } = await afterEndOfSession("50ms");
+  expect(await acquire()).toBe(false);
+  await expect.poll(acquire).toBe(true);
+});
+
+test("a PUT and a transaction take the same values, and refuse larger ones in the words that Terraform knows", async () => {
+  const { ask } = await serveConsul();
+  const write = async (bytes: number) => [
+    await ask("PUT", "/kv/a", "x".repeat(bytes)),
+    await ask("PUT", "/txn", [{ KV: { Verb: "set", Key: "b", Value: btoa("x".repeat(bytes)) } }]),
+  ];
+  const largest = 1.5 * 1024 * 1024 - 16;
+  expect(await write(largest)).toMatchObject([{ status: 200 }, { status: 200 }]);
+  const refused = { status: 413, text: expect.stringContaining("too large") };
+  for (const bytes of [largest + 1, 5_000_000]) expect(await write(bytes)).toMatchObject([refused, refused]);
+});
+
 test("a transaction changes all of its keys or none", async () => {
   const { ask } = await serveConsul();
   const KV = (Verb: string, Key: string, more: object = {}): object => ({ KV: { Verb, Key, ...more } });
@@ -225,7 +284,6 @@ test("what is not valid is refused with the reason", async () => {
   expect(await ask("PUT", "/kv/a?flags=-1")).toMatchObject({ status: 400 });
   expect(await ask("PUT", "/kv/a?flags=18446744073709551616")).toMatchObject({ status: 400 });
   expect(await ask("PUT", "/kv/")).toMatchObject({ status: 400 });
-  expect(await ask("PUT", "/kv/a", "x".repeat(600_000))).toMatchObject({ status: 413 });
   expect(await ask("PUT", "/txn", [{ KV: { Verb: "explode", Key: "a" } }])).toMatchObject({ status: 400 });
   expect(await ask("PUT", "/txn", "nonsense")).toMatchObject({ status: 400 });
   expect(await ask("PUT", "/session/create", { TTL: "soon" })).toMatchObject({ status: 400 });

@@ -132,6 +132,8 @@ function consistencyOf(call: HttpCall): ConsulCall["consistency"] {
 function refusal({ code, message }: RollcallError): HttpResponse {
   const { status } = problemKinds[code];
   if (code === "no_leader") return text(500, "No cluster leader");
+  // Terraform and OpenTofu split their state only after an error with these words.
+  if (code === "too_large") return text(status, `Request too large: ${message}`);
   return text(status === 401 ? 403 : Math.min(status, 500), message);
 }
 

@@ -123,6 +123,12 @@ export class EventWindow {
     return low;
   }
 
+  /** The cluster time of this revision, or of the oldest event if that is newer. Null if the window has neither. */
+  timeOf(revision: number): number | null {
+    if (this.size === 0 || revision > this.#newest) return null;
+    return this.#ofRevision(Math.max(revision, this.#newest - this.size + 1)).at;
+  }
+
   /** @param newest The registry's revision. It is the revision of the newest event, also when the window is empty. */
   since(revision: number, newest: number): EventsSince {
     const missed = Math.max(0, newest - revision);

@@ -246,6 +246,10 @@ export class Machine implements MachineView {
     return this.#state.events.revisionAt(this.#state.registry.now - ageMs, this.revision);
   }
 
+  timeOf(revision: number): number {
+    return this.#state.events.timeOf(revision) ?? this.#state.registry.now;
+  }
+
   get compactedRevision(): number {
     return this.#state.events.compactedRevision(this.revision);
   }

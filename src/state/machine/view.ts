@@ -24,6 +24,8 @@ export interface MachineView extends RegistryView, KeyspaceView {
   eventsSince(revision: number): EventsSince;
   /** The revision of this many milliseconds ago, or `compactedRevision` if that is newer. */
   revisionBefore(ageMs: number): number;
+  /** The cluster time of this revision. A later time if its event is no longer kept. */
+  timeOf(revision: number): number;
   readonly usage: UsageView;
   readonly administration: AdministrationView;
   /** All quotas with what is used of them, in no order. */

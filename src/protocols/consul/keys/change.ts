@@ -16,7 +16,7 @@ import { stillDrained } from "../../common/keys/drained-providers.ts";
 import { compareText } from "../../../base/lib/names.ts";
 import { fromIndex } from "../blocking.ts";
 import { entriesOf, entryOf, keysIn, nameText, packContent, type Content, type Entry } from "./entry.ts";
-import { isDelayed } from "./lock-delay.ts";
+import { LockDelays } from "./lock-delay.ts";
 import { sessionDataOf } from "./session-data.ts";
 
 /** The names are those of https://developer.hashicorp.com/consul/api-docs/txn#kv-operations */
@@ -219,7 +219,7 @@ function decide(caller: Caller, change: Change, present: Entry | null): Decision
       if (lease === null) return new RollcallError("unavailable", `invalid session "${session}"`);
       const { lockDelayMs } = sessionDataOf(lease);
       if (present?.session === session) return write(caller, change, present, { lockDelayMs });
-      if (present !== null && (present.session !== "" || isDelayed(present)))
+      if (present !== null && (present.session !== "" || delayMsOf(caller, present) > 0))
         return refusal(change, "is locked already");
       return write(caller, change, present, {
         session,
@@ -252,27 +252,34 @@ function decide(caller: Caller, change: Change, present: Entry | null): Decision
   }
 }
 
+/** The lock delay that is left. None of it has passed while a session holds the key, or since a write of this transaction. */
+function delayMsOf(caller: Caller, entry: Entry): number {
+  if (entry.session !== "" || entry.modRevision === pending) return entry.lockDelayMs;
+  return caller.core.shared(LockDelays).remainingMs(caller, entry);
+}
+
 function refusal({ name }: Change, why: string): RollcallError {
   return new RollcallError("precondition_failed", `key "${nameText(name)}" ${why}`);
 }
 
 function write(
-  { view }: Caller,
+  caller: Caller,
   { name, value, flags }: Change,
   present: Entry | null,
   changes: Partial<Content & Pick<Entry, "session">> = {},
 ): Decision {
-  const { session = present?.session ?? "", ...content } = changes;
-  const { lockIndex = 0, lockDelayMs = 0 } = present ?? {};
-  const after = { lockIndex, lockDelayMs, ...content, flags, value, name, session };
-  const packed = packContent(after);
-  if (present !== null && present.session === session && packContent(present).equals(packed))
+  const wanted = { ...(present ?? nothing), ...changes, flags, value, name };
+  const { session } = wanted;
+  if (present?.session === session && packContent(present).equals(packContent(wanted)))
     return { operations: [], after: present };
+  // The delay counts from the key's last change, so a write keeps only what is left of it.
+  const lockDelayMs = changes.lockDelayMs ?? (present === null ? 0 : delayMsOf(caller, present));
+  const after = { ...wanted, lockDelayMs };
   const lease = session === "" ? "" : keyRoots.consul + session;
   const key = keyRoots.consul + name;
-  const instance = stillDrained(view, key, describedInstance(name, value, session !== ""));
+  const instance = stillDrained(caller.view, key, describedInstance(name, value, session !== ""));
   return {
-    operations: [{ kind: "put", name: key, value: packed, lease, instance }],
+    operations: [{ kind: "put", name: key, value: packContent(after), lease, instance }],
     after: { ...after, createRevision: present?.createRevision ?? pending, modRevision: pending },
   };
 }

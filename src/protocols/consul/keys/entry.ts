@@ -4,6 +4,7 @@
  */
 
 import { RollcallError } from "../../../base/lib/errors.ts";
+import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
 import { keyRoots, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
 import { readKeys, shownService } from "../../common/keys/consumer-keys.ts";
@@ -29,6 +30,8 @@ export interface Entry {
 export type Content = Pick<Entry, "flags" | "lockIndex" | "lockDelayMs" | "value">;
 
 const headBytes = 16;
+
+export const valueBytesMax = keyspaceLimits.keyValueBytes - headBytes;
 
 export function packContent({ flags, lockIndex, lockDelayMs, value }: Content): Buffer {
   const bytes = Buffer.alloc(headBytes + value.length);

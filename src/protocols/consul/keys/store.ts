@@ -15,10 +15,7 @@ import { queryHeaders, reaches, seenRevision, waitMsOf } from "../blocking.ts";
 import { hasFlag, type ConsulCall } from "../call.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { changeKeys, revisionOf, treeOf, type Change } from "./change.ts";
-import { entriesOf, entryJson, entryOf, keysIn, nameText } from "./entry.ts";
-
-/** As in Consul. */
-const valueBytesMax = 512 * 1024;
+import { entriesOf, entryJson, entryOf, keysIn, nameText, valueBytesMax } from "./entry.ts";
 
 export async function readKeys(call: ConsulCall): Promise<HttpResponse> {
   const isList = hasFlag(call, "keys");
