@@ -6,9 +6,9 @@ import { expect, test } from "vitest";
 import { exportArchive, readArchive } from "../../src/protocols/nacos/configuration-archive.ts";
 import { listConfigurations } from "../../src/protocols/nacos/configurations.ts";
 import { configurationEndpoints } from "../../src/protocols/nacos/endpoints.ts";
-import { unzipTexts, zipTexts } from "../../src/protocols/nacos/zip.ts";
+import { filesInZip, unzip, zipTexts } from "../../src/protocols/nacos/zip.ts";
 import { RollcallError } from "../../src/base/lib/errors.ts";
-import { finish } from "../../src/base/lib/steps.ts";
+import { finish, type Steps } from "../../src/base/lib/steps.ts";
 import { inTurns } from "../../src/serving/long-work.ts";
 import { policies } from "../../src/serving/policy.ts";
 import { until } from "../native/harness.ts";
@@ -395,16 +395,96 @@ test("a ZIP that is too large, understates its size, or is not UTF-8 is refused 
   expect(member.registry.keyBytes).toBe(0);
 });
 
-test("a damaged ZIP is read or refused", async () => {
-  const valid = zipSync(
-    { "G/a": strToU8("limit: 20\n".repeat(20)), "G/b": strToU8("b") },
-    { mtime: "2026-01-01" },
+const exported = {
+  ".metadata.yml": "metadata:\n- {dataId: app, group: G, desc: größe}\n",
+  "G/app": "\ufeffa\r\n",
+};
+const moved = (files: Record<string, string>, move: (path: string) => string): Record<string, string> =>
+  Object.fromEntries(Object.entries(files).map(([path, text]) => [move(path), text]));
+const utf16 = Buffer.from(`\ufeff${exported[".metadata.yml"].replaceAll("\n", "\r\n")}`, "utf16le");
+const [binary, content] = [Uint8Array.of(0, 0xff), strToU8(exported["G/app"])];
+
+test.each([
+  ["with its folder", zipOf(moved(exported, (path) => `Downloads/export/${path}`))],
+  ["by PowerShell 5", zipOf(moved(exported, (path) => `export/${path}`.replaceAll("/", "\\")))],
+  ["by tar", zipOf({ "./": "", ...moved(exported, (path) => `./${path}`) })],
+  ["with a byte order mark", zipOf({ ...exported, ".metadata.yml": `\ufeff${exported[".metadata.yml"]}` })],
+  ["with metadata in UTF-16", zipSync({ ".metadata.yml": utf16, "G/app": content })],
+  [
+    "on a Mac",
+    zipSync({
+      "export/.metadata.yml": strToU8(exported[".metadata.yml"]),
+      "export/G/app": content,
+      "export/G/.DS_Store": binary,
+      "export/G/._app": binary,
+      "__MACOSX/export/._.metadata.yml": binary,
+    }),
+  ],
+])("an export that was packed again %s is imported as it was", async (_, zip) => {
+  const { ask, upload } = await serveConfigurations();
+  expect((await upload(zip)).json.data).toEqual({ succCount: 1, skipCount: 0 });
+  expect((await ask("GET", `cs/configs?${app}&show=all`)).json).toMatchObject({
+    content: exported["G/app"],
+    desc: "größe",
+  });
+});
+
+test("without metadata a folder around the groups is recognized, and a ZIP that may mean two things is refused", async () => {
+  const { member, upload, read } = await serveConfigurations();
+  const two = { ...moved(exported, (path) => `a/${path}`), ...moved(exported, (path) => `b/${path}`) };
+  expect((await upload(zipOf(two))).text).toContain("one export in a/ and another in b/");
+  expect((await upload(zipOf({ "a/notes": "", "a/G/app": "1" }))).text).toContain(
+    "at its top and another in a/",
   );
+  expect(member.registry.keyBytes).toBe(0);
+  await upload(zipOf({ "export/G/app": "1", "export/.DS_Store": "" }));
+  expect(await read()).toBe("1");
+});
+
+test("a configuration with the name of a system's file is imported if the metadata lists it", async () => {
+  const { upload } = await serveConfigurations();
+  const zip = zipOf({ ".metadata.yml": "metadata:\n- {dataId: ._a, group: G}\n", "G/._a": "1" });
+  expect((await upload(zip)).json.data).toEqual({ succCount: 1, skipCount: 0 });
+});
+
+test("a changed byte, encryption, and a name in a code page are each named, and nothing is imported", async () => {
+  const { member, upload } = await serveConfigurations();
+  const refusalAfter = async (text: string, offset: number, byte: number): Promise<string> => {
+    const zip = Buffer.from(zipSync({ "G/a": strToU8("1"), "G/b": strToU8("limit") }, { level: 0 }));
+    zip[zip.lastIndexOf(text) + offset] = byte;
+    return (await upload(zip)).text;
+  };
+  expect(await refusalAfter("limit", 0, 0x4c)).toContain("G/b is damaged: its CRC is wrong");
+  expect(await refusalAfter("PK\x01\x02", 8, 1)).toContain("G/b is encrypted");
+  expect(await refusalAfter("G/b", 2, 0x81)).toContain("the name G/\ufffd is not UTF-8");
+  expect(member.registry.keyBytes).toBe(0);
+});
+
+function* contentsOf(zip: Uint8Array): Steps<string[]> {
+  const contents = [];
+  for (const file of (yield* filesInZip(zip)).values()) contents.push(String(yield* unzip(file, 1_000)));
+  return contents;
+}
+
+test.each([
+  [
+    "zip -X -fz FILE -",
+    "UEsDBC0AAAAAAGdtml3O0kA2//////////8BABQALQEAEAAJAAAAAAAAAAkAAAAAAAAAbGltaXQ6IDIwUEsBAh4DLQAAAAAAZ22aXc7SQDYJAAAA/////wEADAAAAAAAAQAAAIARAAAAAC0BAAgACQAAAAAAAABQSwYGLAAAAAAAAAAeAy0AAAAAAAAAAAABAAAAAAAAAAEAAAAAAAAAOwAAAAAAAAA8AAAAAAAAAFBLBgcAAAAAdwAAAAAAAAABAAAAUEsFBgAAAAABAAEAOwAAAP////8AAA==",
+  ],
+  [
+    "zip -X - -",
+    "UEsDBC0ACAAIAGdtml0AAAAA//////////8BABQALQEAEAAAAAAAAAAAAAAAAAAAAAAAy8nMzSyxUjAyAABQSwcIztJANgsAAAAAAAAACQAAAAAAAABQSwECHgMtAAgACABnbZpdztJANgsAAAAJAAAAAQAAAAAAAAABAAAAgBEAAAAALVBLBQYAAAAAAQABAC8AAABWAAAAAAA=",
+  ],
+])("ZIP64, and sizes that follow their file, are read as `%s` writes them", (_, zip) => {
+  expect(finish(contentsOf(Buffer.from(zip, "base64")))).toEqual(["limit: 20"]);
+});
+
+test("a damaged ZIP is refused, or gives only contents that were packed", async () => {
+  const texts = ["limit: 20\n".repeat(20), "b"];
+  const valid = zipSync({ "G/a": strToU8(texts[0]!), "G/b": strToU8(texts[1]!) }, { mtime: "2026-01-01" });
   await checkAsyncProperty("nacos-configurations", 300, damaged(fc.constant(valid)), async (zip) => {
-    const outcome = await inTurns(
-      unzipTexts(zip, () => 1_000),
-      null,
-    ).catch((error: unknown) => error);
-    expect(outcome instanceof Map || outcome instanceof RollcallError).toBe(true);
+    const outcome = await inTurns(contentsOf(zip), null).catch((error: unknown) => error);
+    if (!(outcome instanceof RollcallError))
+      expect(texts).toEqual(expect.arrayContaining(outcome as string[]));
   });
 });

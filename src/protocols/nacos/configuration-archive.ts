@@ -3,10 +3,12 @@
  * `.metadata.yml`. Nacos' older format has only application names, in `.meta.yml`.
  */
 
+import { isUtf8 } from "node:buffer";
 import { parse, stringify } from "yaml";
 import { z } from "zod";
 import type { ConfigurationName } from "../../state/keyspace/configuration-keys.ts";
 import { keyspaceLimits } from "../../state/keyspace/limits.ts";
+import { decodeText } from "../../base/lib/decode-text.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Steps } from "../../base/lib/steps.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
@@ -15,7 +17,7 @@ import type { Caller } from "../../serving/contract.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { configurationResource, type Listed, type Publication } from "./configurations.ts";
 import { decodeConfiguration } from "./stored-configuration.ts";
-import { unzipTexts, zippedFilesMax, zipTexts } from "./zip.ts";
+import { filesInZip, unzip, zippedFilesMax, zipTexts, type ZippedFile } from "./zip.ts";
 
 const metadataFile = ".metadata.yml";
 const oldMetadataFile = ".meta.yml";
@@ -94,22 +96,28 @@ export function readArchive(caller: Caller, zip: Uint8Array, namespace: string):
 }
 
 function* archiveIn(caller: Caller, zip: Uint8Array, namespace: string): Steps<Archive> {
-  const files = yield* unzipTexts(zip, (path) =>
-    path === metadataFile ? metadataBytesMax : keyspaceLimits.keyValueBytes,
-  );
-  const items = yield* readMetadata(files.get(metadataFile));
-  const appNames = readOldMetadata(files.get(oldMetadataFile) ?? "");
+  const files = yield* filesInZip(zip);
+  const root = rootOf([...files.keys()].filter((path) => !addedBySystem.test(path)));
+  const items = yield* readMetadata(yield* metadataText(files.get(root + metadataFile)));
+  const appNames = readOldMetadata((yield* metadataText(files.get(root + oldMetadataFile))) ?? "");
   const configurations = [];
-  const unrecognized = [...(items?.keys() ?? [])].filter((path) => !files.has(path));
-  for (const [path, content] of files) {
+  const unrecognized = [...(items?.keys() ?? [])].filter((path) => !files.has(root + path));
+  for (const file of files.values()) {
     yield;
+    const path = file.path.startsWith(root) ? file.path.slice(root.length) : "";
     if (path === metadataFile || path === oldMetadataFile) continue;
     const name = nameAt(path);
     const item = items?.get(path);
+    if (item === undefined && addedBySystem.test(file.path)) continue;
     if (name === null || (items !== null && item === undefined)) {
-      unrecognized.push(path);
+      unrecognized.push(file.path);
       continue;
     }
+    // The content is a value, so it keeps its line breaks and its byte order mark.
+    const bytes = yield* unzip(file, keyspaceLimits.keyValueBytes);
+    if (!isUtf8(bytes))
+      throw new RollcallError("invalid_argument", `${file.path} is not UTF-8. Save it as UTF-8.`);
+    const content = bytes.toString();
     const fields = item ?? {
       type: typeByExtension(name.dataId),
       appName: appNames.get(oldMetadataKey(name)),
@@ -130,6 +138,41 @@ function* archiveIn(caller: Caller, zip: Uint8Array, namespace: string): Steps<A
   caller.signal.throwIfAborted();
   for (const { name } of configurations) caller.must("write", configurationResource(name));
   return { configurations, unrecognized };
+}
+
+/** The files that macOS and Windows add to a folder, or to its ZIP. */
+const addedBySystem = /(?:^|\/)(?:__MACOSX\/|(?:\.DS_Store|\._[^/]*|Thumbs\.db)$)/;
+
+/**
+ * The folder of the archive that has the groups, with a slash at its end, or "". An export that was unpacked is often
+ * packed again with its folder. Throws `invalid_argument` if that folder is not certain.
+ */
+function rootOf(paths: readonly string[]): string {
+  const all = paths.map((path) => path.split("/"));
+  const metadata = all.filter((parts) => [metadataFile, oldMetadataFile].includes(parts.at(-1)!));
+  if (metadata.some((parts) => parts.length === 1)) return "";
+  // Without metadata only the depth tells, because a configuration is GROUP/DATA_ID.
+  const folders =
+    metadata.length > 0
+      ? metadata.map((parts) => parts.slice(0, -1))
+      : all.filter((parts) => parts.length > 1).map((parts) => parts.slice(0, -2));
+  const [root = "", other] = new Set(folders.map((parts) => parts.map((part) => `${part}/`).join("")));
+  if (other === undefined) return root;
+  const [one, two] = [root, other].map((folder) => (folder === "" ? "at its top" : `in ${folder}`));
+  throw new RollcallError(
+    "invalid_argument",
+    `The ZIP seems to have one export ${one} and another ${two}. Pack one export, with a file GROUP/DATA_ID for each configuration.`,
+  );
+}
+
+function* metadataText(file: ZippedFile | undefined): Steps<string | undefined> {
+  if (file === undefined) return undefined;
+  const bytes = yield* unzip(file, metadataBytesMax);
+  try {
+    return decodeText(bytes);
+  } catch (error) {
+    throw new RollcallError("invalid_argument", `${file.path} cannot be read: ${(error as Error).message}.`);
+  }
 }
 
 const optional = z.string().optional();
