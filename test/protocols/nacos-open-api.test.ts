@@ -173,3 +173,22 @@ test("health paths need no token, and readiness follows the member", async () =>
   expect(await pass(readiness)).not.toContain(true);
   expect(await pass(families.map((path) => `${path}/liveness`))).not.toContain(false);
 });
+
+test("Prometheus gets the instances of all namespaces, of one, or of one name in all groups", async () => {
+  const { ask } = await serveHttp();
+  const metadata = JSON.stringify({ "a.b-c": "1", "2/x": "2", version: "3" });
+  await ask("POST", "ns/instance?serviceName=web&ip=10.0.0.1&port=1&clusterName=east", { metadata });
+  await ask("POST", "ns/instance?serviceName=web&groupName=G&ip=10.0.0.1&port=2&enabled=false");
+  await ask("POST", "ns/instance?serviceName=db&ip=::1&port=3");
+  await ask("POST", "ns/instance?serviceName=web&namespaceId=team&ip=10.0.0.1&port=4");
+  const list = async (path: string): Promise<Fields[]> =>
+    (await ask("GET", `../prometheus${path}`)).json as Fields[];
+  const targets = async (path: string) => (await list(path)).flatMap((group) => group.targets).toSorted();
+  expect(await targets("")).toEqual(["10.0.0.1:1", "10.0.0.1:2", "10.0.0.1:4", "[::1]:3"]);
+  expect(await targets("/namespaceId/team")).toEqual(["10.0.0.1:4"]);
+  expect(await targets("/namespaceId/none")).toEqual([]);
+  expect(await list("/namespaceId/public/service/web")).toEqual([
+    { targets: ["10.0.0.1:2"], labels: { __meta_clusterName: "DEFAULT" } },
+    { targets: ["10.0.0.1:1"], labels: { __meta_clusterName: "east", a_b_c: "1", _2_x: "2", version: "3" } },
+  ]);
+});

@@ -9,6 +9,7 @@ import * as configurations from "./http-configurations.ts";
 import * as history from "./http-history.ts";
 import * as instances from "./http-instances.ts";
 import * as namespaces from "./http-namespaces.ts";
+import { listTargets } from "./http-prometheus.ts";
 import { serverInfoRoutes } from "./http-server-info.ts";
 import * as services from "./http-services.ts";
 
@@ -57,6 +58,9 @@ export const nacosRoutes: readonly Route[] = [
   route("GET", "v1/ns/catalog/services", list, services.catalogServices),
   route("GET", "v1/ns/catalog/service", read, services.catalogService),
   route("GET", "v1/ns/catalog/instances", read, services.catalogInstances),
+  route("GET", "prometheus", list, listTargets),
+  route("GET", "prometheus/namespaceId/{namespaceId}", list, listTargets),
+  route("GET", "prometheus/namespaceId/{namespaceId}/service/{service}", list, listTargets),
 
   route("GET", "v1/cs/configs", readConfiguration, readVersion1),
   route("POST", "v1/cs/configs", writeConfiguration, writeVersion1),

@@ -6,6 +6,7 @@ import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { read, type Endpoint, type EndpointCall } from "../../serving/listeners/http/endpoint.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { matches } from "../../state/registry/query.ts";
+import { labelName } from "../common/prometheus-labels.ts";
 import { listedServices } from "../common/services.ts";
 import { policies } from "../../serving/policy.ts";
 import {
@@ -107,9 +108,4 @@ function targetOf(instance: Instance): TargetGroup {
       Object.entries(labels).map(([name, value]) => [`__meta_rollcall_${name}`, value]),
     ),
   };
-}
-
-/** Label names have letters, digits and underscores only. */
-function labelName(key: string): string {
-  return key.replaceAll(/[^A-Za-z0-9_]/g, "_");
 }
