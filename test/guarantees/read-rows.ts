@@ -49,7 +49,7 @@ export const notAsked: Readonly<Record<string, readonly string[]>> = {
   "it writes, or is part of a write": ofZooKeeper(
     "create create2 createContainer delete setData setAcl check multi",
   ),
-  "its response has no data": ofZooKeeper("auth ping sync removeWatches closeSession"),
+  "its response has no data": ofZooKeeper("auth sasl ping sync removeWatches closeSession"),
 };
 
 /** Their responses have no names or values, or are always empty. So only the rows about statuses can fail for them. */

@@ -163,11 +163,14 @@ async function afterEndOfSession(LockDelay: string) {
 test.each([
   [29_999, false],
   [30_000, true],
-])("%i ms after a session with a lock delay of 30 s has ended, the first attempt gets %s", async (ms, gets) => {
-  const { member, acquire } = await afterEndOfSession("30s");
-  member.advance(ms);
-  expect(await acquire()).toBe(gets);
-});
+])(
+  "%i ms after a session with a lock delay of 30 s has ended, the first attempt gets %s",
+  async (ms, gets) => {
+    const { member, acquire } = await afterEndOfSession("30s");
+    member.advance(ms);
+    expect(await acquire()).toBe(gets);
+  },
+);
 
 test("a write to the key neither ends its lock delay nor starts it again", async () => {
   const { ask, member, acquire } = await afterEndOfSession("30s");

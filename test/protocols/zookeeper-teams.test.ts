@@ -152,3 +152,34 @@ test("a client whose token was removed cannot keep its session by reconnecting",
   }
   expect(leader.member.registry.lease(sessionName(a.session.id))).toBeNull();
 });
+
+/** The client's side of DIGEST-MD5, by RFC 2831. It checks the server's proof, as real clients do. */
+async function logInBySasl(client: ZooKeeperClient, user: string, password: string): Promise<void> {
+  const send = async (text: string) => (await client.ask("sasl", (request) => request.text(text))).text();
+  const md5 = (text: string, as: "hex" | "binary" = "hex") =>
+    createHash("md5").update(text, "latin1").digest(as);
+  const nonce = /nonce="(.+?)"/.exec(await send(""))![1];
+  const key = md5(`${md5(`${user}:zk-sasl-md5:${password}`, "binary")}:${nonce}:c`);
+  const proof = (method: string) => md5(`${key}:${nonce}:00000001:c:auth:${md5(`${method}:zookeeper/h`)}`);
+  const fields = `realm="zk-sasl-md5",nonce="${nonce}",nc=00000001,cnonce="c",digest-uri="zookeeper/h"`;
+  expect(await send(`username="${user}",${fields},response=${proof("AUTHENTICATE")}`)).toBe(
+    `rspauth=${proof("")}`,
+  );
+}
+
+test("a login by SASL with the token as user name and password gives the rights of that token", async () => {
+  const client = await (await twoTeams()).connect();
+  await logInBySasl(client, "a", "a");
+  await createAll(client, "/teams", "/teams/a");
+  await expect(client.create("/teams/b")).rejects.toThrow("noAuth");
+});
+
+test.each([
+  ["kafka", "a"],
+  ["a", "wrong"],
+  ["wrong", "wrong"],
+])("a login by SASL as %s with the password %s fails, and ends the connection", async (user, password) => {
+  const client = await (await twoTeams()).connect();
+  await expect(logInBySasl(client, user, password)).rejects.toThrow("authFailed");
+  await client.closed();
+});

@@ -23,6 +23,7 @@ import { readTogether, writeTogether } from "./multi.ts";
 import { seesNode } from "./node-rights.ts";
 import { operationName, operations } from "./operations.ts";
 import { serveRead } from "./reads.ts";
+import { SaslExchange, SaslRefusals } from "./sasl.ts";
 import { Session } from "./session.ts";
 import { pathOf } from "./tree.ts";
 import { Watches, type Watcher, type WatchEvent } from "./watches.ts";
@@ -52,6 +53,7 @@ export class Connection implements Watcher {
   readonly #socket: Socket;
   readonly #watches: Watches;
   readonly #login: Login;
+  readonly #sasl = new SaslExchange();
   readonly #subscription: Subscription;
   /** Null until the client has said which session it has. */
   #session: Session | null = null;
@@ -235,6 +237,8 @@ export class Connection implements Watcher {
     // ZooKeeper promises that a client is notified of a change before it can read it.
     await this.#caller.keysDelivered();
     const response = new JuteWriter().int(number).long(this.#caller.view.revision).int(code);
+    // Java's client reads a SASL message from this response even after an error.
+    if (code !== 0 && operation === operations.sasl) response.buffer(null);
     this.#send(code === 0 ? response.append(body) : response);
   }
 
@@ -252,6 +256,15 @@ export class Connection implements Watcher {
         const request = new JuteReader(bytes);
         request.int();
         return this.#claim(session, this.#login.add(request.text(), request.text()));
+      }
+      case operations.sasl: {
+        const step = this.#sasl.step(new JuteReader(bytes).buffer());
+        if (step === null) throw this.#core.shared(SaslRefusals).refuse(this.#login.request.address);
+        response.text(step.reply);
+        return this.#claim(
+          session,
+          step.password === null ? null : this.#login.add("digest", `sasl:${step.password}`),
+        );
       }
       case operations.closeSession:
         this.#isEnding = true;
@@ -275,7 +288,12 @@ export class Connection implements Watcher {
   }
 }
 
-const ofSession = new Set<number>([operations.ping, operations.auth, operations.closeSession]);
+const ofSession = new Set<number>([
+  operations.ping,
+  operations.auth,
+  operations.sasl,
+  operations.closeSession,
+]);
 
 const writes = new Set<number>([
   operations.create,
