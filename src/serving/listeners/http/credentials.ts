@@ -15,7 +15,7 @@ export function credentialsOf(socket: Socket, authorization?: string, token?: st
 
 /**
  * The token, or the password of Basic authentication: clients that know only an address can have the token in it, as
- * `http://:TOKEN@HOST:PORT`.
+ * `http://any:TOKEN@HOST:PORT`.
  */
 function tokenIn(header = ""): string | null {
   const [, scheme = "", credentials = ""] = /^(Basic|Bearer) +([\x21-\x7e]{1,2048})\s*$/i.exec(header) ?? [];
