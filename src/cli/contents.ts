@@ -1,8 +1,8 @@
 /** The values of keys and configurations: from arguments and files, and to standard output. */
 
-import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import type { Command } from "commander";
+import { readFileBytes } from "../base/config/text-file.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { print } from "./output.ts";
 
@@ -12,11 +12,11 @@ export const fileOption = [
 ] as const;
 
 /** `file`: a path, or - for standard input. */
-export async function bytesOfFile(file: string): Promise<Buffer> {
+export async function bytesOfFile(file: string, exitCode: number = exitCodes.usage): Promise<Buffer> {
   try {
-    return await (file === "-" ? buffer(process.stdin) : readFile(file));
+    return file === "-" ? await buffer(process.stdin) : readFileBytes(file, file);
   } catch (error) {
-    throw new CommandFailure(exitCodes.usage, `${file} cannot be read: ${(error as Error).message}.`);
+    throw new CommandFailure(exitCode, (error as Error).message);
   }
 }
 

@@ -1,7 +1,8 @@
 /** The options that every command has. */
 
-import { readFileSync } from "node:fs";
 import { InvalidArgumentError, Option, type Command } from "commander";
+import { ConfigError } from "../base/config/start-error.ts";
+import { readPem } from "../base/config/text-file.ts";
 import { duration } from "./arguments.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { outputFormats, type OutputFormat } from "./output.ts";
@@ -61,13 +62,14 @@ export function trustCa(file: string): void {
       exitCodes.usage,
       `Node ${process.version} does not take a CA file while it runs. Set NODE_EXTRA_CA_CERTS=${file} instead, or use a newer Node.`,
     );
+  const what = `The CA file ${file}`;
   try {
-    const ca = readFileSync(file, "utf8");
-    tls.setDefaultCACertificates([...tls.getCACertificates("default"), ca]);
+    tls.setDefaultCACertificates([...tls.getCACertificates("default"), readPem(what, file)]);
   } catch (error) {
+    const { message } = error as Error;
     throw new CommandFailure(
       exitCodes.usage,
-      `The CA file ${file} cannot be used: ${(error as Error).message}`,
+      error instanceof ConfigError ? message : `${what} cannot be used: ${message}`,
     );
   }
 }

@@ -1,7 +1,6 @@
 /** `rollcall link run`, `reverse` and `remove`: turns options into a link, and its failures into exit statuses. */
 
 import { once } from "node:events";
-import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { createSecureContext } from "node:tls";
 import { Registry, RegistryError } from "../client/registry.ts";
@@ -20,6 +19,8 @@ import { LinkMetrics } from "../base/observability/link-metrics.ts";
 import { createLogger, silentLogger } from "../base/observability/logger.ts";
 import { onStopSignals } from "../cluster/runtime/stop-signals.ts";
 import type { Context } from "./context.ts";
+import { readFirstLine, readPem } from "../base/config/text-file.ts";
+import { cleanToken, tokenRule } from "../base/lib/access-token.ts";
 import { CommandFailure, exitCodeOf, exitCodes } from "./exit-codes.ts";
 import { existingLink } from "./link-status.ts";
 import { note } from "./output.ts";
@@ -206,20 +207,22 @@ async function credentialsOf(options: CredentialOptions, url: string): Promise<L
     remoteKeyFile,
   } = options;
   const secret = async (): Promise<string | null> =>
-    (file === undefined ? process.env["ROLLCALL_REMOTE_SECRET"] : await readFile(file, "utf8"))?.trim() ||
-    null;
+    (file === undefined ? process.env["ROLLCALL_REMOTE_SECRET"]?.trim() : readFirstLine(file, file)) || null;
   try {
     const { kind, isTls } = parseAddress(url);
-    const [ca, cert, key] = await Promise.all(
-      [remoteCaFile, remoteCertFile, remoteKeyFile].map(async (one) => one && readFile(one)),
+    const [ca, cert, key] = [remoteCaFile, remoteCertFile, remoteKeyFile].map(
+      (one) => one && Buffer.from(readPem(one, one)),
     );
     if (!isTls && (ca ?? cert ?? key) !== undefined)
       throw new Error(`certificates need a URL that begins with ${kind}+tls://`);
     if ((cert === undefined) !== (key === undefined))
       throw new Error("--remote-cert-file and --remote-key-file go together");
     const needsUser = ["eureka", "nacos", "etcd", "zookeeper"].includes(kind);
-    if ((await secret()) !== null && needsUser && user === "")
+    const given = await secret();
+    if (given !== null && needsUser && user === "")
       throw new Error(`a password for ${kind} needs --remote-user`);
+    if (given !== null && !needsUser && cleanToken(given) === null)
+      throw new Error(`in ${file ?? "ROLLCALL_REMOTE_SECRET"}, ${tokenRule}`);
     const tls = { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
     createSecureContext(tls);
     return { user, secret, tls };

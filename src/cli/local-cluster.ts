@@ -8,12 +8,14 @@ import type { Cluster } from "../api/types.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 import { spawn, type ChildProcess } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { isAbsolute, join, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { styleText } from "node:util";
 import { onStopSignals } from "../cluster/runtime/stop-signals.ts";
+import { parseJsonFile } from "../base/config/json-file.ts";
+import { readConfigFile } from "../base/config/read-file.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { HttpTransport, TransportError, type MemberResponse } from "../client/transport.ts";
 import { isPortFree } from "./is-port-free.ts";
@@ -103,7 +105,7 @@ export class LocalCluster {
         `${shown(folder)} holds a cluster of ${counted(sizeBefore, "member")}: give --members ${sizeBefore}, or --reset to start over.`,
       );
     }
-    const { listen } = JSON.parse(readFileSync(join(folder, "n1.json"), "utf8")) as {
+    const { listen } = parseJsonFile(readConfigFile(join(folder, "n1.json")).text).value as {
       readonly listen: string;
     };
     const portBefore = Number(listen.split(":").at(-1)) - 1;

@@ -1,19 +1,11 @@
 /** Reads and changes the file of access tokens (`--auth-tokens-file`). Members read it again when it has changed. */
 
 import { createHash, randomBytes } from "node:crypto";
-import {
-  chmodSync,
-  chownSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
-import { decodeFile } from "../base/config/json-file.ts";
+import { chmodSync, chownSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { readTokens } from "../base/config/read-tokens.ts";
+import { readFileText } from "../base/config/text-file.ts";
 import { grantsJson, type AccessToken } from "../base/lib/access-token.ts";
+import { note } from "./output.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 
 /** A new token, and what the file keeps of it. */
@@ -23,11 +15,11 @@ export function newToken(): { readonly token: string; readonly sha256: Uint8Arra
 }
 
 /** Null if there is no such file. Throws a ConfigError if it cannot be used. */
-export function tokensIn(path: string): readonly AccessToken[] | null {
+export function tokensIn(path: string, doubt: (doubt: string) => void = note): readonly AccessToken[] | null {
   try {
-    return readTokens({ path, text: decodeFile(readFileSync(path)) });
+    return readTokens({ path, text: readFileText(`The token file ${path}`, path), doubt });
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
+    if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === "ENOENT") return null;
     throw error;
   }
 }
@@ -40,7 +32,10 @@ export function changeTokens(
   path: string,
   change: (tokens: readonly AccessToken[]) => readonly AccessToken[],
 ): void {
-  const before = tokensIn(path);
+  const refuse = (doubt: string): never => {
+    throw new CommandFailure(exitCodes.failed, `${doubt}. Mend that in an editor first.`);
+  };
+  const before = tokensIn(path, refuse);
   // Behind a link is the file that members read.
   const file = before === null ? path : realpathSync(path);
   if (before !== null) mustBePlain(file);
@@ -49,7 +44,7 @@ export function changeTokens(
     // Fails while another command has it. Otherwise one of two simultaneous changes would be lost.
     writeFileSync(unfinished, "", { flag: "wx", mode: 0o600 });
     try {
-      const text = asText(change(tokensIn(path) ?? []));
+      const text = asText(change(tokensIn(path, refuse) ?? []));
       readTokens({ path, text });
       writeFileSync(unfinished, text, { flush: true });
       if (before !== null) keepOwnerAndMode(file, unfinished);
@@ -79,7 +74,7 @@ function keepOwnerAndMode(from: string, to: string): void {
 /** Comments would be lost. */
 function mustBePlain(file: string): void {
   try {
-    JSON.parse(decodeFile(readFileSync(file)));
+    JSON.parse(readFileText(file, file));
   } catch {
     throw new CommandFailure(
       exitCodes.failed,

@@ -6,7 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { advertisedUrls, knownHostNames, type Urls } from "../base/config/addresses.ts";
 import { options, type Config } from "../base/config/options.ts";
-import { readSecret } from "../base/config/read-file.ts";
+import { readJoinToken, readPeerSecret } from "../base/config/read-file.ts";
 import { folderError, openPort, StartError } from "../base/config/start-error.ts";
 import { tlsModeOf } from "../base/config/tls-modes.ts";
 import { ownVersion } from "../base/config/version.ts";
@@ -90,7 +90,7 @@ export class Member {
   static async create(config: Config, logger: Logger): Promise<Member> {
     const { id } = config;
     if (id === null) throw new StartError("--id is missing.");
-    const secret = config.peerSecretFile === null ? null : readSecret(config.peerSecretFile);
+    const secret = config.peerSecretFile === null ? null : readPeerSecret(config.peerSecretFile);
     const credentials = readCredentials(config, logger);
     const routes = [...nativeRoutes, ...storeEndpoints, ...(await gatewayRoutes(config))];
     const storage = await openStorage({ ...config, id });
@@ -184,7 +184,7 @@ export class Member {
   async start(): Promise<Urls> {
     const { id, listen, peerListen, members, join, joinTokenFile } = this.#config;
     try {
-      const joinToken = joinTokenFile === null ? null : readSecret(joinTokenFile, "token file");
+      const joinToken = joinTokenFile === null ? null : readJoinToken(joinTokenFile);
       const client = await openPort("--listen", listen, () => this.#http.start());
       await startGateways(this.#config, this.#core, this.#http);
       const peer = await openPort("--peer-listen", peerListen, () => this.#network.listen());

@@ -126,3 +126,18 @@ test("the file keeps its mode and its links, and what is wrong leaves it as it w
   expect((await rollcall("tokens", "remove", "a", "--file", file)).noted).toContain("another command");
   expect(readFileSync(file, "utf8")).toBe(before);
 });
+
+test.each([
+  ['"name": "Müller"', "is not UTF-8"],
+  ['"name": "a", "name": "b"', '"name" is repeated further down'],
+])("a token file with %s in Windows-1252 is not rewritten", async (name, says) => {
+  const file = join(newFolder(), "tokens.json");
+  const bytes = Buffer.from(
+    `{"tokens": [{${name}, "sha256": "${"0".repeat(64)}", "rights": ["read"]}]}`,
+    "latin1",
+  );
+  writeFileSync(file, bytes);
+  const added = await rollcall("tokens", "add", "deploy", "--rights", "read", "--file", file);
+  expect(added).toMatchObject({ status: 1, noted: expect.stringContaining(says) });
+  expect(readFileSync(file)).toEqual(bytes);
+});

@@ -1,16 +1,20 @@
 import { expect, test } from "vitest";
-import { decodeFile, parseJsonFile } from "../../src/base/config/json-file.ts";
+import { parseJsonFile } from "../../src/base/config/json-file.ts";
+import { decodeText } from "../../src/base/lib/decode-text.ts";
 
 const text = '{"id": "n1", "größe": 5}';
 const encodings: readonly [who: string, bytes: Buffer][] = [
   ["an editor", Buffer.from(text)],
   ["an old editor of Windows", Buffer.from(`\ufeff${text}`)],
   ["PowerShell 5", Buffer.from(`\ufeff${text}`, "utf16le")],
+  ["Notepad as big-endian", Buffer.from(`\ufeff${text}`, "utf16le").swap16()],
+  ["iconv as UTF-16LE", Buffer.from(text, "utf16le")],
+  ["iconv as UTF-16BE", Buffer.from(text, "utf16le").swap16()],
   ["an editor with the line breaks of Windows", Buffer.from(text.replaceAll(" ", "\r\n"))],
 ];
 
 test.each(encodings)("a file that %s has saved is understood", (_who, bytes) => {
-  expect(parseJsonFile(decodeFile(bytes)).value).toEqual({ id: "n1", größe: 5 });
+  expect(parseJsonFile(decodeText(bytes)).value).toEqual({ id: "n1", größe: 5 });
 });
 
 test("comments and a comma too many are understood, and lines are counted with them", () => {
@@ -44,7 +48,7 @@ test("of a name that is there twice the last one counts, with a doubt that names
 });
 
 test("a text that is not UTF-8 is read as far as possible, with a doubt", () => {
-  const file = parseJsonFile(decodeFile(Buffer.from('{"a":\n"größe"}', "latin1")));
+  const file = parseJsonFile(decodeText(Buffer.from('{"a":\n"größe"}', "latin1"), { replaces: true }));
   expect(file.value).toEqual({ a: "gr\ufffd\ufffde" });
   expect(file.doubts).toEqual(["in line 2: a character is not UTF-8, so save the file as UTF-8"]);
 });

@@ -1,7 +1,4 @@
-/**
- * Reads JSON files as people and their editors write them: with comments, with a comma too many, and in the encodings
- * of Windows.
- */
+/** Parses JSON files as people write them: with comments, and with a comma too many. */
 
 import {
   findNodeAtLocation,
@@ -18,12 +15,6 @@ export interface JsonFile {
   readonly lineOf: (...path: readonly (string | number)[]) => number;
   /** What its author has probably not meant, with the line. Shows none of the file's values. */
   readonly doubts: readonly string[];
-}
-
-/** Without a byte order mark. PowerShell 5 and Notepad write UTF-16. */
-export function decodeFile(bytes: Uint8Array): string {
-  const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
-  return new TextDecoder(isUtf16 ? "utf-16le" : "utf-8").decode(bytes);
 }
 
 const mistakes: Readonly<Record<string, string>> = {

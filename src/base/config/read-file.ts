@@ -1,37 +1,38 @@
 /** Reads the files that options name. Throws a ConfigError for the operator when one cannot be used. */
 
-import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import type { AccessToken } from "../lib/access-token.ts";
 import type { TlsCredentials } from "../lib/tls-credentials.ts";
-import { decodeFile } from "./json-file.ts";
 import { ConfigError } from "./start-error.ts";
 import { readTokens } from "./read-tokens.ts";
+import { readFileBytes, readFileText, readFirstLine, readPem } from "./text-file.ts";
 
-const reasons: Readonly<Record<string, string>> = {
-  ENOENT: "there is no such file",
-  EACCES: "this user may not read it",
-  EISDIR: "it is a folder",
-};
+/** A member starts with a character that cannot be decoded, such as in a comment. `parseJsonFile` warns of it. */
+const ofMember = { replaces: true };
 
 export function readConfigFile(path: string): { readonly path: string; readonly text: string } {
-  return { path, text: readNamedFile(`The config file ${path}`, path) };
+  return { path, text: readFileText(`The config file ${path}`, path, ofMember) };
 }
 
-/** The first line of the file, trimmed; at least 16 characters. `what` names the file in messages. */
-export function readSecret(path: string, what = "peer secret file"): string {
-  // Always as UTF-8, because members of the first release read it so, and all must have the same secret.
-  const text = readNamedFile(`The ${what} ${path}`, path, (bytes) => bytes.toString());
-  const secret = (text.split("\n")[0] ?? "").trim();
-  if (secret.length < 16) {
-    throw new ConfigError([`The first line of the ${what} ${path} must have at least 16 characters.`]);
-  }
-  return secret;
+/** The first line of the file, trimmed; at least 16 characters. */
+export function readPeerSecret(path: string): string {
+  // It may be random bytes. Always as UTF-8, because members of the first release read it so, and all must agree.
+  const text = readFileBytes(`The peer secret file ${path}`, path).toString();
+  return longEnough(text.split("\n", 1)[0]!.trim(), `peer secret file ${path}`);
+}
+
+export function readJoinToken(path: string): string {
+  return longEnough(readFirstLine(`The token file ${path}`, path), `token file ${path}`);
+}
+
+function longEnough(secret: string, file: string): string {
+  if (secret.length >= 16) return secret;
+  throw new ConfigError([`The first line of the ${file} must have at least 16 characters.`]);
 }
 
 /** The access tokens that the file lists. `doubt` receives a warning for each likely mistake. */
 export function readTokensFile(path: string, doubt?: (doubt: string) => void): readonly AccessToken[] {
-  return readTokens({ path, text: readNamedFile(`The token file ${path}`, path), doubt });
+  return readTokens({ path, text: readFileText(`The token file ${path}`, path, ofMember), doubt });
 }
 
 /** A certificate, its key, and perhaps the CA of the other side. Null without a certificate. */
@@ -42,9 +43,9 @@ export function readTls(
 ): TlsCredentials | null {
   if (certFile === null || keyFile === null) return null;
   const credentials = {
-    cert: readNamedFile(`The certificate file ${certFile}`, certFile),
-    key: readNamedFile(`The key file ${keyFile}`, keyFile),
-    ca: caFile === null ? null : readNamedFile(`The CA file ${caFile}`, caFile),
+    cert: readPem(`The certificate file ${certFile}`, certFile),
+    key: readPem(`The key file ${keyFile}`, keyFile),
+    ca: caFile === null ? null : readPem(`The CA file ${caFile}`, caFile),
   };
   try {
     createSecureContext({ ...credentials, ca: credentials.ca ?? undefined });
@@ -55,13 +56,4 @@ export function readTls(
     ]);
   }
   return credentials;
-}
-
-function readNamedFile(what: string, path: string, decode: (bytes: Buffer) => string = decodeFile): string {
-  try {
-    return decode(readFileSync(path));
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code ?? "";
-    throw new ConfigError([`${what} cannot be read: ${reasons[code] ?? (error as Error).message}.`]);
-  }
 }

@@ -84,10 +84,7 @@ function token(given: TokenFields, which: string, problems: string[]): AccessTok
     "sha256 must be 64 hexadecimal digits, as `printf %s TOKEN | sha256sum` prints them",
   );
   const grants = parseGrants(given.grants ?? {});
-  check(
-    grants !== null,
-    `grants must be lists by right, such as {"read": ["services"]}. Each item is ${selectorRule}`,
-  );
+  if (grants === null) for (const fault of grantFaults(given.grants)) check(false, fault);
   const hasOnlyGrants =
     given.grants !== undefined && (rights === undefined || (Array.isArray(rights) && rights.length === 0));
   check(
@@ -108,6 +105,21 @@ function token(given: TokenFields, which: string, problems: string[]): AccessTok
     servicePrefix: isText(servicePrefix) ? servicePrefix : null,
     ...(grants !== null && grants.length > 0 && { grants }),
   };
+}
+
+/** Names each wrong right and each wrong grant, for a value that `parseGrants` has refused. */
+function grantFaults(given: unknown): readonly string[] {
+  const form = 'grants must be lists by right, such as {"read": ["services"]}';
+  if (!isRecord(given)) return [form];
+  return Object.entries(given).flatMap(([right, list]) => {
+    const name = JSON.stringify(right);
+    if (parseGrants({ [right]: [] }) === null)
+      return [`${name} in grants is not a right; there are ${accessRights.join(", ")}`];
+    if (!Array.isArray(list)) return [`${name} is not a list, and ${form}`];
+    return list
+      .filter((item) => parseGrants({ [right]: [item] }) === null)
+      .map((item) => `the grant ${JSON.stringify(item)} under ${name} must be ${selectorRule}`);
+  });
 }
 
 function isText(value: unknown): value is string {

@@ -3,12 +3,11 @@ import type { Json } from "../../api/types.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { Option, type Command } from "commander";
 import { instancePath, namedNamespace } from "../../client/paths.ts";
-import { readFileSync } from "node:fs";
-import { decodeFile, parseJsonFile } from "../../base/config/json-file.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
 import { contextOf, type Context } from "../context.ts";
 import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../declaration.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import { readInstances } from "../instance-file.ts";
 import { serviceAndId } from "../instance-arguments.ts";
 import { note } from "../output.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
@@ -85,7 +84,7 @@ function permanently(declaration: ReturnType<typeof declarationOf>): unknown {
 const batchMax = 1_000;
 
 async function registerFile(context: Context, file: string): Promise<void> {
-  const instances = readInstances(file);
+  const instances = await readInstances(file);
   const results: Json<"batchResults">["results"][number][] = [];
   for (let from = 0; from < instances.length; from += batchMax) {
     const operations = instances
@@ -107,14 +106,4 @@ async function registerFile(context: Context, file: string): Promise<void> {
 
 function nameIn({ service, id }: Readonly<Record<string, unknown>> = {}): string {
   return writeInstance({ service: String(service), id: String(id) });
-}
-
-/** Reads one object or a list of them. The server checks their contents. */
-function readInstances(file: string): readonly Readonly<Record<string, unknown>>[] {
-  try {
-    const { value } = parseJsonFile(decodeFile(readFileSync(file === "-" ? 0 : file)));
-    return [value].flat() as readonly Readonly<Record<string, unknown>>[];
-  } catch (error) {
-    throw new CommandFailure(exitCodes.failed, `${file} cannot be read: ${(error as Error).message}.`);
-  }
 }
