@@ -77,6 +77,8 @@ export class ZooKeeperClient {
     const answer = new JuteReader(await this.#next());
     const [, revision, error] = [answer.int(), answer.long(), answer.int()];
     this.seen = revision;
+    // As Java's client does.
+    if (error !== 0 && operation === "sasl") answer.buffer();
     if (error !== 0) throw new Error(errorNames.get(error) ?? `error ${error}`);
     return answer;
   }
