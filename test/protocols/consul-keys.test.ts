@@ -1,7 +1,8 @@
 /** Consul's key-value store, sessions and transactions, with the requests that rpcx and the Go client send. */
 
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { entriesOf } from "../../src/protocols/consul/keys/entry.ts";
+import { countLockDelays, LockDelays } from "../../src/protocols/consul/keys/lock-delay.ts";
 import { endFailedSessions } from "../../src/protocols/consul/keys/session-data.ts";
 import { aKey } from "../support/commands.ts";
 import { serveConsul, type Consul } from "./serve-consul.ts";
@@ -193,10 +194,17 @@ test("a lock delay lasts, and ends, when later writes have displaced the end of 
   expect(await acquire()).toBe(true);
 });
 
-test("a lock delay ends after the first attempt at the latest, whatever the log says", async () => {
-  const { acquire } = await afterEndOfSession("50ms");
+test("while cluster time stands still, a lock delay counts from when the member had the end of the session", async () => {
+  const { core, acquire } = await afterEndOfSession("30s");
+  const note = vi.spyOn(core.shared(LockDelays), "note");
+  countLockDelays(core);
+  await vi.waitFor(() => expect(note).toHaveBeenCalled(), 10_000);
+  const now = performance.now.bind(performance);
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 15_000);
+  onTestFinished(() => clock.mockRestore());
   expect(await acquire()).toBe(false);
-  await expect.poll(acquire).toBe(true);
+  clock.mockImplementation(() => now() + 30_000);
+  expect(await acquire()).toBe(true);
 });
 
 test("a PUT and a transaction take the same values, and refuse larger ones in the words that Terraform knows", async () => {

@@ -484,7 +484,7 @@ test("a damaged ZIP is refused, or gives only contents that were packed", async 
   const valid = zipSync({ "G/a": strToU8(texts[0]!), "G/b": strToU8(texts[1]!) }, { mtime: "2026-01-01" });
   await checkAsyncProperty("nacos-configurations", 300, damaged(fc.constant(valid)), async (zip) => {
     const outcome = await inTurns(contentsOf(zip), null).catch((error: unknown) => error);
-    if (!(outcome instanceof RollcallError))
-      expect(texts).toEqual(expect.arrayContaining(outcome as string[]));
+    const read = outcome instanceof RollcallError ? [] : (outcome as string[]);
+    expect(read.filter((text) => !texts.includes(text))).toEqual([]);
   });
 });

@@ -183,7 +183,8 @@ test("Prometheus gets the instances of all namespaces, of one, or of one name in
   await ask("POST", "ns/instance?serviceName=web&namespaceId=team&ip=10.0.0.1&port=4");
   const list = async (path: string): Promise<Fields[]> =>
     (await ask("GET", `../prometheus${path}`)).json as Fields[];
-  const targets = async (path: string) => (await list(path)).flatMap((group) => group.targets).toSorted();
+  const targets = async (path: string) =>
+    (await list(path)).flatMap((group) => group.targets as string[]).toSorted();
   expect(await targets("")).toEqual(["10.0.0.1:1", "10.0.0.1:2", "10.0.0.1:4", "[::1]:3"]);
   expect(await targets("/namespaceId/team")).toEqual(["10.0.0.1:4"]);
   expect(await targets("/namespaceId/none")).toEqual([]);

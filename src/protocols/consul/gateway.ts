@@ -6,7 +6,9 @@ export const gateway: Gateway = {
   start: async ({ core, config, listen, serveHttp }) => {
     const { consulRoutes } = await import("./routes.ts");
     const { endFailedSessions } = await import("./keys/session-data.ts");
+    const { countLockDelays } = await import("./keys/lock-delay.ts");
     endFailedSessions(core);
+    countLockDelays(core);
     await serveHttp(listen, consulRoutes(config.consulDatacenter));
   },
 };

@@ -21,10 +21,10 @@ import { aliveCheckId } from "../instances.ts";
 import { nodeNamed } from "../lookup.ts";
 import { isSameName } from "../machine.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
+import { lockDelayMsMax } from "./lock-delay.ts";
 import { failingCheck, sessionDataOf, type SessionData } from "./session-data.ts";
 
 const lockDelayMsDefault = 15_000;
-const lockDelayMsMax = 60_000;
 
 const ids = z.array(z.string()).nullish();
 const sessionBody = optionalBody(
