@@ -198,7 +198,15 @@ export interface SubscriptionOptions {
 /** `closed`: the response is complete, or the client has gone. Otherwise the protocol ends its stream with `error`. */
 export type SubscriptionEnd =
   | { readonly cause: "closed" }
-  | { readonly cause: "revoked" | "cutOff" | "stopping"; readonly error: RollcallError };
+  | { readonly cause: "revoked" | "cutOff" | "stopping" | "moved"; readonly error: RollcallError };
+
+/** How a protocol moves a client. Only for clients that lose nothing by it. */
+export interface Move {
+  /** Asked just before the move. Default: true. */
+  isSafe?(): boolean;
+  /** Asks the client to connect again. Default: the subscription ends with the cause `moved`. */
+  ask?(): void;
+}
 
 /** A watch, a long poll, or the connection of a client. */
 export interface Subscription {
@@ -209,6 +217,8 @@ export interface Subscription {
   onEnd(listener: (end: SubscriptionEnd) => void): void;
   /** From now on a drain waits until this subscriber has been sent the change. */
   waitInDrains(progress: TrackedStream): void;
+  /** From now on the member may ask the client to connect again, so that clients spread out after a restart. */
+  allowMove(move?: Move): void;
   /** For a protocol whose token comes in a later message. The subscription also ends with the token of this caller. */
   bind(caller: Caller): void;
 }

@@ -2,8 +2,9 @@
 
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
 import { Cursor } from "./follow/cursor.ts";
-import type { Core } from "./contract.ts";
+import type { ServingCore } from "./contract.ts";
 import { whenSent } from "./propagation.ts";
+import { spreadEveryMs, Spreading } from "./spreading.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import type { Tokens } from "./tokens.ts";
 
@@ -13,15 +14,16 @@ export class RunningMember {
   readonly member: RegistryMember;
   readonly subscriptions: Subscriptions;
   readonly cursor: Cursor;
-  readonly #core: Core;
+  readonly #core: ServingCore;
   readonly #tokens: Tokens;
   readonly #timer: NodeJS.Timeout;
+  readonly #spreadTimer: NodeJS.Timeout;
   readonly #stopEvents: () => void;
   /** When clients are sent away next, unless a leader is known by then. */
   #sendAwayAtMs: number;
   #turnedAway = { addresses: new Set<string>() as ReadonlySet<string>, untilMs: 0 };
 
-  constructor(core: Core, member: RegistryMember, tokens: Tokens) {
+  constructor(core: ServingCore, member: RegistryMember, tokens: Tokens) {
     this.#core = core;
     this.#tokens = tokens;
     this.member = member;
@@ -30,6 +32,14 @@ export class RunningMember {
     this.#stopEvents = member.onEvents((events) => this.cursor.wake(events.length));
     member.setWatchProgress((revision, budgetMs, done) => whenSent(this, { revision, budgetMs }, done));
     member.setLocalClients((query) => core.clients.list(query));
+    const startedAtMs = performance.now();
+    member.setServingReport(() => ({
+      isReady: core.readiness().every(({ ok }) => ok),
+      uptimeMs: performance.now() - startedAtMs,
+      subscriptions: this.subscriptions.count,
+    }));
+    const spreading = new Spreading(core, this.subscriptions);
+    this.#spreadTimer = setInterval(() => spreading.step(member.servingReports()), spreadEveryMs).unref();
     const { withoutLeaderMsMax } = core.limits.watch;
     this.#sendAwayAtMs = performance.now() + withoutLeaderMsMax;
     this.#timer = setInterval(() => this.#check(), Math.min(checkEveryMs, withoutLeaderMsMax)).unref();
@@ -42,6 +52,7 @@ export class RunningMember {
 
   stop(): void {
     clearInterval(this.#timer);
+    clearInterval(this.#spreadTimer);
     this.#stopEvents();
     this.subscriptions.stop();
   }

@@ -6,7 +6,7 @@
 import { Bag, type InBag } from "../base/lib/bag.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
-import type { Caller, Subscription, SubscriptionEnd, SubscriptionOptions } from "./contract.ts";
+import type { Caller, Move, Subscription, SubscriptionEnd, SubscriptionOptions } from "./contract.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
 import type { TrackedStream } from "./propagation.ts";
 import type { Identity, Tokens } from "./tokens.ts";
@@ -16,6 +16,8 @@ const identitiesMax = 16;
 
 class OpenSubscription implements Subscription, InBag {
   place = -1;
+  /** Null unless it may be moved. */
+  move: Move | null = null;
   readonly caller: Caller;
   readonly options: SubscriptionOptions;
   #identities: readonly Identity[];
@@ -44,6 +46,10 @@ class OpenSubscription implements Subscription, InBag {
   onEnd(listener: (end: SubscriptionEnd) => void): void {
     if (this.#end === null) this.#listeners.push(listener);
     else listener(this.#end);
+  }
+
+  allowMove(move: Move = {}): void {
+    this.move = move;
   }
 
   waitInDrains(progress: TrackedStream): void {
@@ -91,6 +97,10 @@ export class Subscriptions {
     this.#tokens = tokens;
     this.#max = { watch: limits.watch.streamsMax, presence: limits.presence.sessionsMax };
     this.#metrics = metrics;
+  }
+
+  get count(): number {
+    return this.#open.watch.size + this.#open.presence.size;
   }
 
   get presences(): number {
@@ -155,6 +165,26 @@ export class Subscriptions {
     const addresses = new Set(leaving.map(({ caller }) => caller.request.address));
     for (const subscription of leaving) subscription.end({ cause: "cutOff", error });
     return addresses;
+  }
+
+  /** Asks up to `count` clients, chosen at random, to connect again. Returns how many it has asked. */
+  move(count: number, random: () => number): number {
+    const error = new RollcallError(
+      "unavailable",
+      "This member has more than its share of clients. Connect again.",
+    );
+    const movable = this.#all().filter(({ move, isOver }) => move !== null && !isOver);
+    let moved = 0;
+    while (moved < count && movable.length > 0) {
+      const subscription = movable.splice(Math.floor(random() * movable.length), 1)[0]!;
+      const { move } = subscription;
+      if (move === null || move.isSafe?.() === false) continue;
+      subscription.move = null;
+      moved += 1;
+      if (move.ask === undefined) subscription.end({ cause: "moved", error });
+      else move.ask();
+    }
+    return moved;
   }
 
   stop(): void {

@@ -15,7 +15,10 @@ export interface Wait {
   readonly lookEveryMs?: number;
 }
 
-/** `sentAway`: the member stops or has lost the majority, so the connection closes after the response. */
+/**
+ * `sentAway`: the member stops or has lost the majority, so the connection closes after the response. A client that is
+ * moved gets an early `timeout`, and its connection closes too.
+ */
 export type WaitEnd = "met" | "timeout" | "sentAway" | "clientGone";
 
 /** Resolves when `isMet`, without it at the first change, or with why it ends earlier. Throws if the token is removed. */
@@ -37,6 +40,12 @@ export async function waitFor(caller: Caller, wait: Wait, isMet?: () => boolean)
   subscription.onEnd((end) => {
     if (end.cause === "revoked") reject(end.error);
     else resolve(end.cause === "closed" ? "clientGone" : "sentAway");
+  });
+  subscription.allowMove({
+    ask: () => {
+      caller.request.output.shouldKeepAlive = false;
+      resolve("timeout");
+    },
   });
   const followed = followAll(caller, awaited, look);
   const timeout = setTimeout(() => resolve("timeout"), waitMs);

@@ -18,7 +18,7 @@ import type {
   WriteOptions,
 } from "../../src/cluster/replica/registry-member.ts";
 import type { ClientsByMember, LocalClients } from "../../src/cluster/replica/members/clients.ts";
-import type { ClientsQuery } from "../../src/cluster/replica/ports.ts";
+import type { ClientsQuery, ServingReport } from "../../src/cluster/replica/ports.ts";
 import type { WatchProgress } from "../../src/cluster/replica/members/watch-progress.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
 import { originFor } from "../../src/state/machine/command-facts.ts";
@@ -51,6 +51,8 @@ export class LocalMember implements RegistryMember {
   checks: ReadinessCheck[] = [{ name: "leader", ok: true, detail: "" }];
   /** Members that do not answer questions about their watches. */
   unreachable: string[] = [];
+  otherReports = (): readonly (readonly [string, ServingReport | null])[] => [];
+  #servingReport = (): ServingReport | null => null;
   #localClients: LocalClients = () => [];
   #watchProgress: WatchProgress = (_revision, _budgetMs, end) => end(true);
   /** Everything that was applied. */
@@ -179,6 +181,14 @@ export class LocalMember implements RegistryMember {
   async awaitWatches(revision: number, budgetMs: number): Promise<readonly string[]> {
     const reached = await new Promise<boolean>((resolve) => this.#watchProgress(revision, budgetMs, resolve));
     return [...(reached ? [] : [this.id]), ...this.unreachable];
+  }
+
+  setServingReport(report: () => ServingReport): void {
+    this.#servingReport = report;
+  }
+
+  servingReports(): ReadonlyMap<string, ServingReport | null> {
+    return new Map([[this.id, this.#servingReport()], ...this.otherReports()]);
   }
 
   setLocalClients(local: LocalClients): void {

@@ -124,6 +124,16 @@ export interface MemberReport {
   /** The newest state hashes. All members take them at the same indexes. */
   readonly checkpoints: readonly Checkpoint[];
   readonly memory?: MemoryReport | undefined;
+  readonly serving?: ServingReport | undefined;
+}
+
+/** What other members need to know before they move clients to this one. */
+export interface ServingReport {
+  readonly isReady: boolean;
+  /** Since it began to serve, milliseconds. */
+  readonly uptimeMs: number;
+  /** Open watches, long polls and connections of clients. */
+  readonly subscriptions: number;
 }
 
 export interface MemoryReport extends MemoryUse {

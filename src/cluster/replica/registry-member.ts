@@ -8,7 +8,7 @@ import type { ErrorCode, Outcome } from "../../base/lib/errors.ts";
 import type { Command, CommandResult } from "../../state/machine/commands.ts";
 import type { InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
-import type { ClientsQuery, MemberReport, PeerView } from "./ports.ts";
+import type { ClientsQuery, MemberReport, PeerView, ServingReport } from "./ports.ts";
 import type { EventListener } from "./driver/applier.ts";
 import type { ClientsByMember, LocalClients } from "./members/clients.ts";
 import type { WatchProgress } from "./members/watch-progress.ts";
@@ -125,6 +125,11 @@ export interface RegistryMember {
   setWatchProgress(progress: WatchProgress): void;
   /** Resolves with the members where some watch was not sent `revision` within `budgetMs`. */
   awaitWatches(revision: number, budgetMs: number): Promise<readonly NodeId[]>;
+
+  /** `report` says what this member tells the others about its serving. */
+  setServingReport(report: () => ServingReport): void;
+  /** The latest of every member. Null for one that is not heard, and for all during an upgrade to this feature. */
+  servingReports(): ReadonlyMap<NodeId, ServingReport | null>;
 
   /** `local` returns the clients that this member has seen. */
   setLocalClients(local: LocalClients): void;

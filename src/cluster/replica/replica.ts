@@ -48,6 +48,7 @@ import type {
   PeerResponse,
   PeerRequest,
   PeerView,
+  ServingReport,
 } from "./ports.ts";
 import { Reads } from "./reads.ts";
 import type { ReplicaOptions } from "./settings.ts";
@@ -120,7 +121,7 @@ export class Replica implements RegistryMember, PeerHandler {
       snapshotWriter,
     );
     this.capacity = new Capacity(options, driver, applier, this.#snapshotInstallation);
-    this.#health = new Health(options, driver, measurements, diskSpace, this.capacity, stateHashes);
+    this.#health = new Health(options, driver, applier, measurements, diskSpace, this.capacity, stateHashes);
     this.#upgrades = new Upgrades(options, driver, applier, proposals);
     this.writes = new Writes(
       options,
@@ -399,6 +400,14 @@ export class Replica implements RegistryMember, PeerHandler {
 
   awaitWatches(revision: number, budgetMs: number): Promise<readonly NodeId[]> {
     return new Promise((resolve) => this.#watches.await(revision, budgetMs, resolve));
+  }
+
+  setServingReport(report: () => ServingReport): void {
+    this.#health.localServing = report;
+  }
+
+  servingReports(): ReadonlyMap<NodeId, ServingReport | null> {
+    return this.#health.servingReports;
   }
 
   setLocalClients(local: LocalClients): void {

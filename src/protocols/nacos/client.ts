@@ -26,6 +26,9 @@ const probe = frameOf(
   messageOf("ClientDetectionRequest", { headers: {}, requestId: "0", module: "internal" }),
 );
 
+/** The client opens a new connection, and then closes this one. */
+const reset = frameOf(messageOf("ConnectResetRequest", { headers: {}, requestId: "0", module: "internal" }));
+
 /** Long enough for a client to find another member. */
 export const leaseMs = 30_000;
 
@@ -45,6 +48,7 @@ export class Client implements PresentClient {
   readonly #provided = new Map<string, ProvidedService>();
   /** How to end each, by topic. */
   readonly #subscriptions = new Map<string, () => void>();
+  #wasAskedToMove = false;
 
   constructor(connection: Subscription, stream: PayloadStream) {
     this.#core = connection.caller.core;
@@ -54,6 +58,21 @@ export class Client implements PresentClient {
     this.requests = new RequestOutcomes(this.#core);
     connection.waitInDrains(this.pushes);
     this.presence = new Presence(connection, this);
+  }
+
+  /**
+   * `version`: as the client names itself. The clients for Java and Go register and subscribe again within 3 s of a new
+   * connection. Python's takes up to 30 s, which is the whole lease, so it stays, like every unknown client.
+   */
+  allowMove(version: string): void {
+    // It ignores a reset while its member is healthy, so its stream ends instead.
+    if (version.startsWith("Nacos-Go-Client:")) this.#connection.allowMove();
+    if (!version.startsWith("Nacos-Java-Client:")) return;
+    const ask = (): void => {
+      this.#wasAskedToMove = true;
+      this.#stream.sendFrame(reset);
+    };
+    this.#connection.allowMove({ ask });
   }
 
   /** From now on the client has exactly these instances in the service. */
@@ -157,7 +176,7 @@ export class Client implements PresentClient {
   }
 
   mayHaveMoved(): boolean {
-    return this.requests.hasReasonToMove;
+    return this.#wasAskedToMove || this.requests.hasReasonToMove;
   }
 
   disconnect(reason: string): void {

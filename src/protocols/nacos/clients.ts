@@ -11,6 +11,7 @@ import { fieldsOf, typeOf, type PayloadStream } from "./payload.ts";
 /** Clients send their first request shortly after their setup, without waiting for a response. It may be read first. */
 const setUpWithinMs = 2_000;
 
+const setup = z.object({ clientVersion: z.string().catch("") }).catch({ clientVersion: "" });
 const acknowledgement = z.object({ requestId: z.string().nullish(), resultCode: z.number().nullish() });
 
 export class Clients {
@@ -43,6 +44,7 @@ export class Clients {
           if (typeOf(message) !== "ConnectionSetupRequest")
             throw new GrpcError("failedPrecondition", "the first message must be a ConnectionSetupRequest");
           client = new Client(call.stayOpen(), stream);
+          client.allowMove(parseWith(setup, fieldsOf(message)).clientVersion);
           this.#byConnection.set(call.socket, client);
           this.#awaited.get(call.socket)?.resolve();
         } else {

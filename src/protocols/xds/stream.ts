@@ -85,6 +85,7 @@ async function admit(
   await caller.read({ minRevision, waitMs: caller.core.limits.watch.behindWaitMs });
   const client = new Client(feeds, caller, stream, node);
   subscription.waitInDrains(client);
+  subscription.allowMove();
   subscription.onEnd(() => client.leave());
   stream.output.on("drain", () => client.resume());
   return client;

@@ -74,7 +74,10 @@ export class Connection implements Watcher {
     this.#subscription = this.#caller.subscribe();
     this.#subscription.waitInDrains({ mark: () => 0, hasFlushed: () => !socket.writableNeedDrain });
     // A request may wait for a leader for longer than the session lasts.
-    this.#subscription.onEnd(({ cause }) => (cause === "stopping" ? this.end() : this.#disconnect()));
+    this.#subscription.onEnd(({ cause }) =>
+      cause === "stopping" || cause === "moved" ? this.end() : this.#disconnect(),
+    );
+    this.#subscription.allowMove({ isSafe: () => !this.#isBusy && this.#session?.canMove === true });
     port.connections.requested(socket, socket, true);
   }
 

@@ -17,6 +17,9 @@ import { continueSession } from "./continued-sessions.ts";
 import { ZooKeeperError } from "./errors.ts";
 import { resumedName, sessionLimits, sessionName } from "./tree.ts";
 
+/** A third of the timeout may have passed since the last ping, and Java's client pauses up to 2 s before it connects. */
+const movableFromMs = 10_000;
+
 export interface SessionRequest {
   /** 0 for a new session. */
   readonly id: bigint;
@@ -88,6 +91,16 @@ export class Session {
     this.#hasLease = true;
     this.#owner = caller;
     if (this.#core.hasTokens) this.#core.shared(Unclaimed).sessions.delete(name);
+  }
+
+  /**
+   * Whether the client may be disconnected to spread the load. Not with an ephemeral node: after a disconnect, Curator
+   * gives up its leadership, and deletes its instances before it registers them again.
+   */
+  get canMove(): boolean {
+    if (this.timeoutMs < movableFromMs) return false;
+    const keys = this.#core.own.view.lease(this.name)?.keys();
+    return keys?.every((name) => name === resumedName(this.name)) === true;
   }
 
   get isClaimed(): boolean {

@@ -85,6 +85,8 @@ export const ruleVersions = {
   overridesCount: 8,
   /** Every command in the log was decoded before it was appended, so its integers are safe integers. */
   checkedCommands: 8,
+  /** Members report to each other their subscriptions, and whether they use TLS between each other. */
+  connectionReports: 8,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

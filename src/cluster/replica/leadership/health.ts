@@ -6,7 +6,9 @@
 
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
-import type { MemberReport } from "../ports.ts";
+import { isInForce } from "../../../state/common/versions.ts";
+import type { Applier } from "../driver/applier.ts";
+import type { MemberReport, ServingReport } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import type { Capacity } from "./capacity.ts";
 import { memberThatStopsGrowth, type DiskSpace } from "./disk-space.ts";
@@ -21,6 +23,7 @@ const validIntervals = 5;
 export class Health {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
+  readonly #applier: Applier;
   readonly #measurements: Measurements;
   readonly #diskSpace: DiskSpace;
   readonly #capacity: Capacity;
@@ -29,10 +32,13 @@ export class Health {
   readonly #reports = new Map<NodeId, { readonly report: MemberReport; readonly atMs: number }>();
   readonly #asked = new Set<NodeId>();
   #lastReportsMs = -Infinity;
+  /** Set when the member begins to serve. */
+  localServing: (() => ServingReport) | null = null;
 
   constructor(
     options: ReplicaOptions,
     driver: RaftDriver,
+    applier: Applier,
     measurements: Measurements,
     diskSpace: DiskSpace,
     capacity: Capacity,
@@ -40,6 +46,7 @@ export class Health {
   ) {
     this.#options = options;
     this.#driver = driver;
+    this.#applier = applier;
     this.#measurements = measurements;
     this.#diskSpace = diskSpace;
     this.#capacity = capacity;
@@ -83,14 +90,30 @@ export class Health {
     return new Map([[this.#options.self.id, this.report()], ...others]);
   }
 
+  /** For each member of the membership. Null unless it is connected and has responded to one of the last two questions. */
+  get servingReports(): ReadonlyMap<NodeId, ServingReport | null> {
+    const { self, ports, settings } = this.#options;
+    const oldestMs = ports.clock.monotonicMs() - 2 * settings.reportIntervalMs;
+    const reportOf = (id: NodeId): MemberReport | null => {
+      if (id === self.id) return this.report();
+      const known = this.#reports.get(id);
+      return known !== undefined && known.atMs >= oldestMs && ports.peers.connection(id).connected
+        ? known.report
+        : null;
+    };
+    return new Map(this.#driver.core.membership.members.map(({ id }) => [id, reportOf(id)?.serving ?? null]));
+  }
+
   /** The report of this member to the others. */
   report(): MemberReport {
+    const hasConnections = isInForce("connectionReports", this.#applier.registry);
     return {
       writeMs: this.#measurements.writeMs,
       isSpaceShort: this.#diskSpace.isShort,
       lagMs: this.#measurements.lagMs,
       checkpoints: this.#stateHashes.checkpoints,
       memory: this.#capacity.report,
+      serving: hasConnections ? this.localServing?.() : undefined,
     };
   }
 

@@ -218,13 +218,20 @@ function reportFields({
   lagMs,
   checkpoints,
   memory,
+  serving,
 }: MemberReport): readonly unknown[] {
   const fields = [writeMs, isSpaceShort, lagMs, checkpoints.map(({ index, hash }) => [index, hash])];
-  if (memory === undefined) return fields;
-  return [...fields, [memory.kind, memory.usedBytes, memory.limitBytes, memory.stateBytes]];
+  const optional = [
+    memory === undefined ? null : [memory.kind, memory.usedBytes, memory.limitBytes, memory.stateBytes],
+    serving === undefined ? null : [serving.isReady, serving.uptimeMs, serving.subscriptions],
+  ];
+  // Older members refuse a field that they do not know, even a null.
+  return [...fields, ...optional.slice(0, optional.findLastIndex((part) => part !== null) + 1)];
 }
 
 function readReport(fields: FieldReader): MemberReport {
+  const optional = <Part>(what: string, read: (part: FieldReader) => Part): Part | undefined =>
+    fields.hasMore() ? (fields.nestedOrNull(what, read) ?? undefined) : undefined;
   return {
     writeMs: fields.numberOrNull(0),
     isSpaceShort: fields.boolean(),
@@ -232,13 +239,16 @@ function readReport(fields: FieldReader): MemberReport {
     checkpoints: fields.list("checkpoints", (item) =>
       item.nested("checkpoint", (checkpoint) => ({ index: checkpoint.integer(0), hash: checkpoint.text() })),
     ),
-    ...(fields.hasMore() && {
-      memory: fields.nested("memory", (memory) => ({
-        kind: memory.oneOf(["heap", "container"]),
-        usedBytes: memory.integer(0),
-        limitBytes: memory.integer(1),
-        stateBytes: memory.integer(0),
-      })),
-    }),
+    memory: optional("memory", (memory) => ({
+      kind: memory.oneOf(["heap", "container"]),
+      usedBytes: memory.integer(0),
+      limitBytes: memory.integer(1),
+      stateBytes: memory.integer(0),
+    })),
+    serving: optional("serving", (serving) => ({
+      isReady: serving.boolean(),
+      uptimeMs: serving.number(0),
+      subscriptions: serving.integer(0),
+    })),
   };
 }

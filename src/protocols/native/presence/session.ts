@@ -46,6 +46,7 @@ export class PresenceSession implements PresentClient {
     this.#attachment = attachment;
     this.#instances = attachment.instances;
     this.#presence = new Presence(subscription, this);
+    subscription.allowMove();
   }
 
   /**

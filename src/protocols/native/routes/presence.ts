@@ -7,6 +7,7 @@ import type { Json } from "../../../api/types.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import type { Exchange } from "../../../serving/listeners/http/exchange.ts";
+import { streamHeaders } from "../../../serving/listeners/http/response.ts";
 import { policies } from "../../../serving/policy.ts";
 import { clientGone } from "../../../serving/request.ts";
 import { PresenceSession } from "../presence/session.ts";
@@ -67,7 +68,7 @@ export const attachPresence: Endpoint = write({
     return {
       kind: "stream",
       mediaType: ndjson,
-      headers: { "Cache-Control": "no-cache, no-transform", "X-Accel-Buffering": "no" },
+      headers: streamHeaders,
       open: (response) => {
         response.write(
           `${JSON.stringify({ type: "attached", connection, attached } satisfies Json<"presenceLine">)}\n`,

@@ -4,6 +4,7 @@ import { serviceNameChars } from "../../../base/lib/names.ts";
 import { preferred } from "../../../serving/listeners/http/accept.ts";
 import { watch, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import type { Exchange } from "../../../serving/listeners/http/exchange.ts";
+import { streamHeaders } from "../../../serving/listeners/http/response.ts";
 import { policies } from "../../../serving/policy.ts";
 import * as schemas from "../../../api/schemas.ts";
 import { invalidArgument, preview } from "../../../serving/input/invalid.ts";
@@ -75,7 +76,7 @@ export const watchServices: Endpoint = watch({
       kind: "stream",
       mediaType: mediaTypes[format],
       // Proxies must neither compress nor buffer events.
-      headers: { "Cache-Control": "no-cache, no-transform", "X-Accel-Buffering": "no" },
+      headers: streamHeaders,
       open: (response) => core.shared(WatchHub).open(subscription, response, filter, format, afterRevision),
     };
   },

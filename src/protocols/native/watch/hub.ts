@@ -69,6 +69,7 @@ export class WatchHub {
     if (afterRevision !== null)
       stream.sync((revision) => syncFrame(format, revision, caller.member.staleMs()), caller.view.revision);
     subscription.waitInDrains(stream);
+    subscription.allowMove();
     subscription.onEnd(({ cause }) => {
       const { deliveredRevision, close } = audience.streams.get(stream)!;
       close();

@@ -26,6 +26,13 @@ export type HttpResponse<Json = unknown> =
       readonly open: (response: ServerResponse) => void;
     };
 
+/** Proxies must not hold a stream back. Its connection ends with it, so that the client can reach another member next. */
+export const streamHeaders = {
+  "Cache-Control": "no-cache, no-transform",
+  "X-Accel-Buffering": "no",
+  Connection: "close",
+} as const;
+
 interface Content {
   readonly mediaType: string;
   readonly body: Body;

@@ -14,7 +14,8 @@ SERVICE = "/services/compatibility"
 
 
 def connect(registry):
-    client = KazooClient(hosts=registry, timeout=3, auth_data=[("digest", f"any:{os.environ['TOKEN']}")])
+    timeout = int(os.environ.get("SESSION_MS", "3000")) / 1000
+    client = KazooClient(hosts=registry, timeout=timeout, auth_data=[("digest", f"any:{os.environ['TOKEN']}")])
     client.start()
     return client
 

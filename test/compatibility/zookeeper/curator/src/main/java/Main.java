@@ -21,7 +21,8 @@ public class Main {
   public static void main(String[] arguments) throws Exception {
     String registry = arguments[arguments.length - 1];
     CuratorFramework client = CuratorFrameworkFactory.builder()
-        .connectString(registry).sessionTimeoutMs(3000).connectionTimeoutMs(3000).retryPolicy(new RetryForever(200))
+        .connectString(registry).connectionTimeoutMs(3000).retryPolicy(new RetryForever(200))
+        .sessionTimeoutMs(Integer.parseInt(System.getenv().getOrDefault("SESSION_MS", "3000")))
         .authorization("digest", ("any:" + System.getenv("TOKEN")).getBytes())
         .build();
     client.start();
