@@ -538,3 +538,8 @@ test("a starting member reads a key that it has at an old revision", async () =>
   const { json } = await post("/v3/kv/range", { key: "YQ==", revision, serializable: true });
   expect(json.kvs).toMatchObject([{ value: "MQ==" }]);
 });
+
+test("a member without keys reports a size that etcdctl can divide by", async () => {
+  const { post } = await serveEtcd();
+  expect((await post("/v3/maintenance/status", {})).json).toMatchObject({ dbSize: "1", dbSizeInUse: "1" });
+});

@@ -44,6 +44,8 @@ export async function memberList({ caller, socket }: GrpcCall): Promise<Sendable
 export async function status({ caller }: GrpcCall): Promise<Sendable<StatusResponse>> {
   const { raft } = await caller.member.cluster();
   const { id, leader, term, commitIndex, appliedIndex, membership } = raft;
+  // `etcdctl` divides by the size, and a new cluster has no keys.
+  const dbSize = Math.max(caller.view.keyBytes, 1);
   return {
     header: headerOf(caller),
     version: apiVersion,
@@ -51,9 +53,8 @@ export async function status({ caller }: GrpcCall): Promise<Sendable<StatusRespo
     raftIndex: commitIndex,
     raftTerm: term,
     raftAppliedIndex: appliedIndex,
-    // `etcdctl` divides by the size. It is never 0, because members write their addresses.
-    dbSize: caller.view.keyBytes,
-    dbSizeInUse: caller.view.keyBytes,
+    dbSize,
+    dbSizeInUse: dbSize,
     dbSizeQuota: keyspaceLimits.keyspaceBytes,
     errors: leader === null ? ["etcdserver: no leader"] : [],
     isLearner: membership.learners.includes(id),
