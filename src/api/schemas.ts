@@ -378,6 +378,13 @@ export const cluster = z
           .number()
           .nullable()
           .describe("Its event-loop lag, as it reports itself. Null while unknown."),
+        peerTls: z
+          .strictObject({
+            mode: z.enum(["plain", "both", "tls"]).describe("What its peer port accepts."),
+            reached: z.array(z.string()).describe("The members that it reaches with TLS."),
+          })
+          .nullable()
+          .describe("How it talks to the other members, as it reports itself. Null while unknown."),
       }),
     ),
     checks: z

@@ -31,7 +31,10 @@ export type Election = Json<"activity">["elections"][number];
 export type Explanation = Json<"explanation">["instances"][number];
 export type ReadinessCheck = Json<"cluster">["checks"][number];
 
-export type ClusterMember = MayLack<Json<"cluster">["members"][number], "diskWriteMs" | "eventLoopLagMs">;
+export type ClusterMember = MayLack<
+  Json<"cluster">["members"][number],
+  "diskWriteMs" | "eventLoopLagMs" | "peerTls"
+>;
 export type Cluster = MayLack<Omit<Json<"cluster">, "members">, "checks"> & {
   readonly members: readonly ClusterMember[];
 };

@@ -130,6 +130,7 @@ export class Member {
       secret: access.secret,
       limits: { connectionsMax: limits.peers },
       tls: access.peerTls,
+      tlsMode: config.peerTlsMode,
       logger: logger.child({ component: "transport" }),
     });
     const certificates = new CertificateExpiry(config, logger, this.#metrics);

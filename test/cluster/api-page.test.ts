@@ -70,7 +70,7 @@ test("every example in http-api.md prints what the page shows", async (context) 
   await runHere(`PUT ${one}`);
   const isMeasured = async (): Promise<boolean> => {
     const answers = [await runHere("GET /v1/cluster"), await runHere("GET /v1/activity")].join();
-    return !answers.includes(`"eventLoopLagMs":null`) && /"commitMs":\d/.test(answers);
+    return !/"(?:eventLoopLagMs|peerTls)":null/.test(answers) && /"commitMs":\d/.test(answers);
   };
   await waitFor(isMeasured, { what: "the members have measured what the page shows" });
 

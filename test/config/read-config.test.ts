@@ -50,6 +50,7 @@ const texts: Partial<Record<OptionName, string>> = {
   peerTlsCertFile: "peer.crt",
   peerTlsKeyFile: "peer.key",
   peerTlsCaFile: "peer-ca.crt",
+  peerTlsMode: "both",
   allowedHosts: "registry.example.com",
   checkNetworks: "10.0.0.0/8,fd00::/8",
   trustedProxies: "10.0.0.5/32",
@@ -85,9 +86,11 @@ test.each(optionNames)("%s is the same option as a flag, as a variable, and in a
   const isJoining = name === "join" || name === "joinTokenFile";
   const base: Partial<Record<OptionName, string>> = isJoining
     ? { id: "n1", join: "http://10.0.0.2:7401" }
-    : /tls/i.test(name)
-      ? withTls
-      : minimal;
+    : name === "peerTlsMode"
+      ? { ...withTls, ...minimal }
+      : /tls/i.test(name)
+        ? withTls
+        : minimal;
   const { [name]: _, ...others } = base;
   const byFlag = read({ flags: { ...others, [name]: text } })[name];
   expect(byFlag).not.toEqual(fallback);
@@ -157,6 +160,12 @@ const refused: readonly (readonly [given: Parameters<typeof read>[0], problem: R
   [{ flags: { ...minimal, tlsCaFile: "ca.crt" } }, /--tls-ca-file needs --tls-cert-file/],
   [{ flags: { ...minimal, peerTlsCertFile: "n1.crt" } }, /--peer-tls-ca-file belong together/],
   [{ flags: { ...withTls, members: "n1=http://a:1" } }, /http:\/\/a:1 .* must begin with https/],
+  [{ flags: { ...minimal, peerTlsMode: "both" } }, /--peer-tls-mode both needs --peer-tls-cert-file/],
+  [{ flags: { ...withTls, peerTlsMode: "both", members: "n1=https://a:1" } }, /must begin with http:\/\//],
+  [
+    { flags: { ...withTls, peerTlsMode: "both", members: "n1=http://a:1", peerListen: "10.0.0.1:7501" } },
+    /trusts anyone .* with --peer-tls-mode both a connection needs no certificate, so give --peer-secret-file/,
+  ],
   [{ flags: { id: "n1", members: "n1=https://a:1" } }, /https:\/\/ needs --peer-tls-cert-file/],
   [{ flags: { id: "n1", peerListen: "0.0.0.0:1" } }, /give --peer-advertise/],
   [

@@ -213,3 +213,32 @@ test("a member that has exited because its state differs is reported once, and i
   expect(problems.map(({ code }) => code)).toEqual(["one_failure_left", "state_differs"]);
   expect(problems[1]?.advice).toMatch(/keep a copy of its data folder.*member replace n3/);
 });
+
+test("closing the peer ports is called safe only when every member has reached every other with TLS", () => {
+  const judged = (...reports: NonNullable<ClusterMember["peerTls"]>[]): readonly string[] => {
+    const members = ["n1", "n2", "n3"].map((id, i) => member(id, { peerTls: reports[i] ?? null }));
+    return problemsOf({ views: [], cluster: { ...cluster, members } }).map(
+      ({ code, problem }) => `${code}: ${problem}`,
+    );
+  };
+  const both = (...reached: string[]) => ({ mode: "both" as const, reached });
+  const plain = { mode: "plain" as const, reached: [] };
+  const tls = (...reached: string[]) => ({ mode: "tls" as const, reached });
+  expect([judged(plain, plain, plain), judged(tls("n2", "n3"), tls("n1", "n3"), tls("n1", "n2"))]).toEqual([
+    [],
+    [],
+  ]);
+  expect([
+    ...judged(both(), plain, plain),
+    ...judged(both("n2", "n3"), both("n1", "n3")),
+    ...judged(both("n2", "n3"), both("n1"), both("n1", "n2")),
+    ...judged(tls("n2", "n3"), both("n1", "n3"), both("n1", "n2")),
+    ...judged(tls("n2"), both("n1"), plain),
+  ]).toEqual([
+    "peer_tls_incomplete: Some members still talk to the others without TLS: n2, n3.",
+    "peer_tls_incomplete: It is not known whether n3 can use TLS with the other members.",
+    "peer_tls_incomplete: TLS does not work between all members: n2 to n3.",
+    "peer_tls_ready: All members reach each other with TLS, but some still accept plain connections: n2, n3.",
+    "peer_tls_mismatch: Members with only TLS (n1) cannot talk to members without a certificate (n3).",
+  ]);
+});

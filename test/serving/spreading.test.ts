@@ -2,6 +2,7 @@ import { PassThrough } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Move } from "../../src/serving/contract.ts";
 import { policies } from "../../src/serving/policy.ts";
+import { waitFor } from "../../src/serving/wait.ts";
 import { aRequest, localCore } from "../support/local-core.ts";
 
 type Id = "n1" | "n2" | "n3";
@@ -129,4 +130,22 @@ test("a client that ignores the request is asked only once", () => {
   const ask = vi.fn<() => void>();
   afterRestart({ n1: 12, n2: 0, n3: 0 }, leastConnections, { ask }).pass(600);
   expect(ask).toHaveBeenCalledTimes(12);
+});
+
+test("a long poll that is moved ends as after its timeout, and closes its connection", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { core, member } = localCore();
+  member.otherReports = () => [["n2", { isReady: true, uptimeMs: performance.now(), subscriptions: 0 }]];
+  const outputs = Array.from({ length: 30 }, () =>
+    Object.assign(new PassThrough(), { shouldKeepAlive: true }),
+  );
+  const ends: string[] = [];
+  for (const output of outputs) {
+    const caller = core.identify(aRequest(output), policies.listServices);
+    void waitFor(caller, { awaited: [], waitMs: 300_000 }).then((end) => ends.push(end));
+  }
+  await vi.advanceTimersByTimeAsync(15_500);
+  expect(ends).toEqual(["timeout", "timeout"]);
+  expect(outputs.filter(({ shouldKeepAlive }) => !shouldKeepAlive)).toHaveLength(2);
 });

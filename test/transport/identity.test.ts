@@ -321,7 +321,7 @@ test("a server that is not a member is not accepted", async () => {
   );
 });
 
-test.each(["https://n2:1", "n2:7501", "", "http://"])(
+test.each(["ftp://n2:1", "n2:7501", "", "http://"])(
   "the address %j cannot be dialled, and the log says why",
   async (peerUrl) => {
     const n1 = await startPeer("n1");

@@ -1,12 +1,11 @@
 // The parts that can be tested without a second member.
 
 import fc from "fast-check";
-import { Agent } from "node:http";
 import { expect, test } from "vitest";
 import { loggerTo } from "../../src/base/observability/logger.ts";
 import { Authenticator } from "../../src/cluster/transport/authenticator.ts";
 import { Backoff } from "../../src/cluster/transport/backoff.ts";
-import { Dialer, Resolver, type DialFailure } from "../../src/cluster/transport/dialer.ts";
+import { Dialer, Pool, Resolver, type DialFailure } from "../../src/cluster/transport/dialer.ts";
 import { defaultTransportLimits } from "../../src/cluster/transport/limits.ts";
 import {
   FrameQueue,
@@ -155,7 +154,7 @@ test("the host name of a peer that cannot be reached is looked up again", async 
     return [{ address: "127.0.0.1", family: 4 }];
   });
   const dialer = new Dialer(() => handshakeOf(), new Authenticator(null), resolver);
-  const agent = new Agent();
+  const pool = new Pool();
   const ask = (): Promise<string> =>
     new Promise((resolve) => {
       const target = { id: "n2", incarnation: null, url: "http://n2.test:1" };
@@ -164,7 +163,7 @@ test("the host name of a peer that cannot be reached is looked up again", async 
         method: "GET",
         path: "/",
         body: null,
-        agent,
+        pool,
         sameCluster: true,
         timeoutMs: 1000,
       } as const;
@@ -251,7 +250,14 @@ test.each(retries)(
       post: (_, done) => {
         posted += 1;
         setImmediate(() =>
-          done({ kind: "broken", reason: "it broke", url: "", reusedConnection: false, ...failure }),
+          done({
+            kind: "broken",
+            reason: "it broke",
+            url: "",
+            reusedConnection: false,
+            isOfTls: false,
+            ...failure,
+          }),
         );
       },
       posted: () => {},

@@ -6,6 +6,7 @@
 import type { Cluster, ClusterMember, ReadinessCheck } from "../types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
+import { onPeerTls } from "./peer-tls.ts";
 import { adviceOnDifference } from "./states.ts";
 import { verdict, isTrouble, type Code, type Verdict } from "./verdict.ts";
 
@@ -56,6 +57,10 @@ export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
     ...otherClusters(views, cluster),
     ...differentClocks(views),
     ...differentVersions(cluster),
+    ...onPeerTls(
+      cluster,
+      views.flatMap((view) => (view.cluster?.clusterId === cluster.clusterId ? [view.cluster] : [])),
+    ),
   ];
   // It has exited on purpose, and starting it again does not help.
   const isExplained = ({ code, member }: Verdict): boolean =>

@@ -20,6 +20,9 @@ export const codes = {
   versions_differ: "info",
   clocks_differ: "warning",
   other_cluster: "warning",
+  peer_tls_mismatch: "warning",
+  peer_tls_incomplete: "info",
+  peer_tls_ready: "info",
   keys_full: "critical",
   keys_low: "warning",
   // one member

@@ -16,8 +16,8 @@ export function advertisedUrls(
   ports: { readonly client: number; readonly peer: number },
 ): Urls {
   const listed = config.members.find((member) => member.id === config.id)?.peerUrl;
-  const peerUrl =
-    config.peerAdvertise ?? listed ?? urlOf(config.peerTlsCertFile, config.peerListen.host, ports.peer);
+  const peerCertFile = config.peerTlsMode === "tls" ? config.peerTlsCertFile : null;
+  const peerUrl = config.peerAdvertise ?? listed ?? urlOf(peerCertFile, config.peerListen.host, ports.peer);
   // 0.0.0.0 is not an address that others can use. The peer URL has one that reaches this machine.
   const clientHost = isWildcard(config.listen.host) ? hostOfUrl(peerUrl) : config.listen.host;
   // A port in mode `both` keeps its plain URL, which every client can use.

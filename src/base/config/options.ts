@@ -83,12 +83,17 @@ export const options = {
     "The certificate authority of clients, in PEM. A client with a certificate from this CA needs no token: it has the rights of the token in --auth-tokens-file whose name is the common name (CN) of the certificate.",
   ),
   peerTlsCertFile: optionalPath(
-    "This member's certificate for the peer port, in PEM. With it, members only talk over TLS, and their URLs begin with https://. It needs --peer-tls-key-file and --peer-tls-ca-file. It must be valid for servers and for clients. Use it on every member.",
+    "This member's certificate for the peer port, in PEM. With it, members only talk over TLS, and their URLs begin with https://, unless --peer-tls-mode is both. It needs --peer-tls-key-file and --peer-tls-ca-file. It must be valid for servers and for clients. Use it on every member.",
   ),
   peerTlsKeyFile: optionalPath("The private key of --peer-tls-cert-file, in PEM."),
   peerTlsCaFile: optionalPath(
     "The certificate authority of the members, in PEM. Use a dedicated CA: any server certificate that it signs is accepted as a member.",
   ),
+  peerTlsMode: choice({
+    of: ["tls", "both"],
+    fallback: "tls",
+    help: "both: while a running cluster moves to TLS or back. The peer port also accepts plain connections, and this member talks without TLS to a member with which TLS fails. Peer URLs begin with http://. It needs --peer-tls-cert-file.",
+  }),
   joinTokenFile: optionalPath(
     "A file whose first line is the token that --join sends. The token needs the rights read and operate. Only for clusters with --auth-tokens-file.",
   ),

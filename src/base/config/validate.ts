@@ -25,12 +25,16 @@ function tls(config: Config): readonly string[] {
     );
     return problems;
   }
+  const isBoth = config.peerTlsMode === "both";
+  if (isBoth && !isPeerTls) return [...problems, "--peer-tls-mode both needs --peer-tls-cert-file."];
   const urls = [...members.map(({ peerUrl }) => peerUrl), ...(peerAdvertise === null ? [] : [peerAdvertise])];
-  const wrong = urls.find((url) => url.startsWith("https:") !== isPeerTls);
+  const wrong = urls.find((url) => url.startsWith("https:") !== (isPeerTls && !isBoth));
   if (wrong !== undefined) {
-    const why = isPeerTls
-      ? "with --peer-tls-cert-file it must begin with https://"
-      : "https:// needs --peer-tls-cert-file";
+    const why = isBoth
+      ? "with --peer-tls-mode both it must begin with http://"
+      : isPeerTls
+        ? "with --peer-tls-cert-file it must begin with https://. To move a running cluster to TLS, give --peer-tls-mode both first"
+        : "https:// needs --peer-tls-cert-file";
     problems.push(`The peer URL ${wrong} cannot be used: ${why}.`);
   }
   return problems;
@@ -52,9 +56,17 @@ function security(config: Config): readonly string[] {
       `--${flagOf(name)} ${hostAndPort(address)} lets anyone who can reach it use the registry: give --auth-tokens-file, ${remedy}.`,
     );
   }
-  if (!isLoopback(peerListen.host) && peerSecretFile === null && peerTlsCertFile === null) {
+  if (
+    !isLoopback(peerListen.host) &&
+    peerSecretFile === null &&
+    (peerTlsCertFile === null || config.peerTlsMode === "both")
+  ) {
+    const proof =
+      peerTlsCertFile === null
+        ? "give --peer-tls-cert-file or --peer-secret-file"
+        : "with --peer-tls-mode both a connection needs no certificate, so give --peer-secret-file";
     problems.push(
-      `--peer-listen ${hostAndPort(peerListen)} trusts anyone who can reach it: give --peer-tls-cert-file or --peer-secret-file, ${remedy}.`,
+      `--peer-listen ${hostAndPort(peerListen)} trusts anyone who can reach it: ${proof}, ${remedy}.`,
     );
   }
   return problems;

@@ -26,10 +26,14 @@ export function connectionFailure(error: unknown): string {
     readonly code?: string;
     readonly message?: string;
   };
-  // OpenSSL's name for a response that is not TLS.
-  if (message.includes("wrong version number"))
-    return "it answers without TLS; its address begins with http://";
+  if (isPlainResponse(error)) return "it answers without TLS; its address begins with http://";
   return reasons[code] ?? message;
+}
+
+/** Whether the other side has responded without TLS. */
+export function isPlainResponse(error: unknown): boolean {
+  // OpenSSL's name for that.
+  return String((error as Partial<Error>).message ?? error).includes("wrong version number");
 }
 
 /** Whether the other side was refused because of its certificate. */

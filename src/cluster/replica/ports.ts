@@ -125,6 +125,15 @@ export interface MemberReport {
   readonly checkpoints: readonly Checkpoint[];
   readonly memory?: MemoryReport | undefined;
   readonly serving?: ServingReport | undefined;
+  readonly peerTls?: PeerTlsReport | undefined;
+}
+
+/** How a member talks to the others. */
+export interface PeerTlsReport {
+  /** What its peer port accepts. */
+  readonly mode: "plain" | "both" | "tls";
+  /** The members that it is connected to, and dials with TLS. */
+  readonly reached: readonly NodeId[];
 }
 
 /** What other members need to know before they move clients to this one. */
@@ -231,6 +240,8 @@ export interface PeerNetwork {
     done: (failure: { readonly message: string } | null) => void,
   ): void;
   connection(id: NodeId): PeerConnection;
+  /** A simulated network has no TLS. */
+  tlsReport?(): PeerTlsReport;
 }
 
 /** The connection to a peer, and the versions that the peer runs. */

@@ -78,7 +78,7 @@ export interface ClusterPicture {
   readonly failuresTolerated: number;
   readonly peers: readonly PeerView[];
   /** The health reports of the members, by id. */
-  readonly health: ReadonlyMap<NodeId, Pick<MemberReport, "writeMs" | "lagMs">>;
+  readonly health: ReadonlyMap<NodeId, Pick<MemberReport, "writeMs" | "lagMs" | "peerTls">>;
 }
 
 export interface RegistryMember {

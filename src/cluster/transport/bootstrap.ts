@@ -3,7 +3,6 @@
  * the client and the routes. A member also responds to them while it belongs to a cluster.
  */
 
-import type { Agent } from "node:http";
 import { DecodeError } from "../../base/lib/message-pack.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import type {
@@ -16,7 +15,7 @@ import type {
   PromiseQuestion,
 } from "../replica/bootstrap/bootstrap-port.ts";
 import { readBody } from "../../base/net/read-body.ts";
-import type { Dialer } from "./dialer.ts";
+import type { Dialer, Pool } from "./dialer.ts";
 import type { PeerExchange } from "./exchange.ts";
 import type { TransportLimits } from "./limits.ts";
 import type { PeerRoute } from "./peer-server.ts";
@@ -43,12 +42,12 @@ interface BootstrapRequest<Body> {
 
 export class HttpBootstrapClient implements BootstrapClient {
   readonly #dialer: Dialer;
-  readonly #agent: Agent;
+  readonly #pool: Pool;
   readonly #limits: TransportLimits;
 
-  constructor(dialer: Dialer, agent: Agent, limits: TransportLimits) {
+  constructor(dialer: Dialer, pool: Pool, limits: TransportLimits) {
     this.#dialer = dialer;
-    this.#agent = agent;
+    this.#pool = pool;
     this.#limits = limits;
   }
 
@@ -72,7 +71,7 @@ export class HttpBootstrapClient implements BootstrapClient {
       method: body === null ? "GET" : "POST",
       path,
       body,
-      agent: this.#agent,
+      pool: this.#pool,
       sameCluster: false,
       timeoutMs,
     } as const;

@@ -5,10 +5,16 @@
 
 import { ADDRCONFIG, type LookupAddress } from "node:dns";
 import { lookup as dnsLookup } from "node:dns/promises";
-import { request as httpRequest, type Agent, type ClientRequest, type IncomingMessage } from "node:http";
-import { request as httpsRequest } from "node:https";
+import {
+  request as httpRequest,
+  Agent,
+  type AgentOptions,
+  type ClientRequest,
+  type IncomingMessage,
+} from "node:http";
+import { Agent as TlsAgent, request as httpsRequest } from "node:https";
 import type { LookupFunction } from "node:net";
-import { connectionFailure } from "../../base/lib/connection-failure.ts";
+import { connectionFailure, isPlainResponse } from "../../base/lib/connection-failure.ts";
 import { withoutBrackets } from "../../base/lib/host-and-port.ts";
 import type { TlsCredentials } from "../../base/lib/tls-credentials.ts";
 import type { Authenticator } from "./authenticator.ts";
@@ -21,6 +27,27 @@ import {
   type Handshake,
   type PeerIdentity,
 } from "./handshake.ts";
+import type { PlainFallback } from "./plain-fallback.ts";
+
+/** The connections for one purpose. */
+export class Pool {
+  readonly plain: Agent;
+  readonly tls: TlsAgent;
+
+  constructor(options: AgentOptions = {}) {
+    this.plain = new Agent(options);
+    this.tls = new TlsAgent(options);
+  }
+
+  destroy(): void {
+    this.plain.destroy();
+    this.tls.destroy();
+  }
+}
+
+/** Continues a sentence that an asker without TLS logs. */
+export const needsCertificate =
+  "this member has no certificate: give it --peer-tls-cert-file, or give the others --peer-tls-mode both";
 
 /** The member to ask. */
 export interface DialTarget extends ExpectedMember {
@@ -34,7 +61,7 @@ export interface DialRequest {
   /** With the query. */
   readonly path: string;
   readonly body: Uint8Array | null;
-  readonly agent: Agent;
+  readonly pool: Pool;
   /** Whether the responder must belong to this member's cluster. */
   readonly sameCluster: boolean;
   /** Until the head of the response has arrived, milliseconds. */
@@ -55,6 +82,8 @@ export interface DialFailure {
   readonly url: string;
   /** The connection was not new, so the peer may just have closed it. A second attempt is worthwhile. */
   readonly reusedConnection: boolean;
+  /** A new connection with TLS was accepted, and failed before any response. */
+  readonly isOfTls: boolean;
 }
 
 /** One of the two is called, once, and never within `ask`. */
@@ -78,15 +107,21 @@ export class Dialer {
   readonly #self: () => PeerIdentity;
   readonly #authenticator: Authenticator;
   readonly #resolver: Resolver;
+  readonly #fallback: PlainFallback | null;
   #tls: TlsCredentials | null;
 
-  /** `tls`: null for plain HTTP. A member with TLS never sends anything without it. */
+  /**
+   * `tls`: null for plain HTTP. Without `fallback`, a member with TLS never sends anything without it, not even to an
+   * http:// URL: the membership has that until the peer has announced its new one.
+   */
   constructor(
     self: () => PeerIdentity,
     authenticator: Authenticator,
     resolver: Resolver,
     tls: TlsCredentials | null = null,
+    fallback: PlainFallback | null = null,
   ) {
+    this.#fallback = fallback;
     this.#self = self;
     this.#authenticator = authenticator;
     this.#resolver = resolver;
@@ -99,16 +134,72 @@ export class Dialer {
   }
 
   ask(question: DialRequest, callbacks: DialCallbacks): PendingDial {
-    const { target, method, path, body } = question;
-    const scheme = this.#tls === null ? "http" : "https";
-    const address = parseAddress(target.url, scheme);
-    if (address === null) {
-      const reason = `${target.id} cannot be reached: its address ${JSON.stringify(target.url)} is not of the form ${scheme}://HOST:PORT`;
-      setImmediate(() =>
-        callbacks.onFailure({ kind: "unreached", reason, url: target.url, reusedConnection: false }),
+    const { target } = question;
+    const address = parseAddress(target.url);
+    if (address === null)
+      return notDialled(
+        target,
+        `its address ${JSON.stringify(target.url)} is not of the form ${this.#tls === null ? "http" : "https"}://HOST:PORT`,
+        callbacks,
       );
-      return { cancel: () => {} };
-    }
+    if (this.#tls === null && address.isTlsOnly)
+      return notDialled(target, `its address is ${target.url}, and ${needsCertificate}`, callbacks);
+    if (this.#fallback === null) return this.#send(question, address, this.#tls, callbacks);
+    return this.#askWithFallback(this.#fallback, question, address, callbacks);
+  }
+
+  /** Tries TLS again with a peer that is dialled without, if that is due. `question` must have no effect. */
+  probeTls(question: DialRequest): void {
+    const fallback = this.#fallback;
+    const address = parseAddress(question.target.url);
+    if (address === null || fallback?.takeProbe(address.text) !== true) return;
+    this.#send(question, address, this.#tls, {
+      onResponse: (response) => {
+        response.resume();
+        fallback.tlsWorked(question.target.id, address.text);
+      },
+      onFailure: () => {},
+    });
+  }
+
+  /** Whether a peer that is connected is dialled with TLS. */
+  usesTls({ url }: DialTarget): boolean {
+    return this.#fallback?.isTls(parseAddress(url)?.text ?? "") ?? this.#tls !== null;
+  }
+
+  #askWithFallback(
+    fallback: PlainFallback,
+    question: DialRequest,
+    address: Address,
+    callbacks: DialCallbacks,
+  ): PendingDial {
+    const attempt = (tls: TlsCredentials | null): PendingDial =>
+      this.#send(question, address, tls, {
+        onResponse: (response, responder) => {
+          if (tls === null) fallback.plainWorked(responder.id, address.text);
+          else fallback.tlsWorked(responder.id, address.text);
+          callbacks.onResponse(response, responder);
+        },
+        onFailure: (failure) => {
+          const fallsBack = failure.isOfTls && !address.isTlsOnly;
+          if (fallsBack) fallback.tlsFailed(address.text, failure.reason);
+          else fallback.forget(address.text);
+          // A request that may have had an effect is never repeated.
+          if (fallsBack && failure.kind === "unreached") dialled = attempt(null);
+          else callbacks.onFailure(failure);
+        },
+      });
+    let dialled = attempt(fallback.isPlain(address.text) && !address.isTlsOnly ? null : this.#tls);
+    return { cancel: (reason) => dialled.cancel(reason) };
+  }
+
+  #send(
+    question: DialRequest,
+    address: Address,
+    tls: TlsCredentials | null,
+    callbacks: DialCallbacks,
+  ): PendingDial {
+    const { target, method, path, body } = question;
     const handshake: Handshake = { ...this.#self(), toId: target.id, toIncarnation: target.incarnation };
     const headers: Record<string, string> = this.#authenticator.requestHeaders(handshake, method, path);
     const options = {
@@ -116,7 +207,7 @@ export class Dialer {
       port: address.port,
       method,
       path,
-      agent: question.agent,
+      agent: tls === null ? question.pool.plain : question.pool.tls,
       lookup: this.#resolver.lookup,
       headers: {
         ...headers,
@@ -126,23 +217,27 @@ export class Dialer {
       },
     };
     const request =
-      this.#tls === null
-        ? httpRequest(options)
-        : httpsRequest({ ...options, ...this.#tls, ca: this.#tls.ca ?? undefined });
+      tls === null ? httpRequest(options) : httpsRequest({ ...options, ...tls, ca: tls.ca ?? undefined });
     const nonce = headers[headerNames.nonce] ?? "";
-    const dialled = this.#listen(request, { question, address, nonce }, callbacks);
+    const dialled = this.#listen(request, { question, address, nonce, isTls: tls !== null }, callbacks);
     request.end(body ?? undefined);
     return dialled;
   }
 
   #listen(
     request: ClientRequest,
-    asked: { readonly question: DialRequest; readonly address: Address; readonly nonce: string },
+    asked: {
+      readonly question: DialRequest;
+      readonly address: Address;
+      readonly nonce: string;
+      readonly isTls: boolean;
+    },
     callbacks: DialCallbacks,
   ): PendingDial {
-    const { question, address, nonce } = asked;
+    const { question, address, nonce, isTls } = asked;
     const name = `${question.target.id} at ${address.text}`;
     let connected = false;
+    let isInTlsSetup = false;
     let cancelled: string | null = null;
     let decided = false;
 
@@ -152,7 +247,13 @@ export class Dialer {
       clearTimeout(timer);
       // Whatever the failure: another program may have taken over the address.
       this.#resolver.refresh(address.hostname);
-      callbacks.onFailure({ kind, reason, url: question.target.url, reusedConnection: request.reusedSocket });
+      callbacks.onFailure({
+        kind,
+        reason,
+        url: question.target.url,
+        reusedConnection: request.reusedSocket,
+        isOfTls: isInTlsSetup && cancelled === null,
+      });
     };
     const cancel = (reason: string): void => {
       cancelled ??= reason;
@@ -165,16 +266,19 @@ export class Dialer {
       // A socket that is not connecting is a reused one.
       connected = !socket.connecting;
       // With TLS nothing is sent before the handshake.
-      const ready = this.#tls === null ? "connect" : "secureConnect";
+      const ready = isTls ? "secureConnect" : "connect";
       if (socket.connecting) socket.once(ready, () => (connected = true));
+      // With TLS 1.3, the peer refuses this member's certificate only after `secureConnect`.
+      if (socket.connecting && isTls) socket.once("connect", () => (isInTlsSetup = true));
     });
     request.on("error", (error: NodeJS.ErrnoException) => {
-      const why = cancelled ?? connectionFailure(error);
+      const why = cancelled ?? this.#inWords(error);
       if (connected) fail("broken", `the connection to ${name} broke: ${why}`);
       else fail("unreached", `${name} cannot be reached: ${why}`);
     });
     request.on("response", (response) => {
       clearTimeout(timer);
+      isInTlsSetup = false;
       // Without a listener, a broken body would be an uncaught error.
       response.on("error", () => {});
       if (decided || cancelled !== null) return response.destroy();
@@ -192,6 +296,15 @@ export class Dialer {
       fail("broken", `the connection to ${name} broke: ${cancelled ?? "it was closed"}`),
     );
     return { cancel };
+  }
+
+  #inWords(error: unknown): string {
+    if (!isPlainResponse(error)) return connectionFailure(error);
+    const remedy =
+      this.#fallback === null
+        ? ", and this member uses only TLS: give this member --peer-tls-mode both until all members have certificates"
+        : "";
+    return `it answers without TLS${remedy}`;
   }
 
   /** The handshake of the responder, or what is wrong with it. */
@@ -231,17 +344,29 @@ interface Address {
   readonly port: number;
   /** Host and port, for sentences. */
   readonly text: string;
+  /** Its URL begins with https://. */
+  readonly isTlsOnly: boolean;
 }
 
-function parseAddress(url: string, scheme: "http" | "https"): Address | null {
+function parseAddress(url: string): Address | null {
   if (!URL.canParse(url)) return null;
   const { protocol, hostname, port, host } = new URL(url);
-  if (protocol !== `${scheme}:` || hostname === "") return null;
+  const isTlsOnly = protocol === "https:";
+  if ((!isTlsOnly && protocol !== "http:") || hostname === "") return null;
   return {
     hostname: withoutBrackets(hostname),
-    port: port === "" ? (scheme === "http" ? 80 : 443) : Number(port),
+    port: port === "" ? (isTlsOnly ? 443 : 80) : Number(port),
     text: host,
+    isTlsOnly,
   };
+}
+
+function notDialled({ id, url }: DialTarget, why: string, callbacks: DialCallbacks): PendingDial {
+  const reason = `${id} cannot be reached: ${why}`;
+  setImmediate(() =>
+    callbacks.onFailure({ kind: "unreached", reason, url, reusedConnection: false, isOfTls: false }),
+  );
+  return { cancel: () => {} };
 }
 
 /** The reason in the body of a refusal, made safe for a log line; null if there is none. */

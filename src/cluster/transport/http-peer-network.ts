@@ -4,8 +4,6 @@
  * Life: `listen`, `serveBootstrap`, `start` (messages and requests flow from now on), `stop`.
  */
 
-import { Agent, type AgentOptions } from "node:http";
-import { Agent as TlsAgent } from "node:https";
 import type { AddressInfo } from "node:net";
 import type { TlsCredentials } from "../../base/lib/tls-credentials.ts";
 import type { Logger } from "../../base/observability/logger.ts";
@@ -18,19 +16,22 @@ import type {
   PeerNetwork,
   PeerOutcome,
   PeerRequest,
+  PeerTlsReport,
   StorageDone,
 } from "../replica/ports.ts";
 import { Authenticator } from "./authenticator.ts";
 import { bootstrapRoutes, HttpBootstrapClient } from "./bootstrap.ts";
-import { Dialer, Resolver, type DialTarget } from "./dialer.ts";
+import { Dialer, Pool, Resolver, type DialTarget } from "./dialer.ts";
 import { isWord, protocolRange, type PeerIdentity, type ProtocolRange } from "./handshake.ts";
 import { defaultTransportLimits, type TransportLimits } from "./limits.ts";
 import { messageRoutes } from "./messages.ts";
 import { PeerLink } from "./peer-link.ts";
 import { PeerServer } from "./peer-server.ts";
+import { PlainFallback } from "./plain-fallback.ts";
 import { Problems } from "./problems.ts";
 import { RequestClient, requestRoute } from "./requests.ts";
 import { SnapshotFetch, snapshotRoute, TokenBucket } from "./snapshots.ts";
+import { identityPath } from "./wire/bootstrap-wire.ts";
 import { commandVersion } from "../../state/common/versions.ts";
 
 export interface PeerNetworkOptions {
@@ -49,6 +50,8 @@ export interface PeerNetworkOptions {
   readonly secret: string | null;
   /** With a CA, against which members check each other. Null or absent: plain HTTP. */
   readonly tls?: TlsCredentials | null;
+  /** With `tls`. `both`: plain connections are accepted too, and made to a peer with which TLS fails. Default: `tls`. */
+  readonly tlsMode?: "tls" | "both";
   readonly logger: Logger;
   readonly limits?: Partial<TransportLimits>;
   /** Paths such as /peer/stream that this member refuses with 405, as a proxy might. For tests. */
@@ -80,6 +83,7 @@ export class HttpPeerNetwork implements PeerNetwork {
   readonly #options: PeerNetworkOptions;
   readonly #limits: TransportLimits;
   readonly #logger: Logger;
+  readonly #tlsMode: PeerTlsReport["mode"];
   readonly #problems: Problems;
   readonly #dialer: Dialer;
   readonly #server: PeerServer;
@@ -88,7 +92,7 @@ export class HttpPeerNetwork implements PeerNetwork {
   readonly #links = new Map<NodeId, PeerLink>();
   readonly #fetches = new Set<SnapshotFetch>();
   /** Each stream and each snapshot has a connection of its own. */
-  readonly #agents: Readonly<Record<"streams" | "messages" | "requests" | "snapshots", Agent>>;
+  readonly #pools: Readonly<Record<"streams" | "messages" | "requests" | "snapshots", Pool>>;
   readonly bootstrap: BootstrapClient;
   #clusterId: string | null = null;
   /** The newest membership; null while none is known. */
@@ -107,26 +111,27 @@ export class HttpPeerNetwork implements PeerNetwork {
     this.#clusterId = options.clusterId ?? null;
     this.#problems = new Problems(this.#logger);
     const tls = options.tls ?? null;
-    const newAgent = (settings: AgentOptions): Agent =>
-      tls === null ? new Agent(settings) : new TlsAgent(settings);
+    this.#tlsMode = tls === null ? "plain" : (options.tlsMode ?? "tls");
     const kept = { keepAlive: true, keepAliveMsecs: 10_000, timeout: idleConnectionMs };
-    this.#agents = {
-      streams: newAgent({ keepAlive: false }),
-      messages: newAgent({ ...kept, maxSockets: 2 }),
-      requests: newAgent(kept),
-      snapshots: newAgent({ keepAlive: false }),
+    this.#pools = {
+      streams: new Pool({ keepAlive: false }),
+      messages: new Pool({ ...kept, maxSockets: 2 }),
+      requests: new Pool(kept),
+      snapshots: new Pool({ keepAlive: false }),
     };
     const authenticator = new Authenticator(options.secret);
     const self = (): PeerIdentity => this.#identity();
-    this.#dialer = new Dialer(self, authenticator, new Resolver(), tls);
+    const fallback = this.#tlsMode === "both" ? new PlainFallback(this.#logger) : null;
+    this.#dialer = new Dialer(self, authenticator, new Resolver(), tls, fallback);
     this.#snapshotRate = new TokenBucket(this.#limits.snapshotBytesPerSecond);
-    this.#requests = new RequestClient(this.#dialer, this.#agents.requests, this.#limits);
-    this.bootstrap = new HttpBootstrapClient(this.#dialer, this.#agents.requests, this.#limits);
+    this.#requests = new RequestClient(this.#dialer, this.#pools.requests, this.#limits);
+    this.bootstrap = new HttpBootstrapClient(this.#dialer, this.#pools.requests, this.#limits);
     const handler = (): PeerHandler | null => this.#running?.handler ?? null;
     this.#server = new PeerServer({
       self,
       authenticator,
       tls,
+      acceptsPlain: this.#tlsMode !== "tls",
       limits: this.#limits,
       problems: this.#problems,
       blockedPaths: options.blockedPaths ?? new Set(),
@@ -188,7 +193,7 @@ export class HttpPeerNetwork implements PeerNetwork {
     this.#requests.stop();
     this.#snapshotRate.stop();
     await this.#server.close();
-    for (const agent of Object.values(this.#agents)) agent.destroy();
+    for (const pool of Object.values(this.#pools)) pool.destroy();
   }
 
   send(message: Message): void {
@@ -220,7 +225,7 @@ export class HttpPeerNetwork implements PeerNetwork {
   ): void {
     const fetch = new SnapshotFetch({
       dialer: this.#dialer,
-      agent: this.#agents.snapshots,
+      pool: this.#pools.snapshots,
       limits: this.#limits,
       id: meta.id,
       target: () => this.#links.get(from)?.target ?? memberIn(meta, from),
@@ -241,6 +246,13 @@ export class HttpPeerNetwork implements PeerNetwork {
       version: link?.version ?? null,
       commandVersion: link?.commandVersion ?? null,
     };
+  }
+
+  tlsReport(): PeerTlsReport {
+    const reached = [...this.#links.values()].filter(
+      ({ isConnected, target }) => isConnected && target !== null && this.#dialer.usesTls(target),
+    );
+    return { mode: this.#tlsMode, reached: reached.map(({ id }) => id).sort() };
   }
 
   /** Sorted by id. */
@@ -293,8 +305,14 @@ export class HttpPeerNetwork implements PeerNetwork {
       .map(({ id, incarnation, peerUrl }) => ({
         id,
         incarnation,
-        urls: [configured.get(id) ?? peerUrl, peerUrl],
+        urls: this.#usable([configured.get(id) ?? peerUrl, peerUrl]),
       }));
+  }
+
+  /** A member without TLS keeps an https:// URL only if it has no other, so that it can say why it does not connect. */
+  #usable(urls: readonly string[]): readonly string[] {
+    const plain = urls.filter((url) => !url.startsWith("https:"));
+    return this.#tlsMode === "plain" && plain.length > 0 ? plain : urls;
   }
 
   #newLink(id: NodeId): PeerLink {
@@ -303,7 +321,7 @@ export class HttpPeerNetwork implements PeerNetwork {
       self: this.#options.self.id,
       protocol: this.#options.protocol ?? protocolRange,
       dialer: this.#dialer,
-      agents: this.#agents,
+      pools: this.#pools,
       limits: this.#limits,
       handler: this.#running.handler,
       problems: this.#problems,
@@ -325,9 +343,23 @@ export class HttpPeerNetwork implements PeerNetwork {
     return unknown.length < this.#limits.unknownMembersMax ? this.#newLink(id) : null;
   }
 
+  #probeTls(target: DialTarget): void {
+    const [pool, timeoutMs] = [this.#pools.requests, this.#limits.responseTimeoutMs];
+    this.#dialer.probeTls({
+      target,
+      method: "GET",
+      path: identityPath,
+      body: null,
+      pool,
+      sameCluster: true,
+      timeoutMs,
+    });
+  }
+
   #tick(): void {
     for (const link of this.#links.values()) {
       link.tick();
+      if (this.#tlsMode === "both" && link.target !== null) this.#probeTls(link.target);
       if (link.target === null && !link.hasOutgoingStream) {
         link.close();
         this.#links.delete(link.id);

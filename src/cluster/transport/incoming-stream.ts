@@ -6,10 +6,10 @@
  * request that does.
  */
 
-import type { Agent, IncomingMessage } from "node:http";
+import type { IncomingMessage } from "node:http";
 import { DecodeError } from "../../base/lib/message-pack.ts";
 import { Backoff } from "./backoff.ts";
-import type { Dialer, DialFailure, PendingDial, DialTarget } from "./dialer.ts";
+import type { Dialer, Pool, DialFailure, PendingDial, DialTarget } from "./dialer.ts";
 import type { Handshake } from "./handshake.ts";
 import type { TransportLimits } from "./limits.ts";
 import type { Channel } from "./outgoing-channel.ts";
@@ -46,16 +46,16 @@ export class IncomingStream {
   readonly #channel: Channel;
   readonly #owner: StreamOwner;
   readonly #dialer: Dialer;
-  readonly #agent: Agent;
+  readonly #pool: Pool;
   readonly #limits: TransportLimits;
   readonly #backoff: Backoff;
   #state: State = { kind: "stopped" };
 
-  constructor(channel: Channel, owner: StreamOwner, dialer: Dialer, agent: Agent, limits: TransportLimits) {
+  constructor(channel: Channel, owner: StreamOwner, dialer: Dialer, pool: Pool, limits: TransportLimits) {
     this.#channel = channel;
     this.#owner = owner;
     this.#dialer = dialer;
-    this.#agent = agent;
+    this.#pool = pool;
     this.#limits = limits;
     this.#backoff = new Backoff(limits);
   }
@@ -99,7 +99,7 @@ export class IncomingStream {
       method: "GET",
       path: `${streamPath}?channel=${this.#channel}`,
       body: null,
-      agent: this.#agent,
+      pool: this.#pool,
       sameCluster: true,
       timeoutMs: this.#limits.responseTimeoutMs,
     } as const;

@@ -5,13 +5,13 @@
  * member can get responses on the streams that it opens.
  */
 
-import type { Agent, ServerResponse } from "node:http";
+import type { ServerResponse } from "node:http";
 import { DecodeError } from "../../base/lib/message-pack.ts";
 import type { Logger } from "../../base/observability/logger.ts";
 import type { Message } from "../raft/messages.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { PeerHandler, PeerOutcome, PeerResponse, PeerRequest } from "../replica/ports.ts";
-import type { Dialer, DialFailure, DialTarget } from "./dialer.ts";
+import type { Dialer, Pool, DialFailure, DialTarget } from "./dialer.ts";
 import { ForwardedWrites } from "./forwarded-writes.ts";
 import { commonProtocol, type Handshake, type ProtocolRange } from "./handshake.ts";
 import { IncomingStream, type StreamOwner } from "./incoming-stream.ts";
@@ -32,7 +32,7 @@ export interface LinkOptions {
   readonly self: NodeId;
   readonly protocol: ProtocolRange;
   readonly dialer: Dialer;
-  readonly agents: { readonly streams: Agent; readonly messages: Agent };
+  readonly pools: { readonly streams: Pool; readonly messages: Pool };
   readonly limits: TransportLimits;
   readonly handler: PeerHandler;
   readonly problems: Problems;
@@ -64,9 +64,9 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   constructor(id: NodeId, options: LinkOptions) {
     this.id = id;
     this.#options = options;
-    const { dialer, agents, limits } = options;
+    const { dialer, pools, limits } = options;
     const incoming = (channel: Channel): IncomingStream =>
-      new IncomingStream(channel, this, dialer, agents.streams, limits);
+      new IncomingStream(channel, this, dialer, pools.streams, limits);
     const outgoing = (channel: Channel): OutgoingChannel => new OutgoingChannel(channel, this, limits);
     this.#incoming = { control: incoming("control"), append: incoming("append") };
     this.#outgoing = { control: outgoing("control"), append: outgoing("append") };
@@ -249,13 +249,13 @@ export class PeerLink implements StreamOwner, ChannelOwner {
   }
 
   post(body: Buffer, done: (failure: DialFailure | null) => void): void {
-    const { dialer, agents, limits } = this.#options;
+    const { dialer, pools, limits } = this.#options;
     const question = {
       target: this.dialTarget(),
       method: "POST",
       path: messagesPath,
       body,
-      agent: agents.messages,
+      pool: pools.messages,
       sameCluster: true,
       timeoutMs: limits.responseTimeoutMs,
     } as const;

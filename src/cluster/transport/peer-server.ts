@@ -4,12 +4,13 @@
  */
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
-import type { TLSSocket } from "node:tls";
+import { createServer as createTlsServer, type Server as TlsServer, type TLSSocket } from "node:tls";
 import type { TlsCredentials } from "../../base/lib/tls-credentials.ts";
 import { Connections } from "../../base/net/connections.ts";
+import { beginsWithTls, firstBytes } from "../../base/net/first-bytes.ts";
 import type { Authenticator } from "./authenticator.ts";
+import { needsCertificate } from "./dialer.ts";
 import { PeerExchange, sendReason } from "./exchange.ts";
 import { checkAsker, readHandshake, type Handshake, type PeerIdentity, type Refusal } from "./handshake.ts";
 import type { TransportLimits } from "./limits.ts";
@@ -28,6 +29,8 @@ export interface PeerServerOptions {
   readonly authenticator: Authenticator;
   /** Null: plain HTTP. */
   readonly tls: TlsCredentials | null;
+  /** Whether connections without TLS are served, although there is a certificate. */
+  readonly acceptsPlain: boolean;
   readonly limits: TransportLimits;
   readonly problems: Problems;
   readonly routes: readonly PeerRoute[];
@@ -61,8 +64,10 @@ export class PeerServer {
   readonly #options: PeerServerOptions;
   readonly #routes: ReadonlyMap<string, PeerRoute>;
   readonly #server: Server;
-  /** The same server; null without TLS. */
+  /** Does not listen itself. Null without TLS. */
   readonly #tlsServer: TlsServer | null;
+  /** Includes those that the HTTP server does not know yet. */
+  readonly #sockets = new Set<Socket>();
 
   constructor(options: PeerServerOptions) {
     this.#options = options;
@@ -72,15 +77,13 @@ export class PeerServer {
       connections.requested(request.socket, response, false);
       this.#take(request, response);
     };
-    this.#tlsServer =
-      options.tls === null ? null : createTlsServer({ ...serverOptions, ...tlsOptions(options.tls) }, take);
-    this.#tlsServer?.on("secureConnection", (socket: TLSSocket) => this.#mustBeMember(socket));
-    this.#tlsServer?.on("tlsClientError", (error: Error & { readonly reason?: string }, socket: TLSSocket) =>
-      this.#reportTls(socket, `a TLS handshake from there failed: ${error.reason ?? error.message}`),
-    );
-    this.#server = this.#tlsServer ?? createServer(serverOptions, take);
+    this.#server = createServer(serverOptions, take);
+    this.#tlsServer = options.tls === null ? null : this.#addTls(options.tls);
     this.#server.maxHeadersCount = headersMax;
-    this.#server.on("connection", (socket) => connections.opened(socket));
+    this.#server.on("connection", (socket) => {
+      this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));
+      connections.opened(socket);
+    });
     this.#server.on("upgrade", (_request, socket: Socket) => socket.destroy());
   }
 
@@ -105,20 +108,60 @@ export class PeerServer {
     return new Promise((resolve) => {
       this.#server.close(() => resolve());
       this.#server.closeAllConnections();
+      for (const socket of this.#sockets) socket.destroy();
     });
   }
 
-  /**
-   * A client's certificate may come from the same CA. Only members have one that is valid for servers too.
-   */
-  #mustBeMember(socket: TLSSocket): void {
-    if (socket.getPeerX509Certificate()?.keyUsage?.includes(forServers) === true) return;
-    this.#reportTls(socket, "the certificate from there is not valid for servers, so it is not a member's");
+  /** Puts TLS before the HTTP server. The first byte of a connection says whether it uses TLS. */
+  #addTls(tls: TlsCredentials): TlsServer {
+    const [serveHttp] = this.#server.listeners("connection") as [(socket: Socket) => void];
+    const tlsServer = createTlsServer(tlsOptions(tls), (socket) => {
+      // A client's certificate may come from the same CA. Only members have one that is valid for servers too.
+      if (socket.getPeerX509Certificate()?.keyUsage?.includes(forServers) === true)
+        serveHttp.call(this.#server, socket);
+      else
+        this.#refuseTls(
+          socket,
+          "the certificate from there is not valid for servers, so it is not a member's",
+        );
+    });
+    tlsServer.on("tlsClientError", (error: Error & { readonly reason?: string }, socket) =>
+      this.#refuseTls(socket, `a TLS handshake from there failed: ${error.reason ?? error.message}`),
+    );
+    const sort = async (socket: Socket): Promise<void> => {
+      const bytes = await firstBytes(socket, serverOptions.headersTimeout);
+      if (bytes === null) return;
+      if (beginsWithTls(bytes)) tlsServer.emit("connection", socket);
+      else if (this.#options.acceptsPlain) serveHttp.call(this.#server, socket);
+      else this.#refusePlain(socket);
+    };
+    this.#server.off("connection", serveHttp).on("connection", (socket) => void sort(socket));
+    return tlsServer;
+  }
+
+  #refuseTls(socket: TLSSocket, reason: string): void {
+    this.#reportTls(socket, reason);
     socket.destroy();
   }
 
+  /** The request is not even parsed. The asker still learns why it is refused. */
+  #refusePlain(socket: Socket): void {
+    this.#reportTls(
+      socket,
+      "a connection from there had no TLS, and was refused: only --peer-tls-mode both accepts that",
+    );
+    const timer = setTimeout(() => socket.destroy(), serverOptions.headersTimeout);
+    socket.once("close", () => clearTimeout(timer));
+    const body = JSON.stringify({
+      code: "unauthenticated",
+      detail: `it accepts only TLS, and ${needsCertificate}`,
+    });
+    const head = `HTTP/1.1 403 Forbidden\r\ncontent-type: application/json\r\ncontent-length: ${body.length}\r\nconnection: close`;
+    socket.resume().end(`${head}\r\n\r\n${body}`);
+  }
+
   /** Each reason once, because strangers can repeat them. */
-  #reportTls(socket: TLSSocket, reason: string): void {
+  #reportTls(socket: Socket, reason: string): void {
     this.#options.problems.report(socket.remoteAddress ?? "an unknown address", reason, reason);
   }
 

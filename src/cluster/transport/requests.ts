@@ -2,13 +2,12 @@
  * Requests between members outside of Raft: the client and the route. Most writes are forwarded on a stream instead.
  */
 
-import type { Agent } from "node:http";
 import { DecodeError } from "../../base/lib/message-pack.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { PeerHandler, PeerOutcome, PeerRequest } from "../replica/ports.ts";
 import { wasCallerGone } from "../../base/net/caller-gone.ts";
 import { readBody } from "../../base/net/read-body.ts";
-import type { Dialer, PendingDial, DialTarget } from "./dialer.ts";
+import type { Dialer, Pool, PendingDial, DialTarget } from "./dialer.ts";
 import type { PeerExchange } from "./exchange.ts";
 import type { TransportLimits } from "./limits.ts";
 import type { PeerRoute } from "./peer-server.ts";
@@ -26,13 +25,13 @@ interface Pending {
 
 export class RequestClient {
   readonly #dialer: Dialer;
-  readonly #agent: Agent;
+  readonly #pool: Pool;
   readonly #limits: TransportLimits;
   readonly #pending = new Set<Pending>();
 
-  constructor(dialer: Dialer, agent: Agent, limits: TransportLimits) {
+  constructor(dialer: Dialer, pool: Pool, limits: TransportLimits) {
     this.#dialer = dialer;
-    this.#agent = agent;
+    this.#pool = pool;
     this.#limits = limits;
   }
 
@@ -83,7 +82,7 @@ export class RequestClient {
       method: "POST",
       path: requestPath,
       body,
-      agent: this.#agent,
+      pool: this.#pool,
       sameCluster: true,
       timeoutMs: timeoutMs + 1000,
     } as const;

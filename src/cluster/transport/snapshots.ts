@@ -7,12 +7,12 @@
  * `rollcall-chunks`). A member of an older release does neither, so a rolling upgrade works.
  */
 
-import type { Agent, IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { constants, gunzip, gzip } from "node:zlib";
 import { DecodeError } from "../../base/lib/message-pack.ts";
 import type { PeerHandler, StorageDone } from "../replica/ports.ts";
 import { Backoff } from "./backoff.ts";
-import type { Dialer, DialFailure, PendingDial, DialTarget } from "./dialer.ts";
+import type { Dialer, Pool, DialFailure, PendingDial, DialTarget } from "./dialer.ts";
 import type { PeerExchange } from "./exchange.ts";
 import type { Refusal } from "./handshake.ts";
 import type { TransportLimits } from "./limits.ts";
@@ -26,7 +26,7 @@ const chunksHeader = "rollcall-chunks";
 
 export interface SnapshotFetchOptions {
   readonly dialer: Dialer;
-  readonly agent: Agent;
+  readonly pool: Pool;
   readonly limits: TransportLimits;
   readonly id: string;
   /** The member to ask now; null if it is not a peer any more. */
@@ -56,7 +56,7 @@ export class SnapshotFetch {
   }
 
   start(): void {
-    const { dialer, agent, limits, id, target } = this.#options;
+    const { dialer, pool, limits, id, target } = this.#options;
     const from = target();
     if (from === null) {
       const message = "the member that offered the snapshot is not a peer any more";
@@ -67,7 +67,7 @@ export class SnapshotFetch {
       method: "GET",
       path: `${snapshotPath}?id=${encodeURIComponent(id)}&position=${this.#position}&chunks=gzip`,
       body: null,
-      agent,
+      pool,
       sameCluster: true,
       // The response begins with the first chunk, which may have to be read from a busy disk.
       timeoutMs: limits.responseTimeoutMs * 5,

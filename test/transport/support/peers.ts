@@ -97,6 +97,7 @@ export async function startPeer(id: NodeId, settings: PeerSettings = {}): Promis
     peers: settings.peers ?? [],
     secret: settings.secret ?? null,
     tls: settings.tls ?? null,
+    tlsMode: settings.tlsMode ?? "tls",
     logger: loggerTo({ write: (line) => log.push(retold(line)) }, { level: "info", fields: {} }),
     limits: { ...quickLimits, ...settings.limits },
     ...(settings.blockedPaths === undefined ? {} : { blockedPaths: settings.blockedPaths }),
@@ -110,7 +111,7 @@ export async function startPeer(id: NodeId, settings: PeerSettings = {}): Promis
   if (settings.commands !== undefined) handler.commandVersions = settings.commands;
   const cluster = settings.clusterId === undefined ? clusterId : settings.clusterId;
   if (cluster !== null) network.start(cluster, handler);
-  const url = `${settings.tls ? "https" : "http"}://127.0.0.1:${port}`;
+  const url = `${settings.tls && settings.tlsMode !== "both" ? "https" : "http"}://127.0.0.1:${port}`;
   const member = { id, incarnation, peerUrl: url, clientUrl: "http://127.0.0.1:1" };
   const stop = async (): Promise<void> => {
     running.delete(network);

@@ -114,6 +114,7 @@ export class Health {
       checkpoints: this.#stateHashes.checkpoints,
       memory: this.#capacity.report,
       serving: hasConnections ? this.localServing?.() : undefined,
+      peerTls: hasConnections ? this.#options.ports.peers.tlsReport?.() : undefined,
     };
   }
 

@@ -219,11 +219,13 @@ function reportFields({
   checkpoints,
   memory,
   serving,
+  peerTls,
 }: MemberReport): readonly unknown[] {
   const fields = [writeMs, isSpaceShort, lagMs, checkpoints.map(({ index, hash }) => [index, hash])];
   const optional = [
     memory === undefined ? null : [memory.kind, memory.usedBytes, memory.limitBytes, memory.stateBytes],
     serving === undefined ? null : [serving.isReady, serving.uptimeMs, serving.subscriptions],
+    peerTls === undefined ? null : [peerTls.mode, peerTls.reached],
   ];
   // Older members refuse a field that they do not know, even a null.
   return [...fields, ...optional.slice(0, optional.findLastIndex((part) => part !== null) + 1)];
@@ -249,6 +251,10 @@ function readReport(fields: FieldReader): MemberReport {
       isReady: serving.boolean(),
       uptimeMs: serving.number(0),
       subscriptions: serving.integer(0),
+    })),
+    peerTls: optional("TLS", (tls) => ({
+      mode: tls.oneOf(["plain", "both", "tls"]),
+      reached: tls.list("members", (item) => item.text()),
     })),
   };
 }

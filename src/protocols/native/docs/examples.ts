@@ -97,6 +97,7 @@ const member = {
   version: "0.1.0",
   diskWriteMs: 0.9,
   eventLoopLagMs: 0,
+  peerTls: { mode: "plain" as const, reached: [] },
 };
 const cluster = {
   clusterId: "0b6f7c1e-5c1f-4f0e-9d53-1f6ce4a1f0aa",

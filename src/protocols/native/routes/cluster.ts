@@ -226,6 +226,7 @@ export async function clusterFacts({ member, core, request }: Caller): Promise<J
       ...(id === picture.member ? ownRow(picture, member.version) : rowOf(picture, id)),
       diskWriteMs: picture.health.get(id)?.writeMs ?? null,
       eventLoopLagMs: picture.health.get(id)?.lagMs ?? null,
+      peerTls: picture.health.get(id)?.peerTls ?? null,
     })),
     checks: core.checks(),
   };
