@@ -1,6 +1,6 @@
 /**
  * Consul has an agent on every machine, and a node is a machine with an agent. Here the address that a request comes
- * from stands for both. All clients behind one proxy count as one machine.
+ * from stands for both. All clients behind one NAT or untrusted proxy count as one machine.
  */
 
 import { hostOfUrl } from "../../base/lib/host-and-port.ts";
