@@ -210,6 +210,7 @@ test("a connection that stops before its protocol begins is closed", async () =>
   const begins = [
     "",
     "PR",
+    "PRI * HTTP/2.0",
     "PROXY TCP4",
     "PROXY x\r\n",
     headerFor("10.0.0.7"),
@@ -221,6 +222,19 @@ test("a connection that stops before its protocol begins is closed", async () =>
     () => expect(sockets.map((socket) => socket.resume().destroyed)).not.toContain(false),
     20_000,
   );
+});
+
+test("a refused client that never closes its side is disconnected", { timeout: 60_000 }, async () => {
+  const { port, get } = await serve();
+  const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+  onTestFinished(() => void socket.destroy());
+  socket.write("garbage\r\n\r\n");
+  await once(socket.resume(), "end");
+  const open = async () =>
+    /^rollcall_\w*connections(?:{.*})? (\d+)$/m.exec((await get("/metrics")).text)?.[1];
+  // The request for the metrics is one of them.
+  expect(await open()).toBe("2");
+  await expect.poll(open, { timeout: 30_000, interval: 250 }).toBe("1");
 });
 
 test("a stop does not wait for connections that have sent no request", async () => {

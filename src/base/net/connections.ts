@@ -30,8 +30,8 @@ export class Connections {
     return this.#open.size;
   }
 
-  /** Call it with every new connection. */
-  opened(socket: Socket): void {
+  /** Call it with every new connection. `mayHaveTls`: its requests may come with a socket that wraps this one. */
+  opened(socket: Socket, mayHaveTls = true): void {
     if (this.#open.size >= this.#max) {
       this.#closed();
       const idlest = firstOf(this.#idle) ?? firstOf(this.#idleRenewers);
@@ -41,6 +41,7 @@ export class Connections {
     }
     this.#open.set(socket, 0);
     this.#idle.add(socket);
+    if (!mayHaveTls) return void socket.once("close", () => this.#forget(socket));
     const endpoints = endpointsOf(socket);
     this.#byEndpoints.set(endpoints, socket);
     socket.once("close", () => {

@@ -1,6 +1,6 @@
 /** Backpressure of a stream or a socket whose client reads slowly. */
 
-import type { Writable } from "node:stream";
+import type { Duplex, Writable } from "node:stream";
 
 /** Whether the client reads too slowly. False once the output has ended or is destroyed. */
 export function isBlocked({ output }: { readonly output: Writable }): boolean {
@@ -17,4 +17,15 @@ export async function drained({ output }: { readonly output: Writable }): Promis
     };
     output.on("drain", go).on("close", go);
   });
+}
+
+/** A refused client has this long to read the reason, milliseconds. */
+const lastReadMs = 5_000;
+
+/** Sends a last response, and closes the connection even if the client never closes its side. */
+export function endWith(socket: Duplex, response: string): void {
+  // Closing with unread bytes would reset the connection, and the client might lose the response.
+  const timer = setTimeout(() => socket.destroy(), lastReadMs);
+  socket.once("close", () => clearTimeout(timer));
+  socket.resume().end(response);
 }

@@ -14,6 +14,7 @@ import { copyClientAddress, type TrustedProxies } from "../../base/net/client-ad
 import { endpointsOf, type Connections } from "../../base/net/connections.ts";
 import { beginsWithTls, firstBytes } from "../../base/net/first-bytes.ts";
 import { remoteIp } from "../../base/net/ip-address.ts";
+import { endWith } from "../../base/net/slow-reader.ts";
 import { listenAtOnePort } from "./http/connections/listeners.ts";
 
 /** What a port speaks. Its sockets are plain or have finished their TLS handshake, and allow half-open connections. */
@@ -40,9 +41,6 @@ export interface AcceptorOptions {
 
 /** The first bytes of every HTTP/2 connection (RFC 9113, 3.4). No HTTP/1.1 connection begins with them. */
 const preface = "PRI";
-
-/** A refused client has this long to read the reason, milliseconds. */
-const lastReadMs = 1_000;
 
 export class Acceptor {
   readonly #protocol: ProtocolServer;
@@ -98,7 +96,7 @@ export class Acceptor {
 
   #accept(socket: Socket): void {
     const { connections, proxies } = this.#options;
-    connections.opened(socket);
+    connections.opened(socket, this.#tls !== null);
     if (socket.destroyed) return;
     this.#sockets.add(socket);
     socket.on("close", () => this.#sockets.delete(socket));
@@ -117,7 +115,10 @@ export class Acceptor {
     const begin = await firstBytes(socket, timeoutMs, isEnoughToChoose);
     if (begin === null || socket.destroyed) return;
     if (this.#tls !== null && beginsWithTls(begin)) return void this.#tls.emit("connection", socket);
-    if (mode === "tls") return refuse(socket, this.#protocol.refusalOfPlain?.(begin) ?? null);
+    if (mode === "tls") {
+      const refusal = this.#protocol.refusalOfPlain?.(begin) ?? null;
+      return refusal === null ? void socket.destroy() : endWith(socket, refusal);
+    }
     this.#opening.delete(endpoints);
     this.#handOn(socket, begin.toString("latin1", 0, preface.length) === preface);
   }
@@ -140,14 +141,6 @@ export class Acceptor {
 
 function isEnoughToChoose(begin: Buffer): boolean {
   return begin.length >= preface.length || !preface.startsWith(begin.toString("latin1"));
-}
-
-function refuse(socket: Socket, response: string | null): void {
-  if (response === null) return void socket.destroy();
-  // Closing with unread bytes would reset the connection, and the client might lose the response.
-  const timer = setTimeout(() => socket.destroy(), lastReadMs);
-  socket.on("close", () => clearTimeout(timer));
-  socket.resume().end(response);
 }
 
 /** A client with an unknown certificate is treated as one without any. */

@@ -47,7 +47,13 @@ export function grpcServer(shared: SharedServer, protocol: GrpcProtocol): Protoc
     session.close = () => void setTimeout(connection.close, lastCallsMs).unref();
     // The client has gone, or has broken the protocol. `close` follows, and ends all calls.
     session.on("error", ignore);
-    session.once("close", () => connections.delete(session));
+    // Every client begins with its settings.
+    const silent = setTimeout(() => socket.destroy(), shared.bodyMs);
+    session.once("remoteSettings", () => clearTimeout(silent));
+    session.once("close", () => {
+      clearTimeout(silent);
+      connections.delete(session);
+    });
     releaseEndedCalls(session);
     session.on("stream", (stream, headers) => {
       stream.on("error", ignore);

@@ -7,6 +7,7 @@ import { STATUS_CODES, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import { RollcallError } from "../../../../base/lib/errors.ts";
 import { readProxyHeader } from "../../../../base/net/proxy-header.ts";
+import { endWith } from "../../../../base/net/slow-reader.ts";
 import { commonHeaders } from "../response.ts";
 import { nextRequestId } from "../exchange.ts";
 import { describeProblem } from "../problem.ts";
@@ -32,7 +33,7 @@ export function refuseUnreadable(
   if (before?.req.complete === true && !before.headersSent) {
     socket.pause();
     before.once("close", () => {
-      if (socket.writable) socket.end(refusal(server, reasonOf(error)));
+      if (socket.writable) endWith(socket, refusal(server, reasonOf(error)));
       socket.resume();
     });
     return;
@@ -41,7 +42,7 @@ export function refuseUnreadable(
   // it.
   const isTaken = ("bytesWritten" in socket && socket.bytesWritten !== 0) || before?.socket === null;
   if (!socket.writable || isTaken) socket.destroy();
-  else socket.end(refusal(server, reasonOf(error)));
+  else endWith(socket, refusal(server, reasonOf(error)));
 }
 
 /** For a plain connection to a port that needs TLS. Null unless `begin` looks like HTTP/1.1 or a PROXY header. */
