@@ -33,7 +33,15 @@ export const layers: Readonly<Record<string, Layer>> = {
 
   "serving/listeners": { imports: ["serving", "state", "api", "base/net", "base/lib"], outside: anything },
   serving: {
-    imports: ["cluster/replica", "cluster/runtime", "state", "api", "base/observability", "base/lib"],
+    imports: [
+      "cluster/replica",
+      "cluster/runtime",
+      "state",
+      "api",
+      "base/observability",
+      "base/net/networks.ts",
+      "base/lib",
+    ],
     outside: anything,
   },
 
@@ -100,7 +108,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   "api/diagnosis": { imports: ["api/types.ts", "base/lib"], outside: "nothing" },
 
   "base/observability": { imports: ["api/types.ts", "api/diagnosis", "base/lib"], outside: anything },
-  "base/config": { imports: ["base/lib"], outside: anything },
+  "base/config": { imports: ["base/net/networks.ts", "base/lib"], outside: anything },
   "base/net": { imports: ["base/lib"], outside: anything },
   "base/lib": { imports: [], outside: ["msgpackr"] },
 
@@ -116,6 +124,7 @@ export const layers: Readonly<Record<string, Layer>> = {
       ...apiWithoutSchemas,
       "base/config",
       "base/observability",
+      "base/net/networks.ts",
       "base/lib",
     ],
     outside: anything,

@@ -271,7 +271,10 @@ export const leases = z
 
 export const caller = z
   .strictObject({
-    name: z.string().nullable().describe("The name of the token; null without tokens."),
+    name: z
+      .string()
+      .nullable()
+      .describe("The name of the token, or `@anonymous`. Null if the member asks for no tokens."),
     rights: z.array(z.enum(accessRights)),
     namespace: z.string().nullable().describe("The only namespace that the token covers; null for all."),
     servicePrefix: z
@@ -484,6 +487,24 @@ export const errorPage = z
   })
   .meta({ id: "ErrorPage" });
 
+export const anonymousGrants = z
+  .strictObject({
+    grants: caller.shape.grants,
+    networks: z.array(z.string()).describe("Only clients in these networks get them. Empty for all."),
+  })
+  .meta({ id: "AnonymousGrants" });
+
+const openAccess = z.strictObject({
+  clients: z.int().describe("How many such clients the members remember."),
+  connected: z.int().describe("How many of them have a stream or a connection open."),
+  noneSince: z.iso
+    .datetime()
+    .nullable()
+    .describe(
+      "No such client has come since then: since the last one, or since a member started. Null while one is connected, or if a member did not report.",
+    ),
+});
+
 export const clientList = z
   .strictObject({
     clients: z.array(
@@ -494,7 +515,11 @@ export const clientList = z
           .describe(
             "The IP address that the members see. Programs that share it and a token are one client.",
           ),
-        token: z.string().nullable().describe("The name of its token."),
+        token: z
+          .string()
+          .nullable()
+          .describe("The name of its token. `@anonymous` without one, and null if it needs none."),
+        tls: z.boolean().optional().describe("Whether it uses TLS. Absent for a protocol without TLS."),
         members: z.array(z.string()).describe("The members that it has used."),
         lastSeenAt: z.iso
           .datetime()
@@ -502,7 +527,7 @@ export const clientList = z
         subscribed: z
           .boolean()
           .describe(
-            "Whether it has a watch or a long poll open on a service; for a consumer, on this service.",
+            "Whether it has a watch, a long poll or a session open; for a consumer, a watch of this service.",
           ),
         reads: z
           .enum(["service", "list"])
@@ -516,6 +541,13 @@ export const clientList = z
     silentMembers: z
       .array(z.string())
       .describe("The members that did not respond. Their clients are missing."),
+    withoutToken: openAccess
+      .extend({ instances: z.int().describe("The instances that were registered without a token.") })
+      .optional()
+      .describe("The clients without a token, while there are anonymous grants."),
+    withoutTls: openAccess
+      .optional()
+      .describe("The clients without TLS at ports that take both, while there is such a port."),
   })
   .meta({ id: "ClientList" });
 

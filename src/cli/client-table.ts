@@ -3,7 +3,13 @@
 import { Option, type Command } from "commander";
 import type { ClientList, ClusterClient } from "../api/types.ts";
 import { queryString } from "../client/paths.ts";
-import { gapsIn, lastSeenInWords } from "../api/diagnosis/clients.ts";
+import {
+  gapsIn,
+  lastSeenInWords,
+  openAccessInWords,
+  protections,
+  type Protection,
+} from "../api/diagnosis/clients.ts";
 import { wholeNumber } from "./arguments.ts";
 import { contextOf } from "./context.ts";
 import { note, type Column } from "./output.ts";
@@ -19,8 +25,8 @@ export async function printClients(
   more: readonly Column<ClusterClient>[],
 ): Promise<void> {
   const { api, printTable } = contextOf(command);
-  const { limit } = command.opts<{ limit: number }>();
-  const list = await api.get<ClientList>(path + queryString({ limit }));
+  const { limit, without } = command.opts<{ limit: number; without?: Protection }>();
+  const list = await api.get<ClientList>(path + queryString({ limit, without }));
   printTable({
     rows: list.clients,
     columns: [
@@ -33,4 +39,8 @@ export async function printClients(
     json: list,
   });
   for (const gap of gapsIn(list)) note(gap);
+  for (const protection of without === undefined ? protections : [without]) {
+    const words = openAccessInWords(list, protection, Date.now());
+    if (words !== null) note(`${words.state} ${words.advice}`);
+  }
 }

@@ -1,6 +1,7 @@
 /** Asks the cluster for the facts that `api/diagnosis/` judges, for `status` and `doctor`. */
 
-import type { Cluster, Json, LargestUsers, ServiceJson } from "../api/types.ts";
+import { openAccessInWords, protections } from "../api/diagnosis/clients.ts";
+import type { Cluster, Json, LargestUsers, ServiceJson, ClientList } from "../api/types.ts";
 import { problemsOf } from "../api/diagnosis/cluster.ts";
 import { problemsOfInstance, problemsOfService } from "../api/diagnosis/service.ts";
 import { problemsOfSplit } from "../api/diagnosis/split.ts";
@@ -46,10 +47,23 @@ export async function nameLargestUsers(api: Api, problems: readonly Verdict[]): 
   return users === null ? problems : problems.map((problem) => withLargestUsers(problem, users));
 }
 
+/** What the token may do. The other questions depend on it, because a refusal would be logged as one. */
+export function ownRights(api: Api): Promise<Json<"caller"> | null> {
+  return ifOffered(api.get<Json<"caller">>("/v1/whoami"));
+}
+
+/** Who still comes without a token or without TLS. Both may be intended, so they are no problems. */
+export async function examineAccess(api: Api, caller: Json<"caller"> | null) {
+  const maySee = caller?.grants?.read?.includes("cluster") === true;
+  const list = maySee ? await ifOffered(api.get<ClientList>("/v1/clients?limit=1")) : null;
+  return protections.flatMap((without) => {
+    const words = list === null ? null : openAccessInWords(list, without, Date.now());
+    return words === null ? [] : [{ without, ...words }];
+  });
+}
+
 /** Quotas that fill up, and tokens that expire. */
-export async function examineTeams(api: Api): Promise<readonly Verdict[]> {
-  // Asked first, because a refusal would be logged as one.
-  const caller = await ifOffered(api.get<Json<"caller">>("/v1/whoami"));
+export async function examineTeams(api: Api, caller: Json<"caller"> | null): Promise<readonly Verdict[]> {
   const [quotas, tokens] = await Promise.all([
     ifOffered(allQuotas(api)),
     caller?.rights.includes("admin") === true ? ifOffered(allTokens(api)) : null,

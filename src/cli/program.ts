@@ -119,6 +119,10 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       summary: "adds, rotates, lists and removes the tokens of clients",
       load: () => import("./commands/tokens.ts"),
     },
+    anonymous: {
+      summary: "says what requests without a token may do",
+      load: () => import("./commands/anonymous.ts"),
+    },
     quotas: {
       summary: "limits what a namespace or a token may store",
       load: () => import("./commands/quotas.ts"),

@@ -186,8 +186,7 @@ export class ClusterClient {
       failures += 1;
       maybeApplied ||= result.outcome === "unknown";
       if (result.status !== null) lastRefusal = result;
-      // Every member would say the same about too many requests.
-      if (result.status !== 429) members.failed(server);
+      members.failed(server);
       askAt = clock.now() + this.#pauseMs(result, failures);
       if (goesOn(result) && askAt < deadline && this.#budget.take()) continue;
       if (behind.length > 0) return freshest(behind);
@@ -212,9 +211,9 @@ export class ClusterClient {
   /** The members that have not been asked yet are asked at once. */
   #pauseMs(failure: RegistryError, failures: number): number {
     const askedToWait = failure.retryAfterMs ?? 0;
-    if (failure.status === 429) return Math.max(askedToWait, retryBounds.firstMs);
     const rounds = Math.floor(failures / this.members.count);
     if (rounds === 0) return 0;
+    if (failure.status === 429) return Math.max(askedToWait, retryBounds.firstMs);
     const pauseMs = fullJitter(rounds, retryBounds, this.random);
     // Without a leader a response may come much sooner than the advice, which is for clients that do not
     // spread their retries.

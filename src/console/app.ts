@@ -10,6 +10,8 @@ const drawEveryMs = 250;
 export class App {
   route: Route = readRoute(location.hash);
   live: Live;
+  /** The user has asked for the login page, although the member responds without a token. */
+  isLoggingIn = false;
   readonly #draw: () => void;
   #drawnMs = 0;
   /** How far each view was scrolled when it was left, by its address. */

@@ -36,7 +36,7 @@ export function Consumers({ path }: { readonly path: string }) {
           </thead>
           <tbody>
             {list.clients.map((client) => (
-              <tr key={`${client.protocol} ${client.address} ${client.token}`}>
+              <tr key={`${client.protocol} ${client.address} ${client.token} ${client.tls}`}>
                 <td>{client.address}</td>
                 <td>{client.protocol}</td>
                 <td>{client.token}</td>

@@ -2,6 +2,7 @@
 
 import { useEffect, useRef } from "preact/hooks";
 import { isTrouble } from "../api/diagnosis/verdict.ts";
+import { anonymousName } from "../base/lib/anonymous.ts";
 import { token } from "./api.ts";
 import type { App } from "./app.ts";
 import { Banner } from "./banner.tsx";
@@ -77,6 +78,7 @@ export function Shell({ app }: { readonly app: App }) {
         </nav>
         <ClusterState app={app} />
         {token.get() !== null && app.live.access !== null && <LogOut app={app} />}
+        {app.live.access?.name === anonymousName && <LogIn app={app} />}
       </header>
       <Banner app={app} />
       <main id="main" tabIndex={-1}>
@@ -114,11 +116,15 @@ function leaveForeignNamespace({ route, live }: App): void {
 function Page({ app }: { readonly app: App }) {
   const { live, route } = app;
   if (route.page === "manual") return <ManualPage app={app} />;
-  if (live.trouble?.error.code === "unauthenticated") return <LoginPage app={app} />;
+  if (app.isLoggingIn || live.trouble?.error.code === "unauthenticated") return <LoginPage app={app} />;
   if (live.trouble !== null && !live.registry.isLoaded)
     return <p class="quiet">This page loads as soon as the member is ready.</p>;
   if (live.access !== null && !app.may("read") && ["services", "service", "history"].includes(route.page))
-    return <h1>The token {live.access.name} may not read services</h1>;
+    return live.access.name === anonymousName ? (
+      <LoginPage app={app} />
+    ) : (
+      <h1>The token {live.access.name} may not read services</h1>
+    );
   switch (route.page) {
     case "services":
       return <ServicesPage app={app} />;
@@ -145,6 +151,19 @@ function Page({ app }: { readonly app: App }) {
 function skip(event: Event): void {
   event.preventDefault();
   document.querySelector<HTMLElement>("#main")?.focus();
+}
+
+/** Without a token the console only reads. */
+function LogIn({ app }: { readonly app: App }) {
+  const toggle = (): void => {
+    app.isLoggingIn = !app.isLoggingIn;
+    app.draw();
+  };
+  return (
+    <button class="link log-out" onClick={toggle}>
+      {app.isLoggingIn ? "Go on without a token" : "Log in"}
+    </button>
+  );
 }
 
 function LogOut({ app }: { readonly app: App }) {

@@ -8,7 +8,7 @@ import { advertisedUrls, knownHostNames, type Urls } from "../base/config/addres
 import { options, type Config } from "../base/config/options.ts";
 import { readJoinToken, readPeerSecret } from "../base/config/read-file.ts";
 import { folderError, openPort, StartError } from "../base/config/start-error.ts";
-import { tlsModeOf } from "../base/config/tls-modes.ts";
+import { tlsModeOf, protocolsWithOptionalTls } from "../base/config/tls-modes.ts";
 import { ownVersion } from "../base/config/version.ts";
 import { runHealthChecks } from "./probes/health-checks.ts";
 import { openApiDocument } from "../protocols/native/docs/openapi.ts";
@@ -141,6 +141,7 @@ export class Member {
       metrics: this.#metrics,
       memberId: config.id,
       tokens: access.tokens,
+      tlsOptional: protocolsWithOptionalTls(config),
       warnings: () => [...certificates.checks(), ...(this.#backups?.checks() ?? [])],
       rates: { reads: config.readsPerSecondMax, writes: config.writesPerSecondMax },
       watchLimits: { streamsMax: limits.watches, namesBytesMax: oldHeapLimitBytes() / 4 },

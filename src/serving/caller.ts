@@ -38,10 +38,10 @@ import { resourceInWords, Rights, serviceResource, type Resource } from "./right
 import type { RunningMember } from "./running-member.ts";
 import type { Slot } from "./slot.ts";
 import { timeouts } from "./limits.ts";
-import type { Identity } from "./tokens.ts";
+import type { Identity, HeldIdentity } from "./identity.ts";
 import { Conflict, type Retries } from "./update.ts";
 import { View } from "./view.ts";
-import type { RefusalLog } from "./refusals.ts";
+import { notAllowed, type RefusalLog } from "./refusals.ts";
 
 /** What a caller shares with the core that admitted it. */
 export interface CallerHost {
@@ -62,8 +62,7 @@ const conflicts: readonly ErrorCode[] = ["precondition_failed", "not_registered"
 
 export class AdmittedCaller implements Caller {
   readonly request: IncomingRequest;
-  readonly token: AccessToken | null;
-  readonly rights: Rights;
+  readonly identity: HeldIdentity;
   readonly #host: CallerHost;
   readonly #policy: Policy;
   /** Null for a connection, and for the member itself. */
@@ -79,8 +78,7 @@ export class AdmittedCaller implements Caller {
   ) {
     this.#host = host;
     this.request = request;
-    this.token = identity.token;
-    this.rights = identity.rights;
+    this.identity = { token: identity.token, rights: identity.rights, shown: identity.shown };
     this.#policy = policy;
     this.#slot = slot;
   }
@@ -111,6 +109,14 @@ export class AdmittedCaller implements Caller {
 
   // ------------------------------------------------------------------ rights
 
+  get token(): AccessToken | null {
+    return this.identity.token;
+  }
+
+  get rights(): Rights {
+    return this.identity.rights;
+  }
+
   get name(): string | null {
     return this.token?.name ?? null;
   }
@@ -123,8 +129,8 @@ export class AdmittedCaller implements Caller {
     const { rights } = this;
     if (right === "see" ? rights.sees(resource) : rights.may(right, resource)) return;
     const verb = { see: "read", check: "declare checks of" }[right as string] ?? right;
-    const message = `The token "${this.name}" may not ${verb} ${resourceInWords(resource)}. It may ${rights.words}.`;
-    throw this.#host.refused(this.request, this.token, new RollcallError("forbidden", message));
+    const error = notAllowed(this, `may not ${verb} ${resourceInWords(resource)}`);
+    throw this.#host.refused(this.request, this.token, error);
   }
 
   get unrestricted(): Caller {
@@ -281,7 +287,7 @@ export class AdmittedCaller implements Caller {
     const consumed = this === this.core.own ? [] : selection.consumed;
     for (const one of consumed) if ("service" in one) this.must("see", serviceResource(one));
     const uses = consumed.map((one) => this.core.clients.subscribes(this, one));
-    const start = { selection, sink, rights: this.rights, from: from ?? member.registry.revision + 1 };
+    const start = { selection, sink, reader: this.identity, from: from ?? member.registry.revision + 1 };
     return cursor.follow(start, uses);
   }
 

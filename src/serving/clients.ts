@@ -4,13 +4,13 @@
 
 import { AgedMap } from "../base/lib/aged-map.ts";
 import { joinNames, serviceNameChars } from "../base/lib/names.ts";
-import type { ClientsQuery, SeenClient } from "../cluster/replica/ports.ts";
+import type { ClientsQuery, SeenClient, ClientsReport } from "../cluster/replica/ports.ts";
 import type { IncomingRequest } from "./request.ts";
 import { serviceResource, type Rights } from "./rights.ts";
 
 /** A `Caller`, or what a protocol without tokens knows of its client. */
 export interface Requester {
-  readonly request: Pick<IncomingRequest, "protocol" | "address">;
+  readonly request: Pick<IncomingRequest, "protocol" | "address" | "isEncrypted">;
   /** The name of the token. */
   readonly name: string | null;
   readonly rights: Rights;
@@ -43,7 +43,7 @@ interface Use {
   subscriptions: number;
 }
 
-interface Client extends Use, Pick<SeenClient, "protocol" | "address" | "token"> {
+interface Client extends Use, Pick<SeenClient, "protocol" | "address" | "token" | "isEncrypted"> {
   readonly key: string;
   orderedAtMs: number;
   bytes: number;
@@ -54,11 +54,30 @@ interface Client extends Use, Pick<SeenClient, "protocol" | "address" | "token">
 
 export class Clients {
   readonly #clients = new AgedMap<string, Client>();
+  readonly #tlsOptional: readonly string[];
   #bytes = 0;
+  /** Every client that has come since then is in the list. Monotonic clock. */
+  #completeSinceMs = performance.now();
+
+  /** `tlsOptional`: the protocols whose port takes connections with and without TLS. */
+  constructor(tlsOptional: readonly string[] = []) {
+    this.#tlsOptional = tlsOptional;
+  }
 
   /** The core calls it for every request. */
   requested(requester: Requester): void {
     this.#clientOf(requester);
+  }
+
+  /** A request that needs no token, such as a load balancer's health check. It counts only if TLS will lock it out. */
+  probed(request: Requester["request"]): void {
+    if (request.isEncrypted === false && this.#tlsOptional.includes(request.protocol))
+      this.#clientOf({ request, name: null });
+  }
+
+  /** A client has a stream or a connection open, on which it may be silent. Returns how to end it. */
+  connects(requester: Requester): () => void {
+    return held([this.#clientOf(requester)]);
   }
 
   /** A client discovers a service, or lists the instances of many. */
@@ -69,12 +88,15 @@ export class Clients {
   /** `reads` for a subscription. Returns how to end it. `follow` and feeds call it, so protocols do not. */
   subscribes(requester: Requester, consumed: Consumed): () => void {
     const client = this.#clientOf(requester);
-    const uses = [client, ...this.#usesOf(client, requester.rights, consumed)];
-    for (const use of uses) use.subscriptions += 1;
-    return () => {
-      const atMs = performance.now();
-      for (const use of uses.splice(0)) Object.assign(use, { atMs, subscriptions: use.subscriptions - 1 });
+    return held([client, ...this.#usesOf(client, requester.rights, consumed)]);
+  }
+
+  report(query: ClientsQuery): ClientsReport {
+    const security = {
+      completeMs: performance.now() - this.#completeSinceMs,
+      tlsOptional: this.#tlsOptional,
     };
+    return { clients: this.list(query), security };
   }
 
   /** All clients, or the consumers of one service. */
@@ -86,15 +108,16 @@ export class Clients {
       const wide = [...(client.prefixes ?? [])].filter(([prefix]) => key?.startsWith(prefix));
       const uses = [...(named === undefined ? [] : [named]), ...wide.map(([, use]) => use)];
       if (uses.length === 0) return [];
-      const { protocol, address, token } = client;
+      const { protocol, address, token, isEncrypted } = client;
       const idleMs = nowMs - Math.max(...uses.map(({ atMs }) => atMs));
       const isSubscribed = uses.some(({ subscriptions }) => subscriptions > 0);
-      return [{ protocol, address, token, idleMs, isSubscribed, isByName: named !== undefined }];
+      return [{ protocol, address, token, isEncrypted, idleMs, isSubscribed, isByName: named !== undefined }];
     });
   }
 
-  #clientOf({ request: { protocol, address }, name: token }: Requester): Client {
-    const key = `${protocol} ${address} ${token ?? ""}`;
+  #clientOf({ request, name: token }: Omit<Requester, "rights">): Client {
+    const { protocol, address, isEncrypted = null } = request;
+    const key = `${protocol} ${address} ${isEncrypted} ${token ?? ""}`;
     const atMs = performance.now();
     const known = this.#clients.get(key);
     if (known !== null) {
@@ -106,7 +129,7 @@ export class Clients {
     }
     this.#makeRoom();
     const empty = { subscriptions: 0, bytes: 0, services: null, prefixes: null };
-    const client: Client = { key, protocol, address, token, atMs, orderedAtMs: atMs, ...empty };
+    const client: Client = { key, protocol, address, token, isEncrypted, atMs, orderedAtMs: atMs, ...empty };
     this.#clients.set(key, client);
     this.#grow(client, overheadBytes.client);
     return client;
@@ -162,6 +185,17 @@ export class Clients {
       }
       this.#clients.deleteOldest();
       this.#bytes -= oldest.bytes;
+      const seenAtMs = oldest.subscriptions > 0 ? performance.now() : oldest.atMs;
+      this.#completeSinceMs = Math.max(this.#completeSinceMs, seenAtMs);
     }
   }
+}
+
+/** Counts a subscription in each use. Returns how to end it, which may be called again. */
+function held(uses: Use[]): () => void {
+  for (const use of uses) use.subscriptions += 1;
+  return () => {
+    const atMs = performance.now();
+    for (const use of uses.splice(0)) Object.assign(use, { atMs, subscriptions: use.subscriptions - 1 });
+  };
 }

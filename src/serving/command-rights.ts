@@ -55,6 +55,7 @@ export function needsOf(command: Command, onServices: AccessRight): readonly Nee
     case "rotateToken":
     case "changeToken":
     case "removeToken":
+    case "setAnonymous":
       return [["admin", clusterResource]];
     case "setQuota":
     case "recordAction":

@@ -26,8 +26,8 @@ import type {
 import type { Overload } from "./overload/overload.ts";
 import type { Policy } from "./policy.ts";
 import type { TrackedStream } from "./propagation.ts";
-import type { Resource } from "./rights.ts";
-import type { Identity } from "./tokens.ts";
+import type { Resource, Rights } from "./rights.ts";
+import type { Identity, HeldIdentity } from "./identity.ts";
 
 /** The member as listeners and the start of a gateway see it. It exists before the member runs: the ports open first. */
 export interface ServingCore extends Core {
@@ -74,7 +74,9 @@ export interface Caller extends Identity {
   /** Aborts when the client has its response, or has gone. */
   readonly signal: AbortSignal;
 
-  /** The name of the token; null without tokens. */
+  /** `token` and `rights`, for a subscription that must not keep the request in memory. */
+  readonly identity: HeldIdentity;
+  /** The name of the token, or `anonymousName`. Null if the member asks for no tokens. */
   readonly name: string | null;
   /** For a request that names no namespace: the one that the token is limited to, or else `default`. */
   readonly namespace: string;
@@ -159,6 +161,8 @@ export interface Core {
   readonly clients: Clients;
   /** False if everybody may do everything. */
   readonly hasTokens: boolean;
+  /** Who the client is if it sends no secret: by its certificate, or anonymous. For a protocol whose token may follow. */
+  withoutSecret(request: IncomingRequest): Identity;
   /** The tokens of --auth-tokens-file. The others are in the replicated state. */
   readonly fileTokens: readonly AccessToken[];
   /** The length of a pause of this process that has just ended. 0 if there was none. */
@@ -198,7 +202,9 @@ export interface SubscriptionOptions {
 /** `closed`: the response is complete, or the client has gone. Otherwise the protocol ends its stream with `error`. */
 export type SubscriptionEnd =
   | { readonly cause: "closed" }
-  | { readonly cause: "revoked" | "cutOff" | "stopping" | "moved"; readonly error: RollcallError };
+  /** `isRemoved`: the token is gone, and not only its secret. So the client cannot come back. */
+  | { readonly cause: "revoked"; readonly error: RollcallError; readonly isRemoved: boolean }
+  | { readonly cause: "grantsChanged" | "cutOff" | "stopping" | "moved"; readonly error: RollcallError };
 
 /** How a protocol moves a client. Only for clients that lose nothing by it. */
 export interface Move {
@@ -219,6 +225,11 @@ export interface Subscription {
   waitInDrains(progress: TrackedStream): void;
   /** From now on the member may ask the client to connect again, so that clients spread out after a restart. */
   allowMove(move?: Move): void;
+  /**
+   * When the grants of its token change, a subscription keeps its rights if none was taken away, and otherwise ends. With
+   * this, `mayStay` decides instead, and a subscription that stays gets the new rights.
+   */
+  adoptsGrantsIf(mayStay: (now: Rights, before: Rights) => boolean): void;
   /** For a protocol whose token comes in a later message. The subscription also ends with the token of this caller. */
   bind(caller: Caller): void;
 }

@@ -3,6 +3,7 @@
 import type { ReadinessCheck } from "../api/types.ts";
 import { startChecks } from "../api/diagnosis/member.ts";
 import type { AccessToken } from "../base/lib/access-token.ts";
+import { anonymousName } from "../base/lib/anonymous.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
@@ -22,8 +23,9 @@ import { Overload, type OverloadOptions } from "./overload/overload.ts";
 import { policies, type Policy } from "./policy.ts";
 import { RunningMember } from "./running-member.ts";
 import { Slot } from "./slot.ts";
-import { anonymous, Tokens, unlimited, reader, type Identity } from "./tokens.ts";
-import { RefusalLog } from "./refusals.ts";
+import { nobody, unlimited, reader, type Identity } from "./identity.ts";
+import { Tokens, stillStarting } from "./tokens.ts";
+import { RefusalLog, notAllowed } from "./refusals.ts";
 import { Retries } from "./update.ts";
 
 export interface CoreOptions extends OverloadOptions {
@@ -32,6 +34,8 @@ export interface CoreOptions extends OverloadOptions {
   readonly memberId: string;
   /** Null or absent: everybody may do everything. */
   readonly tokens?: readonly AccessToken[] | null;
+  /** The protocols whose port takes connections with and without TLS. */
+  readonly tlsOptional?: readonly string[];
   readonly random?: () => number;
   readonly watchLimits?: Partial<WatchLimits>;
   readonly presenceLimits?: Partial<PresenceLimits>;
@@ -54,7 +58,7 @@ export class MemberCore implements ServingCore {
   readonly random: () => number;
   readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
   readonly overload: Overload;
-  readonly clients = new Clients();
+  readonly clients: Clients;
   readonly #tokens = new Tokens(() => this.#running?.member ?? null);
   readonly #pause = new RecentPause();
   readonly own: Caller;
@@ -78,6 +82,7 @@ export class MemberCore implements ServingCore {
       presence: { ...defaultPresenceLimits, ...options.presenceLimits },
     };
     this.overload = new Overload(options, () => this.#running?.member.writeWaitMs() ?? 0, this.random);
+    this.clients = new Clients(options.tlsOptional ?? []);
     this.#tokens.set(options.tokens ?? null);
     this.#warnings = options.warnings ?? (() => []);
     this.#host = {
@@ -121,32 +126,50 @@ export class MemberCore implements ServingCore {
   /** `token`: from the message of the request. It wins over what the transport has. */
   #callerOf(request: IncomingRequest, policy: Policy, slot: Slot | null, token?: string): AdmittedCaller {
     const identity = this.#tokens.isOpen ? unlimited : this.#identityOf(request, policy, token?.trim());
-    const rateLimits = this.overload[request.isDatagram === true ? "datagramRateLimits" : "rateLimits"];
-    rateLimits.count(request, policy, identity.token?.name ?? null);
     const caller = new AdmittedCaller(this.#host, request, identity, policy, slot);
-    if (policy.right !== "open") this.clients.requested(caller);
+    if (isPublic(caller, policy)) this.clients.probed(request);
+    else this.clients.requested(caller);
+    this.#mustHaveRight(caller, policy);
+    const rateLimits = this.overload[request.isDatagram === true ? "datagramRateLimits" : "rateLimits"];
+    // Clients without a token share a name, but not a rate limit.
+    rateLimits.count(request, policy, caller.name === anonymousName ? null : caller.name);
     return caller;
+  }
+
+  withoutSecret(request: IncomingRequest): Identity {
+    if (this.#tokens.isOpen) return unlimited;
+    const shown = request.credentials();
+    return shown === null ? reader : this.#tokens.withoutSecret({ ...shown, token: null }, request.address);
   }
 
   turnsAway(address: string): boolean {
     return this.#running?.turnsAway(address) ?? false;
   }
 
-  #identityOf(request: IncomingRequest, { right, scope }: Policy, given = ""): Identity {
-    if (right === "open") return anonymous;
+  #identityOf(request: IncomingRequest, { right }: Policy, given = ""): Identity {
+    if (right === "open") return nobody;
     const shown = given ? { token: given, certificateName: null } : request.credentials();
     if (shown === null) return reader;
-    let identity: Identity;
     try {
-      identity = this.#tokens.identify(shown, request.address);
+      return this.#tokens.identify(shown, request.address);
     } catch (error) {
       throw this.#refused(request, null, error as RollcallError);
     }
-    const { token, rights } = identity;
+  }
+
+  #mustHaveRight(caller: Caller, policy: Policy): void {
+    const { right, scope, priority, tokenless } = policy;
+    const { rights, request, token } = caller;
     const kind = scope === "nothing" ? null : scope;
-    if (right === "any" || rights.has(right, kind)) return identity;
-    const message = `The token "${token?.name}" does not have the right to ${right}${kind === null ? "" : ` ${kind}`}. It may ${rights.words}.`;
-    throw this.#refused(request, token, new RollcallError("forbidden", message));
+    if (right === "open" || (right === "any" ? !rights.isEmpty : rights.has(right, kind))) return;
+    if (caller.name === anonymousName) {
+      if (tokenless !== undefined) return;
+      // Operators must be asked for their token even by a member that cannot start.
+      const isForOperators = scope === "cluster" || (scope === "nothing" && priority === "high");
+      if (!isForOperators && this.#tokens.areUnknown) throw stillStarting();
+    }
+    const lacks = `does not have the right to ${right}${kind === null ? "" : ` ${kind}`}`;
+    throw this.#refused(request, token, notAllowed(caller, lacks));
   }
 
   #refused(request: IncomingRequest, token: AccessToken | null, error: RollcallError): RollcallError {
@@ -230,10 +253,10 @@ export class MemberCore implements ServingCore {
     this.#running = new RunningMember(this, member, this.#tokens);
   }
 
-  /** They are valid from the next request on. Whatever a removed or changed token has open ends now. */
+  /** They are valid from the next request on. Whatever a removed token has open ends now. */
   setTokens(tokens: readonly AccessToken[] | null): void {
     this.#tokens.set(tokens);
-    this.#running?.subscriptions.endRevoked();
+    this.#running?.subscriptions.reviewTokens();
   }
 
   /** The member is not ready from now on, but still serves everything. */
@@ -265,4 +288,9 @@ export class MemberCore implements ServingCore {
     const reason = this.#waiting.length === 0 ? "it is starting" : this.#waiting.join("; ");
     throw new RollcallError("unavailable", `This member does not serve requests yet: ${reason}.`);
   }
+}
+
+/** Whether the request would work after the anonymous grants were closed. */
+function isPublic({ name }: Caller, { right, tokenless }: Policy): boolean {
+  return right === "open" || (tokenless === "unrecorded" && name === anonymousName);
 }

@@ -3,6 +3,7 @@
  * token or an operator ends it.
  */
 
+import { anonymousName } from "../base/lib/anonymous.ts";
 import type { WriterLimits } from "../state/keyspace/commands.ts";
 import type { Command } from "../state/machine/commands.ts";
 import { isInForce } from "../state/common/versions.ts";
@@ -24,13 +25,18 @@ function ownNames(name: string): readonly string[] {
   return [lastingName(name), lastingName(name) + rotated];
 }
 
-export function isKeysOperator({ rights }: Writer): boolean {
+/** A running program that is given a token keeps the leases that it got without one. */
+function usableOwners(name: string): readonly string[] {
+  return [...ownNames(name), anonymousName];
+}
+
+export function isKeysOperator({ rights }: Pick<Writer, "rights">): boolean {
   return rights.may("operate", allKeysResource);
 }
 
 /** Whether the token may renew a lease of this owner. A token that may write all keys could keep them alive anyway. */
 export function mayUseLease(writer: Writer, owner: string | null): boolean {
-  if (owner === null || writer.name === null || ownNames(writer.name).includes(owner)) return true;
+  if (owner === null || writer.name === null || usableOwners(writer.name).includes(owner)) return true;
   return isKeysOperator(writer) || writer.rights.may("write", allKeysResource);
 }
 
@@ -43,7 +49,7 @@ export function writerLimitsOf({ name, rights }: Writer): WriterLimits | undefin
   const servicePrefixes = rights.grants
     .filter(({ on, prefix }) => on === "services" && rights.may("write", services(prefix)))
     .map(({ prefix }) => prefix);
-  return { servicePrefixes: [...new Set(servicePrefixes)], leaseOwners: ownNames(name) };
+  return { servicePrefixes: [...new Set(servicePrefixes)], leaseOwners: usableOwners(name) };
 }
 
 /** Adds the rights that only the state machine can check. */
@@ -54,7 +60,9 @@ export function withWriterLimits(command: Command, caller: Writer & Pick<Caller,
   }
   if (command.kind !== "revokeLease" || caller.name === null || isKeysOperator(caller)) return command;
   const owners = ownNames(caller.name);
-  if (!caller.rights.may("write", allKeysResource)) return { ...command, owners };
-  // Leases from before the upgrade have no owner, and such a token could always end them.
-  return isInForce("writerLimits", caller.view) ? { ...command, owners: [...owners, ""] } : command;
+  if (caller.name !== anonymousName && !caller.rights.may("write", allKeysResource))
+    return { ...command, owners };
+  // Leases from before the upgrade, and from a time without tokens, have no owner.
+  const all = [...usableOwners(caller.name), ""];
+  return isInForce("writerLimits", caller.view) ? { ...command, owners: all } : command;
 }

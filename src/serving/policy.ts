@@ -21,7 +21,7 @@ export type Priority = (typeof priorities)[number];
 export type Scope = ResourceKind | "nothing";
 
 export interface Policy {
-  /** "open": no token is needed. "any": a valid token is needed, whatever it allows. */
+  /** "open": no token is needed. "any": a valid token or an anonymous grant is needed, whatever it allows. */
   readonly right: AccessRight | "any" | "open";
   readonly scope: Scope;
   readonly priority: Priority;
@@ -30,6 +30,11 @@ export interface Policy {
    * `instances` the client also counts as a consumer. `nothing` is for writes, streams and facts about the member.
    */
   readonly shows: "instances" | "data" | "nothing";
+  /**
+   * Set where the real server responds without a token. Such a request reaches the handler whatever the anonymous grants
+   * are. With `unrecorded` it does not count as a client that comes without a token.
+   */
+  readonly tokenless?: "recorded" | "unrecorded";
 }
 
 export const policies = {

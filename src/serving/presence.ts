@@ -2,12 +2,14 @@
  * A connection as a sign of life. While it is open, this member renews the client's instances.
  *
  * When the client is gone or silent, or its token is removed, the instances leave at once. When the member stops or has
- * lost the majority, they keep the rest of their lease, so that the client can continue at another member.
+ * lost the majority, or when only a secret or a grant has ended, they keep the rest of their lease, so that the client can
+ * continue with a new connection.
  */
 
 import type { InstanceKey } from "../state/registry/model.ts";
 import type { RenewalResult } from "./member.ts";
 import type { Subscription } from "./contract.ts";
+import { serviceResource, type Resource } from "./rights.ts";
 
 export type PresentInstance = InstanceKey & { readonly incarnation: number };
 
@@ -19,6 +21,8 @@ export interface PresentClient {
   readonly checkEveryMs: number;
   /** The instances to renew. The caller that registered them had the right to. */
   instances(): readonly PresentInstance[];
+  /** What the client subscribes to on the same connection. */
+  watched?(): readonly Resource[];
   /** The registration has expired, or another client has replaced it. */
   lost(instance: PresentInstance, code: "not_registered" | "superseded"): void;
   /** Called at each check, for example to ask a client that has been silent. */
@@ -45,9 +49,14 @@ export class Presence {
     this.#subscription = subscription;
     this.#client = client;
     this.#checkLater();
+    subscription.adoptsGrantsIf((now, before) => {
+      const written = client.instances().map(serviceResource);
+      const keepsWrites = written.every((one) => now.may("write", one) || !before.may("write", one));
+      return keepsWrites && (client.watched?.() ?? []).every((one) => now.sees(one) || !before.sees(one));
+    });
     subscription.onEnd((end) => {
       if (end.cause === "closed") this.broke("the connection broke");
-      else this.#finish(end.error.message, end.cause === "revoked");
+      else this.#finish(end.error.message, end.cause === "revoked" && end.isRemoved);
     });
   }
 

@@ -1,7 +1,10 @@
-/** Logs requests that were refused for their token or a quota. Anybody can cause these, so the lines are bounded. */
+/** Words and logs the refusals for a token or a quota. Anybody can cause these, so the lines are bounded. */
 
+import { anonymousName } from "../base/lib/anonymous.ts";
+import { RollcallError } from "../base/lib/errors.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Origin } from "../state/common/shared-state.ts";
+import type { Identity } from "./identity.ts";
 
 /** A client that repeats its request gets one line in a window, so that it cannot hide the others. */
 const limits = { windowMs: 10_000, linesMax: 100 } as const;
@@ -31,4 +34,15 @@ export class RefusalLog {
     this.#logger.info(this.#omitted === 0 ? fields : { ...fields, omitted: this.#omitted }, "audit: refused");
     this.#omitted = 0;
   }
+}
+
+/** `lacks`: what was refused, such as `may not write the key "a"`. */
+export function notAllowed({ token, rights }: Identity, lacks: string): RollcallError {
+  if (rights.isEmpty)
+    return new RollcallError(
+      "unauthenticated",
+      "This needs a token. In HTTP, send `Authorization: Bearer TOKEN`. The manual says how other protocols send it.",
+    );
+  const who = token?.name === anonymousName ? "A request without a token" : `The token "${token?.name}"`;
+  return new RollcallError("forbidden", `${who} ${lacks}. It may ${rights.words}.`);
 }

@@ -57,6 +57,24 @@ export class Rights {
     return this.isLimited ? this.words : "";
   }
 
+  get isEmpty(): boolean {
+    return this.grants.length === 0;
+  }
+
+  /** Whether these rights allow everything that the others allow. */
+  includes(others: Rights): boolean {
+    return others.grants.every((grant) => this.may(grant.right, resourceOf(grant)));
+  }
+
+  /** Whether these rights see everything of this kind that the others see. */
+  seesAllOf(others: Rights, kind: ResourceKind): boolean {
+    return others.#seeing.every((grant) => grant.on !== kind || this.sees(resourceOf(grant)));
+  }
+
+  seesSameServices(others: Rights): boolean {
+    return this.seesAllOf(others, "services") && others.seesAllOf(this, "services");
+  }
+
   /** Whether the token has the right on some resource of this kind; with null, of any kind. */
   has(right: AccessRight, kind: ResourceKind | null): boolean {
     return this.grants.some((grant) => grant.right === right && (kind === null || grant.on === kind));
@@ -79,6 +97,10 @@ export class Rights {
       .filter((grant) => covers(grant, { ...resource, name: grant.prefix }))
       .map(({ prefix }) => prefix);
   }
+}
+
+function resourceOf({ on, namespace, prefix }: Grant): Resource {
+  return { kind: on, namespace, name: prefix };
 }
 
 function covers({ on, namespace, prefix }: Grant, resource: Resource): boolean {

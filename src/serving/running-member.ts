@@ -31,7 +31,7 @@ export class RunningMember {
     this.cursor = new Cursor(core, member);
     this.#stopEvents = member.onEvents((events) => this.cursor.wake(events.length));
     member.setWatchProgress((revision, budgetMs, done) => whenSent(this, { revision, budgetMs }, done));
-    member.setLocalClients((query) => core.clients.list(query));
+    member.setLocalClients((query) => core.clients.report(query));
     const startedAtMs = performance.now();
     member.setServingReport(() => ({
       isReady: core.readiness().every(({ ok }) => ok),
@@ -63,7 +63,7 @@ export class RunningMember {
    */
   #check(): void {
     this.cursor.wake();
-    if (this.#tokens.haveChanged()) this.subscriptions.endRevoked();
+    if (this.#tokens.haveChanged()) this.subscriptions.reviewTokens();
     const nowMs = performance.now();
     const { withoutLeaderMsMax, turnedAwayMs } = this.#core.limits.watch;
     if (this.member.leader() !== null) this.#sendAwayAtMs = nowMs + withoutLeaderMsMax;

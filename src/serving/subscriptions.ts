@@ -3,16 +3,27 @@
  * for them in a drain, and ends them when their token is removed, when it has lost the majority, and when it stops.
  */
 
+import { anonymousName } from "../base/lib/anonymous.ts";
 import { Bag, type InBag } from "../base/lib/bag.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
 import type { Caller, Move, Subscription, SubscriptionEnd, SubscriptionOptions } from "./contract.ts";
+import { lastingName } from "./lease-owners.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
 import type { TrackedStream } from "./propagation.ts";
-import type { Identity, Tokens } from "./tokens.ts";
+import { Rights } from "./rights.ts";
+import type { Identity, HeldIdentity } from "./identity.ts";
+import type { Tokens } from "./tokens.ts";
 
 /** One connection may be used with this many tokens. */
 const identitiesMax = 16;
+
+/** A token that a subscription is used with. */
+interface Bound {
+  readonly identity: HeldIdentity;
+  /** Ends the record of this client as connected. */
+  readonly leave: () => void;
+}
 
 class OpenSubscription implements Subscription, InBag {
   place = -1;
@@ -20,7 +31,8 @@ class OpenSubscription implements Subscription, InBag {
   move: Move | null = null;
   readonly caller: Caller;
   readonly options: SubscriptionOptions;
-  #identities: readonly Identity[];
+  #bound: readonly Bound[] = [];
+  #mayStay: ((now: Rights, before: Rights) => boolean) | null = null;
   #listeners: ((end: SubscriptionEnd) => void)[] = [];
   #progress: TrackedStream | null = null;
   #end: SubscriptionEnd | null = null;
@@ -28,7 +40,6 @@ class OpenSubscription implements Subscription, InBag {
   constructor(caller: Caller, options: SubscriptionOptions) {
     this.caller = caller;
     this.options = options;
-    this.#identities = [caller];
   }
 
   get isOver(): boolean {
@@ -56,22 +67,39 @@ class OpenSubscription implements Subscription, InBag {
     this.#progress = progress;
   }
 
-  bind({ token, rights }: Caller): void {
-    // Not the caller itself, which would keep its request in memory.
-    const identity = { token, rights };
-    const others = this.#identities.filter((other) => other.token?.name !== token?.name);
-    if (others.length >= identitiesMax)
-      throw new RollcallError("too_large", `One connection can use ${identitiesMax} tokens.`);
-    this.#identities = [...others, identity];
+  adoptsGrantsIf(mayStay: (now: Rights, before: Rights) => boolean): void {
+    this.#mayStay = mayStay;
   }
 
-  isValid(tokens: Tokens): boolean {
-    return this.#identities.every((identity) => tokens.isValid(identity));
+  bind(caller: Caller): void {
+    // A connection whose token comes later has shown nothing yet.
+    if (this.isOver || caller.rights === Rights.none) return;
+    const earlier = this.#bound.find(({ identity }) => identity.token?.name === caller.token?.name);
+    const others = this.#bound.filter((one) => one !== earlier);
+    if (others.length >= identitiesMax)
+      throw new RollcallError("too_large", `One connection can use ${identitiesMax} tokens.`);
+    const leave = earlier?.leave ?? caller.core.clients.connects(caller);
+    this.#bound = [...others, { identity: caller.identity, leave }];
+  }
+
+  /** Compares its tokens with those of now. Returns why it must end, or null if it stays. */
+  review(tokens: Tokens): (SubscriptionEnd & { readonly error: RollcallError }) | null {
+    for (const { identity } of this.#bound) {
+      const now = tokens.current(identity, this.caller.request.address);
+      if (now === null) return revoked(identity, tokens);
+      const { rights } = now;
+      if (rights.words === identity.rights.words) continue;
+      if (!(this.#mayStay?.(rights, identity.rights) ?? rights.includes(identity.rights)))
+        return { cause: "grantsChanged", error: grantsChanged };
+      if (this.#mayStay !== null) identity.rights = rights;
+    }
+    return null;
   }
 
   end(end: SubscriptionEnd): void {
     if (this.#end !== null) return;
     this.#end = end;
+    for (const { leave } of this.#bound) leave();
     for (const listener of this.#listeners.splice(0)) {
       try {
         listener(end);
@@ -120,8 +148,13 @@ export class Subscriptions {
       );
     }
     const subscription = new OpenSubscription(caller, options);
+    subscription.bind(caller);
     // The token may have been removed while the request waited.
-    if (!subscription.isValid(this.#tokens)) throw revoked();
+    const end = subscription.review(this.#tokens);
+    if (end !== null) {
+      subscription.end(end);
+      throw end.error;
+    }
     const close = (): void => {
       open.delete(subscription);
       this.#metrics.subscriptionsChanged(request.protocol, -1);
@@ -150,10 +183,12 @@ export class Subscriptions {
     }
   }
 
-  /** Ends the subscriptions whose token was removed, or has other rights now. */
-  endRevoked(): void {
-    const end = { cause: "revoked", error: revoked() } as const;
-    for (const subscription of this.#all()) if (!subscription.isValid(this.#tokens)) subscription.end(end);
+  /** Call it when tokens or anonymous grants have changed. */
+  reviewTokens(): void {
+    for (const subscription of this.#all()) {
+      const end = subscription.review(this.#tokens);
+      if (end !== null) subscription.end(end);
+    }
   }
 
   /** Ends the subscriptions that need a leader. Returns the addresses of their clients. */
@@ -198,11 +233,19 @@ export class Subscriptions {
   }
 }
 
-function revoked(): RollcallError {
-  return new RollcallError(
-    "unauthenticated",
-    "The token was removed or changed. Connect again with a valid token.",
-  );
+const invalidToken = new RollcallError(
+  "unauthenticated",
+  "The token is no longer valid, or one is needed now. Connect again with a valid token.",
+);
+
+/** Clients take `unauthenticated` as final, and connect again after `unavailable`. */
+const grantsChanged = new RollcallError("unavailable", "The grants have changed. Connect again.");
+
+function revoked({ token }: Identity, tokens: Tokens): SubscriptionEnd & { readonly cause: "revoked" } {
+  const name = lastingName(token?.name ?? "");
+  // Anonymous grants that were closed too early can be opened again before an instance is lost.
+  const isRemoved = name !== anonymousName && !tokens.exists(name);
+  return { cause: "revoked", error: invalidToken, isRemoved };
 }
 
 function stopping(): RollcallError {

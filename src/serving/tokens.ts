@@ -1,38 +1,20 @@
 /**
  * Finds the token that a client has shown, in the token file or else in the replicated state. Without a token file
- * every client may do everything, which is the default for a trusted network.
+ * every client may do everything, which is the default for a trusted network. With one, a client that shows no token gets
+ * the anonymous grants.
  *
  * A member stores only the SHA-256 of a token. A fast hash is enough, because tokens are random.
  */
 
 import { hash } from "node:crypto";
 import { grantsOf, type AccessToken } from "../base/lib/access-token.ts";
+import { anonymousName } from "../base/lib/anonymous.ts";
 import { RollcallError } from "../base/lib/errors.ts";
+import { Anonymous } from "./anonymous.ts";
+import type { Credentials, Identity } from "./identity.ts";
 import { Rights } from "./rights.ts";
 import { hasExpired, type Secret, type Token, type TokensView } from "../state/administration/view.ts";
 import { unknownStaleMs, type RegistryMember } from "../cluster/replica/registry-member.ts";
-
-/** What a client has shown, wherever its protocol carries it. A token wins over a certificate. */
-export interface Credentials {
-  readonly token: string | null;
-  /** The common name of a client certificate from the CA in --tls-ca-file. It stands for the token with this name. */
-  readonly certificateName: string | null;
-}
-
-export interface Identity {
-  /** Null without tokens, for a request that needs none, and for the member itself. */
-  readonly token: AccessToken | null;
-  readonly rights: Rights;
-}
-
-export const unlimited: Identity = { token: null, rights: Rights.all };
-export const anonymous: Identity = { token: null, rights: Rights.none };
-
-/** A client of a protocol without tokens, such as DNS. */
-export const reader: Identity = {
-  token: null,
-  rights: new Rights(grantsOf({ rights: ["read"], namespace: null, servicePrefix: null })),
-};
 
 /**
  * After this many wrong tokens from one address within the window, further wrong ones get 429. A valid token always
@@ -51,6 +33,7 @@ export class Tokens {
     edition: null,
     nextExpiryMs: 0,
   };
+  readonly #anonymous = new Anonymous();
   inFile: readonly AccessToken[] = [];
   #isOpen = true;
   #byDigest = new Map<string, Identity>();
@@ -77,22 +60,25 @@ export class Tokens {
     return this.#isOpen;
   }
 
-  /** Throws `unauthenticated`, or `rate_limited` after too many wrong tokens from the address. */
-  identify({ token, certificateName }: Credentials, address: string): Identity {
-    const found = token === null ? this.#withName(certificateName ?? "") : this.#withSecret(token);
-    if (found !== undefined) return found;
+  /** Whether this member may lack tokens and anonymous grants that the cluster has. */
+  get areUnknown(): boolean {
     const member = this.#member();
-    // Clients give up after a refusal, and this member may not have the stored tokens yet.
-    if ((token ?? certificateName) !== null && (member === null || member.staleMs() === unknownStaleMs))
-      throw new RollcallError(
-        "unavailable",
-        "This member is starting, and does not know all tokens yet. Ask another member.",
-        { outcome: "not_applied" },
-      );
-    if (token === null)
-      throw new RollcallError("unauthenticated", "This needs a token: send `Authorization: Bearer TOKEN`.");
+    return member === null || member.staleMs() === unknownStaleMs;
+  }
+
+  /**
+   * Without a token the identity is the anonymous one, perhaps without any grant. For a wrong token it throws
+   * `unauthenticated`, or `rate_limited` after too many from the address.
+   */
+  identify(shown: Credentials, address: string): Identity {
+    const { token, certificateName } = shown;
+    const found = token === null ? this.withoutSecret(shown, address) : this.#withSecret(token);
+    const isMissing =
+      found === undefined || (certificateName !== null && found.token?.name === anonymousName);
+    if (isMissing && this.areUnknown) throw stillStarting();
+    if (found !== undefined) return found;
     this.#countFailure(address);
-    const expired = this.#storedTokens?.withDigest(hash("sha256", token)) ?? null;
+    const expired = this.#storedTokens?.withDigest(hash("sha256", token!)) ?? null;
     const why =
       expired === null
         ? "This cluster does not know the token."
@@ -100,9 +86,26 @@ export class Tokens {
     throw new RollcallError("unauthenticated", why);
   }
 
-  /** Whether the token is still known, with the same rights. It may have another name after a rotation. */
-  isValid({ token, rights }: Identity): boolean {
-    return token === null || this.#withDigest(digestOf(token))?.rights.words === rights.words;
+  /** By its certificate, or else anonymous. */
+  withoutSecret(shown: Credentials, address: string): Identity {
+    const { token, rights } =
+      this.#withName(shown.certificateName ?? "") ??
+      this.#anonymous.identityOf(this.#storedTokens?.anonymous ?? null, shown, address);
+    return { token, rights, shown };
+  }
+
+  /** The same client with the grants of now. Null if its secret no longer works, or if it has none and no grant is left. */
+  current(identity: Identity, address: string): Identity | null {
+    const { token, shown, rights } = identity;
+    if (token === null) return identity;
+    if (shown === undefined) return this.#withDigest(digestOf(token)) ?? null;
+    const found = this.withoutSecret(shown, address);
+    return found.rights.isEmpty && !rights.isEmpty ? null : found;
+  }
+
+  /** Whether a token of this name exists, with whatever secret. */
+  exists(name: string): boolean {
+    return this.#byName.has(name) || (this.#storedTokens?.named(name) ?? null) !== null;
   }
 
   /** Whether a stored token has changed or expired since the last call. */
@@ -175,6 +178,12 @@ export class Tokens {
     if (failures > 0 || this.#failures.size < failureLimits.addressesMax)
       this.#failures.set(address, failures + 1);
   }
+}
+
+/** Clients give up after a refusal, so a member that cannot judge a token sends them elsewhere. */
+export function stillStarting(): RollcallError {
+  const message = "This member is starting, and does not know all tokens yet. Ask another member.";
+  return new RollcallError("unavailable", message, { outcome: "not_applied" });
 }
 
 function digestOf({ sha256 }: AccessToken): string {

@@ -33,6 +33,11 @@ export const administration = {
     endsPrevious: fc.boolean(),
   }),
   removeToken: fc.record({ kind: fc.constant("removeToken" as const), name }),
+  setAnonymous: fc.record({
+    kind: fc.constant("setAnonymous" as const),
+    grants,
+    networks: fc.subarray(["10.0.0.0/8", "fd00::/8"]),
+  }),
   setQuota: fc
     .tuple(
       fc.constantFrom(

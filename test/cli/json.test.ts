@@ -198,6 +198,11 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     ],
     [["remove", "ci-old", "--file", at("tokens.json")], z.strictObject({ name: z.string() })],
   ],
+  anonymous: [
+    [["set", "--read", "services"], schemas.anonymousGrants],
+    [["show"], schemas.anonymousGrants],
+    [["close"], schemas.anonymousGrants],
+  ],
   quotas: [
     [["set", "token", "ci", "--instances", "5"], schemas.quota],
     [["list"], z.array(schemas.quota).length(1)],

@@ -111,9 +111,9 @@ test("a refusal is not repeated, and arrives with everything that was said", asy
   expect(fake.received).toHaveLength(1);
 });
 
-test("too many requests is waited out at the same member, as long as it asks", async () => {
+test("after too many requests the other members are asked, and then the client waits as long as they ask", async () => {
   const { fake, registry } = await start(2);
-  let refusals = 1;
+  let refusals = 2;
   fake.misbehave = () =>
     refusals-- > 0
       ? {
@@ -125,7 +125,7 @@ test("too many requests is waited out at the same member, as long as it asks", a
   const before = performance.now();
   await registry.discover("echo");
   expect(performance.now() - before).toBeGreaterThanOrEqual(190);
-  expect(fake.received.map(({ member }) => member)).toEqual(["n1", "n1"]);
+  expect(fake.received.map(({ member }) => member)).toEqual(["n1", "n2", "n1"]);
 });
 
 test.each([

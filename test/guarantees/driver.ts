@@ -12,6 +12,7 @@ export interface Endpoint {
   readonly url: string;
   /** The gateway's own ports on 127.0.0.1, in the order in which it opens them. */
   readonly ports: readonly number[];
+  /** Empty for none. */
   readonly token: string;
   /** Only for a protocol that cannot be spoken on loopback. */
   readonly core: ServingCore;
@@ -55,6 +56,8 @@ export type Guarantee =
   | "startingMember"
   | "endsSubscribers"
   | "endsProviders"
+  | "changedGrants"
+  | "withoutToken"
   | "namespaces"
   | "tokenNamespace"
   | "drainWaits"

@@ -146,6 +146,7 @@ async function storeSamples(side: Side<LocalMember>): Promise<Made> {
     "",
     admin,
   );
+  await write("native", "PUT", "/v1/anonymous", { grants: { read: [`keys:${word}-open/`] } }, admin);
   await write("native", "PUT", `/v1/quotas/token/${word}`, { instances: 100 }, admin);
   await write(
     "native",

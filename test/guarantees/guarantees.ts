@@ -3,6 +3,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, vi } from "vitest";
 import type { AccessToken, GrantsJson } from "../../src/base/lib/access-token.ts";
+import type { SeenClient } from "../../src/serving/member.ts";
 import { effective, type Instance } from "../../src/state/registry/model.ts";
 import { timeouts } from "../../src/serving/limits.ts";
 import { deregister, register } from "../support/commands.ts";
@@ -315,6 +316,52 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       expect(await outcomeOf(driver, provider.reconnect())).toBe("denied");
       leader.member.advance(3_600_000);
       expect(alive()).toEqual([]);
+    },
+  },
+
+  changedGrants: {
+    sentence: "an added grant ends nothing, and a grant that is taken away does not touch other instances",
+    needs: ["list"],
+    check: async (driver, protocol) => {
+      const { leader } = await worldOf(driver, protocol);
+      const at = leader.at(protocol);
+      const provider = can(driver, "provide") ? await driver.provide(at, "web", 1) : commit(leader.member, 1);
+      const subscriber = can(driver, "subscribe") ? await driver.subscribe(at, "web") : null;
+      const grants = teamGrants(driver, "web");
+      const more = { ...grants, write: [...grants.write!, "services:more", "keys:more/"] };
+      leader.core.setTokens([admin, aToken("app", more)]);
+      expect(await hasEnded(subscriber ?? {}), "the subscription has ended").toBe(false);
+      commit(leader.member, 2);
+      if (subscriber !== null) await expect.poll(() => subscriber.ports().length).toBe(2);
+      leader.core.setTokens([admin, aToken("app", grants)]);
+      expect(await hasEnded(provider ?? {}), "the provider's connection has ended").toBe(false);
+      expect((await driver.list(at, "web")).toSorted((left, right) => left - right)).toEqual([1, 2]);
+    },
+  },
+
+  withoutToken: {
+    sentence: "a client without a token has the anonymous grants, until they are closed",
+    needs: ["list"],
+    check: async (driver, protocol) => {
+      const { leader } = await worldOf(driver, protocol);
+      const at = leader.at(protocol, "");
+      await leader.ask("PUT", "/v1/anonymous", { grants: teamGrants(driver, "web") });
+      const provider = can(driver, "provide") ? await driver.provide(at, "web", 1) : commit(leader.member, 1);
+      expect(await driver.list(at, "web")).toEqual([1]);
+      if (provider) expect(await outcomeOf(driver, driver.provide(at, "other", 2))).toBe("denied");
+      if (can(driver, "store")) await driver.store.put(at, "web-key", "value");
+      const wrong = driver.list(leader.at(protocol, "wrong"), "web");
+      expect(await outcomeOf(driver, wrong), "a wrong token").toBe("denied");
+      const subscriber = can(driver, "subscribe") ? await driver.subscribe(at, "web") : null;
+      const withoutToken = (): readonly SeenClient[] =>
+        leader.core.clients.list(null).filter(({ token }) => token === "@anonymous");
+      await expect.poll(withoutToken).toMatchObject([subscriber === null ? {} : { isSubscribed: true }]);
+      await leader.ask("DELETE", "/v1/anonymous");
+      if (subscriber !== null) await endOf(driver, subscriber, "denied");
+      const closed = driver.list(at, "web");
+      if ((await outcomeOf(driver, closed)) !== "denied") expect(await closed).toEqual([]);
+      // A mistake can be undone before the lease ends.
+      expect(instancesOf(leader.member)).toMatchObject([{ suspect: false }]);
     },
   },
 

@@ -287,6 +287,7 @@ const weights: Record<CommandKind, number> = {
   rotateToken: 1,
   changeToken: 1,
   removeToken: 1,
+  setAnonymous: 1,
   setQuota: 1,
   recordAction: 1,
 };

@@ -115,7 +115,7 @@ test("after a rotation both secrets work for the overlap, and a rotation without
 test.each([
   ["is removed", ({ as }: Secured) => as("admin", "DELETE", "/v1/tokens/shop")],
   [
-    "gets other grants",
+    "loses a grant",
     ({ as }: Secured) => as("admin", "PATCH", "/v1/tokens/shop", { grants: { read: ["keys"] } }),
   ],
   ["expires", () => vi.setSystemTime(Date.now() + dayMs)],
@@ -128,9 +128,9 @@ test.each([
   await served.as("admin", "POST", "/v1/tokens/shop/rotate");
   await served.as("admin", "DELETE", "/v1/tokens/witness");
   await expect.poll(() => witness.isRevoked).toBe(true);
-  expect(subscription.isRevoked).toBe(false);
+  expect(subscription.isOver).toBe(false);
   await end(served);
-  await expect.poll(() => subscription.isRevoked).toBe(true);
+  await expect.poll(() => subscription.isOver).toBe(true);
 });
 
 test("a member that has not caught up since its start does not call a token unknown, or count it as wrong", async () => {

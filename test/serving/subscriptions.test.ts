@@ -1,6 +1,6 @@
 import { PassThrough } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Core, SubscriptionOptions } from "../../src/serving/contract.ts";
+import type { Core, SubscriptionOptions, SubscriptionEnd } from "../../src/serving/contract.ts";
 import { policies } from "../../src/serving/policy.ts";
 import { aToken } from "../guarantees/world.ts";
 import { aRequest, localCore } from "../support/local-core.ts";
@@ -20,14 +20,41 @@ test("a subscription ends when its token is removed or narrowed, and outlives a 
     aToken("narrowed", { read: ["services:a-"] }),
     { ...aToken("rotated"), name: "rotated-old" },
   ]);
-  expect(ends).toEqual([["revoked"], ["revoked"], []]);
+  expect(ends).toEqual([["revoked"], ["grantsChanged"], []]);
+});
+
+test("a secret that ends is told apart from a token that is removed, and a certificate outlives both secrets", () => {
+  const { core } = localCore({ tokens: [aToken("shop"), aToken("pay")] });
+  const ends: Record<string, SubscriptionEnd> = {};
+  const certified = {
+    ...aRequest(new PassThrough()),
+    credentials: () => ({ token: null, certificateName: "shop" }),
+  };
+  const [shop, pay] = [aRequest(new PassThrough(), "shop"), aRequest(new PassThrough(), "pay")];
+  for (const [name, request] of Object.entries({ shop, pay, certified }))
+    core
+      .identify(request, policies.listServices)
+      .subscribe()
+      .onEnd((end) => void (ends[name] = end));
+  core.setTokens([{ ...aToken("new secret"), name: "shop" }]);
+  expect(ends).toMatchObject({ shop: { isRemoved: false }, pay: { isRemoved: true } });
+  expect(ends).not.toHaveProperty("certified");
+});
+
+test("a connection that adopts new grants can use them at once", () => {
+  const { core } = localCore({ tokens: [aToken("shop", { read: ["services:a"] })] });
+  const caller = core.identify(aRequest(new PassThrough(), "shop"), policies.listServices);
+  caller.subscribe().adoptsGrantsIf(() => true);
+  expect(() => caller.view.instances("default", "b")).toThrow("may not read");
+  core.setTokens([aToken("shop", { read: ["services:a", "services:b"] })]);
+  expect(caller.view.instances("default", "b")).toEqual([]);
 });
 
 test("a token that was removed while its request waited opens nothing", () => {
   const { core } = localCore({ tokens: [aToken("a"), aToken("b")] });
   const caller = core.identify(aRequest(new PassThrough(), "a"), policies.listServices);
   core.setTokens([aToken("b")]);
-  expect(() => caller.subscribe()).toThrow("The token was removed");
+  expect(() => caller.subscribe()).toThrow("The token is no longer valid");
 });
 
 test("an election sends nobody away; a member that stays without a leader does, and lets the client return", () => {

@@ -53,7 +53,7 @@ export class LocalMember implements RegistryMember {
   unreachable: string[] = [];
   otherReports = (): readonly (readonly [string, ServingReport | null])[] => [];
   #servingReport = (): ServingReport | null => null;
-  #localClients: LocalClients = () => [];
+  #localClients: LocalClients = () => ({ clients: [], security: null });
   #watchProgress: WatchProgress = (_revision, _budgetMs, end) => end(true);
   /** Everything that was applied. */
   readonly #log: { readonly payload: Uint8Array; readonly clusterTime: number }[] = [];

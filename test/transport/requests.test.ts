@@ -44,17 +44,27 @@ const requests: readonly PeerRequest[] = [
   { kind: "report", report: { writeMs: 0.25, isSpaceShort: true, lagMs: 12.5, checkpoints: [] } },
 ];
 
+const seenClient = {
+  protocol: "dns",
+  address: "::1",
+  token: null,
+  isEncrypted: null,
+  idleMs: 1.5,
+  isSubscribed: false,
+  isByName: true,
+};
+
 const replies: readonly PeerResponse[] = [
   { kind: "committed", term: 3, index: 2 ** 40, results: [failure] },
   { kind: "rejected", reason: "notLeader", leader: "n3" },
   { kind: "rejected", reason: "expired", leader: null },
   { kind: "unknown" },
   { kind: "done", index: 12 },
+  { kind: "clients", clients: [seenClient], security: null },
   {
     kind: "clients",
-    clients: [
-      { protocol: "dns", address: "::1", token: null, idleMs: 1.5, isSubscribed: false, isByName: true },
-    ],
+    clients: [seenClient, { ...seenClient, protocol: "etcd", isEncrypted: false }],
+    security: { completeMs: 2.5, tlsOptional: ["etcd"] },
   },
   {
     kind: "clusterStatus",

@@ -1,8 +1,8 @@
 /** The kinds of options: how text becomes a value, and how limits are described. */
 
-import { isIP } from "node:net";
 import { hostAndPort, parseHostAndPort } from "../lib/host-and-port.ts";
 import { isName, nameRule } from "../lib/names.ts";
+import { isNetwork, networkRule } from "../net/networks.ts";
 
 /** One option of the table. Its flag, variable and config key follow from its key in the table. */
 export interface Option<T> {
@@ -221,14 +221,9 @@ export function networkList(help: string): Option<readonly string[]> {
     parse: (text) => {
       const networks = text.split(",").map((network) => network.trim());
       if (networks.every(isNetwork)) return networks;
-      throw new Error("networks such as 10.0.0.0/8 or fd00::/8");
+      throw new Error(networkRule);
     },
   };
-}
-
-function isNetwork(text: string): boolean {
-  const [, ip = "", bits] = /^([\da-f.:]+)\/(\d{1,3})$/i.exec(text) ?? [];
-  return isIP(ip) !== 0 && Number(bits) <= (isIP(ip) === 4 ? 32 : 128);
 }
 
 /** `id=peerUrl,id=peerUrl,...`, in the operator's order: the first member creates the cluster. */

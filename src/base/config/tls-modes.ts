@@ -1,7 +1,7 @@
 /** Which client ports take TLS, plain connections, or both. */
 
 import type { TlsMode } from "../lib/tls-credentials.ts";
-import { gatewaysWithPort, type GatewayName } from "./gateways.ts";
+import { gatewaysWithPort, gateways, type GatewayName } from "./gateways.ts";
 import type { Option } from "./option-kinds.ts";
 
 const modes: readonly TlsMode[] = ["plain", "tls", "both"];
@@ -25,6 +25,14 @@ export function tlsModeOf(
 ): TlsMode {
   if (tlsCertFile === null || !ports.includes(port)) return "plain";
   return tlsMode[port] ?? tlsMode.others ?? "tls";
+}
+
+/** The protocols whose port has the mode `both`. A gateway without a port of its own is served at the native port. */
+export function protocolsWithOptionalTls(config: Parameters<typeof tlsModeOf>[0]): readonly string[] {
+  const portOf = (name: ClientPort): ClientPort =>
+    gatewaysWithPort.some((one) => one.name === name) ? name : "native";
+  const protocols = ["native" as const, ...gateways.map(({ name }) => name)];
+  return protocols.filter((name) => tlsModeOf(config, portOf(name)) === "both");
 }
 
 export function tlsModeList(help: string): Option<TlsModes> {

@@ -4,11 +4,12 @@
  */
 
 import type { IncomingHttpHeaders } from "node:http";
-import { BlockList, isIPv4, type Socket } from "node:net";
+import { isIPv4, type Socket } from "node:net";
 import ipaddr from "ipaddr.js";
 import { parseHostAndPort } from "../lib/host-and-port.ts";
 import { firstBytes } from "./first-bytes.ts";
 import { canonicalIp, isLoopback, remoteIp } from "./ip-address.ts";
+import { Networks } from "./networks.ts";
 import { readProxyHeader } from "./proxy-header.ts";
 
 interface Sender {
@@ -25,18 +26,15 @@ const hopsMax = 16;
 
 export class TrustedProxies {
   /** Null for none, so that a member without proxies checks nothing. */
-  readonly #networks: BlockList | null = null;
+  readonly #networks: Networks | null;
 
-  /** `cidrs`: such as `10.0.0.0/8`. Throws for an invalid one. */
+  /** `cidrs`: such as `10.0.0.0/8`. */
   constructor(cidrs: readonly string[] = []) {
-    for (const cidr of cidrs) {
-      const [address, bits] = ipaddr.parseCIDR(cidr);
-      (this.#networks ??= new BlockList()).addSubnet(address.toString(), bits, address.kind());
-    }
+    this.#networks = cidrs.length === 0 ? null : new Networks(cidrs);
   }
 
   has(ip: string): boolean {
-    return this.#networks?.check(ip, isIPv4(ip) ? "ipv4" : "ipv6") ?? false;
+    return this.#networks?.has(ip) ?? false;
   }
 
   /**

@@ -3,7 +3,15 @@ import { helpAddress, worstFirst, type Code, type Verdict } from "../../api/diag
 import { counted } from "../../base/lib/in-words.ts";
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
-import { examine, examineInstances, examineServices, examineTeams, nameLargestUsers } from "../examine.ts";
+import {
+  examine,
+  examineInstances,
+  examineServices,
+  examineTeams,
+  nameLargestUsers,
+  examineAccess,
+  ownRights,
+} from "../examine.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 
 /** Many services can have the same problem. With `-o json` all are listed. */
@@ -14,6 +22,7 @@ export function define(command: Command): void {
     const { api, connection, namespace, printDone } = contextOf(command);
     api.waitsForStart = false;
     const examined = examine(connection);
+    const caller = ownRights(api);
     const [{ cluster, problems: ofCluster }, { services, problems: ofServices }, ofTeams] = await Promise.all(
       [
         examined,
@@ -22,7 +31,7 @@ export function define(command: Command): void {
           if (!(error instanceof CommandFailure) || (await examined).cluster.leader !== null) throw error;
           return { services: [], problems: [] };
         }),
-        examineTeams(api),
+        caller.then((rights) => examineTeams(api, rights)),
       ],
     );
     const problems = worstFirst([
@@ -31,6 +40,9 @@ export function define(command: Command): void {
       ...ofServices,
       ...(await examineInstances(api, services)),
     ]);
+    // It waits for every member, and a member that does not respond is the finding then.
+    const isWhole = cluster.members.every(({ reachable }) => reachable);
+    const openAccess = isWhole ? await examineAccess(api, await caller) : [];
     const looked = `Looked at ${counted(cluster.members.length, "member")} and ${counted(services.length, "service")}.`;
     const isServerTyped = command.getOptionValueSourceWithGlobals("server") === "cli";
     const server = isServerTyped
@@ -41,8 +53,11 @@ export function define(command: Command): void {
       problems.length === 0
         ? `${looked} All is well.`
         : `${looked}\n${inWords(problems, consoleUrl)}${server}`;
+    const notes = openAccess.map(({ state, advice }) => `\n\n${state}\n${advice}`).join("");
     const json = { members: cluster.members.length, services: services.length, problems };
-    printDone(text, json, [...new Set(problems.map(({ code }) => code))]);
+    printDone(text + notes, openAccess.length === 0 ? json : { ...json, openAccess }, [
+      ...new Set(problems.map(({ code }) => code)),
+    ]);
     if (problems.length > 0) throw new CommandFailure(exitCodes.failed, "");
   });
 }
@@ -64,4 +79,5 @@ function inWords(problems: readonly Verdict[], consoleUrl: string | undefined): 
 }
 
 const help = `
-The worst problem comes first, each with a link to the manual. The exit status is 1 if there is a problem.`;
+The worst problem comes first, each with a link to the manual. The exit status is 1 if there is a problem.
+Notes on clients without a token or without TLS follow, and do not change the exit status.`;

@@ -187,11 +187,22 @@ export type PeerResponse =
   | { readonly kind: "done"; readonly index: Index }
   | { readonly kind: "clusterStatus"; readonly members: readonly PeerView[] }
   | { readonly kind: "watches"; readonly reached: boolean }
-  | { readonly kind: "clients"; readonly clients: readonly SeenClient[] }
+  | ({ readonly kind: "clients" } & ClientsReport)
   | { readonly kind: "report"; readonly report: MemberReport };
 
 /** The consumers of this service; null for all clients. */
 export type ClientsQuery = { readonly namespace: string; readonly service: string } | null;
+
+export interface ClientsReport {
+  readonly clients: readonly SeenClient[];
+  /** Null until all members know the rule `clientSecurity`. Then no client has `isEncrypted` either. */
+  readonly security: {
+    /** The list has every client of this last time span, milliseconds. */
+    readonly completeMs: number;
+    /** The protocols whose port takes connections with and without TLS. */
+    readonly tlsOptional: readonly string[];
+  } | null;
+}
 
 /** A client as one member has seen it. In a list of consumers, the last three fields are about that service. */
 export interface SeenClient {
@@ -199,6 +210,8 @@ export interface SeenClient {
   readonly address: string;
   /** The name of its token. */
   readonly token: string | null;
+  /** Null for a protocol without TLS. */
+  readonly isEncrypted: boolean | null;
   readonly idleMs: number;
   readonly isSubscribed: boolean;
   /** False if it has only read lists of many services. */

@@ -533,8 +533,11 @@ export class Replica implements RegistryMember, PeerHandler {
         return this.admin.handleRequest(request, respond);
       case "report":
         return respond({ kind: "report", report: this.#health.report() });
-      case "clients":
-        return respond({ kind: "clients", clients: this.#clients.local(request.query) });
+      case "clients": {
+        const { clients, security } = this.#clients.local(request.query);
+        const isKnown = isInForce("clientSecurity", this.registry);
+        return respond({ kind: "clients", clients, security: isKnown ? security : null });
+      }
       case "awaitWatches":
         return this.#watches.local(request.revision, request.budgetMs, (reached) =>
           respond({ kind: "watches", reached }),

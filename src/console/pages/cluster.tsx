@@ -7,10 +7,12 @@ import { transferTo } from "../actions.ts";
 import type { App } from "../app.ts";
 import { isForBanner, problemsOfCluster } from "../cluster-state.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
+import { protections } from "../../api/diagnosis/clients.ts";
 import { headline, ifStopped } from "../../api/diagnosis/cluster.ts";
 import type { Verdict } from "../../api/diagnosis/verdict.ts";
 import { Graph } from "../graph.tsx";
 import { Mark, type Sign } from "../marks.tsx";
+import { OpenAccess } from "../open-access.tsx";
 import { Problems } from "../problems.tsx";
 import { useResponse } from "../use-response.ts";
 
@@ -41,6 +43,7 @@ export function ClusterPage({ app }: { readonly app: App }) {
           />
         ))}
       </section>
+      {app.may("read", "cluster") && protections.map((one) => <OpenAccess key={one} without={one} />)}
       {activity !== null && <Graphs activity={activity} member={cluster.member} />}
       {activity !== null && <Elections elections={activity.elections} />}
       {next !== null && (

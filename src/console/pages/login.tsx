@@ -12,6 +12,7 @@ export function LoginPage({ app }: { readonly app: App }) {
   const enter = (event: Event): void => {
     event.preventDefault();
     token.set(text.trim());
+    app.isLoggingIn = false;
     app.reconnect();
     app.draw();
   };

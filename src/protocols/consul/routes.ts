@@ -18,6 +18,7 @@ import * as keys from "./keys/store.ts";
 import * as sessions from "./keys/sessions.ts";
 import { consulRoute, type ConsulCall } from "./call.ts";
 import { transact } from "./keys/transaction.ts";
+import { withoutToken } from "./without-token.ts";
 
 type Entry = readonly [method: Method, path: string, policy: Policy, handle: Handler<ConsulCall>];
 
@@ -125,7 +126,8 @@ const refusals = Object.entries(missing).flatMap(([path, [status, why]]) =>
 
 /** `datacenter`: the name that clients know the cluster by. */
 export function consulRoutes(datacenter: string): readonly Route[] {
-  return [...entries, ...refusals].map(([method, path, policy, handle]) =>
-    consulRoute(method, `/v1/${path}`, policy, handle, datacenter),
-  );
+  return [...entries, ...refusals].map(([method, path, policy, handle]) => {
+    const served = method === "GET" ? withoutToken(path, policy, handle) : ([policy, handle] as const);
+    return consulRoute(method, `/v1/${path}`, ...served, datacenter);
+  });
 }

@@ -48,10 +48,10 @@ export const methods: ReadonlyMap<string, Method> = new Map<string, Method>([
   ["/v3electionpb.Election/Resign", unary(policies.keep, of.resignRequest, of.headerOnly, resign)],
   [
     "/etcdserverpb.Cluster/MemberList",
-    unary(policies.inspect, of.emptyRequest, of.memberListResponse, memberList),
+    unary(policies.members, of.emptyRequest, of.memberListResponse, memberList),
   ],
-  ["/etcdserverpb.Maintenance/Status", unary(policies.inspect, of.emptyRequest, of.statusResponse, status)],
-  ["/etcdserverpb.Maintenance/Alarm", unary(policies.inspect, of.alarmRequest, of.alarmResponse, alarm)],
+  ["/etcdserverpb.Maintenance/Status", unary(policies.members, of.emptyRequest, of.statusResponse, status)],
+  ["/etcdserverpb.Maintenance/Alarm", unary(policies.members, of.alarmRequest, of.alarmResponse, alarm)],
   ["/etcdserverpb.Maintenance/Defragment", unary(policies.inspect, of.emptyRequest, of.headerOnly, done)],
   [
     "/etcdserverpb.Maintenance/Hash",

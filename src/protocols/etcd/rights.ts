@@ -17,6 +17,8 @@ export const policies = {
   transaction: shared.logIn,
   operate: shared.operateCluster,
   inspect: shared.inspectMember,
+  /** etcd responds to these without a token, and clients ask for the members before they log in. */
+  members: { ...shared.inspectMember, tokenless: "unrecorded" },
   open: shared.probe,
 } as const satisfies Record<string, Policy>;
 

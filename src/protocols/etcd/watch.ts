@@ -31,6 +31,10 @@ export async function watch(call: GrpcCall, stream: WatchStream): Promise<void> 
   const { caller } = call;
   const { output, requests } = stream;
   const subscription = call.stayOpen();
+  // One stream carries all watches of a client, also those that it opens after it was given a grant.
+  subscription.adoptsGrantsIf(
+    (now, before) => now.seesAllOf(before, "keys") && now.seesAllOf(before, "services"),
+  );
   const watches = new Watches(caller, stream);
   const closed = new Promise((resolve) => subscription.onEnd(resolve)).then(() => watches.close());
   output.on("drain", () => watches.resume());

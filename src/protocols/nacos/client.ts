@@ -1,6 +1,7 @@
 /** A gRPC client is its connection: its instances and its subscriptions last as long as that. */
 
 import { randomUUID } from "node:crypto";
+import { serviceResource, type Resource } from "../../serving/rights.ts";
 import { configurationKeyName } from "../../state/keyspace/configuration-keys.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { joinNames } from "../../base/lib/names.ts";
@@ -12,6 +13,7 @@ import { frameOf } from "../../serving/listeners/grpc/framing.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
 import { nameOf, type GivenName } from "./configuration-fields.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
+import { configurationResource } from "./configurations.ts";
 import { registryPlace, registryServiceName, type Place } from "./names.ts";
 import { messageOf, type PayloadStream } from "./payload.ts";
 import { ProvidedService } from "./provided-service.ts";
@@ -46,8 +48,8 @@ export class Client implements PresentClient {
   readonly #stream: PayloadStream;
   readonly #session = connectionSession + randomUUID();
   readonly #provided = new Map<string, ProvidedService>();
-  /** How to end each, by topic. */
-  readonly #subscriptions = new Map<string, () => void>();
+  /** By topic. */
+  readonly #subscriptions = new Map<string, { readonly resource: Resource; readonly end: () => void }>();
   #wasAskedToMove = false;
 
   constructor(connection: Subscription, stream: PayloadStream) {
@@ -99,7 +101,7 @@ export class Client implements PresentClient {
     };
     const feed = this.#core.shared(ServiceLists).subscribe(caller, wanted, subscriber);
     this.#unsubscribe(topic);
-    this.#keep(topic, () => feed.unsubscribe(subscriber));
+    this.#keep(topic, serviceResource(registryPlace(wanted)), () => feed.unsubscribe(subscriber));
     const list = await feed.value;
     list.renewTime();
     // A client that has reconnected ignores the response, and waits for a push.
@@ -118,8 +120,9 @@ export class Client implements PresentClient {
     if (this.#subscriptions.has(topic)) return;
     const notify = (): void =>
       this.pushes.push(topic, notificationOf("ConfigChangeNotifyRequest", { ...given, module: "config" }));
-    const key = selectKeys({ name: configurationKeyName(nameOf(caller, given)) });
-    this.#keep(topic, caller.follow(key, { changed: notify }).close);
+    const name = nameOf(caller, given);
+    const key = selectKeys({ name: configurationKeyName(name) });
+    this.#keep(topic, configurationResource(name), caller.follow(key, { changed: notify }).close);
   }
 
   ignore(given: GivenName): void {
@@ -127,10 +130,10 @@ export class Client implements PresentClient {
   }
 
   /** Ends the subscription at once, and throws, if the member has no room for it. */
-  #keep(topic: string, end: () => void): void {
+  #keep(topic: string, resource: Resource, end: () => void): void {
     try {
       this.#core.shared(WatchedNames).mustTake([topic]);
-      this.#subscriptions.set(topic, end);
+      this.#subscriptions.set(topic, { resource, end });
     } catch (error) {
       end();
       throw error;
@@ -138,7 +141,7 @@ export class Client implements PresentClient {
   }
 
   #unsubscribe(topic: string): void {
-    this.#subscriptions.get(topic)?.();
+    this.#subscriptions.get(topic)?.end();
     if (this.#subscriptions.delete(topic)) this.#core.shared(WatchedNames).giveBack([topic]);
     this.pushes.cancel(topic);
   }
@@ -165,6 +168,10 @@ export class Client implements PresentClient {
     for (const { addresses } of this.#provided.values())
       for (const { renewed } of addresses.values()) if (renewed !== null) instances.push(renewed);
     return instances;
+  }
+
+  watched(): readonly Resource[] {
+    return [...this.#subscriptions.values()].map(({ resource }) => resource);
   }
 
   lost({ namespace, service, id }: PresentInstance): void {

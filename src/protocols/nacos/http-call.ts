@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from "node:http";
 import type { ErrorCode, RollcallError } from "../../base/lib/errors.ts";
+import type { Caller } from "../../serving/contract.ts";
 import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { readBytes } from "../../serving/listeners/http/body.ts";
 import { route, type Method, type Route, type HttpCall } from "../../serving/listeners/http/endpoint.ts";
@@ -32,7 +33,8 @@ export function nacosRoute(method: Method, path: string, policy: Policy, handle:
     const admit = () => call.caller.admit(policy, tokenIn(exchange.request, parameters));
     const shown = call.caller.core.hasTokens ? exchange.credentials() : null;
     const admitted = shown?.token === null && shown.certificateName === null ? null : await admit();
-    if (!exchange.isRead) await readForm(call, parameters, admitted !== null);
+    if (!exchange.isRead)
+      await readForm(call, parameters, admitted !== null || hasAnonymousGrants(call.caller));
     const caller = admitted ?? (await admit());
     exchange.server.core.mustBeRunning();
     return handle({ ...call, caller, parameters, api });
@@ -43,6 +45,10 @@ export function nacosRoute(method: Method, path: string, policy: Policy, handle:
     hasLateToken: true,
     refusal: (error) => refusal(api, error),
   };
+}
+
+function hasAnonymousGrants({ core, request }: Caller): boolean {
+  return !core.withoutSecret(request).rights.isEmpty;
 }
 
 /** The service that a request names. Throws `forbidden` unless the token may read it, or for a write, change it. */

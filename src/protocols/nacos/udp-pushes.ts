@@ -38,7 +38,7 @@ export class UdpPushes {
 
   /** Only the address that has polled gets packets. */
   subscribe(caller: Caller, wanted: Wanted, port: number): void {
-    const { address, protocol } = caller.request;
+    const { address, protocol, isEncrypted = false } = caller.request;
     if (!isIPv4(address) || !Number.isInteger(port) || port < 1 || port > 65_535) return;
     const { namespace, service, clusters } = wanted;
     const key = JSON.stringify([address, port, namespace, service.group, service.name, clusters]);
@@ -53,7 +53,7 @@ export class UdpPushes {
     const end = (): void => void output.destroy();
     let subscription;
     try {
-      const request = { protocol, address, output, credentials: () => credentials };
+      const request = { protocol, address, isEncrypted, output, credentials: () => credentials };
       subscription = this.#core.identify(request, policies.readService).subscribe();
     } catch (error) {
       if (error instanceof RollcallError) return;

@@ -3,6 +3,7 @@
 import type { Endpoint, Route } from "../../serving/listeners/http/endpoint.ts";
 import { configurationEndpoints } from "../nacos/endpoints.ts";
 import { getActivity, whoAmI } from "./routes/activity.ts";
+import { deleteAnonymous, getAnonymous, putAnonymous } from "./routes/anonymous.ts";
 import { applyBatch } from "./routes/batch.ts";
 import { listClients, listConsumers } from "./routes/clients.ts";
 import {
@@ -69,6 +70,9 @@ export const endpoints: readonly Endpoint[] = [
   changeToken,
   rotateToken,
   removeToken,
+  getAnonymous,
+  putAnonymous,
+  deleteAnonymous,
   putQuota,
   listQuotas,
   deleteQuota,

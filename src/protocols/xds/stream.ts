@@ -80,6 +80,8 @@ async function admit(
   );
   const subscription = call.stayOpen();
   subscription.bind(caller);
+  // Envoy's clusters are all services that the token covers.
+  subscription.adoptsGrantsIf((now, before) => now.seesSameServices(before));
   // The client may come from a member that was further ahead. It must not get anything older than it has.
   const minRevision = revisionIn(caller.member.clusterId, versionInfo);
   await caller.read({ minRevision, waitMs: caller.core.limits.watch.behindWaitMs });

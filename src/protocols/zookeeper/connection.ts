@@ -4,6 +4,7 @@
  */
 
 import type { Socket } from "node:net";
+import { isKeysOperator } from "../../serving/lease-owners.ts";
 import type { Key } from "../../state/keyspace/model.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { JuteError, JuteReader, JuteWriter } from "../../base/lib/jute.ts";
@@ -73,6 +74,10 @@ export class Connection implements Watcher {
     this.#caller = this.#login.callerFor(policies.connect);
     this.#subscription = this.#caller.subscribe();
     this.#subscription.waitInDrains({ mark: () => 0, hasFlushed: () => !socket.writableNeedDrain });
+    // Each request is checked by itself. A lost connection would make clients give up their locks for a moment.
+    this.#subscription.adoptsGrantsIf(
+      (now, before) => isKeysOperator({ rights: now }) === isKeysOperator({ rights: before }),
+    );
     // A request may wait for a leader for longer than the session lasts.
     this.#subscription.onEnd(({ cause }) =>
       cause === "stopping" || cause === "moved" ? this.end() : this.#disconnect(),
@@ -245,13 +250,15 @@ export class Connection implements Watcher {
     this.#send(code === 0 ? response.append(body) : response);
   }
 
-  #carryOut(
+  async #carryOut(
     caller: Caller,
     session: Session,
     operation: number,
     bytes: Buffer,
     response: JuteWriter,
   ): Promise<void> {
+    if (!session.isClaimed && operation !== operations.auth)
+      await this.#claim(session, this.#login.withoutToken());
     switch (operation) {
       case operations.ping:
         return session.ping();

@@ -2,6 +2,7 @@
 
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
+import { anonymousName } from "../../base/lib/anonymous.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { clientAddress } from "../../base/net/client-address.ts";
 import { credentialsOf } from "../../serving/listeners/http/credentials.ts";
@@ -51,8 +52,13 @@ export class Login {
 
   /** The client, if it needs no `addAuth`: the cluster has no tokens, or a certificate stands for one. */
   withoutPassword(): Caller | null {
-    if (this.#core.hasTokens && this.request.credentials()?.certificateName === null) return null;
-    return this.#logIn(null);
+    return this.#core.withoutSecret(this.request).token?.name === anonymousName ? null : this.#logIn(null);
+  }
+
+  /** The client, if anonymous grants apply to it. A token can only be ruled out by a request that comes without one. */
+  withoutToken(): Caller | null {
+    const mayLogIn = this.#token === null && !this.#core.withoutSecret(this.request).rights.isEmpty;
+    return mayLogIn ? this.#logIn(null) : null;
   }
 
   /**
@@ -86,7 +92,7 @@ export class Login {
     this.#token = token;
     try {
       const caller = this.callerFor(policies.session);
-      if (caller.name === null) return caller;
+      if (caller.name === null || caller.name === anonymousName) return caller;
       const identity = tokenIdentity(caller.name);
       const all = [...this.identities.all.filter(({ scheme }) => scheme !== "token"), identity];
       // This user name opts out of `auth`, for a library that cannot be configured to create open nodes.

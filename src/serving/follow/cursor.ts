@@ -24,7 +24,8 @@ const stepsPerSlice = 500;
 interface Follower {
   readonly selection: Selection<unknown>;
   readonly sink: Sink<unknown>;
-  readonly rights: Rights;
+  /** Its rights may grow meanwhile. */
+  readonly reader: { readonly rights: Rights };
   /** The first revision to deliver. */
   from: number;
   isClosed: boolean;
@@ -36,7 +37,7 @@ interface Found {
   readonly changes: readonly unknown[];
 }
 
-type Start = Pick<Follower, "selection" | "sink" | "rights" | "from">;
+type Start = Pick<Follower, "selection" | "sink" | "reader" | "from">;
 
 /**
  * Followers with and without batches are served apart, each at their own pace. So ZooKeeper's responses never wait for
@@ -250,7 +251,11 @@ class Reader {
     const all = since(first);
     const byRights = new Map<Rights, readonly unknown[]>();
     for (const follower of followers) {
-      const { from, rights, sink } = follower;
+      const {
+        from,
+        reader: { rights },
+        sink,
+      } = follower;
       if (follower.isClosed || from > last) continue;
       try {
         let changes = from > first ? since(from) : all;

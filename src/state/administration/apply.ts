@@ -1,6 +1,7 @@
 /** Applies the commands on tokens and quotas. */
 
 import type { Grant } from "../../base/lib/access-token.ts";
+import { anonymousName, needsToken } from "../../base/lib/anonymous.ts";
 import { hasAtMost } from "../../base/lib/characters.ts";
 import { isName, nameRule } from "../../base/lib/names.ts";
 import { isWhole } from "../registry/declaration.ts";
@@ -14,6 +15,7 @@ import {
   type ChangeToken,
   type RotateToken,
   type SetQuota,
+  type SetAnonymous,
 } from "./commands.ts";
 import type { StoredTokens } from "./tokens.ts";
 import { hasExpired, type Secret, type Token } from "./view.ts";
@@ -34,6 +36,7 @@ function carryOut(context: Context, command: AdministrationCommand): Failure | n
   // Like every audited command, it gets its entry after it has succeeded.
   if (command.kind === "recordAction") return null;
   if (command.kind === "setQuota") return setQuota(context, command);
+  if (command.kind === "setAnonymous") return setAnonymous(context, command);
   if (command.kind === "addToken") return addToken(context, command);
   const token = context.tokens.named(command.name);
   if (token === null) return failure("not_found", `no token ${command.name} is stored in the cluster`);
@@ -88,6 +91,17 @@ function changeToken({ tokens, at }: Context, token: Token, change: ChangeToken)
   return null;
 }
 
+function setAnonymous({ tokens }: Context, { grants, networks }: SetAnonymous): Failure | null {
+  const { anonymousNetworks, networkChars } = administrationLimits;
+  if (grants.some(needsToken))
+    return failure("invalid_argument", "admin, and operate on the cluster, always need a token");
+  if (networks.length > anonymousNetworks || networks.some(({ length }) => length > networkChars))
+    return failure("invalid_argument", `give at most ${anonymousNetworks} networks, such as 10.0.0.0/8`);
+  const fault = grants.length === 0 ? null : grantsFault(grants);
+  if (fault === null) tokens.setAnonymous(grants.length === 0 ? null : { grants, networks });
+  return fault;
+}
+
 function secretOf(digest: string, at: number, lifetimeMs: number | null): Secret {
   return { digest, expiresAt: lifetimeMs === null ? null : at + lifetimeMs };
 }
@@ -119,7 +133,8 @@ function durationFault(ms: number | null): Failure | null {
 function setQuota({ quotas }: Context, { scope, name, instances, bytes }: SetQuota): Failure | null {
   const quota = { scope, name, instances, bytes };
   const isNew = quotas.find(scope, name) === null;
-  if (!isName(name)) return failure("invalid_argument", `the name of a ${scope} must be ${nameRule}`);
+  if (!isName(name) && !(scope === "token" && name === anonymousName))
+    return failure("invalid_argument", `the name of a ${scope} must be ${nameRule}`);
   if ((instances ?? 0) < 0 || (bytes ?? 0) < 0)
     return failure("invalid_argument", "a quota cannot be negative");
   if (isNew && !hasLimit(quota)) return failure("not_found", `the ${scope} ${name} has no quota`);

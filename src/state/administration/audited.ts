@@ -3,6 +3,7 @@
  * are keys with a lease, which are registrations and locks, unless another token deletes them.
  */
 
+import { anonymousName } from "../../base/lib/anonymous.ts";
 import type { Key, KeyChange, Operation } from "../keyspace/model.ts";
 import { StoredKey } from "../keyspace/stored-key.ts";
 import { isUserKey, namespaceOfKey, shownKey } from "../keyspace/user-keys.ts";
@@ -88,6 +89,12 @@ export function actionOf(command: ActionCommand): Action {
     }
     case "removeToken":
       return action("token.remove", command.name);
+    case "setAnonymous": {
+      const { grants, networks } = command;
+      if (grants.length === 0) return action("token.remove", anonymousName);
+      const from = networks.length === 0 ? "all networks" : networks.join(", ");
+      return action("token.change", anonymousName, inWords(grants), `from ${from}`);
+    }
     case "setQuota": {
       const limits = (["instances", "bytes"] as const).map((unit) =>
         command[unit] === null ? null : `${command[unit]} ${unit}`,

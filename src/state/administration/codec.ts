@@ -5,6 +5,7 @@ import { auditActions } from "../../base/lib/audit.ts";
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import { quotaFields, readQuota } from "../common/quotas.ts";
 import type { AdministrationCommand } from "./commands.ts";
+import type { AnonymousGrants } from "./view.ts";
 
 export function administrationFields(command: AdministrationCommand): readonly unknown[] {
   switch (command.kind) {
@@ -18,6 +19,8 @@ export function administrationFields(command: AdministrationCommand): readonly u
     }
     case "removeToken":
       return [command.name];
+    case "setAnonymous":
+      return anonymousFields(command);
     case "setQuota":
       return quotaFields(command);
     case "recordAction":
@@ -50,11 +53,24 @@ export function readAdministration(
       };
     case "removeToken":
       return { kind, name: fields.text() };
+    case "setAnonymous":
+      return { kind, ...readAnonymous(fields) };
     case "setQuota":
       return { kind, ...readQuota(fields) };
     case "recordAction":
       return { kind, action: fields.oneOf(auditActions), subject: fields.text(), detail: fields.text() };
   }
+}
+
+export function anonymousFields({ grants, networks }: AnonymousGrants): readonly unknown[] {
+  return [grants.map(grantFields), networks];
+}
+
+export function readAnonymous(fields: FieldReader): AnonymousGrants {
+  return {
+    grants: fields.nested("grants", readGrants),
+    networks: fields.list("networks", (item) => item.text()),
+  };
 }
 
 export function grantFields({ right, on, namespace, prefix }: Grant): readonly unknown[] {

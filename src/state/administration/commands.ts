@@ -4,6 +4,7 @@ import type { Grant } from "../../base/lib/access-token.ts";
 import type { AuditAction } from "../../base/lib/audit.ts";
 import type { Failure } from "../common/failure.ts";
 import type { Quota } from "../common/quotas.ts";
+import type { AnonymousGrants } from "./view.ts";
 
 /** All limits of this folder. They are part of the state machine. */
 export const administrationLimits = {
@@ -12,6 +13,8 @@ export const administrationLimits = {
   grantPrefixChars: 512,
   /** Ten years: the longest life of a token that expires, and of its previous secret. */
   tokenMsMax: 315_360_000_000,
+  anonymousNetworks: 100,
+  networkChars: 50,
   quotas: 20_000,
   /** The limit for each kind of entry. Written and deleted keys are two kinds. */
   auditEntries: 5_000,
@@ -56,6 +59,11 @@ export interface RemoveToken {
   readonly name: string;
 }
 
+/** Without grants it removes them, and every request needs a token again. */
+export interface SetAnonymous extends AnonymousGrants {
+  readonly kind: "setAnonymous";
+}
+
 /** Without any limit it removes the quota. */
 export interface SetQuota extends Quota {
   readonly kind: "setQuota";
@@ -74,6 +82,7 @@ export type AdministrationCommand =
   | RotateToken
   | ChangeToken
   | RemoveToken
+  | SetAnonymous
   | SetQuota
   | RecordAction;
 
@@ -82,6 +91,7 @@ export const administrationKinds = [
   "rotateToken",
   "changeToken",
   "removeToken",
+  "setAnonymous",
   "setQuota",
   "recordAction",
 ] as const satisfies readonly AdministrationCommand["kind"][];

@@ -1,9 +1,9 @@
-/** The tokens that are stored in the cluster, each with its record. */
+/** The tokens that are stored in the cluster, and the grants of requests without a token, each with its record. */
 
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import { type ChangedRecords, Recorded } from "../common/records.ts";
-import { grantFields, readGrants } from "./codec.ts";
-import type { Secret, Token, TokensView } from "./view.ts";
+import { grantFields, readGrants, anonymousFields } from "./codec.ts";
+import type { Secret, Token, TokensView, AnonymousGrants } from "./view.ts";
 
 export class TokenRecord extends Recorded {
   readonly token: Token;
@@ -39,10 +39,26 @@ function readSecret(fields: FieldReader): Secret {
   return { digest: fields.text(), expiresAt: fields.integerOrNull() };
 }
 
+export class AnonymousRecord extends Recorded {
+  /** It comes after `meta`, where older releases end with the right advice. */
+  override readonly recordKey = "tokenless";
+  readonly stored: AnonymousGrants;
+
+  constructor(stored: AnonymousGrants) {
+    super();
+    this.stored = stored;
+  }
+
+  override recordValue(): readonly unknown[] {
+    return anonymousFields(this.stored);
+  }
+}
+
 export class StoredTokens implements TokensView {
   readonly #changed: ChangedRecords;
   readonly #byName = new Map<string, TokenRecord>();
   readonly #byDigest = new Map<string, Token>();
+  #anonymous: AnonymousRecord | null = null;
   edition: object = {};
 
   constructor(changed: ChangedRecords) {
@@ -51,6 +67,21 @@ export class StoredTokens implements TokensView {
 
   get size(): number {
     return this.#byName.size;
+  }
+
+  get anonymous(): AnonymousGrants | null {
+    return this.#anonymous?.stored ?? null;
+  }
+
+  setAnonymous(stored: AnonymousGrants | null): void {
+    if (this.#anonymous !== null) this.#changed.remove(this.#anonymous);
+    this.loadAnonymous(stored && new AnonymousRecord(stored));
+    if (this.#anonymous !== null) this.#changed.put(this.#anonymous);
+  }
+
+  loadAnonymous(record: AnonymousRecord | null): void {
+    this.#anonymous = record;
+    this.edition = {};
   }
 
   named(name: string): Token | null {

@@ -23,9 +23,18 @@ export interface Token {
   readonly previous: Secret | null;
 }
 
+/** What requests without a token may do. Never changed, only replaced. */
+export interface AnonymousGrants {
+  readonly grants: readonly Grant[];
+  /** Such as `10.0.0.0/8`. None stands for all addresses. */
+  readonly networks: readonly string[];
+}
+
 export interface TokensView {
   /** Another object after every change, also after a snapshot was installed. */
   readonly edition: object;
+  /** Null if there are none. */
+  readonly anonymous: AnonymousGrants | null;
   named(name: string): Token | null;
   /** By its present or its previous secret, expired or not. */
   withDigest(digest: string): Token | null;

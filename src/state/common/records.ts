@@ -19,6 +19,7 @@
  * | `override/<revision>` | the operator's override of an instance that is gone |
  * | `follow-up/...` | a node or a service whose instances have not all inherited its last change yet |
  * | `token/<name>`, `quota/<scope>/<name>` | a stored token without its secret, and a quota |
+ * | `tokenless` | the grants of requests without a token |
  * | `trail/<sequence>` | an entry of the audit trail |
  */
 

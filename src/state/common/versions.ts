@@ -87,6 +87,10 @@ export const ruleVersions = {
   checkedCommands: 8,
   /** Members report to each other their subscriptions, and whether they use TLS between each other. */
   connectionReports: 8,
+  /** The command `setAnonymous`, and a quota for requests without a token. */
+  anonymousGrants: 8,
+  /** Members report which of their clients use TLS, and for how long their list is complete. */
+  clientSecurity: 8,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

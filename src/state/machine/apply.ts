@@ -163,6 +163,7 @@ function applyCommand(context: EntryContext, command: Command): CommandResult {
     case "rotateToken":
     case "changeToken":
     case "removeToken":
+    case "setAnonymous":
     case "setQuota":
     case "recordAction": {
       const { machine, state, envelope } = context;

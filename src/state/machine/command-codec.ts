@@ -84,6 +84,7 @@ export const kindNumbers = {
   removeToken: 33,
   setQuota: 34,
   recordAction: 35,
+  setAnonymous: 36,
 } as const satisfies Record<CommandKind, number>;
 
 /** The result is a copy, because log entries live long and the encoder's buffer holds much else. */
@@ -244,6 +245,7 @@ function commandFields(command: Command): readonly unknown[] {
     case "rotateToken":
     case "changeToken":
     case "removeToken":
+    case "setAnonymous":
     case "setQuota":
     case "recordAction":
       return administrationFields(command);

@@ -33,6 +33,7 @@ const names: Readonly<Record<Command["kind"], string>> = {
   rotateToken: "rotation of the token",
   changeToken: "change of the token",
   removeToken: "removal of the token",
+  setAnonymous: "change of the anonymous grants",
   setQuota: "change of the quota",
   recordAction: "entry of the audit trail",
 };
@@ -53,6 +54,7 @@ export function hasPriority({ kind }: Command): boolean {
     kind === "reportChecks" ||
     kind === "deregister" ||
     kind === "removeToken" ||
+    kind === "setAnonymous" ||
     kind === "renewLease" ||
     kind === "revokeLease"
   );

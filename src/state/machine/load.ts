@@ -8,6 +8,7 @@
 
 import { decode, FieldReader } from "../../base/lib/message-pack.ts";
 import { compareText, splitNames } from "../../base/lib/names.ts";
+import { readAnonymous } from "../administration/codec.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import { StoredKey } from "../keyspace/stored-key.ts";
 import { registryLimits } from "../registry/limits.ts";
@@ -29,7 +30,7 @@ import { fieldsOf, type StateRecord } from "../common/record-format.ts";
 import type { Recorded } from "../common/records.ts";
 import { commandVersion } from "../common/versions.ts";
 import { AuditRecord } from "../administration/audit-trail.ts";
-import { TokenRecord } from "../administration/tokens.ts";
+import { TokenRecord, AnonymousRecord } from "../administration/tokens.ts";
 import { QuotaRecord, readQuota } from "../common/quotas.ts";
 import { Barrier } from "./barrier.ts";
 
@@ -141,6 +142,11 @@ class Loading {
         const token = decode(value, key, (fields) => TokenRecord.read(fields));
         state.tokens.load(token);
         return token;
+      }
+      case "tokenless": {
+        const anonymous = new AnonymousRecord(decode(value, key, readAnonymous));
+        state.tokens.loadAnonymous(anonymous);
+        return anonymous;
       }
       case "quota": {
         const quota = new QuotaRecord(decode(value, key, readQuota));

@@ -72,6 +72,7 @@ function successFields(result: Success): readonly unknown[] {
     case "rotateToken":
     case "changeToken":
     case "removeToken":
+    case "setAnonymous":
     case "setQuota":
     case "recordAction":
       return [];
@@ -144,6 +145,7 @@ function readSuccess(kind: Success["kind"], fields: FieldReader): Success {
     case "rotateToken":
     case "changeToken":
     case "removeToken":
+    case "setAnonymous":
     case "setQuota":
     case "recordAction":
       return { ok, kind };

@@ -1,5 +1,6 @@
 /** Which version of the commands a command needs. The table of versions is in state/common/versions.ts. */
 
+import { anonymousName } from "../../base/lib/anonymous.ts";
 import type { Command, CommandKind } from "./commands.ts";
 import type { Patch } from "../registry/commands.ts";
 import {
@@ -19,6 +20,8 @@ import { isAdministration } from "../administration/commands.ts";
  */
 export function versionOf(command: Command): number {
   if (command.kind === "batch") return Math.max(1, ...command.operations.map(versionOf));
+  if (command.kind === "setAnonymous" || (command.kind === "setQuota" && command.name === anonymousName))
+    return ruleVersions.anonymousGrants;
   if (isAdministration(command)) return ruleVersions.administration;
   if (usesTypedChecks(command)) return ruleVersions.typedChecks;
   if (usesDrains(command)) return ruleVersions.lastingDrains;

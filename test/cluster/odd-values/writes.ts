@@ -134,6 +134,8 @@ function operatorWrites(): readonly Write[] {
     http("native", "PATCH /v1/tokens/{name}", { ...token, body: { grants, lifetimeMs: 600_000 } }, addToken),
     http("native", "POST /v1/tokens/{name}/rotate", { ...token, body: { overlapMs: 1_000 } }, addToken),
     http("native", "DELETE /v1/tokens/{name}", token, addToken),
+    http("native", "PUT /v1/anonymous", { body: { grants, networks: ["192.0.2.0/24"] } }),
+    http("native", "DELETE /v1/anonymous", {}),
     setQuota,
     http("native", "DELETE /v1/quotas/{scope}/{name}", quota, setQuota),
     putKey,

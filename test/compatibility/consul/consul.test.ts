@@ -4,7 +4,6 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../support/free-ports.ts";
-import { unlessKnown } from "../../support/known-failure.ts";
 import { needs } from "../../support/needs.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -56,20 +55,12 @@ test("Spring Cloud 2025.0.0, whose check asks the actuator", async (context) => 
   await startAs("provider", `${command} provide one ${balancer}`).printed("Started Main");
   const listed = await fetch(`http://${balancer}/v1/catalog/service/echo`, { headers });
   const [{ ServicePort }] = (await listed.json()) as [{ readonly ServicePort: number }];
-  const known = {
-    fault: "status/leader and catalog/services refuse Spring's health indicators, which send no token",
-    error: /"consul":\{"status":"DOWN".*403/,
-  };
-  await unlessKnown(context, known, async () => {
-    const health = await fetch(`http://127.0.0.1:${ServicePort}/actuator/health`);
-    expect(health.status, await health.text()).toBe(200);
-  });
+  const health = await fetch(`http://127.0.0.1:${ServicePort}/actuator/health`);
+  expect(health.status, await health.text()).toBe(200);
 });
 
-test("Spring Cloud 2025.0.0, without the health indicators that ask Consul", async (context) => {
-  const off =
-    "-Dmanagement.health.consul.enabled=false -Dspring.cloud.discovery.client.health-indicator.enabled=false";
-  const command = `JAVA_TOOL_OPTIONS='${off}' ${build(context, "consul/spring")}`;
+test("Spring Cloud 2025.0.0 as provider and consumer", async (context) => {
+  const command = build(context, "consul/spring");
   const servers = await startServers("consul-listen");
   await comeAndGo(servers, { command, registry: servers.balancer, leaseMs: 8_000 });
 });

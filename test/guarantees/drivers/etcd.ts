@@ -129,7 +129,9 @@ function driverOf(title: string, connect: (at: Endpoint) => Transport): Driver {
         return found === undefined ? null : Buffer.from(found.value).toString();
       },
     },
-    refusalOf: (error) => httpRefusal(error) ?? grpcRefusal(error),
+    // etcd refuses a request without a token as an invalid argument.
+    refusalOf: (error) =>
+      error.message.includes("user name is empty") ? "denied" : (httpRefusal(error) ?? grpcRefusal(error)),
     keysOf: (prefix) => [`rpcx/${prefix}`],
     exceptions: { tokenNamespace: "etcd has one space of keys, in which base paths keep environments apart" },
   };

@@ -9,7 +9,7 @@ async function connect({ ports, token }: Endpoint, before?: ZooKeeperClient): Pr
   const client = new ZooKeeperClient(ports[0]!);
   onTestFinished(() => client.disconnect());
   await client.start(300_000, before);
-  await client.authenticate(`any:${token}`);
+  if (token !== "") await client.authenticate(`any:${token}`);
   return client;
 }
 

@@ -2,13 +2,13 @@
 
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
-import type { ClientsQuery, SeenClient } from "../ports.ts";
+import type { ClientsQuery, ClientsReport } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 
-export type LocalClients = (query: ClientsQuery) => readonly SeenClient[];
+export type LocalClients = (query: ClientsQuery) => ClientsReport;
 
 /** Null for a member that did not respond. */
-export type ClientsByMember = ReadonlyMap<NodeId, readonly SeenClient[] | null>;
+export type ClientsByMember = ReadonlyMap<NodeId, ClientsReport | null>;
 
 const budgetMs = 2_000;
 
@@ -16,7 +16,7 @@ export class ClusterClients {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
   /** Set when the member begins to serve. */
-  local: LocalClients = () => [];
+  local: LocalClients = () => ({ clients: [], security: null });
 
   constructor(options: ReplicaOptions, driver: RaftDriver) {
     this.#options = options;
@@ -27,9 +27,9 @@ export class ClusterClients {
   collect(query: ClientsQuery, mayAsk: boolean, done: (found: ClientsByMember) => void): void {
     const { self, ports } = this.#options;
     const others = this.#driver.core.membership.members.map(({ id }) => id).filter((id) => id !== self.id);
-    const found = new Map<NodeId, readonly SeenClient[] | null>();
-    const add = (id: NodeId, clients: readonly SeenClient[] | null): void => {
-      found.set(id, clients);
+    const found = new Map<NodeId, ClientsReport | null>();
+    const add = (id: NodeId, report: ClientsReport | null): void => {
+      found.set(id, report);
       if (found.size > others.length) done(found);
     };
     add(self.id, this.local(query));
@@ -39,9 +39,7 @@ export class ClusterClients {
         ports.peers.request(id, { kind: "clients", query }, budgetMs, (outcome) =>
           add(
             id,
-            outcome.kind === "response" && outcome.response.kind === "clients"
-              ? outcome.response.clients
-              : null,
+            outcome.kind === "response" && outcome.response.kind === "clients" ? outcome.response : null,
           ),
         );
     }

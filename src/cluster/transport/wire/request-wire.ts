@@ -6,7 +6,14 @@
 import { decode, DecodeError, encode, type FieldReader } from "../../../base/lib/message-pack.ts";
 import type { MembershipChange } from "../../raft/io.ts";
 import { readResult, resultToArray } from "../../../state/machine/result-codec.ts";
-import type { MemberReport, PeerResponse, PeerRequest, PeerView, SeenClient } from "../../replica/ports.ts";
+import type {
+  MemberReport,
+  PeerResponse,
+  PeerRequest,
+  PeerView,
+  SeenClient,
+  ClientsReport,
+} from "../../replica/ports.ts";
 import { decodeFrames, encodeFrame } from "./frames.ts";
 
 export function encodeRequest(request: PeerRequest): Buffer {
@@ -113,7 +120,7 @@ function responseFields(response: PeerResponse): readonly unknown[] {
     case "watches":
       return [response.reached];
     case "clients":
-      return [response.clients.map(clientFields)];
+      return clientsFields(response);
     case "report":
       return [reportFields(response.report)];
   }
@@ -147,7 +154,7 @@ export function readResponse(fields: FieldReader): PeerResponse {
     case "watches":
       return { kind, reached: fields.boolean() };
     case "clients":
-      return { kind, clients: fields.list("clients", (item) => item.nested("client", readClient)) };
+      return { kind, ...readClients(fields) };
     case "report":
       return { kind, report: fields.nested("report", readReport) };
     default:
@@ -173,8 +180,19 @@ const rejectReasons = Object.keys({
   malformed: true,
 } satisfies Record<PeerRejectReason, true>) as PeerRejectReason[];
 
-function clientFields(client: SeenClient): readonly unknown[] {
-  return [client.protocol, client.address, client.token, client.idleMs, client.isSubscribed, client.isByName];
+function clientsFields({ clients, security }: ClientsReport): readonly unknown[] {
+  const listed = clients.map(({ protocol, address, token, idleMs, isSubscribed, isByName, isEncrypted }) => {
+    const fields = [protocol, address, token, idleMs, isSubscribed, isByName];
+    return security === null || isEncrypted === null ? fields : [...fields, isEncrypted];
+  });
+  return security === null ? [listed] : [listed, security.completeMs, security.tlsOptional];
+}
+
+function readClients(fields: FieldReader): ClientsReport {
+  const clients = fields.list("clients", (item) => item.nested("client", readClient));
+  if (!fields.hasMore()) return { clients, security: null };
+  const completeMs = fields.number(0);
+  return { clients, security: { completeMs, tlsOptional: fields.list("protocols", (item) => item.text()) } };
 }
 
 function readClient(fields: FieldReader): SeenClient {
@@ -185,6 +203,7 @@ function readClient(fields: FieldReader): SeenClient {
     idleMs: fields.number(0),
     isSubscribed: fields.boolean(),
     isByName: fields.boolean(),
+    isEncrypted: fields.hasMore() ? fields.boolean() : null,
   };
 }
 

@@ -113,10 +113,13 @@ const cluster = {
   checks: [{ name: "leader", ok: true, detail: "" }],
 };
 
+const anonymous = { grants: { write: ["services"] }, networks: ["10.0.0.0/8"] };
+
 const client = {
   protocol: "native",
   address: "127.0.0.1",
   token: null,
+  tls: false,
   members: ["n2"],
   lastSeenAt: "2026-12-23T16:24:28.043Z",
   subscribed: false,
@@ -229,6 +232,9 @@ export const examples: Readonly<Record<string, Example>> = {
     response: { ...token, previousExpiresAt: "2026-11-20T10:00:00.000Z", token: secret },
   },
   removeToken: { headers: asAdmin, response: { name: "shop" } },
+  getAnonymous: { response: anonymous },
+  putAnonymous: { headers: asAdmin, body: anonymous, response: anonymous },
+  deleteAnonymous: { headers: asAdmin, response: { grants: {}, networks: [] } },
   listQuotas: { response: { quotas: [quota] } },
   putQuota: { body: { instances: 500 }, response: quota },
   deleteQuota: { response: { scope: "token", name: "shop" } },

@@ -2,10 +2,11 @@
 
 import type { ClientList, ClusterClient } from "../../../api/types.ts";
 import { clientList } from "../../../api/schemas.ts";
+import { anonymousName } from "../../../base/lib/anonymous.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { read, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { integerParameter } from "../../../serving/listeners/http/parameters.ts";
-import { serviceName } from "../../../serving/input/schema-parts.ts";
+import { serviceName, oneOf } from "../../../serving/input/schema-parts.ts";
 import type { ClientsByMember, SeenClient } from "../../../serving/member.ts";
 import { policies } from "../../../serving/policy.ts";
 
@@ -21,10 +22,28 @@ export const listClients: Endpoint = read({
   policy: policies.readCluster,
   path: "/v1/clients",
   summary: "The clients of all members and protocols. A member forgets its clients when it restarts.",
-  query,
+  query: { ...query, without: oneOf(["token", "tls"]).optional().describe("Only the clients without it.") },
   responses,
-  handle: async ({ caller, query: { limit } }) =>
-    json(200, listOf(await caller.cluster.clients(null), limit, false)),
+  handle: async ({ caller, query: { limit, without } }) => {
+    const byMember = await caller.cluster.clients(null);
+    const seen = withoutDuplicateProbes(seenBy(byMember));
+    // A member that asks for no tokens knows no names.
+    const hasNoToken = ({ token, isEncrypted }: Seen): boolean =>
+      token === anonymousName || (!caller.core.hasTokens && isEncrypted !== null);
+    const isPlain = ({ isEncrypted }: Seen): boolean => isEncrypted === false;
+    const shown = without === undefined ? seen : seen.filter(without === "token" ? hasNoToken : isPlain);
+    const tlsOptional = new Set([...byMember.values()].flatMap((one) => one?.security?.tlsOptional ?? []));
+    const plain = seen.filter((one) => isPlain(one) && tlsOptional.has(one.protocol));
+    const { administration, usage } = caller.view;
+    const { instances } = usage.of("token", anonymousName);
+    return json(200, {
+      ...listOf(byMember, shown, limit, false),
+      ...(administration.tokens.anonymous !== null && {
+        withoutToken: { ...openAccessOf(byMember, seen.filter(hasNoToken)), instances },
+      }),
+      ...(tlsOptional.size > 0 && { withoutTls: openAccessOf(byMember, plain) }),
+    } satisfies ClientList);
+  },
 });
 
 export const listConsumers: Endpoint = read({
@@ -35,16 +54,57 @@ export const listConsumers: Endpoint = read({
   params: { service: serviceName },
   query,
   responses,
-  handle: async ({ caller, namespace, params: { service }, query: { limit } }) =>
-    json(200, listOf(await caller.cluster.clients({ namespace, service }), limit, true)),
+  handle: async ({ caller, namespace, params: { service }, query: { limit } }) => {
+    const byMember = await caller.cluster.clients({ namespace, service });
+    return json(200, listOf(byMember, seenBy(byMember), limit, true));
+  },
 });
 
-function listOf(byMember: ClientsByMember, limit: number, areConsumers: boolean): ClientList {
-  const members = [...byMember.keys()].sort();
-  const seen = members.flatMap(
-    (member) => byMember.get(member)?.map((client) => ({ ...client, member })) ?? [],
+type Seen = SeenClient & { readonly member: string };
+
+function seenBy(byMember: ClientsByMember): readonly Seen[] {
+  return [...byMember.keys()]
+    .sort()
+    .flatMap((member) => byMember.get(member)?.clients.map((client) => ({ ...client, member })) ?? []);
+}
+
+function keyOf({ protocol, address, isEncrypted, token }: SeenClient): string {
+  return `${protocol} ${address} ${isEncrypted} ${token ?? ""}`;
+}
+
+/** Clients also send requests that need no token, such as their first one. Those get no row of their own. */
+function withoutDuplicateProbes(seen: readonly Seen[]): readonly Seen[] {
+  const named = seen.filter(({ token }) => token !== null);
+  const idleMs = new Map<string, number>();
+  for (const client of named) {
+    const key = keyOf({ ...client, token: null });
+    idleMs.set(key, Math.min(idleMs.get(key) ?? Infinity, client.isSubscribed ? 0 : client.idleMs));
+  }
+  // A health check from the same address may go on after the client has moved to TLS.
+  return seen.filter(
+    (one) => one.token !== null || (idleMs.get(keyOf(one)) ?? Infinity) > one.idleMs + 1_000,
   );
-  const groups = Map.groupBy(seen, ({ protocol, address, token }) => `${protocol} ${address} ${token ?? ""}`);
+}
+
+function openAccessOf(
+  byMember: ClientsByMember,
+  seen: readonly Seen[],
+): NonNullable<ClientList["withoutTls"]> {
+  const clients = new Set(seen.map(keyOf)).size;
+  const connected = new Set(seen.filter(({ isSubscribed }) => isSubscribed).map(keyOf)).size;
+  const completeMs = [...byMember.values()].map((report) => report?.security?.completeMs ?? null);
+  if (connected > 0 || !completeMs.every((ms) => ms !== null)) return { clients, connected, noneSince: null };
+  const quietMs = seen.reduce((least, { idleMs }) => Math.min(least, idleMs), Math.min(...completeMs));
+  return { clients, connected, noneSince: new Date(Date.now() - quietMs).toISOString() };
+}
+
+function listOf(
+  byMember: ClientsByMember,
+  seen: readonly Seen[],
+  limit: number,
+  areConsumers: boolean,
+): ClientList {
+  const groups = Map.groupBy(seen, keyOf);
   const idleMsOf = (same: readonly SeenClient[]): number => Math.min(...same.map(({ idleMs }) => idleMs));
   const rankOf = (same: readonly SeenClient[]): number =>
     same.some(({ isSubscribed }) => isSubscribed) ? -1 : idleMsOf(same);
@@ -54,12 +114,13 @@ function listOf(byMember: ClientsByMember, limit: number, areConsumers: boolean)
     .sort((left, right) => left.rank - right.rank)
     .slice(0, limit)
     .map(({ same, rank }): ClusterClient => {
-      const { protocol, address, token } = same[0]!;
+      const { protocol, address, token, isEncrypted } = same[0]!;
       const reads = same.some(({ isByName }) => isByName) ? "service" : "list";
       return {
         protocol,
         address,
         token,
+        tls: isEncrypted ?? undefined,
         members: same.map(({ member }) => member),
         lastSeenAt: new Date(nowMs - idleMsOf(same)).toISOString(),
         subscribed: rank === -1,
@@ -69,6 +130,6 @@ function listOf(byMember: ClientsByMember, limit: number, areConsumers: boolean)
   return {
     clients,
     total: groups.size,
-    silentMembers: members.filter((member) => byMember.get(member) === null),
+    silentMembers: [...byMember.keys()].filter((member) => byMember.get(member) === null).sort(),
   };
 }

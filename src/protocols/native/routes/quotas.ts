@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { quota, quotas } from "../../../api/schemas.ts";
+import { anonymousName } from "../../../base/lib/anonymous.ts";
 import { compareText } from "../../../base/lib/names.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { body, noBody } from "../../../serving/listeners/http/body.ts";
@@ -23,7 +24,7 @@ const quotaLimits = strict({
   .meta({ id: "QuotaLimits" });
 
 const path = "/v1/quotas/{scope}/{name}";
-const params = { scope: oneOf(scopes), name };
+const params = { scope: oneOf(scopes), name: name.or(z.literal(anonymousName)) };
 
 export const listQuotas: Endpoint = read({
   id: "listQuotas",

@@ -31,7 +31,7 @@ const overlapMsDefault = 86_400_000;
 const selector = text(1_024).refine((one) => parseSelector(one) !== null, {
   error: `must be ${selectorRule}`,
 });
-const grants = strict(
+export const grants = strict(
   Object.fromEntries(accessRights.map((right) => [right, listOf(selector, 0, grantsPerToken).optional()])),
 ).describe("For each right, the resources that it covers: `[NAMESPACE/]KIND[:PREFIX]`.");
 const lifetimeMs = integer(1, tokenMsMax, "milliseconds").nullable();
@@ -137,7 +137,8 @@ export const changeToken: Endpoint = write({
   policy: policies.manageTokens,
   method: "PATCH",
   path: "/v1/tokens/{name}",
-  summary: "Replace the grants or the lifetime of a token. New grants end its watches and connections.",
+  summary:
+    "Replace the grants or the lifetime of a token. Only a grant that is taken away affects its clients.",
   params: { name },
   body: body(tokenChange),
   responses: [{ status: 200, description: "The token.", schema: token }],

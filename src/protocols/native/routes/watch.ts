@@ -15,6 +15,7 @@ import {
   revisionIn,
 } from "../../../serving/listeners/http/parameters.ts";
 import { serviceName, text } from "../../../serving/input/schema-parts.ts";
+import { serviceResource } from "../../../serving/rights.ts";
 import { coveredBy } from "../watch/filter.ts";
 import { WatchHub } from "../watch/hub.ts";
 import { mediaTypes, type WatchFormat } from "../watch/frames.ts";
@@ -61,6 +62,11 @@ export const watchServices: Endpoint = watch({
     const filter = coveredBy(caller, { namespace, services, prefixes });
     // Each `sync` event shows the client how old its data is.
     const subscription = caller.subscribe({ staysWithoutLeader: true });
+    subscription.adoptsGrantsIf((now, before) =>
+      services.length > 0 && prefixes.length === 0
+        ? services.every((service) => now.sees(serviceResource({ namespace, service })))
+        : now.seesSameServices(before),
+    );
     const [watched, names] = [core.shared(WatchedNames), [...filter.services, ...filter.prefixes]];
     watched.mustTake(names);
     subscription.onEnd(() => watched.giveBack(names));

@@ -6,7 +6,7 @@ import { TLSSocket } from "node:tls";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { clientAddress } from "../../../base/net/client-address.ts";
 import type { ServedRequest } from "../../request.ts";
-import type { Credentials } from "../../tokens.ts";
+import type { Credentials } from "../../identity.ts";
 import { credentialsOf } from "../http/credentials.ts";
 import type { SharedServer } from "../http/http-server.ts";
 import type { BodyMemory } from "../../overload/body-memory.ts";

@@ -22,12 +22,12 @@ import type { RateUsage } from "../../overload/rate-limits.ts";
 import { policies, type Policy } from "../../policy.ts";
 import type { ServedRequest } from "../../request.ts";
 import { overloaded } from "../../slot.ts";
-import type { Credentials } from "../../tokens.ts";
+import type { Credentials } from "../../identity.ts";
 import type { Backpressure } from "./backpressure.ts";
 import { credentialsOf } from "./credentials.ts";
 import { queryOf } from "./parameters.ts";
 import { disconnectAfter, respond, respondProblem } from "./response.ts";
-import { refuseForeignPages, refuseUnknownHosts } from "./browsers.ts";
+import { refuseForeignPages, refuseUnknownHosts, browserOf } from "./browsers.ts";
 import type { Pipelining } from "./connections/pipelining.ts";
 import type { Route } from "./endpoint.ts";
 import { requestIdOf, type Exchange } from "./exchange.ts";
@@ -128,7 +128,10 @@ class ServedExchange implements Exchange, ServedRequest {
 
   credentials(): Credentials {
     const { socket, headers } = this.request;
-    return credentialsOf(socket, headers.authorization, this.target?.tokenOf?.(this.request));
+    const shown = credentialsOf(socket, headers.authorization, this.target?.tokenOf?.(this.request));
+    return shown.token === null
+      ? { ...shown, browser: browserOf(this.request, this.server.hostNames) }
+      : shown;
   }
 
   isGone(): boolean {

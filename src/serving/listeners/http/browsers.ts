@@ -7,7 +7,8 @@
  * - With DNS rebinding, a page makes its own host name point to a member. For the browser it is then the same
  *   site, but the requests carry the foreign name in `Host`.
  *
- * With tokens neither works, because the page has no token. Requests of other sites are refused even then.
+ * With tokens neither works: the page has no token, and gets no anonymous grants at a foreign name. Requests of other
+ * sites are refused even then.
  */
 
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
@@ -15,6 +16,7 @@ import { isIP } from "node:net";
 import { shorten } from "../../../base/lib/characters.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { withoutBrackets } from "../../../base/lib/host-and-port.ts";
+import type { Credentials } from "../../identity.ts";
 
 /**
  * Throws `forbidden` when a browser sent this request for a page of another site. `allowed`: names of hosts whose pages
@@ -48,16 +50,27 @@ function isOwnOrigin({ origin, host }: IncomingHttpHeaders, allowed: ReadonlySet
  * Throws `forbidden` when a browser asks for a name that a foreign web page could have pointed to this member.
  * `known`: names with a dot that do lead here, in lower case.
  */
-export function refuseUnknownHosts({ headers }: IncomingMessage, known: ReadonlySet<string>): void {
-  if (headers.host === undefined || !isFromBrowser(headers)) return;
-  const name = headers.host.toLowerCase().replace(/:\d*$/, "").replace(/\.$/, "");
-  const isAddress = isIP(withoutBrackets(name)) !== 0;
-  // Nobody can register a name without a dot, or one below localhost (RFC 6761, 6.3).
-  if (isAddress || !name.includes(".") || name.endsWith(".localhost") || known.has(name)) return;
+export function refuseUnknownHosts(request: IncomingMessage, known: ReadonlySet<string>): void {
+  if (browserOf(request, known) !== "unknownHost") return;
+  const name = hostNameOf(request);
   throw new RollcallError(
     "forbidden",
     `A browser asked for the host name "${shorten(100, name)}", which this member does not know. If it leads here, start the member with --allowed-hosts ${shorten(100, name)}, or use the IP address.`,
   );
+}
+
+/** Undefined unless a browser has sent the request. */
+export function browserOf(request: IncomingMessage, known: ReadonlySet<string>): Credentials["browser"] {
+  if (request.headers.host === undefined || !isFromBrowser(request.headers)) return undefined;
+  const name = hostNameOf(request);
+  const isAddress = isIP(withoutBrackets(name)) !== 0;
+  // Nobody can register a name without a dot, or one below localhost (RFC 6761, 6.3).
+  const isKnown = isAddress || !name.includes(".") || name.endsWith(".localhost") || known.has(name);
+  return isKnown ? "knownHost" : "unknownHost";
+}
+
+function hostNameOf({ headers: { host = "" } }: IncomingMessage): string {
+  return host.toLowerCase().replace(/:\d*$/, "").replace(/\.$/, "");
 }
 
 /**

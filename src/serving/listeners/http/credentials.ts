@@ -2,7 +2,7 @@
 
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import type { Credentials } from "../../tokens.ts";
+import type { Credentials } from "../../identity.ts";
 
 /** `token`: from a place that only this protocol has. It wins over the header `Authorization`, unless it is empty. */
 export function credentialsOf(socket: Socket, authorization?: string, token?: string | null): Credentials {
