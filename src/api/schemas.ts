@@ -553,7 +553,7 @@ export const clientList = z
 
 export const auditEntry = z
   .strictObject({
-    sequence: z.int().describe("Rises by one with each entry."),
+    sequence: z.int().describe("Rises with each entry, and with each repeat."),
     at: z.iso.datetime(),
     action: z.enum(auditActions),
     subject: z.string().describe("What was changed. For many keys at once: how their names begin, and `*`."),
@@ -564,6 +564,8 @@ export const auditEntry = z
       .describe("`native`, the name of a gateway, or `member` for what a member did by itself."),
     address: z.string().describe("The IP address of the client, as the member saw it."),
     member: z.string().describe("The member that took the request."),
+    count: z.int().describe("Repeats by one token are one entry. The other fields are about the last one."),
+    firstAt: z.iso.datetime().describe("The time of the first one."),
   })
   .meta({ id: "AuditEntry" });
 

@@ -26,7 +26,6 @@ export type QuotaJson = Json<"quota">;
 export type ListedKey = Json<"keyPage">["keys"][number];
 export type ClusterClient = Json<"clientList">["clients"][number];
 export type ClientList = Json<"clientList">;
-export type AuditEntry = Json<"auditEntry">;
 export type Election = Json<"activity">["elections"][number];
 export type Explanation = Json<"explanation">["instances"][number];
 export type ReadinessCheck = Json<"cluster">["checks"][number];
@@ -38,6 +37,7 @@ export type ClusterMember = MayLack<
 export type Cluster = MayLack<Omit<Json<"cluster">, "members">, "checks"> & {
   readonly members: readonly ClusterMember[];
 };
+export type AuditEntry = MayLack<Json<"auditEntry">, "count" | "firstAt">;
 export type LargestUsers = MayLack<Json<"usage">, "historyBytes">;
 export type ServiceSettings = Omit<Json<"serviceSettings">, "settings"> & {
   readonly settings: MayLack<SettingsJson, "trafficSplit">;

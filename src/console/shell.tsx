@@ -2,6 +2,7 @@
 
 import { useEffect, useRef } from "preact/hooks";
 import { isTrouble } from "../api/diagnosis/verdict.ts";
+import { grantKinds } from "../base/lib/access-token.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
 import { token } from "./api.ts";
 import type { App } from "./app.ts";
@@ -48,7 +49,9 @@ export function Shell({ app }: { readonly app: App }) {
     configurations: app.may("read", "configurations"),
     links: (useLinkNames(app, 10_000)?.length ?? 0) > 0,
     tokens: hasToken && app.may("admin", "cluster"),
-    audit: app.may("operate", "cluster"),
+    audit: (["read", "write", "operate"] as const).some((right) =>
+      grantKinds.some((kind) => (right !== "read" || kind === "audit") && app.may(right, kind)),
+    ),
   };
   const title = page === "service" ? service : titles[page];
   useEffect(() => void (document.title = `${title} · Rollcall`), [title]);

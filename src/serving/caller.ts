@@ -39,6 +39,7 @@ import type { RunningMember } from "./running-member.ts";
 import type { Slot } from "./slot.ts";
 import { timeouts } from "./limits.ts";
 import type { Identity, HeldIdentity } from "./identity.ts";
+import { Tokens } from "./tokens.ts";
 import { Conflict, type Retries } from "./update.ts";
 import { View } from "./view.ts";
 import { notAllowed, type RefusalLog } from "./refusals.ts";
@@ -47,6 +48,7 @@ import { notAllowed, type RefusalLog } from "./refusals.ts";
 export interface CallerHost {
   readonly core: Core;
   readonly pause: RecentPause;
+  readonly tokens: Tokens;
   /** Throws `unavailable` until the member runs. */
   running(): RunningMember;
   /** Checks the token and the rate limits. */
@@ -119,6 +121,10 @@ export class AdmittedCaller implements Caller {
 
   get name(): string | null {
     return this.token?.name ?? null;
+  }
+
+  get ownNames(): readonly string[] {
+    return this.token === null ? [] : this.#host.tokens.namesOf(this.token.name);
   }
 
   get namespace(): string {

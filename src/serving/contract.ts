@@ -28,6 +28,7 @@ import type { Policy } from "./policy.ts";
 import type { TrackedStream } from "./propagation.ts";
 import type { Resource, Rights } from "./rights.ts";
 import type { Identity, HeldIdentity } from "./identity.ts";
+import type { Holder } from "./shares.ts";
 
 /** The member as listeners and the start of a gateway see it. It exists before the member runs: the ports open first. */
 export interface ServingCore extends Core {
@@ -78,6 +79,8 @@ export interface Caller extends Identity {
   readonly identity: HeldIdentity;
   /** The name of the token, or `anonymousName`. Null if the member asks for no tokens. */
   readonly name: string | null;
+  /** The names under which the token owns things. The first one stays when it is rotated. Empty without a name. */
+  readonly ownNames: readonly string[];
   /** For a request that names no namespace: the one that the token is limited to, or else `default`. */
   readonly namespace: string;
   /** Throws `forbidden` unless the token has this right on the resource. `see`: any right. */
@@ -217,6 +220,8 @@ export interface Move {
 /** A watch, a long poll, or the connection of a client. */
 export interface Subscription {
   readonly caller: Caller;
+  /** The token in whose share it counts. It stays the same once the client has shown a token. */
+  readonly holder: Holder;
   readonly isOver: boolean;
   readonly isRevoked: boolean;
   /** Calls `listener` once; at once if the subscription is over. */

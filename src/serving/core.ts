@@ -27,6 +27,7 @@ import { nobody, unlimited, reader, type Identity } from "./identity.ts";
 import { Tokens, stillStarting } from "./tokens.ts";
 import { RefusalLog, notAllowed } from "./refusals.ts";
 import { Retries } from "./update.ts";
+import { WatchedNames } from "./watched-names.ts";
 
 export interface CoreOptions extends OverloadOptions {
   readonly logger: Logger;
@@ -88,6 +89,7 @@ export class MemberCore implements ServingCore {
     this.#host = {
       core: this,
       pause: this.#pause,
+      tokens: this.#tokens,
       refusals: new RefusalLog(this.logger),
       retries: new Retries(),
       running: () => this.#mustRun(),
@@ -233,13 +235,21 @@ export class MemberCore implements ServingCore {
   }
 
   checks(): readonly ReadinessCheck[] {
-    return this.#running === null ? [] : [...this.#running.member.readiness(), ...this.#warnings()];
+    if (this.#running === null) return [];
+    const { subscriptions } = this.#running;
+    const ofNames = this.shared(WatchedNames).shares.checks(this.memberId, "watched names");
+    return [...this.#publicChecks(this.#running), ...subscriptions.checks(this.memberId), ...ofNames];
+  }
+
+  /** Anybody can read these, so they name no token. */
+  #publicChecks({ member }: RunningMember): readonly ReadinessCheck[] {
+    return [...member.readiness(), ...this.#warnings()];
   }
 
   readiness(): readonly ReadinessCheck[] {
     if (this.#running === null) return startChecks(this.#waiting);
     const detail = this.#isStopping ? "the server is stopping" : "";
-    return [...this.checks(), { name: "server", ok: !this.#isStopping, detail }];
+    return [...this.#publicChecks(this.#running), { name: "server", ok: !this.#isStopping, detail }];
   }
 
   /** What the member waits for before it can serve, one line each. */

@@ -11,23 +11,11 @@ import type { Caller } from "./contract.ts";
 import { allKeysResource } from "./key-resources.ts";
 import { serviceResource } from "./rights.ts";
 
-type Writer = Pick<Caller, "name" | "rights">;
-
-/** A rotation keeps the earlier token under its name with this ending. */
-const rotated = "-old";
-
-/** The name that stays when the token is rotated. */
-export function lastingName(name: string): string {
-  return name.endsWith(rotated) ? name.slice(0, -rotated.length) : name;
-}
-
-function ownNames(name: string): readonly string[] {
-  return [lastingName(name), lastingName(name) + rotated];
-}
+type Writer = Pick<Caller, "name" | "ownNames" | "rights">;
 
 /** A running program that is given a token keeps the leases that it got without one. */
-function usableOwners(name: string): readonly string[] {
-  return [...ownNames(name), anonymousName];
+function usableOwners({ ownNames }: Pick<Writer, "ownNames">): readonly string[] {
+  return [...ownNames, anonymousName];
 }
 
 export function isKeysOperator({ rights }: Pick<Writer, "rights">): boolean {
@@ -36,12 +24,12 @@ export function isKeysOperator({ rights }: Pick<Writer, "rights">): boolean {
 
 /** Whether the token may renew a lease of this owner. A token that may write all keys could keep them alive anyway. */
 export function mayUseLease(writer: Writer, owner: string | null): boolean {
-  if (owner === null || writer.name === null || usableOwners(writer.name).includes(owner)) return true;
+  if (owner === null || writer.name === null || usableOwners(writer).includes(owner)) return true;
   return isKeysOperator(writer) || writer.rights.may("write", allKeysResource);
 }
 
 /** Undefined for a token that may write all keys and all services, or no keys. */
-export function writerLimitsOf({ name, rights }: Writer): WriterLimits | undefined {
+export function writerLimitsOf({ name, ownNames, rights }: Writer): WriterLimits | undefined {
   if (name === null || !rights.has("write", "keys")) return undefined;
   // Keys announce instances only in this namespace.
   const services = (service: string) => serviceResource({ namespace: "default", service });
@@ -49,7 +37,7 @@ export function writerLimitsOf({ name, rights }: Writer): WriterLimits | undefin
   const servicePrefixes = rights.grants
     .filter(({ on, prefix }) => on === "services" && rights.may("write", services(prefix)))
     .map(({ prefix }) => prefix);
-  return { servicePrefixes: [...new Set(servicePrefixes)], leaseOwners: usableOwners(name) };
+  return { servicePrefixes: [...new Set(servicePrefixes)], leaseOwners: usableOwners({ ownNames }) };
 }
 
 /** Adds the rights that only the state machine can check. */
@@ -59,10 +47,10 @@ export function withWriterLimits(command: Command, caller: Writer & Pick<Caller,
     return limits === undefined ? command : { ...command, limits };
   }
   if (command.kind !== "revokeLease" || caller.name === null || isKeysOperator(caller)) return command;
-  const owners = ownNames(caller.name);
+  const owners = caller.ownNames;
   if (caller.name !== anonymousName && !caller.rights.may("write", allKeysResource))
     return { ...command, owners };
   // Leases from before the upgrade, and from a time without tokens, have no owner.
-  const all = [...usableOwners(caller.name), ""];
+  const all = [...usableOwners(caller), ""];
   return isInForce("writerLimits", caller.view) ? { ...command, owners: all } : command;
 }

@@ -61,7 +61,7 @@ export const policies = {
     shows: "nothing",
   },
   listQuotas: { right: "read", scope: "nothing", priority: "list", shows: "data" },
-  readAudit: { right: "operate", scope: "cluster", priority: "list", shows: "data" },
+  readAudit: { right: "any", scope: "nothing", priority: "list", shows: "data" },
   manageTokens: { right: "admin", scope: "cluster", priority: "high", shows: "nothing" },
   operateCluster: { right: "operate", scope: "cluster", priority: "high", shows: "nothing" },
 } as const satisfies Record<string, Policy>;

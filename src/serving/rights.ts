@@ -116,6 +116,7 @@ export function withoutFirstSlash(key: string): string {
 /** Such as `the service "default/web"`. */
 export function resourceInWords({ kind, namespace, name }: Resource): string {
   if (kind === "cluster") return "the cluster";
+  if (kind === "audit") return "the audit trail";
   if (name === "") return namespace === null ? `all ${kind}` : `the ${kind} of namespace "${namespace}"`;
   return `the ${kind.slice(0, -1)} ${JSON.stringify(namespace === null ? name : `${namespace}/${name}`)}`;
 }

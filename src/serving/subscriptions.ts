@@ -3,16 +3,17 @@
  * for them in a drain, and ends them when their token is removed, when it has lost the majority, and when it stops.
  */
 
+import type { ReadinessCheck } from "../api/types.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
 import { Bag, type InBag } from "../base/lib/bag.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
 import type { Caller, Move, Subscription, SubscriptionEnd, SubscriptionOptions } from "./contract.ts";
-import { lastingName } from "./lease-owners.ts";
 import type { PresenceLimits, WatchLimits } from "./limits.ts";
 import type { TrackedStream } from "./propagation.ts";
 import { Rights } from "./rights.ts";
 import type { Identity, HeldIdentity } from "./identity.ts";
+import { Shares, holderOf, type Holder } from "./shares.ts";
 import type { Tokens } from "./tokens.ts";
 
 /** One connection may be used with this many tokens. */
@@ -31,13 +32,19 @@ class OpenSubscription implements Subscription, InBag {
   move: Move | null = null;
   readonly caller: Caller;
   readonly options: SubscriptionOptions;
+  /** The token in whose share it counts: the first one that it was used with. */
+  holder: Holder;
+  readonly #shares: Shares;
   #bound: readonly Bound[] = [];
   #mayStay: ((now: Rights, before: Rights) => boolean) | null = null;
   #listeners: ((end: SubscriptionEnd) => void)[] = [];
   #progress: TrackedStream | null = null;
   #end: SubscriptionEnd | null = null;
 
-  constructor(caller: Caller, options: SubscriptionOptions) {
+  /** It has its place in `shares` already. */
+  constructor(caller: Caller, options: SubscriptionOptions, shares: Shares) {
+    this.holder = holderOf(caller);
+    this.#shares = shares;
     this.caller = caller;
     this.options = options;
   }
@@ -78,8 +85,14 @@ class OpenSubscription implements Subscription, InBag {
     const others = this.#bound.filter((one) => one !== earlier);
     if (others.length >= identitiesMax)
       throw new RollcallError("too_large", `One connection can use ${identitiesMax} tokens.`);
+    if (this.holder === null && caller.name !== null) this.#countFor(holderOf(caller));
     const leave = earlier?.leave ?? caller.core.clients.connects(caller);
     this.#bound = [...others, { identity: caller.identity, leave }];
+  }
+
+  #countFor(holder: Holder): void {
+    if (!this.#shares.move(null, holder)) throw noShare(this.#shares, holder, this.options);
+    this.holder = holder;
   }
 
   /** Compares its tokens with those of now. Returns why it must end, or null if it stays. */
@@ -112,7 +125,7 @@ class OpenSubscription implements Subscription, InBag {
 
 export class Subscriptions {
   readonly #open = { watch: new Bag<OpenSubscription>(), presence: new Bag<OpenSubscription>() };
-  readonly #max: { readonly watch: number; readonly presence: number };
+  readonly #shares: { readonly watch: Shares; readonly presence: Shares };
   readonly #metrics: Metrics;
   readonly #tokens: Tokens;
   #isStopped = false;
@@ -123,7 +136,10 @@ export class Subscriptions {
     tokens: Tokens,
   ) {
     this.#tokens = tokens;
-    this.#max = { watch: limits.watch.streamsMax, presence: limits.presence.sessionsMax };
+    this.#shares = {
+      watch: new Shares(limits.watch.streamsMax),
+      presence: new Shares(limits.presence.sessionsMax),
+    };
     this.#metrics = metrics;
   }
 
@@ -140,23 +156,25 @@ export class Subscriptions {
     const { request } = caller;
     const open = this.#open[kind];
     if (this.#isStopped) throw stopping();
-    if (open.size >= this.#max[kind]) {
-      const what = kind === "watch" ? "open watches and waiting requests" : "presence connections";
-      throw new RollcallError(
-        "overloaded",
-        `This member already has ${open.size} ${what}. Ask another member.`,
-      );
+    const [shares, holder] = [this.#shares[kind], holderOf(caller)];
+    if (!shares.take(holder, 1)) {
+      const error = noShare(shares, holder, options);
+      // Connections that never show a token must not keep out those that will.
+      if (caller.rights === Rights.none && caller.core.hasTokens) this.#endOneWithoutToken(kind, error);
+      throw error;
     }
-    const subscription = new OpenSubscription(caller, options);
+    const subscription = new OpenSubscription(caller, options, shares);
     subscription.bind(caller);
     // The token may have been removed while the request waited.
     const end = subscription.review(this.#tokens);
     if (end !== null) {
+      shares.giveBack(holder, 1);
       subscription.end(end);
       throw end.error;
     }
     const close = (): void => {
       open.delete(subscription);
+      shares.giveBack(subscription.holder, 1);
       this.#metrics.subscriptionsChanged(request.protocol, -1);
       subscription.end({ cause: "closed" });
     };
@@ -166,6 +184,19 @@ export class Subscriptions {
     if (request.output.destroyed) close();
     else request.output.on("close", close);
     return subscription;
+  }
+
+  #endOneWithoutToken(kind: "watch" | "presence", error: RollcallError): void {
+    for (const subscription of this.#open[kind])
+      if (subscription.holder === null && !subscription.isOver)
+        return subscription.end({ cause: "moved", error });
+  }
+
+  /** A warning for each pool that is nearly full. */
+  checks(memberId: string): readonly ReadinessCheck[] {
+    return (["watch", "presence"] as const).flatMap((kind) =>
+      this.#shares[kind].checks(memberId, namesOfKinds[kind]),
+    );
   }
 
   /** The subscribers that a drain waits for. */
@@ -233,6 +264,19 @@ export class Subscriptions {
   }
 }
 
+const namesOfKinds = {
+  watch: "open watches and waiting requests",
+  presence: "presence connections",
+} as const;
+
+function noShare(shares: Shares, holder: Holder, { kind = "watch" }: SubscriptionOptions): RollcallError {
+  const full = `This member already has ${shares.total} ${namesOfKinds[kind]}.`;
+  return new RollcallError(
+    "overloaded",
+    `${full}${shares.shareInWords(holder)} Close some, or ask another member.`,
+  );
+}
+
 const invalidToken = new RollcallError(
   "unauthenticated",
   "The token is no longer valid, or one is needed now. Connect again with a valid token.",
@@ -242,7 +286,7 @@ const invalidToken = new RollcallError(
 const grantsChanged = new RollcallError("unavailable", "The grants have changed. Connect again.");
 
 function revoked({ token }: Identity, tokens: Tokens): SubscriptionEnd & { readonly cause: "revoked" } {
-  const name = lastingName(token?.name ?? "");
+  const name = tokens.namesOf(token?.name ?? "")[0];
   // Anonymous grants that were closed too early can be opened again before an instance is lost.
   const isRemoved = name !== anonymousName && !tokens.exists(name);
   return { cause: "revoked", error: invalidToken, isRemoved };

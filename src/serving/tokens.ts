@@ -22,6 +22,8 @@ import { unknownStaleMs, type RegistryMember } from "../cluster/replica/registry
  */
 export const failureLimits = { failuresMax: 20, windowMs: 60_000, addressesMax: 10_000 } as const;
 
+const rotated = "-old";
+
 type Member = Pick<RegistryMember, "registry" | "staleMs">;
 
 export class Tokens {
@@ -105,7 +107,23 @@ export class Tokens {
 
   /** Whether a token of this name exists, with whatever secret. */
   exists(name: string): boolean {
-    return this.#byName.has(name) || (this.#storedTokens?.named(name) ?? null) !== null;
+    return this.#byName.has(name) || this.#isStored(name);
+  }
+
+  /**
+   * The names under which a token owns leases and ACLs. The first one stays when the token is rotated. A rotation in the
+   * token file keeps the earlier secret as NAME-old. A stored token with such a name is a token of its own.
+   */
+  namesOf(name: string): readonly [string, ...string[]] {
+    if (!name.endsWith(rotated)) return this.#isStored(name + rotated) ? [name] : [name, name + rotated];
+    const lasting = name.slice(0, -rotated.length);
+    if (!this.#isStored(name)) return [lasting, name];
+    // Earlier releases wrote the short name into its ACLs.
+    return this.exists(lasting) ? [name] : [name, lasting];
+  }
+
+  #isStored(name: string): boolean {
+    return (this.#storedTokens?.named(name) ?? null) !== null;
   }
 
   /** Whether a stored token has changed or expired since the last call. */

@@ -9,7 +9,7 @@
  */
 
 import { hasNamespaces } from "../base/lib/access-token.ts";
-import type { AdministrationView, AuditQuery } from "../state/administration/view.ts";
+import type { AdministrationView } from "../state/administration/view.ts";
 import type { Quota } from "../state/common/quotas.ts";
 import type { Key, KeyRange } from "../state/keyspace/model.ts";
 import type { KeyQuery, KeysFound, LeaseState } from "../state/keyspace/view.ts";
@@ -22,6 +22,7 @@ import type {
   NamespaceSummary,
   ServiceSummary,
 } from "../state/registry/view.ts";
+import { auditFilterOf } from "./audit-rights.ts";
 import type { Caller } from "./contract.ts";
 import { keyResource } from "./key-resources.ts";
 import type { Policy } from "./policy.ts";
@@ -142,9 +143,14 @@ export class View implements MachineView {
   }
 
   get administration(): AdministrationView {
-    const { administration } = this.#forCluster;
-    const audit = (query: AuditQuery) => this.#found(administration.audit(query));
-    return { tokens: administration.tokens, audit };
+    const forCluster = (): MachineView => this.#forCluster;
+    return {
+      get tokens() {
+        return forCluster().administration.tokens;
+      },
+      audit: (query) =>
+        this.#found(this.#all.administration.audit({ ...query, isShown: auditFilterOf(this.#caller) })),
+    };
   }
 
   /** A token without a right on the cluster sees the quotas that can refuse its writes. */

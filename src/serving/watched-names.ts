@@ -5,6 +5,7 @@
 
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Core } from "./contract.ts";
+import { Shares, type Holder } from "./shares.ts";
 
 /** What a watch needs beside its name: its places in the tables of its connection and of its protocol. */
 const overheadBytes = 256;
@@ -13,28 +14,25 @@ export const tooManyNames =
   "This member's clients watch as many names as its memory allows. Ask another member.";
 
 export class WatchedNames {
-  #freeBytes: number;
+  readonly shares: Shares;
 
   constructor(core: Core) {
-    this.#freeBytes = core.limits.watch.namesBytesMax;
+    this.shares = new Shares(core.limits.watch.namesBytesMax);
   }
 
   /** All or none of them. `instead`: names that are given back if these are taken. */
-  take(names: Iterable<string>, instead: Iterable<string> = []): boolean {
-    const bytes = bytesOf(names) - bytesOf(instead);
-    if (bytes > this.#freeBytes) return false;
-    this.#freeBytes -= bytes;
-    return true;
+  take(holder: Holder, names: Iterable<string>, instead: Iterable<string> = []): boolean {
+    return this.shares.take(holder, bytesOf(names) - bytesOf(instead));
   }
 
   /** The same, but throws `overloaded`. */
-  mustTake(names: Iterable<string>, instead: Iterable<string> = []): void {
-    if (!this.take(names, instead)) throw new RollcallError("overloaded", tooManyNames);
+  mustTake(holder: Holder, names: Iterable<string>, instead: Iterable<string> = []): void {
+    if (!this.take(holder, names, instead)) throw new RollcallError("overloaded", tooManyNames);
   }
 
-  /** Once for each name that was taken. */
-  giveBack(names: Iterable<string>): void {
-    this.#freeBytes += bytesOf(names);
+  /** Once for each name that was taken, with the same holder. */
+  giveBack(holder: Holder, names: Iterable<string>): void {
+    this.shares.giveBack(holder, bytesOf(names));
   }
 }
 

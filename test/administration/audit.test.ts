@@ -3,7 +3,7 @@ import { administrationLimits } from "../../src/state/administration/commands.ts
 import type { AuditQuery } from "../../src/state/administration/view.ts";
 import { originFor } from "../../src/state/machine/command-facts.ts";
 import type { Command } from "../../src/state/machine/commands.ts";
-import { isMissing, put, transaction } from "../keyspace/keys.ts";
+import { put, transaction, isMissing } from "../keyspace/keys.ts";
 import { anEnvelope, Harness } from "../machine/harness.ts";
 import { register } from "../support/commands.ts";
 
@@ -92,15 +92,91 @@ test("many keys at once get one entry, which a search for any of them finds", ()
   expect(trail({ subject: "other/17" })).toEqual([]);
 });
 
-test("the trail is bounded, and a busy key pushes out neither deletions nor other kinds", () => {
-  as("a", transaction([put(`etcd/${"long".repeat(10_000)}`, "")]));
-  as("a", remove("etcd/", "etcd0"));
-  as("a", { kind: "setQuota", scope: "token", name: "b", instances: 5, bytes: null });
-  for (let i = 0; i < administrationLimits.auditEntries + 10; i += 1)
-    as("b", transaction([put("etcd/busy", "")]));
+/** Each key once. */
+function writeMany(by: string, count: number): void {
+  for (let i = 0; i < count; i += 10)
+    as(by, transaction(Array.from({ length: 10 }, (_, j) => put(`etcd/${by}/${i + j}`, ""))));
+}
+
+test("repeats by one token on one key are one entry with a count, also after a restart", () => {
+  for (const by of ["a", "b", "a"]) as(by, transaction([put("etcd/busy", by)]));
   harness.restart();
-  expect(trail({ by: "b" })).toHaveLength(administrationLimits.auditEntries);
-  const [deletion = "", ...others] = trail({ by: "a" });
-  expect(deletion).toMatch(/^a key.delete etcd:long.{400,510}…$/);
-  expect(others).toEqual(["a quota.set token:b 5 instances"]);
+  as("a", transaction([put("etcd/busy", "again")]));
+  expect(harness.registry.administration.audit({ limit: 9 })).toMatchObject([
+    { by: "a", count: 3, sequence: 4 },
+    { by: "b", count: 1, sequence: 2 },
+  ]);
+});
+
+test("a token that writes ever new keys pushes out neither the entries of another token, nor its own of other kinds", () => {
+  const { auditEntries } = administrationLimits;
+  as("b", transaction([put(`etcd/${"long".repeat(10_000)}`, "")]));
+  as("b", remove("etcd/", "etcd0"));
+  writeMany("a", auditEntries);
+  writeMany("b", auditEntries + 100);
+  harness.restart();
+  expect(trail({ by: "a" })).toHaveLength(auditEntries);
+  const [deletion = "", ...writes] = trail({ by: "b" });
+  expect(deletion).toMatch(/^b key.delete etcd:long.{400,510}…$/);
+  expect([writes.length, writes[0]]).toEqual([auditEntries, "b key.write etcd:b/100"]);
+});
+
+test("when all tokens together have too many entries, those with the most lose their oldest", () => {
+  writeMany("quiet", 10);
+  for (const by of ["a", "b", "c"]) {
+    writeMany(by, administrationLimits.auditEntries);
+    harness.restart();
+  }
+  expect(["quiet", "a", "b", "c"].map((by) => trail({ by }).length)).toEqual([10, 3_330, 3_330, 3_330]);
+});
+
+test("a lasting key that gets a lease is recorded, and so is a key under a lock that keeps it", () => {
+  as("a", lease);
+  as("a", { ...lease, id: "consul/1", atEnd: "release" });
+  as("a", transaction([put("etcd/lasting", "1")]));
+  as("b", transaction([{ kind: "put", name: "etcd/lasting", lease: lease.id }]));
+  as("a", transaction([put("consul/locked", "1", { lease: "consul/1" })]));
+  as("a", { kind: "revokeLease", id: "consul/1" });
+  expect(trail()).toEqual([
+    "a key.write etcd:lasting",
+    "b key.write etcd:lasting",
+    "a key.write consul:locked",
+  ]);
+});
+
+test("ACLs, purged configurations, and Nacos' services and namespaces are recorded, but not together with their key", () => {
+  as("a", transaction([put("zookeeper/1/node", ""), put("zookeeper/acl/node", "")]));
+  as("b", transaction([put("zookeeper/acl/node", "other")]));
+  as("a", transaction([put("nacos/.deleted/default/G/app", ""), put("nacos/.deleted/default/G/back", "")]));
+  as("a", remove("nacos/.deleted/default/G/app"));
+  as(
+    "a",
+    transaction([put("nacos/default/G/back", ""), { kind: "delete", name: "nacos/.deleted/default/G/back" }]),
+  );
+  as("a", transaction([put("nacos/.services/default/web", "")]));
+  as("a", transaction([put("nacos/.namespaces/blue", "")]));
+  expect(trail()).toEqual([
+    "a key.write zookeeper:/node",
+    "b key.acl zookeeper:/node",
+    "a configuration.purge default/G/app",
+    "a configuration.write default/G/back",
+    "a service.settings default/web",
+    "a namespace.write blue",
+  ]);
+});
+
+test("the reversal of a link is recorded", () => {
+  const record = { ...register("settings", {}, "old"), namespace: "rollcall.links" };
+  const { namespace, service, id } = record;
+  const changes = { metadata: [["keysDirection", "out"]] } as const;
+  as("a", record);
+  as("a", { kind: "patch", namespace, service, id, changes, incarnation: null, ifRevision: null });
+  expect(trail()).toEqual(["a link.reverse old keys out"]);
+});
+
+test("until all members are upgraded, repeats are entries of their own", () => {
+  harness = new Harness(7);
+  harness.entry();
+  for (const value of ["1", "2"]) as("a", transaction([put("etcd/busy", value)]));
+  expect(trail()).toHaveLength(2);
 });

@@ -165,6 +165,14 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     caughtBy: "ZooKeeper",
     error: /expected 'accepted' to be 'denied'/,
   },
+  exhaustion: {
+    name: "a full pool refuses every token",
+    file: "serving/shares.ts",
+    find: "over > this.#reserve ||",
+    replace: "over > 0 ||",
+    caughtBy: "HTTP API with streams",
+    error: /already has 64/,
+  },
   manyWriters: {
     name: "a write that meets another one is not tried again",
     file: "serving/update.ts",

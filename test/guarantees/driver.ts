@@ -66,6 +66,7 @@ export type Guarantee =
   | "subscriptionMetrics"
   | "consumers"
   | "teams"
+  | "exhaustion"
   | "manyWriters";
 
 /** Every function rejects if the member refuses. Whatever it opens, it closes in `onTestFinished`. */

@@ -3,10 +3,16 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, vi } from "vitest";
 import type { AccessToken, GrantsJson } from "../../src/base/lib/access-token.ts";
+import { RollcallError } from "../../src/base/lib/errors.ts";
+import type { Caller } from "../../src/serving/contract.ts";
 import type { SeenClient } from "../../src/serving/member.ts";
+import { policies, type Policy } from "../../src/serving/policy.ts";
+import { noOutput } from "../../src/serving/request.ts";
+import { WatchedNames } from "../../src/serving/watched-names.ts";
 import { effective, type Instance } from "../../src/state/registry/model.ts";
 import { timeouts } from "../../src/serving/limits.ts";
 import { deregister, register } from "../support/commands.ts";
+import { aRequest } from "../support/local-core.ts";
 import type { LocalMember } from "../support/local-member.ts";
 import { host, type Driver, type Guarantee, type Lacking } from "./driver.ts";
 import type { Refusal } from "./refusal.ts";
@@ -519,6 +525,39 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
         "of a",
         "of b",
       ]);
+    },
+  },
+
+  exhaustion: {
+    sentence: "while team A has taken all that it can get, team B still registers, watches and writes",
+    needs: ["list"],
+    check: async (driver, protocol) => {
+      const tokens = [aToken("a", teamGrants(driver, "a-")), aToken("b", teamGrants(driver, "b-"))];
+      const { leader } = await aWorld([protocol], tokens, { isSmall: true, withoutLeaderMsMax: 600_000 });
+      // Both teams have one address.
+      const request = { ...aRequest(noOutput, "a"), address: "127.0.0.1" };
+      const asA = (policy: Policy): Caller => leader.core.identify(request, policy);
+      const ways = [
+        () => asA(policies.logIn).subscribe(),
+        () => asA(policies.logIn).subscribe({ kind: "presence" }),
+        () => leader.core.shared(WatchedNames).mustTake("a", ["a".repeat(1024 * 1024)]),
+        () => leader.core.shared(WatchedNames).mustTake("a", [""]),
+        () => asA(policies.discover),
+        () => asA(policies.writeKeys),
+      ];
+      for (const take of ways)
+        expect(() => {
+          for (let i = 0; i < 10_000; i += 1) take();
+        }).toThrow(RollcallError);
+      const b = leader.at(protocol, "b");
+      if (can(driver, "provide")) await driver.provide(b, "b-web", 1);
+      else commit(leader.member, 1, { service: "b-web" });
+      expect(await driver.list(b, "b-web")).toEqual([1]);
+      if (can(driver, "store")) await driver.store.put(b, "b-key", "of b");
+      if (!can(driver, "subscribe")) return;
+      const subscriber = await driver.subscribe(b, "b-web");
+      commit(leader.member, 2, { service: "b-web" });
+      await expect.poll(() => subscriber.ports().length).toBe(2);
     },
   },
 

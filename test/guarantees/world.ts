@@ -118,13 +118,15 @@ export interface WorldOptions {
   readonly usualToken?: string;
   /** After this time without a leader, a member sends its clients away. Milliseconds. */
   readonly withoutLeaderMsMax?: number;
+  /** With few watches and a low rate limit, so that a client can exhaust them. */
+  readonly isSmall?: boolean;
 }
 
 /** `protocols`: those whose ports are opened. `tokens`: beside `admin`. The test fails if a member logs an error. */
 export async function aWorld(
   protocols: readonly Protocol[],
   tokens: readonly AccessToken[] = [],
-  { usualToken = admin.name, withoutLeaderMsMax = 200 }: WorldOptions = {},
+  { usualToken = admin.name, withoutLeaderMsMax = 200, isSmall = false }: WorldOptions = {},
 ): Promise<World> {
   const bugs: string[] = [];
   onTestFinished(() => expect(bugs, "errors in the log").toEqual([]));
@@ -141,9 +143,10 @@ export async function aWorld(
       memberId: member.id,
       tokens: [admin, ...tokens],
       gateways: atApiPort,
-      watchLimits: { withoutLeaderMsMax, turnedAwayMs: 200 },
+      watchLimits: { withoutLeaderMsMax, turnedAwayMs: 200, ...(isSmall && { streamsMax: 64 }) },
+      ...(isSmall && { rates: { reads: 20, writes: 20 } }),
       // The drivers send no signs of life.
-      presenceLimits: { silenceMsMax: 600_000 },
+      presenceLimits: { silenceMsMax: 600_000, ...(isSmall && { sessionsMax: 64 }) },
     });
     const routes = [...nativeRoutes, ...atApiPort];
     const open = server.open.bind(server);

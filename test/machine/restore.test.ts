@@ -89,3 +89,11 @@ test("the tokens that a restore names are those that have not expired", () => {
   const { createdAt } = harness.registry.administration.tokens.named("short")!;
   expect(validTokens(harness.registry, createdAt + 2 * minuteMs)).toEqual(["lasting", "long"]);
 });
+
+test("a restore leaves an entry in the audit trail", () => {
+  const harness = new Harness();
+  harness.entry();
+  expect(restore(recordsOf(harness), {}).administration.audit({ limit: 1 })).toMatchObject([
+    { action: "cluster.restore", detail: `the state of ${new Date(noon).toISOString()}`, protocol: "member" },
+  ]);
+});

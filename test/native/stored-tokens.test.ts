@@ -73,7 +73,7 @@ test("a stored token has its grants until it is removed, and only its hash is st
   expect(await works(secret)).toBe(false);
 });
 
-test("an operator's token from before the upgrade cannot manage tokens, and a team cannot read the trail", async () => {
+test("an operator's token from before the upgrade cannot manage tokens, and a team cannot change its quota", async () => {
   const { as, add } = await secured();
   const secret = await add();
   const calls = [
@@ -81,7 +81,6 @@ test("an operator's token from before the upgrade cannot manage tokens, and a te
     as("operator", "POST", "/v1/tokens/shop/rotate"),
     as("operator", "DELETE", "/v1/tokens/shop"),
     as(secret, "GET", "/v1/tokens"),
-    as(secret, "GET", "/v1/audit"),
     as(secret, "DELETE", "/v1/quotas/token/shop"),
   ];
   for (const { status } of await Promise.all(calls)) expect(status).toBe(403);
@@ -201,4 +200,24 @@ test("doctor and the metrics warn of a quota that fills up and of a token that e
   expect(metrics).toMatch(/rollcall_usage_bytes\{scope="token",name="shop".*\} 4096/);
   for (const code of ["quota_low", "token_expires"])
     expect(metrics).toMatch(new RegExp(`code="${code}".*\\} 1`));
+});
+
+test("a stored token named NAME-old shares neither leases nor a quota with the token NAME", async () => {
+  const { as, add, core } = await secured();
+  const grants = { write: ["services", "keys:pay/"] };
+  const secrets = [await add({ name: "pay", grants }), await add({ name: "pay-old", grants })];
+  const [pay, old] = secrets.map((secret) => core.identify(aRequest(noOutput, secret), policies.writeKeys));
+  const lease = { kind: "grantLease", ttlMs: 60_000, atEnd: "delete", data: new Uint8Array() } as const;
+  for (const [owner, other] of [
+    [pay!, old!],
+    [old!, pay!],
+  ] as const) {
+    const id = `etcd/${owner.name}`;
+    await owner.write({ ...lease, id });
+    await expect(other.write({ kind: "revokeLease", id })).rejects.toMatchObject({ code: "forbidden" });
+  }
+  await as("admin", "PUT", "/v1/quotas/token/pay-old", { instances: 0 });
+  const register = async (secret: string): Promise<number> =>
+    (await as(secret, "PUT", "/v1/services/web/instances/a", { host: "10.0.0.1", port: 80 })).status;
+  expect([await register(secrets[1]!), await register(secrets[0]!)]).toEqual([507, 201]);
 });

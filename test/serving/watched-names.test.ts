@@ -18,8 +18,8 @@ async function serveSmall() {
   const watched = served.core.shared(WatchedNames);
   const fits = (bytes: number): boolean => {
     const names = ["x".repeat(bytes - 256)];
-    const isTaken = watched.take(names);
-    if (isTaken) watched.giveBack(names);
+    const isTaken = watched.take(null, names);
+    if (isTaken) watched.giveBack(null, names);
     return isTaken;
   };
   return { ...served, isUnused: () => fits(namesBytesMax) && !fits(namesBytesMax + 1) };

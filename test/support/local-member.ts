@@ -320,7 +320,11 @@ export class LocalMember implements RegistryMember {
       at: 1_760_000_000_000 + this.#clusterTime,
       idempotencyKey: options?.idempotencyKey ?? null,
       by: options?.by ?? null,
-      origin: originFor(command, options?.origin, { commandVersion, key: (name) => this.registry.key(name) }),
+      origin: originFor(command, options?.origin, {
+        commandVersion,
+        key: (name) => this.registry.key(name),
+        lease: (id) => this.registry.lease(id),
+      }),
     };
     // Encoded and decoded, as between members.
     const payload = encodeCommands({ version: this.commandVersion, envelopes: [envelope] });

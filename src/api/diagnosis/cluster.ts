@@ -281,6 +281,7 @@ const adviceOn: Partial<Record<Code, string>> = {
   memory_low: lessMemory,
   keys_full: fewerKeys,
   keys_low: fewerKeys,
+  watches_low: `Look for a program that opens watches and never closes them: ${rollcall} clients. Or raise --watches-max.`,
   backup_overdue:
     "Check that its --backup-dir is writable and has free space. A member without a leader writes no backups. It retries by itself.",
   certificate_expires: `${newCertificate} Once it has expired, clients and other members refuse the connection.`,

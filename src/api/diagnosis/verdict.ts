@@ -32,6 +32,7 @@ export const codes = {
   memory_full: "critical",
   memory_low: "warning",
   out_of_resources: "warning",
+  watches_low: "warning",
   member_down: "warning",
   member_silent: "warning",
   member_cut_off: "warning",

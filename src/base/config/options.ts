@@ -185,19 +185,19 @@ export const options = {
     fallback: 0,
     min: 0,
     max: 1_000_000,
-    help: "The rate limit for reads at this member, per token and per address. Further reads are refused with status 429 and Retry-After. 0 for no limit.",
+    help: "The rate limit for reads at this member, per token, and without a token per address. Further reads are refused with status 429 and Retry-After. 0 for no limit.",
   }),
   writesPerSecondMax: count({
     fallback: 0,
     min: 0,
     max: 1_000_000,
-    help: "The rate limit for writes at this member, per token and per address. Renewals and deregistrations are never limited. 0 for no limit.",
+    help: "The rate limit for writes at this member, per token, and without a token per address. Renewals and deregistrations are never limited. 0 for no limit.",
   }),
   watchesMax: count({
     fallback: 20_000,
     min: 1,
     max: 1_000_000,
-    help: "The maximum number of open watches and long polls. Each needs memory and a file descriptor: with a low `ulimit -n` the member accepts fewer, and its first log line says how many.",
+    help: "The maximum number of open watches and long polls. An eighth more are kept for the tokens that hold few. Each needs memory and a file descriptor: with a low `ulimit -n` the member accepts fewer, and its first log line says how many.",
   }),
   pendingWritesMax: count({
     fallback: 20_000,

@@ -24,7 +24,10 @@ export const tokenRule =
 
 /** `cluster`: members, leadership, backups and tokens. */
 export const resourceKinds = ["services", "keys", "configurations", "cluster"] as const;
-export type ResourceKind = (typeof resourceKinds)[number];
+
+/** `audit` is the audit trail. Only a grant that names it covers it, and no right "on everything". */
+export const grantKinds = [...resourceKinds, "audit"] as const;
+export type ResourceKind = (typeof grantKinds)[number];
 
 export function hasNamespaces(kind: ResourceKind): boolean {
   return kind === "services" || kind === "configurations";
@@ -91,15 +94,15 @@ export function selectorOf({ on, namespace, prefix }: Omit<Grant, "right">): str
 }
 
 export const selectorRule =
-  "services, keys, configurations or cluster. A prefix follows a colon, as in keys:shop/. Services and configurations may have a namespace before them, as in team-a/services";
+  "services, keys, configurations, cluster or audit. A prefix follows a colon, as in keys:shop/. Services and configurations may have a namespace before them, as in team-a/services";
 
-const selectorPattern = new RegExp(`^(?:([^/]+)/)??(${resourceKinds.join("|")})(?::(.{1,512}))?$`, "u");
+const selectorPattern = new RegExp(`^(?:([^/]+)/)??(${grantKinds.join("|")})(?::(.{1,512}))?$`, "u");
 
 /** The inverse of `selectorOf`. Null if the text is not valid. */
 export function parseSelector(text: string): Omit<Grant, "right"> | null {
   const [, namespace = null, kind, prefix = ""] = selectorPattern.exec(text) ?? [];
-  const on = resourceKinds.find((one) => one === kind);
-  if (on === undefined || (on === "cluster" && prefix !== "")) return null;
+  const on = grantKinds.find((one) => one === kind);
+  if (on === undefined || ((on === "cluster" || on === "audit") && prefix !== "")) return null;
   if (namespace !== null && !(hasNamespaces(on) && isName(namespace))) return null;
   // A star at the end can only mean "and all that begin like this".
   return { on, namespace, prefix: prefix.replace(/\*$/, "") };

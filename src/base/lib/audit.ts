@@ -7,8 +7,10 @@ export type AuditKind = (typeof auditKinds)[number];
 export const kindOfAction = {
   "key.write": "keys",
   "key.delete": "keys",
+  "key.acl": "keys",
   "configuration.write": "configurations",
   "configuration.delete": "configurations",
+  "configuration.purge": "configurations",
   "token.add": "tokens",
   "token.rotate": "tokens",
   "token.change": "tokens",
@@ -19,12 +21,27 @@ export const kindOfAction = {
   "service.remove": "settings",
   "override.set": "settings",
   "override.remove": "settings",
+  "namespace.write": "settings",
+  "namespace.delete": "settings",
+  "link.reverse": "settings",
   "member.add": "membership",
   "member.promote": "membership",
   "member.remove": "membership",
   "leader.transfer": "membership",
+  "cluster.restore": "membership",
 } as const satisfies Record<string, AuditKind>;
 
 export type AuditAction = keyof typeof kindOfAction;
 
 export const auditActions = Object.keys(kindOfAction) as readonly AuditAction[];
+
+/** The detail of an entry, and how often it was repeated. */
+export function detailInWords(entry: {
+  readonly detail: string;
+  readonly count?: number;
+  readonly firstAt?: string;
+}): string {
+  const { detail, count = 1, firstAt = "" } = entry;
+  const repeats = count > 1 ? `${count} times since ${firstAt.replace(/\.\d+Z$/, "Z")}` : "";
+  return [detail, repeats].filter((one) => one !== "").join("; ");
+}

@@ -1,7 +1,7 @@
 import { Option, type Command } from "commander";
 import type { AuditEntry, Json } from "../../api/types.ts";
 import { queryString } from "../../client/paths.ts";
-import { auditKinds } from "../../base/lib/audit.ts";
+import { auditKinds, detailInWords } from "../../base/lib/audit.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import type { Api } from "../api.ts";
 import { numberBetween, pointInTime } from "../arguments.ts";
@@ -40,7 +40,7 @@ export function define(command: Command): void {
           { title: "PROTOCOL", of: ({ protocol }) => protocol },
           { title: "ADDRESS", of: ({ address }) => address },
           { title: "MEMBER", of: ({ member }) => member, isWide: true },
-          { title: "DETAIL", of: ({ detail }) => detail },
+          { title: "DETAIL", of: detailInWords },
         ],
         json: entries,
       });

@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import type { Json } from "../../api/types.ts";
 import { queryString } from "../../client/paths.ts";
-import { auditKinds } from "../../base/lib/audit.ts";
+import { auditKinds, detailInWords } from "../../base/lib/audit.ts";
 import { manualAddress } from "../../base/lib/manual.ts";
 import type { App } from "../app.ts";
 import { useList } from "../use-response.ts";
@@ -65,7 +65,7 @@ function Entries({ filter }: { readonly filter: Readonly<Record<string, string |
             </tr>
           </thead>
           <tbody>
-            {entries.map(({ sequence, at, action, subject, detail, by, protocol, address }) => (
+            {entries.map(({ sequence, at, action, subject, by, protocol, address, ...rest }) => (
               <tr key={sequence}>
                 <td class="quiet">
                   {new Date(at).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" })}
@@ -73,7 +73,7 @@ function Entries({ filter }: { readonly filter: Readonly<Record<string, string |
                 <td>{action}</td>
                 <td class="long">
                   {subject}
-                  <div class="quiet">{detail}</div>
+                  <div class="quiet">{detailInWords(rest)}</div>
                 </td>
                 <td>{by}</td>
                 <td class="quiet">{[address, protocol].filter(Boolean).join(" · ")}</td>

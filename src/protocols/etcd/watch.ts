@@ -1,5 +1,6 @@
 /** Watches: a stream carries any number of them. */
 
+import { holderOf, type Holder } from "../../serving/shares.ts";
 import type { Key, KeyChange, KeyRange } from "../../state/keyspace/model.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Caller } from "../../serving/contract.ts";
@@ -111,6 +112,7 @@ class Watches implements TrackedStream {
   readonly #stream: WatchStream;
   readonly #open = new Map<number, Watch>();
   readonly #names: WatchedNames;
+  readonly #holder: Holder;
   readonly #timer: NodeJS.Timeout;
   #nextId = 0;
   /** The client has asked for the revision up to which it has received everything. */
@@ -120,12 +122,15 @@ class Watches implements TrackedStream {
     this.#caller = caller;
     this.#stream = stream;
     this.#names = caller.core.shared(WatchedNames);
+    this.#holder = holderOf(caller);
     this.#timer = setInterval(() => void this.#notifyProgress(), progressEveryMs).unref();
   }
 
   create(request: WatchCreateRequest): void {
     const range = rangeOf(request.key.length === 0 ? { ...request, key: Uint8Array.of(0) } : request);
-    const reason = this.#refusal(request, range) ?? (this.#names.take([nameOf(range)]) ? null : tooManyNames);
+    const reason =
+      this.#refusal(request, range) ??
+      (this.#names.take(this.#holder, [nameOf(range)]) ? null : tooManyNames);
     if (reason !== null) {
       this.#send({ watchId: noWatch, created: true, canceled: true, cancelReason: reason });
       return;
@@ -216,7 +221,7 @@ class Watches implements TrackedStream {
   }
 
   #forget(watch: Watch): void {
-    if (this.#open.delete(watch.id)) this.#names.giveBack([nameOf(watch.range)]);
+    if (this.#open.delete(watch.id)) this.#names.giveBack(this.#holder, [nameOf(watch.range)]);
     watch.source?.close();
   }
 

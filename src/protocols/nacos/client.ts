@@ -132,7 +132,7 @@ export class Client implements PresentClient {
   /** Ends the subscription at once, and throws, if the member has no room for it. */
   #keep(topic: string, resource: Resource, end: () => void): void {
     try {
-      this.#core.shared(WatchedNames).mustTake([topic]);
+      this.#core.shared(WatchedNames).mustTake(this.#connection.holder, [topic]);
       this.#subscriptions.set(topic, { resource, end });
     } catch (error) {
       end();
@@ -142,7 +142,8 @@ export class Client implements PresentClient {
 
   #unsubscribe(topic: string): void {
     this.#subscriptions.get(topic)?.end();
-    if (this.#subscriptions.delete(topic)) this.#core.shared(WatchedNames).giveBack([topic]);
+    if (this.#subscriptions.delete(topic))
+      this.#core.shared(WatchedNames).giveBack(this.#connection.holder, [topic]);
     this.pushes.cancel(topic);
   }
 

@@ -1,6 +1,7 @@
 /** Reads, publishes and deletes configurations over HTTP. Clients wait for changes with a long poll. */
 
 import { unescape } from "node:querystring";
+import { holderOf } from "../../serving/shares.ts";
 import { waitFor } from "../../serving/wait.ts";
 import { configurationKeyName, type ConfigurationName } from "../../state/keyspace/configuration-keys.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
@@ -100,10 +101,11 @@ export async function waitForChange(call: NacosCall): Promise<HttpResponse> {
   if (isPatient && changed().length === 0) {
     const ranges = awaited.map(({ name }) => ({ name: configurationKeyName(name) }));
     const [watched, names] = [caller.core.shared(WatchedNames), ranges.map(({ name }) => name)];
-    watched.mustTake(names);
+    const holder = holderOf(caller);
+    watched.mustTake(holder, names);
     const leftMs = exchange.startedAtMs + waitMs - performance.now();
     const held = waitFor(caller, { awaited: ranges.map(selectKeys), waitMs: leftMs });
-    const end = await held.finally(() => watched.giveBack(names));
+    const end = await held.finally(() => watched.giveBack(holder, names));
     // After a 503, clients poll another member.
     if (end === "sentAway")
       throw new RollcallError("unavailable", "This member stops, or knows no leader. Ask another member.");

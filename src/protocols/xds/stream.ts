@@ -14,6 +14,7 @@ import type { TrackedStream } from "../../serving/propagation.ts";
 import { GrpcError } from "../../serving/listeners/grpc/errors.ts";
 import { drained, isBlocked } from "../../base/net/slow-reader.ts";
 import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
+import { holderOf, type Holder } from "../../serving/shares.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
 import { ResponseEncoder, type EncodedResponse } from "./responses.ts";
 import { encodeAssignment, type Assignment, type Assignments } from "./assignments.ts";
@@ -109,6 +110,7 @@ interface Asked {
 class Client implements FeedSubscriber<Assignment>, TrackedStream {
   readonly #feeds: XdsFeeds;
   readonly #caller: Caller;
+  readonly #holder: Holder;
   readonly #stream: XdsStream;
   /** Where the client runs. Empty for unknown. */
   readonly #zone: string;
@@ -132,6 +134,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
   constructor(feeds: XdsFeeds, caller: Caller, stream: XdsStream, node: ClientNode | null) {
     this.#feeds = feeds;
     this.#caller = caller;
+    this.#holder = holderOf(caller);
     this.#stream = stream;
     this.#zone = node?.locality?.zone ?? "";
     this.#namespace = metadataOf(node, "namespace") ?? caller.namespace;
@@ -157,7 +160,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
     if (requested.length === asked.names.size && requested.every((name) => asked.names.has(name))) return;
     const names = new Set(requested);
     const added = [...names].filter((name) => !asked.names.has(name));
-    this.#caller.core.shared(WatchedNames).mustTake(names, asked.names);
+    this.#caller.core.shared(WatchedNames).mustTake(this.#holder, names, asked.names);
     asked.names = names;
     if (type === "endpoints") return this.#respondWithEndpoints(names, added);
     if (added.length === 0) return;
@@ -195,7 +198,8 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
 
   leave(): void {
     this.#hasLeft = true;
-    for (const { names } of this.#asked.values()) this.#caller.core.shared(WatchedNames).giveBack(names);
+    for (const { names } of this.#asked.values())
+      this.#caller.core.shared(WatchedNames).giveBack(this.#holder, names);
     this.#unfollow(() => true);
     this.#services?.unsubscribe(this.#servicesSubscriber);
   }

@@ -7,8 +7,8 @@
 
 import { createHash } from "node:crypto";
 import { BlockList, isIP } from "node:net";
+import type { Caller } from "../../serving/contract.ts";
 import type { MachineView } from "../../state/machine/view.ts";
-import { lastingName } from "../../serving/lease-owners.ts";
 import { ZooKeeperError } from "./errors.ts";
 import { JuteReader, type JuteWriter } from "../../base/lib/jute.ts";
 import { accessListName, nodeName } from "./tree.ts";
@@ -53,9 +53,9 @@ export function writeAccessList(writer: JuteWriter, list: readonly Entry[]): Jut
   return writer.list(list, (entry) => writer.int(entry.permissions).text(entry.scheme).text(entry.id));
 }
 
-/** The identity of a token. Unlike the digest of its secret, it stays when the token is rotated. */
-export function tokenIdentity(name: string): Identity {
-  return { scheme: "token", id: lastingName(name) };
+/** The identities of a token. Unlike the digest of its secret, the first one stays when the token is rotated. */
+export function tokenIdentities({ ownNames }: Pick<Caller, "ownNames">): readonly Identity[] {
+  return ownNames.map((id) => ({ scheme: "token", id }));
 }
 
 /**

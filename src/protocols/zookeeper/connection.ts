@@ -5,6 +5,7 @@
 
 import type { Socket } from "node:net";
 import { isKeysOperator } from "../../serving/lease-owners.ts";
+import type { Holder } from "../../serving/shares.ts";
 import type { Key } from "../../state/keyspace/model.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { JuteError, JuteReader, JuteWriter } from "../../base/lib/jute.ts";
@@ -123,6 +124,10 @@ export class Connection implements Watcher {
     const isConnected = 3;
     const head = new JuteWriter().int(eventNumber).long(revision).int(0);
     this.#send(head.int(event).int(isConnected).text(path));
+  }
+
+  get holder(): Holder {
+    return this.#subscription.holder;
   }
 
   sees(node: Key): boolean {

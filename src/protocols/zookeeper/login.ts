@@ -11,7 +11,7 @@ import type { IncomingRequest } from "../../serving/request.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { isKeysOperator } from "../../serving/lease-owners.ts";
 import { policies as shared, type Policy } from "../../serving/policy.ts";
-import { anyone, digestIdentity, tokenIdentity, type Identities } from "./access-lists.ts";
+import { anyone, digestIdentity, tokenIdentities, type Identities } from "./access-lists.ts";
 import { ZooKeeperError } from "./errors.ts";
 
 export const policies = {
@@ -93,10 +93,10 @@ export class Login {
     try {
       const caller = this.callerFor(policies.session);
       if (caller.name === null || caller.name === anonymousName) return caller;
-      const identity = tokenIdentity(caller.name);
-      const all = [...this.identities.all.filter(({ scheme }) => scheme !== "token"), identity];
+      const ofToken = tokenIdentities(caller);
+      const all = [...this.identities.all.filter(({ scheme }) => scheme !== "token"), ...ofToken];
       // This user name opts out of `auth`, for a library that cannot be configured to create open nodes.
-      const creator = user === `${anyone.id}:` ? anyone : identity;
+      const creator = user === `${anyone.id}:` ? anyone : ofToken[0]!;
       this.identities = { all, creator: [creator], isSuper: isKeysOperator(caller) };
       return caller;
     } catch (error) {

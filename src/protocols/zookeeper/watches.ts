@@ -4,6 +4,7 @@
  */
 
 import type { Steps } from "../../base/lib/steps.ts";
+import type { Holder } from "../../serving/shares.ts";
 import type { Key } from "../../state/keyspace/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import type { Following } from "../../serving/follow/selection.ts";
@@ -19,6 +20,7 @@ export type WatchEvent = (typeof watchEvents)[keyof typeof watchEvents];
 export const watched = { data: 1, children: 2, both: 4, tree: 8 } as const;
 
 export interface Watcher {
+  readonly holder: Holder;
   /** `revision` is the revision of the change. */
   notify(event: WatchEvent, path: string, revision: number): void;
   /** Whether the client may learn the path of this node from a recursive watch. */
@@ -63,7 +65,7 @@ export class Watches {
 
   /** False if the member has no room for it. */
   add(watcher: Watcher, path: string, what: number): boolean {
-    if (this.of(watcher, path) === 0 && !this.#names.take([path])) return false;
+    if (this.of(watcher, path) === 0 && !this.#names.take(watcher.holder, [path])) return false;
     const watchers = this.#byPath.get(path) ?? new Map<Watcher, number>();
     watchers.set(watcher, (watchers.get(watcher) ?? 0) | what);
     this.#byPath.set(path, watchers);
@@ -96,7 +98,7 @@ export class Watches {
       this.#rpcxPaths.get(path)?.close();
       this.#rpcxPaths.delete(path);
     }
-    if (this.#byWatcher.get(watcher)?.delete(path) === true) this.#names.giveBack([path]);
+    if (this.#byWatcher.get(watcher)?.delete(path) === true) this.#names.giveBack(watcher.holder, [path]);
   }
 
   forget(watcher: Watcher): void {

@@ -1,5 +1,5 @@
 /**
- * Rate limits for reads and writes, off by default. They apply to each token and to each address, on this member.
+ * Rate limits for reads and writes, off by default. They apply to each token on this member, and without a token to each address.
  * Requests of high priority, such as renewals and deregistrations, are neither counted nor refused.
  */
 
@@ -47,7 +47,7 @@ export class RateLimits {
 
   /**
    * Counts a request. `token`: its name; null without one. Throws
-   * `rate_limited` if its token or its address has no requests left.
+   * `rate_limited` if its token, or without one its address, has no requests left.
    */
   count(client: Client, { right, priority }: Policy, token: string | null): void {
     const kind = right === "write" || right === "operate" || right === "check" ? "writes" : "reads";
@@ -58,15 +58,14 @@ export class RateLimits {
       this.#counts = new Map();
       this.#windowEndsMs = nowMs + windowSeconds * 1_000;
     }
-    const address = `address ${client.address}`;
-    const clients = token === null ? [address] : [address, `token ${token}`];
-    const left = quota - Math.max(...clients.map((one) => this.#add(`${kind} ${one}`)));
+    const left =
+      quota - this.#add(token === null ? `${kind} address ${client.address}` : `${kind} token ${token}`);
     const leftMs = this.#windowEndsMs - nowMs;
     client.reportRate?.({ kind, quota, windowSeconds, left: Math.max(0, left), leftMs });
     if (left >= 0) return;
     throw new RollcallError(
       "rate_limited",
-      `This member takes ${quota} ${kind} in ${windowSeconds} s from each token and each address. Renewals and deregistrations are not limited.`,
+      `This member takes ${quota} ${kind} in ${windowSeconds} s from each ${token === null ? "address" : "token"}. Renewals and deregistrations are not limited.`,
       { retryAfterMs: Math.ceil(leftMs) },
     );
   }

@@ -1,63 +1,121 @@
 /**
  * Which changes the audit trail records. Instances are not among them: the history of their service has those. Neither
- * are keys with a lease, which are registrations and locks, unless another token deletes them.
+ * are keys that end with their lease, which are registrations and locks, unless another token deletes them.
  */
 
 import { anonymousName } from "../../base/lib/anonymous.ts";
-import type { Key, KeyChange, Operation } from "../keyspace/model.ts";
+import { linksNamespace } from "../../base/lib/link-marks.ts";
+import { isInForce } from "../common/versions.ts";
+import { keyRoots, type Key, type KeyChange, type Operation, type Lease } from "../keyspace/model.ts";
 import { StoredKey } from "../keyspace/stored-key.ts";
 import { isUserKey, namespaceOfKey, shownKey } from "../keyspace/user-keys.ts";
 import type { KeyspaceView } from "../keyspace/view.ts";
 import { selectorOf, type Grant } from "../../base/lib/access-token.ts";
 import type { AuditAction } from "../../base/lib/audit.ts";
 import { joinNames } from "../../base/lib/names.ts";
-import type { RemoveService, SetOverride, SetSettings } from "../registry/commands.ts";
+import type { RemoveService, SetOverride, SetSettings, Patch } from "../registry/commands.ts";
 import { hasLimit } from "../common/quotas.ts";
 import { administrationKinds, administrationLimits, type AdministrationCommand } from "./commands.ts";
 import type { Action } from "./view.ts";
 
+/** What the choice depends on. */
+interface Stored {
+  readonly commandVersion: number;
+  /** Null if there is no such lease. */
+  atEndOf(lease: string): Lease["atEnd"] | null;
+}
+
+/** The keys of gateways that hold what users have set, by how their names begin: the actions for a write and a deletion. */
+const records: readonly (readonly [string, AuditAction | null, AuditAction | null])[] = [
+  [`${keyRoots.zookeeper}acl/`, "key.acl", null],
+  [`${keyRoots.nacos}.deleted/`, null, "configuration.purge"],
+  [`${keyRoots.nacos}.services/`, "service.settings", "service.remove"],
+  [`${keyRoots.nacos}.namespaces/`, "namespace.write", "namespace.delete"],
+];
+
+function recordOf(name: string): (typeof records)[number] | undefined {
+  return records.find(([start]) => name.startsWith(start));
+}
+
 /** Whether the operation may lead to an entry, as far as the member that takes it can tell. */
-export function mayBeAudited(operation: Operation, keyspace: Pick<KeyspaceView, "key">): boolean {
-  if (operation.kind === "delete") return operation.end !== undefined || isUserKey(operation.name);
-  if (operation.kind !== "put" || !isUserKey(operation.name)) return false;
-  const present = keyspace.key(operation.name);
-  return present?.lease === "" || (operation.lease ?? present?.lease ?? "") === "";
+export function mayBeAudited(operation: Operation, stored: Stored & Pick<KeyspaceView, "key">): boolean {
+  if (operation.kind !== "put" && operation.kind !== "delete") return false;
+  if (operation.kind === "delete" && operation.end !== undefined) return true;
+  if (!isUserKey(operation.name)) return recordOf(operation.name) !== undefined;
+  if (operation.kind === "delete") return true;
+  const present = stored.key(operation.name);
+  return isLasting(present, stored) || stored.atEndOf(operation.lease ?? present?.lease ?? "") !== "delete";
 }
 
 /** `owner`: the owner of what the sender stores. */
-export function actionsOnKeys(changes: readonly KeyChange[], owner: string | null): readonly Action[] {
-  const names = new Map<AuditAction, string[]>();
-  for (const change of changes) {
-    const { name } = (change.after ?? change.before)!;
-    if (!isUserKey(name) || !isAudited(change, owner)) continue;
-    const kind = namespaceOfKey(name) === null ? "key" : "configuration";
-    const action = `${kind}.${change.after === null ? "delete" : "write"}` as const;
-    const alike = names.get(action) ?? [];
-    names.set(action, alike);
-    alike.push(name);
-  }
-  return [...names].flatMap(([action, alike]) => {
+export function actionsOnKeys(
+  changes: readonly KeyChange[],
+  owner: string | null,
+  stored: Stored,
+): readonly Action[] {
+  const { user = [], others = [] } = Object.groupBy(changes, (change) =>
+    isUserKey(nameOf(change)) ? "user" : "others",
+  );
+  const found = user
+    .filter((change) => isAudited(change, owner, stored))
+    .map((change): Found => {
+      const kind = namespaceOfKey(nameOf(change)) === null ? "key" : "configuration";
+      return [`${kind}.${change.after === null ? "delete" : "write"}`, subjectOf(nameOf(change))];
+    });
+  if (isInForce("auditByToken", stored)) found.push(...foundInRecords(others, user));
+  return [...Map.groupBy(found, ([action]) => action)].flatMap(([action, alike]) => {
+    const subjects = alike.map(([, subject]) => subject);
     if (alike.length <= administrationLimits.auditedKeysPerCommand)
-      return alike.map((name) => ({ action, subject: subjectOf(name), detail: "" }));
-    const subject = `${alike.map(subjectOf).reduce(sharedStart)}*`;
-    return [{ action, subject, detail: `${alike.length} keys` }];
+      return subjects.map((subject) => ({ action, subject, detail: "" }));
+    return [{ action, subject: `${subjects.reduce(sharedStart)}*`, detail: `${alike.length} keys` }];
   });
 }
 
-function isAudited({ before, after }: KeyChange, owner: string | null): boolean {
-  if (after === null) return isLasting(before) || (before instanceof StoredKey && before.owner !== owner);
-  // The end of a lease that releases its keys keeps their values.
-  return (isLasting(before) || isLasting(after)) && after.value !== before?.value;
+type Found = readonly [action: AuditAction, subject: string];
+
+/** A record that changes together with its key needs no entry of its own, such as the ACL of a new node. */
+function foundInRecords(changes: readonly KeyChange[], ofUserKeys: readonly KeyChange[]): readonly Found[] {
+  const found = changes.flatMap((change): Found[] => {
+    const name = nameOf(change);
+    const [start = "", written = null, deleted = null] = recordOf(name) ?? [];
+    const action = change.after === null ? deleted : written;
+    if (action === null) return [];
+    return [
+      [action, action === "key.acl" ? subjectOf(name) : shownPath(keyRoots.nacos + name.slice(start.length))],
+    ];
+  });
+  if (found.length === 0) return found;
+  const changed = new Set(ofUserKeys.map((change) => subjectOf(nameOf(change))));
+  return found.filter(([, subject]) => !changed.has(subject));
 }
 
-function isLasting(key: Key | null): boolean {
-  return key?.lease === "";
+function nameOf({ before, after }: KeyChange): string {
+  return (after ?? before)!.name;
+}
+
+function isAudited({ before, after }: KeyChange, owner: string | null, stored: Stored): boolean {
+  const [was, is] = [isLasting(before, stored), isLasting(after, stored)];
+  if (after === null) return was || (before instanceof StoredKey && before.owner !== owner);
+  // From now on the key can vanish without a request.
+  if (was && !is && isInForce("auditByToken", stored)) return true;
+  // The end of a lease that releases its keys keeps their values.
+  return (was || is) && after.value !== before?.value;
+}
+
+/** Also a key under a lock of Consul, which stays when its session ends. */
+function isLasting(key: Key | null, stored: Stored): boolean {
+  if (key === null || key.lease === "") return key !== null;
+  return isInForce("auditByToken", stored) && stored.atEndOf(key.lease) === "release";
+}
+
+function subjectOf(name: string): string {
+  const path = shownPath(name);
+  return namespaceOfKey(name) === null ? `${name.slice(0, name.indexOf("/"))}:${path}` : path;
 }
 
 /** A name can have a megabyte, and a part of a string keeps all of it in memory. */
-function subjectOf(name: string): string {
-  const { store, path } = shownKey(name.slice(0, 2 * administrationLimits.auditTextChars));
-  return namespaceOfKey(name) === null ? `${store}:${path}` : path;
+function shownPath(name: string): string {
+  return shownKey(name.slice(0, 2 * administrationLimits.auditTextChars)).path;
 }
 
 function sharedStart(left: string, right: string): string {
@@ -73,6 +131,13 @@ const actionKinds = new Set<string>([...administrationKinds, "setSettings", "set
 
 export function isAction(command: { readonly kind: string }): command is ActionCommand {
   return actionKinds.has(command.kind);
+}
+
+/** `link reverse` is a patch of the link's record. Null for any other command. */
+export function reversalOf(command: Pick<Patch, "namespace" | "service" | "changes">): Action | null {
+  if (command.namespace !== linksNamespace) return null;
+  const [, direction] = command.changes.metadata?.find(([name]) => name === "keysDirection") ?? [];
+  return direction === undefined ? null : action("link.reverse", command.service, `keys ${direction}`);
 }
 
 /** For a command that has succeeded. Its words are part of the state. */

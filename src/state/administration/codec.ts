@@ -1,6 +1,6 @@
 /** The commands of this folder as arrays of fields, and back. The order of fields is a format on disk. */
 
-import { accessRights, resourceKinds, type Grant } from "../../base/lib/access-token.ts";
+import { accessRights, grantKinds, type Grant } from "../../base/lib/access-token.ts";
 import { auditActions } from "../../base/lib/audit.ts";
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import { quotaFields, readQuota } from "../common/quotas.ts";
@@ -83,7 +83,7 @@ export function readGrants(fields: FieldReader): readonly Grant[] {
     grants.push(
       fields.nested("grant", (grant) => ({
         right: grant.oneOf(accessRights),
-        on: grant.oneOf(resourceKinds),
+        on: grant.oneOf(grantKinds),
         namespace: grant.textOrNull(),
         prefix: grant.text(),
       })),

@@ -16,8 +16,10 @@ export const administrationLimits = {
   anonymousNetworks: 100,
   networkChars: 50,
   quotas: 20_000,
-  /** The limit for each kind of entry. Written and deleted keys are two kinds. */
+  /** The limit for each kind of entry and each token. Written and deleted keys are two kinds. */
   auditEntries: 5_000,
+  /** The limit for each kind and all tokens together. Before the rule `auditByToken`, that was `auditEntries`. */
+  auditEntriesOfAll: 10_000,
   auditTextChars: 512,
   /** A command that writes or deletes more keys gets one entry for all of them. */
   auditedKeysPerCommand: 20,

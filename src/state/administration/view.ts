@@ -62,6 +62,10 @@ export interface AuditEntry extends Action, Origin {
   readonly member: string;
   /** The name of the token; null without one. */
   readonly by: string | null;
+  /** How often it was done. The other fields are about the last time. */
+  readonly count: number;
+  /** `at` of the first time. */
+  readonly firstAt: number;
 }
 
 export interface AuditQuery {
@@ -71,6 +75,7 @@ export interface AuditQuery {
   readonly subject?: string | undefined;
   /** Only entries with a lower sequence. */
   readonly before?: number | undefined;
+  readonly isShown?: (entry: AuditEntry) => boolean;
   readonly limit: number;
 }
 

@@ -76,6 +76,9 @@ export class SharedState {
   readonly usage = new Usage();
   readonly quotas = new Quotas(this.changed, this.usage);
 
+  /** Set by the machine, which has them. */
+  storedTokens: { named(name: string): object | null } = { named: () => null };
+
   /** Cluster time. */
   get now(): number {
     return this.counters.clusterTime;
@@ -89,7 +92,10 @@ export class SharedState {
   /** The owner of the instances and keys that the sender stores. A rotation in the token file appends `-old`. */
   ownerFor({ by }: Sender): string | null {
     if (by === null || !isInForce("owners", this.counters)) return null;
-    return this.usage.sharedName(by.endsWith("-old") ? by.slice(0, -"-old".length) : by);
+    const isRotated =
+      by.endsWith("-old") &&
+      !(isInForce("storedTokensApart", this.counters) && this.storedTokens.named(by) !== null);
+    return this.usage.sharedName(isRotated ? by.slice(0, -"-old".length) : by);
   }
 
   /** The number by which leases name a member. */

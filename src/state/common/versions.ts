@@ -91,6 +91,10 @@ export const ruleVersions = {
   anonymousGrants: 8,
   /** Members report which of their clients use TLS, and for how long their list is complete. */
   clientSecurity: 8,
+  /** The audit trail folds repeats, is bounded for each token, records more, and can be granted by itself. */
+  auditByToken: 8,
+  /** A stored token whose name ends in `-old` owns what it stores. */
+  storedTokensApart: 8,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -33,9 +33,9 @@ import { ServiceChange } from "../registry/data/service-change.ts";
 import { applySetSettings } from "../registry/apply/settings.ts";
 import { commandVersion, isInForce } from "../common/versions.ts";
 import { applyAdministration } from "../administration/apply.ts";
-import { actionOf, actionsOnKeys, isAction } from "../administration/audited.ts";
+import { actionOf, actionsOnKeys, isAction, reversalOf } from "../administration/audited.ts";
 import { quotaFault } from "../administration/quota-faults.ts";
-import type { AuditEntry } from "../administration/view.ts";
+import type { AuditEntry, Action } from "../administration/view.ts";
 import { Barrier } from "./barrier.ts";
 
 /** The results and events of one entry. */
@@ -120,12 +120,26 @@ function applyAudited(context: EntryContext): CommandResult {
   const eventsBefore = events.length;
   const result = applyCommand(context, command);
   if (origin === undefined || !result.ok) return result;
-  const keyChanges = events.slice(eventsBefore).flatMap((event) => ("changes" in event ? event.changes : []));
-  const actions = isAction(command)
-    ? [actionOf(command)]
-    : actionsOnKeys(keyChanges, state.ownerFor(envelope));
-  for (const action of actions) audited.push(machine.auditTrail.add(envelope, origin, action));
+  const isByToken = isInForce("auditByToken", state.counters);
+  for (const action of actionsOf(context, events.slice(eventsBefore)))
+    audited.push(machine.auditTrail.add(envelope, origin, action, isByToken));
   return result;
+}
+
+function actionsOf(
+  { state, envelope, keyspace }: EntryContext,
+  events: EntryContext["events"],
+): readonly Action[] {
+  const { command } = envelope;
+  if (isAction(command)) return [actionOf(command)];
+  const reversal =
+    command.kind === "patch" && isInForce("auditByToken", state.counters) ? reversalOf(command) : null;
+  if (reversal !== null) return [reversal];
+  const changes = events.flatMap((event) => ("changes" in event ? event.changes : []));
+  return actionsOnKeys(changes, state.ownerFor(envelope), {
+    commandVersion: state.counters.commandVersion,
+    atEndOf: (lease) => keyspace.lease(lease)?.lease.atEnd ?? null,
+  });
 }
 
 function applyCommand(context: EntryContext, command: Command): CommandResult {

@@ -8,7 +8,7 @@ import { transactionFault } from "../keyspace/transaction-fault.ts";
 import type { Failure } from "../common/failure.ts";
 import type { MachineView } from "./view.ts";
 import { bytesOfInstance, bytesToRegister } from "../registry/size.ts";
-import { isAction, mayBeAudited } from "../administration/audited.ts";
+import { isAction, mayBeAudited, reversalOf } from "../administration/audited.ts";
 import { isInForce } from "../common/versions.ts";
 import type { Origin } from "../common/shared-state.ts";
 
@@ -113,14 +113,21 @@ function growsKeys(operation: Operation, registry: Stored, freeBytes: number): b
 export function originFor(
   command: Command,
   origin: Origin | undefined,
-  registry: Pick<MachineView, "key" | "commandVersion">,
+  registry: Pick<MachineView, "key" | "lease" | "commandVersion">,
 ): Origin | undefined {
   if (origin === undefined || !isInForce("administration", registry)) return undefined;
-  const isAudited =
-    command.kind === "transaction"
-      ? operationsOf(command).some((operation) => mayBeAudited(operation, registry))
-      : command.kind === "revokeLease" || isAction(command);
-  return isAudited ? { protocol: origin.protocol, address: origin.address } : undefined;
+  return isAudited(command, registry) ? { protocol: origin.protocol, address: origin.address } : undefined;
+}
+
+function isAudited(command: Command, registry: Parameters<typeof originFor>[2]): boolean {
+  if (command.kind === "patch") return reversalOf(command) !== null;
+  if (command.kind !== "transaction") return command.kind === "revokeLease" || isAction(command);
+  const stored = {
+    commandVersion: registry.commandVersion,
+    key: (name: string) => registry.key(name),
+    atEndOf: (lease: string) => registry.lease(lease)?.atEnd ?? null,
+  };
+  return operationsOf(command).some((operation) => mayBeAudited(operation, stored));
 }
 
 /** The operations of all branches, whichever is taken. */

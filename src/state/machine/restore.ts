@@ -4,6 +4,7 @@
  */
 
 import { hasExpired } from "../administration/view.ts";
+import { isInForce } from "../common/versions.ts";
 import { listClockKey, perTermMs, putListClock, readListClock } from "../keyspace/list-clock-key.ts";
 import type { Machine } from "./machine.ts";
 
@@ -27,7 +28,11 @@ export function continueAfterRestore(machine: Machine, { term, savedAtMs, nowMs 
   const put = putListClock({ offsetMs: nowMs + leadMs - machine.clusterTime, leadMs });
   const command = { kind: "transaction", compare: [], success: [put], failure: [] } as const;
   const envelope = { command, member: "", at: nowMs, idempotencyKey: null, by: null };
-  machine.apply({ version: machine.commandVersion, envelopes: [envelope] }, machine.clusterTime);
+  const detail = `the state of ${new Date(savedAtMs).toISOString()}`;
+  const action = { kind: "recordAction", action: "cluster.restore", subject: "cluster", detail } as const;
+  const audited = { ...envelope, command: action, origin: { protocol: "member", address: "" } };
+  const envelopes = isInForce("auditByToken", machine) ? [envelope, audited] : [envelope];
+  machine.apply({ version: machine.commandVersion, envelopes }, machine.clusterTime);
   machine.leapAhead(nowMs * revisionsPerMs);
 }
 

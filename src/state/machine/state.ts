@@ -14,4 +14,8 @@ export class MachineState {
   readonly tokens = new StoredTokens(this.registry.changed);
   readonly auditTrail = new AuditTrail(this.registry.changed);
   readonly keptResults = new KeptResults(this.registry.changed);
+
+  constructor() {
+    this.registry.storedTokens = this.tokens;
+  }
 }

@@ -22,6 +22,8 @@ export function versionOf(command: Command): number {
   if (command.kind === "batch") return Math.max(1, ...command.operations.map(versionOf));
   if (command.kind === "setAnonymous" || (command.kind === "setQuota" && command.name === anonymousName))
     return ruleVersions.anonymousGrants;
+  if ("grants" in command && command.grants?.some(({ on }) => on === "audit"))
+    return ruleVersions.auditByToken;
   if (isAdministration(command)) return ruleVersions.administration;
   if (usesTypedChecks(command)) return ruleVersions.typedChecks;
   if (usesDrains(command)) return ruleVersions.lastingDrains;

@@ -23,6 +23,6 @@ export const drivers: readonly Driver[] = [
     subscribe: onlyPolls,
     store: noKeys,
     refusalOf: (error) => (error === silence ? "unavailable" : null),
-    exceptions: { tokenNamespace: noTokens, teams: noTokens, withoutToken: noTokens },
+    exceptions: { tokenNamespace: noTokens, teams: noTokens, exhaustion: noTokens, withoutToken: noTokens },
   },
 ];

@@ -252,6 +252,8 @@ export const examples: Readonly<Record<string, Example>> = {
           protocol: "native",
           address: "127.0.0.1",
           member: "n1",
+          count: 1,
+          firstAt: "2026-11-20T09:00:00.000Z",
         },
       ],
     },

@@ -12,7 +12,8 @@ export const listAudit: Endpoint = read({
   id: "listAudit",
   policy: policies.readAudit,
   path: "/v1/audit",
-  summary: "Who changed keys, configurations, tokens, settings and membership. The newest entry comes first.",
+  summary:
+    "Who changed keys, configurations, tokens, settings and membership. The newest entry comes first. Without `read` on `audit` or `operate` on the cluster, a token gets the entries about what it may change.",
   query: {
     kind: oneOf(auditKinds).optional().describe("Only entries of this kind."),
     by: text(128).optional().describe("Only entries of this token."),
@@ -32,9 +33,11 @@ export const listAudit: Endpoint = read({
     const before = cursor === undefined ? undefined : Number(cursor);
     // One extra item shows whether there is a next page.
     const found = caller.view.administration.audit({ ...filter, before, limit: limit + 1 });
-    const entries = found
-      .slice(0, limit)
-      .map((entry) => ({ ...entry, at: new Date(entry.at).toISOString() }));
+    const entries = found.slice(0, limit).map((entry) => ({
+      ...entry,
+      at: new Date(entry.at).toISOString(),
+      firstAt: new Date(entry.firstAt).toISOString(),
+    }));
     return json(200, { entries, next: found.length > limit ? String(entries.at(-1)!.sequence) : undefined });
   },
 });

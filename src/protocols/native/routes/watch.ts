@@ -68,8 +68,8 @@ export const watchServices: Endpoint = watch({
         : now.seesSameServices(before),
     );
     const [watched, names] = [core.shared(WatchedNames), [...filter.services, ...filter.prefixes]];
-    watched.mustTake(names);
-    subscription.onEnd(() => watched.giveBack(names));
+    watched.mustTake(subscription.holder, names);
+    subscription.onEnd(() => watched.giveBack(subscription.holder, names));
     // The client may come from a member that was further ahead. It must not get anything older than it has.
     await caller.read({ minRevision: afterRevision, waitMs: core.limits.watch.behindWaitMs });
     // The view refuses these queries if the snapshot would have a false absence.

@@ -6,7 +6,7 @@ import type { Caller } from "../../../serving/contract.ts";
 import { allKeysResource, keyResource } from "../../../serving/key-resources.ts";
 import { serviceResource } from "../../../serving/rights.ts";
 import { describedInstance } from "../../common/keys/described-instance.ts";
-import { hasPermission, permissions, tokenIdentity } from "../../zookeeper/access-lists.ts";
+import { hasPermission, permissions, tokenIdentities } from "../../zookeeper/access-lists.ts";
 import { writerOf, unscopedView } from "../../zookeeper/client.ts";
 import { ZooKeeperError } from "../../zookeeper/errors.ts";
 import { checkPath, childrenOf, createdName, nodeName, parentOf, removalOf } from "../../zookeeper/tree.ts";
@@ -93,7 +93,7 @@ function creation(caller: Caller, path: string, value: Uint8Array): Change {
 
 /** The caller has the identities of its token and its address. Without tokens, everyone is an operator. */
 function isPermitted(caller: Caller, path: string, wanted: keyof typeof permissions): boolean {
-  const all = [{ scheme: "ip", id: caller.request.address }, tokenIdentity(caller.name ?? "")];
+  const all = [{ scheme: "ip", id: caller.request.address }, ...tokenIdentities(caller)];
   const identities = { all, creator: [], isSuper: caller.rights.may("operate", allKeysResource) };
   return hasPermission(unscopedView(caller), path, permissions[wanted], identities);
 }

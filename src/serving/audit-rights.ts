@@ -1,0 +1,43 @@
+/** Which entries of the audit trail a token may read. */
+
+import { anonymousName } from "../base/lib/anonymous.ts";
+import { kindOfAction } from "../base/lib/audit.ts";
+import { splitNames } from "../base/lib/names.ts";
+import type { AuditEntry } from "../state/administration/view.ts";
+import type { Caller } from "./contract.ts";
+import { clusterResource, Rights, serviceResource, withoutFirstSlash, type Resource } from "./rights.ts";
+
+const auditResource: Resource = { kind: "audit", namespace: null, name: "" };
+
+/**
+ * Auditors and operators read everything. A team reads the entries about its token, and about the resources that it may
+ * change. Throws `forbidden` for a token that may change nothing.
+ */
+export function auditFilterOf(caller: Caller): (entry: AuditEntry) => boolean {
+  const { rights, name } = caller;
+  if (rights.may("read", auditResource) || rights.may("operate", clusterResource)) return () => true;
+  const changing = rights.grants.filter(({ right }) => right === "write" || right === "operate");
+  // Entries name tokens and addresses.
+  if (changing.length === 0 || name === anonymousName) caller.must("read", auditResource);
+  const own = new Rights(changing);
+  return (entry) => {
+    const { action, subject } = entry;
+    if (kindOfAction[action] === "tokens") return subject === name;
+    if (action.startsWith("quota.")) return subject === `token:${name}`;
+    const isOfMany = /^\d+ keys$/.test(entry.detail);
+    const resource = resourceOf(entry, isOfMany ? subject.replace(/\*$/, "") : subject);
+    return resource !== null && (isOfMany ? own.prefixesWithin(resource).length > 0 : own.sees(resource));
+  };
+}
+
+/** Null for an entry about the cluster. */
+function resourceOf({ action }: AuditEntry, subject: string): Resource | null {
+  const [about] = action.split(".");
+  if (about === "key")
+    return { kind: "keys", namespace: null, name: withoutFirstSlash(subject.replace(/^[a-z]*:?/, "")) };
+  if (about !== "configuration" && about !== "service" && about !== "override") return null;
+  // A long subject was cut, perhaps within an escape.
+  const [namespace = "", second = "", dataId = ""] = splitNames(subject.replace(/%(?!25|2F).*$/, ""));
+  if (about === "configuration") return { kind: "configurations", namespace, name: dataId };
+  return serviceResource({ namespace, service: second });
+}
