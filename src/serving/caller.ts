@@ -39,7 +39,7 @@ import type { RunningMember } from "./running-member.ts";
 import type { Slot } from "./slot.ts";
 import { timeouts } from "./limits.ts";
 import type { Identity, HeldIdentity } from "./identity.ts";
-import { Tokens } from "./tokens.ts";
+import type { Tokens } from "./tokens.ts";
 import { Conflict, type Retries } from "./update.ts";
 import { View } from "./view.ts";
 import { notAllowed, type RefusalLog } from "./refusals.ts";

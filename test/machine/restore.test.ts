@@ -93,7 +93,7 @@ test("the tokens that a restore names are those that have not expired", () => {
 test("a restore leaves an entry in the audit trail", () => {
   const harness = new Harness();
   harness.entry();
-  expect(restore(recordsOf(harness), {}).administration.audit({ limit: 1 })).toMatchObject([
-    { action: "cluster.restore", detail: `the state of ${new Date(noon).toISOString()}`, protocol: "member" },
-  ]);
+  expect(
+    restore(recordsOf(harness), { nowMs: noon + 5 * minuteMs }).administration.audit({ limit: 1 }),
+  ).toMatchObject([{ action: "cluster.restore", detail: "the state was 5m old", protocol: "member" }]);
 });

@@ -3,6 +3,7 @@
  * earlier restore of the same backup. Nothing that they compare may go back.
  */
 
+import { timeInWords } from "../../base/lib/in-words.ts";
 import { hasExpired } from "../administration/view.ts";
 import { isInForce } from "../common/versions.ts";
 import { listClockKey, perTermMs, putListClock, readListClock } from "../keyspace/list-clock-key.ts";
@@ -28,7 +29,7 @@ export function continueAfterRestore(machine: Machine, { term, savedAtMs, nowMs 
   const put = putListClock({ offsetMs: nowMs + leadMs - machine.clusterTime, leadMs });
   const command = { kind: "transaction", compare: [], success: [put], failure: [] } as const;
   const envelope = { command, member: "", at: nowMs, idempotencyKey: null, by: null };
-  const detail = `the state of ${new Date(savedAtMs).toISOString()}`;
+  const detail = `the state was ${timeInWords(Math.max(0, nowMs - savedAtMs))} old`;
   const action = { kind: "recordAction", action: "cluster.restore", subject: "cluster", detail } as const;
   const audited = { ...envelope, command: action, origin: { protocol: "member", address: "" } };
   const envelopes = isInForce("auditByToken", machine) ? [envelope, audited] : [envelope];
