@@ -110,7 +110,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   "base/observability": { imports: ["api/types.ts", "api/diagnosis", "base/lib"], outside: anything },
   "base/config": { imports: ["base/net/networks.ts", "base/lib"], outside: anything },
   "base/net/networks.ts": { imports: [], outside: anything },
-  "base/net": { imports: ["base/lib"], outside: anything },
+  "base/net": { imports: ["base/net/networks.ts", "base/lib"], outside: anything },
   "base/lib": { imports: [], outside: ["msgpackr"] },
 
   client: { imports: ["base/lib"], outside: "node only" },
