@@ -585,6 +585,7 @@ export const quotas = z.strictObject({ quotas: z.array(quota) });
 const bytes = z.int().min(0).describe("The approximate memory that it takes.");
 const instances = z.int().min(0);
 const account = z.strictObject({ name: z.string(), instances, bytes });
+const shares = z.array(z.strictObject({ name: z.string(), count: z.int().min(0), bytes }));
 
 export const usage = z
   .strictObject({
@@ -592,7 +593,18 @@ export const usage = z
     keyBytes: bytes,
     historyBytes: bytes.describe("The approximate memory that the histories of all services take."),
     namespaces: z.array(account).describe("With their instances and configurations."),
-    tokens: z.array(account).describe("With the instances, keys and configurations that they have stored."),
+    tokens: z
+      .array(account)
+      .describe("With everything that they have stored, also their shares of the pools."),
+    pools: z
+      .strictObject({
+        leases: shares,
+        deletedConfigurations: shares,
+        emptyServices: shares,
+        retainedOverrides: shares,
+        idempotencyResults: shares,
+      })
+      .describe("The tokens that hold most of what all tokens share. Sessions are leases."),
     services: z.array(z.strictObject({ namespace: z.string(), name: z.string(), instances, bytes })),
     keys: z.array(
       z.strictObject({

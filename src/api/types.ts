@@ -38,7 +38,7 @@ export type Cluster = MayLack<Omit<Json<"cluster">, "members">, "checks"> & {
   readonly members: readonly ClusterMember[];
 };
 export type AuditEntry = MayLack<Json<"auditEntry">, "count" | "firstAt">;
-export type LargestUsers = MayLack<Json<"usage">, "historyBytes">;
+export type LargestUsers = MayLack<Json<"usage">, "historyBytes" | "pools">;
 export type ServiceSettings = Omit<Json<"serviceSettings">, "settings"> & {
   readonly settings: MayLack<SettingsJson, "trafficSplit">;
 };

@@ -149,6 +149,11 @@ export class AdmittedCaller implements Caller {
     );
   }
 
+  get lasting(): Caller {
+    const identity = { token: this.token, rights: Rights.all };
+    return new AdmittedCaller(this.#host, this.core.own.request, identity, this.#policy, null);
+  }
+
   get cluster(): ClusterOperations {
     return clusterOperations(this, this.#host.running().member, this.#slot);
   }

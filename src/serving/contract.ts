@@ -92,6 +92,8 @@ export interface Caller extends Identity {
   admit(policy: Policy, token?: string | null): Promise<Caller>;
   /** The same client without the limits of its token, for a gateway's own records. The linter keeps it out of handlers. */
   readonly unrestricted: Caller;
+  /** Like `core.own`, for writes after the request has ended. What it stores counts for this caller's token. */
+  readonly lasting: Caller;
 
   // ------------------------------------------------------------------ view
 

@@ -10,7 +10,7 @@ test("a repeat through any member gets the first result and has no effect", () =
   const harness = new Harness();
   const first = harness.ok(register("a"), key);
   harness.ok(deregister("a"));
-  const again = harness.ok(register("a"), { ...key, member: "n2", at: 5, by: "somebody" });
+  const again = harness.ok(register("a"), { ...key, member: "n2", at: 5 });
   expect(again).toEqual(first);
   expect(harness.ids()).toEqual([]);
   expect(harness.events).toEqual([]);

@@ -10,6 +10,7 @@ import { keyRoots } from "../../src/state/keyspace/model.ts";
 import type { Machine } from "../../src/state/machine/machine.ts";
 import type { HistoryEvent } from "../../src/state/registry/view.ts";
 import { effective } from "../../src/state/registry/model.ts";
+import { isSuspect } from "../../src/state/registry/status.ts";
 import { checkProperty } from "../support/property.ts";
 import { everything, Harness } from "./harness.ts";
 import { entry, type RandomEntry } from "./random-commands.ts";
@@ -80,6 +81,7 @@ function answers(registry: Machine): unknown {
     tokens: [...registry.administration.tokens.all()].toSorted(byName),
     quotas: registry.quotas().toSorted(byName),
     audit: registry.administration.audit({ limit: 999 }),
+    accounts: [...registry.usage.accounts("token")].toSorted(byName),
     heapBytes: registry.heapBytes,
     unknown: registry.service("default", "unknown"),
     keys: registry.keys({ name: "", end: "~" }),
@@ -134,7 +136,8 @@ test(
   () => {
     const withRestarts = fc.tuple(log, fc.array(fc.nat(59), { maxLength: 6 }), fc.nat(59));
     checkProperty("registry/replay", 40, withRestarts, ([entries, restarts, upgradedAt]) => {
-      const [steady, restarted] = [new Harness(4), new Harness(4)];
+      const from = upgradedAt % 2 === 0 ? 4 : commandVersion - 1;
+      const [steady, restarted] = [new Harness(from), new Harness(from)];
       entries.forEach((one, i) => {
         for (const harness of [steady, restarted]) if (i === upgradedAt) harness.version = commandVersion;
         if (restarts.includes(i)) {
@@ -198,7 +201,7 @@ test("the random logs reach every kind of change", { timeout }, () => {
   const see = (what: string): void => {
     seen.set(what, (seen.get(what) ?? 0) + 1);
   };
-  for (const entries of fc.sample(log, { seed: 1, numRuns: 90 })) {
+  for (const entries of fc.sample(log, { seed: 1, numRuns: 200 })) {
     const harness = new Harness();
     for (const one of entries) {
       const before = harness.registry.revision;
@@ -267,7 +270,7 @@ function checkCounts(registry: Machine, mirror: ReadonlyMap<string, unknown>): v
         starting: count("starting"),
         draining: count("draining"),
         down: count("down"),
-        suspect: instances.filter((instance) => instance.suspect).length,
+        suspect: instances.filter(isSuspect).length,
       });
       expect(summary.revision).toBeGreaterThanOrEqual(
         Math.max(0, ...instances.map(({ revision }) => revision)),

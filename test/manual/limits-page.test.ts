@@ -61,6 +61,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Keys that a transaction visits": count(keys.keysVisited),
     "Nesting of transactions": `${keys.branchesNested} levels`,
     "Leases and sessions": count(keys.leases),
+    "Leases and sessions of one token": `${(100 * keys.leasesPerFreeLease) / (keys.leasesPerFreeLease + 1)} % of what the other tokens have left: see [Shares](teams.md#shares)`,
     "All keys of one lease": size(keys.leaseBytes),
   },
   Teams: {
@@ -82,11 +83,11 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Changes from which a watch resumes": `the latest ${count(eventLimits.kept)}, or ${size(eventLimits.bytes)}`,
     "History of a service": `${count(registry.historyPerService)} events`,
     "History of all services": `${size(registry.historyBytes)}; the longest history loses its oldest event first`,
-    "Services without instances": `${time(registry.emptyServiceKeptMs)}, for the latest ${count(registry.emptyServicesKept)} services`,
+    "Services without instances": `${time(registry.emptyServiceKeptMs)}, for up to ${count(registry.emptyServicesKept)} services`,
     "Audit trail": `${count(administration.auditEntries)} entries of each kind`,
     "Overrides of instances that are gone": `${count(registry.overridesRetained)}, or ${size(registry.overridesRetainedBytes)}`,
     "Drain of an instance that has expired": time(registry.drainKeptMs),
-    "Results for an `Idempotency-Key`": `${time(registry.idempotencyMs)}, for the latest ${count(registry.idempotencyKeys)} keys or ${size(registry.idempotencyBytes)}`,
+    "Results for an `Idempotency-Key`": `${time(registry.idempotencyMs)}, for up to ${count(registry.idempotencyKeys)} keys or ${size(registry.idempotencyBytes)}`,
   },
 };
 

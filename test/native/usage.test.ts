@@ -24,7 +24,7 @@ test("instances and keys count for the token that stored them last, also after a
   const expected = {
     namespaces: [{ name: "default", instances: 2, bytes: 1024 + 1060 + 290 }],
     tokens: [
-      { name: "a", instances: 1, bytes: 1024 + 273 },
+      { name: "a", instances: 1, bytes: 1024 + 273 + 294 },
       { name: "b", instances: 1, bytes: 1060 + 290 },
     ],
   };
@@ -34,6 +34,7 @@ test("instances and keys count for the token that stored them last, also after a
 
   harness.ok(deregister("a1"));
   harness.ok(deregister("a2"));
+  harness.ok({ kind: "removeService", namespace: "default", service: "web" });
   harness.ok(transaction([{ kind: "delete", name: "", end: "~" }]));
   harness.restart();
   expect(accounts(harness.registry)).toEqual(accounts(new Machine()));

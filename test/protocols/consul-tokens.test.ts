@@ -142,3 +142,12 @@ test("without the right to check, a probe beside a TTL check is not run, and say
   const [{ Checks: shown }] = (await ask("a", "GET /health/service/a-web?passing")).json;
   expect(shown[1].Output).toMatch(/^Not run/);
 });
+
+test("a token sees the session of another only while it locks a key that the token may read", async () => {
+  const ask = await serveTeams();
+  const { ID } = (await ask("admin", "PUT /session/create")).json;
+  const seenBy = async (token: string) => (await ask(token, `GET /session/info/${ID}`)).json.length;
+  expect([await seenBy("a"), await seenBy("admin")]).toEqual([0, 1]);
+  await ask("admin", `PUT /kv/a/leader?acquire=${ID}`, "");
+  expect([await seenBy("a"), await seenBy("b")]).toEqual([1, 0]);
+});

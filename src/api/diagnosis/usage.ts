@@ -31,9 +31,15 @@ export function withLargestUsers(verdict: Verdict, usage: LargestUsers): Verdict
     .toSorted((left, right) => right.bytes - left.bytes)
     .slice(0, namedMax)
     .map(({ what, bytes }) => `${what} (${bytesInWords(bytes)})`);
-  if (named.length === 0) return verdict;
   const [token] = tokens;
   const by =
     token === undefined ? "" : ` The token ${token.name} has stored most (${bytesInWords(token.bytes)}).`;
-  return { ...verdict, problem: `${verdict.problem} The largest users: ${named.join(", ")}.${by}` };
+  const largest = named.length === 0 ? "" : ` The largest users: ${named.join(", ")}.`;
+  return { ...verdict, problem: verdict.problem + largest + by + mostLeases(usage) };
+}
+
+function mostLeases({ pools }: LargestUsers): string {
+  const [most] = pools?.leases.toSorted((left, right) => right.count - left.count) ?? [];
+  if (most === undefined) return "";
+  return ` The token ${most.name} holds most leases and sessions (${most.count.toLocaleString("en-US")}).`;
 }

@@ -12,6 +12,13 @@ export function define(command: Command): void {
     const rows: readonly Row[] = [
       ...usage.namespaces.map((one) => ({ kind: "namespace", ...one })),
       ...usage.tokens.map((one) => ({ kind: "token", ...one })),
+      ...Object.entries(poolNames).flatMap(([pool, kind]) =>
+        (usage.pools?.[pool as keyof typeof poolNames] ?? []).map(({ count, ...one }) => ({
+          kind,
+          keys: count,
+          ...one,
+        })),
+      ),
       ...usage.services.map((one) => ({
         kind: "service",
         ...one,
@@ -34,6 +41,14 @@ export function define(command: Command): void {
   });
 }
 
+const poolNames = {
+  leases: "leases",
+  deletedConfigurations: "deleted",
+  emptyServices: "empty",
+  retainedOverrides: "overrides",
+  idempotencyResults: "results",
+} as const;
+
 interface Row {
   readonly kind: string;
   readonly name: string;
@@ -44,4 +59,7 @@ interface Row {
 
 const help = `
 Lists the ten largest namespaces, tokens, services and prefixes of keys, and the history of all services. A size is about
-the memory that they take.`;
+the memory that they take.
+
+Five more kinds are parts of a token's size, with their number under KEYS: its leases and sessions, its deleted
+configurations, its empty services, its overrides of instances that are gone, and the results for its idempotency keys.`;

@@ -14,6 +14,10 @@ import {
 } from "../../state/keyspace/configuration-keys.ts";
 import { keyspaceLimits } from "../../state/keyspace/limits.ts";
 import type { Key, Operation } from "../../state/keyspace/model.ts";
+import { bytesOf } from "../../state/keyspace/keyspace.ts";
+import { StoredKey } from "../../state/keyspace/stored-key.ts";
+import { deletedFolder } from "../../state/keyspace/user-keys.ts";
+import type { MachineView } from "../../state/machine/view.ts";
 import type { KeyspaceView } from "../../state/keyspace/view.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Resource } from "../../serving/rights.ts";
@@ -21,7 +25,7 @@ import { isInForce } from "../../state/common/versions.ts";
 import { filterInSteps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { changeKeys, type Decision, type Writer } from "./change-keys.ts";
-import { recordWriter } from "./records.ts";
+import { allRecords, recordWriter } from "./records.ts";
 import {
   configurationIn,
   decodeConfiguration,
@@ -38,9 +42,7 @@ export interface Publication extends Pick<Version, "content" | "type" | "encrypt
   readonly details: Partial<Details>;
 }
 
-const deletedFolder = ".deleted";
-
-/** For each namespace. Beyond either limit, the configurations that were deleted first are forgotten. */
+/** For each namespace. Beyond either limit, the token that has most there loses the one that it deleted first. */
 const deletedMax = { count: 500, bytes: 8 * 1024 * 1024 };
 
 function deletedKeyName({ namespace, group, dataId }: ConfigurationName): string {
@@ -201,7 +203,9 @@ export async function remove(
         operations.push({ kind: "put", name: deletedKeyName(name), value, lease: "" });
       return { operations, result: true };
     });
-    await forgetOldest({ caller: recordWriter(writer.caller) }, name.namespace);
+    const all = allRecords(writer.caller);
+    await forget(writer, beyondQuota(all, ownerOf(all.key(deletedKeyName(name)))));
+    await forget(writer, beyondLimits(deletedKeys(all, name.namespace)));
     return isRemoved;
   } catch (error) {
     // Deleting is how a full cluster gets space again.
@@ -270,16 +274,47 @@ function hasFields(present: Configuration, fields: Fields): boolean {
   return Object.entries(fields).every(([name, value]) => present[name as keyof Fields] === value);
 }
 
-/** One transaction for each key, because a few large values exceed the limit of one. */
-async function forgetOldest(writer: Writer, namespace: string): Promise<void> {
-  const newestFirst = deletedKeys(writer.caller.view, namespace).toSorted(
-    (left, right) => right.modRevision - left.modRevision,
-  );
+/** The token that has deleted the configuration. */
+function ownerOf(deleted: Key | null): string | null {
+  return deleted instanceof StoredKey ? deleted.owner : null;
+}
+
+function newestFirst(keys: readonly Key[]): Key[] {
+  return keys.toSorted((left, right) => right.modRevision - left.modRevision);
+}
+
+/** What a token has deleted, in all namespaces, may take as much as its quota. Its last deletion always stays. */
+function beyondQuota(view: MachineView, owner: string | null): readonly Key[] {
+  if (owner === null) return [];
+  const bytesMax =
+    view.quotas().find(({ scope, name }) => scope === "token" && name === owner)?.bytes ?? Infinity;
+  if (view.usage.share("deletedConfigurations", owner).bytes <= bytesMax) return [];
+  const own = view.keys(nacosKeysBelow(deletedFolder), { except: (key) => ownerOf(key) !== owner });
   let bytes = 0;
-  const surplus = newestFirst.filter(({ value }, i) => {
-    bytes += value.length;
-    return i >= deletedMax.count || bytes > deletedMax.bytes;
+  return newestFirst(own?.keys ?? []).filter((key, i) => {
+    bytes += bytesOf(key);
+    return i > 0 && bytes > bytesMax;
   });
+}
+
+/** The deleted configurations of one namespace that exceed `deletedMax`. */
+function beyondLimits(deleted: readonly Key[]): readonly Key[] {
+  const bytesIn = (keys: readonly Key[]): number => keys.reduce((sum, { value }) => sum + value.length, 0);
+  const shares = [...Map.groupBy(newestFirst(deleted), ownerOf).values()];
+  const surplus: Key[] = [];
+  for (;;) {
+    const kept = shares.flat();
+    const isTooLarge = bytesIn(kept) > deletedMax.bytes;
+    if (!isTooLarge && kept.length <= deletedMax.count) return surplus;
+    const sizeOf = (keys: readonly Key[]): number => (isTooLarge ? bytesIn(keys) : keys.length);
+    // Among equal shares, the last one has gone longest without a deletion.
+    surplus.push(shares.reduce((most, one) => (sizeOf(one) >= sizeOf(most) ? one : most)).pop()!);
+  }
+}
+
+/** One transaction for each key, because a few large values exceed the limit of one. */
+async function forget({ caller }: Writer, surplus: readonly Key[]): Promise<void> {
+  const writer = { caller: recordWriter(caller) };
   // The deletion itself has succeeded. What fails here is tried again after the next one.
   await Promise.allSettled(
     surplus.map(({ name, modRevision }) =>

@@ -61,6 +61,8 @@ export class ProvidedAddress {
   readonly #session: string;
   /** Null unless the connection provides the address. */
   #declared: Declaration | null = null;
+  /** Registers again, so that the instance still counts for the connection's token. */
+  #restorer: Caller;
   /** The registration that `restore` has under way. It never rejects. */
   #restoring: Promise<unknown> | null = null;
 
@@ -68,6 +70,7 @@ export class ProvidedAddress {
     this.#all = all;
     this.key = key;
     this.#session = session;
+    this.#restorer = all.writer;
   }
 
   /** The registration to renew, whichever connection owns the instance. Null if the address was withdrawn. */
@@ -88,6 +91,7 @@ export class ProvidedAddress {
     await this.#pause();
     try {
       await this.#register(caller, declared, () => true);
+      this.#restorer = caller.lasting;
       this.#resume(declared);
     } catch (error) {
       if (before !== null) this.#resume(before);
@@ -122,7 +126,7 @@ export class ProvidedAddress {
     if (declared === null || this.#restoring !== null || !isNeeded(this.#present)) return;
     // `#restoring` must be set before the registration begins.
     this.#restoring = Promise.resolve()
-      .then(() => this.#register(this.#all.writer, declared, isNeeded))
+      .then(() => this.#register(this.#restorer, declared, isNeeded))
       .finally(() => (this.#restoring = null))
       // It may have changed again meanwhile.
       .then(

@@ -3,7 +3,7 @@
 import type { z } from "zod";
 import type { Caller } from "../../serving/contract.ts";
 import type { Key, Put } from "../../state/keyspace/model.ts";
-import type { KeyspaceView } from "../../state/keyspace/view.ts";
+import type { MachineView } from "../../state/machine/view.ts";
 import { parseStored } from "../../serving/input/json.ts";
 
 /** Null if the key is missing or has another shape. */
@@ -16,7 +16,7 @@ export function putRecord(name: string, record: object, lease = ""): Put {
 }
 
 /** For the records of namespaces, which no grant covers, and for counting. Check what the token may see first. */
-export function allRecords(caller: Caller): KeyspaceView {
+export function allRecords(caller: Caller): MachineView {
   return caller.core.own.view;
 }
 

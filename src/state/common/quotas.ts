@@ -3,7 +3,8 @@
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import { failure, type Failure } from "./failure.ts";
 import { type ChangedRecords, Recorded } from "./records.ts";
-import { scopes, type Amount, type Holder, type Scope, type UsageView } from "./usage.ts";
+import { isInForce } from "./versions.ts";
+import { retainedPools, scopes, type Amount, type Holder, type Scope, type UsageView } from "./usage.ts";
 
 export interface Quota {
   readonly scope: Scope;
@@ -15,6 +16,9 @@ export interface Quota {
 
 /** What a command would add. Negative amounts are freed. */
 export type Growth = Holder & Amount;
+
+/** The leases of a token may take this much even if its quota is smaller: 20 sessions of ZooKeeper. */
+const leaseBytesMin = 16 * 1024;
 
 export function hasLimit({ instances, bytes }: Quota): boolean {
   return instances !== null || bytes !== null;
@@ -90,6 +94,38 @@ export class Quotas {
     this.#records[record.quota.scope].set(record.quota.name, record);
   }
 
+  /** The most bytes that the token may have in each pool. */
+  bytesOf(token: string): number {
+    return this.find("token", token)?.bytes ?? Infinity;
+  }
+
+  /** Without what is only retained, so that deleting something always frees its space. */
+  used({ scope, name }: Quota): Amount {
+    const { instances, bytes } = this.#usage.of(scope, name);
+    if (scope === "namespace") return { instances, bytes };
+    const free = isInForce("everythingCounts", this.#changed)
+      ? retainedPools
+      : [...retainedPools, "leases" as const];
+    return {
+      instances,
+      bytes: free.reduce((left, pool) => left - this.#usage.share(pool, name).bytes, bytes),
+    };
+  }
+
+  /**
+   * A lease is refused only when the token's leases alone fill its quota. A token whose keys fill it still needs a
+   * ZooKeeper session to delete them, and a new lease to restart.
+   */
+  leaseFault(token: string, added: number): Failure | null {
+    const limit = this.bytesOf(token);
+    const { count, bytes } = this.#usage.share("leases", token);
+    if (bytes + added <= Math.max(limit, leaseBytesMin)) return null;
+    return failure(
+      "storage_full",
+      `the quota of token ${token} is ${limit} bytes, and its ${count} leases and sessions take ${bytes}. Revoke some, or ask an operator to raise the quota`,
+    );
+  }
+
   /** The first quota that these changes together would exceed. A change that adds nothing always fits. */
   fault(changes: readonly Growth[]): Failure | null {
     const sums = new Map<Quota, Amount>();
@@ -101,7 +137,7 @@ export class Quotas {
         sums.set(quota, { instances: instances + change.instances, bytes: bytes + change.bytes });
       }
     for (const [quota, added] of sums) {
-      const used = this.#usage.of(quota.scope, quota.name);
+      const used = this.used(quota);
       for (const unit of ["instances", "bytes"] as const) {
         const limit = quota[unit];
         if (limit === null || added[unit] <= 0 || used[unit] + added[unit] <= limit) continue;

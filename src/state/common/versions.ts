@@ -89,6 +89,10 @@ export const ruleVersions = {
   connectionReports: 8,
   /** The command `setAnonymous`, and a quota for requests without a token. */
   anonymousGrants: 8,
+  /** Leases, settings, overrides and the gateways' own keys count for a token, and so does an unchanged registration. */
+  everythingCounts: 8,
+  /** Tokens have shares of the leases and of what is retained, and their own idempotency keys. */
+  poolShares: 8,
   /** Members report which of their clients use TLS, and for how long their list is complete. */
   clientSecurity: 8,
   /** The audit trail folds repeats, is bounded for each token, records more, and can be granted by itself. */

@@ -9,10 +9,11 @@ import { failure, type Failure } from "../common/failure.ts";
 import { instanceOf, registerDescribed, removeDescribed, renewKeyLease } from "./described-instance.ts";
 import { bytesOf, holderOf, type Keyspace, type KeyspaceContext } from "./keyspace.ts";
 import { keyspaceLimits } from "./limits.ts";
-import type { DescribedInstance, Key } from "./model.ts";
+import { keyRoots, type DescribedInstance, type Key } from "./model.ts";
 import { StoredKey } from "./stored-key.ts";
 import { isUserKey } from "./user-keys.ts";
 import { bytesOfInstance, growthBy } from "../registry/size.ts";
+import { isInForce } from "../common/versions.ts";
 import type { Growth } from "../common/quotas.ts";
 
 interface Change {
@@ -44,8 +45,7 @@ export class KeyChanges {
     const { state, envelope } = this.#context;
     const present = this.#keyspace.keys.get(name);
     const revision = state.counters.revision + 1;
-    const writer = isUserKey(name) ? state.ownerFor(envelope) : null;
-    const owner = present !== null && value === present.value ? present.owner : writer;
+    const owner = this.#ownerOf(name, value, present);
     const key = new StoredKey(
       {
         name,
@@ -65,6 +65,16 @@ export class KeyChanges {
     this.#remember(name, present, key);
     this.#keyspace.keys.set(key);
     return key;
+  }
+
+  #ownerOf(name: string, value: Uint8Array, present: StoredKey | null): string | null {
+    const { state, envelope } = this.#context;
+    if (value === present?.value) return present.owner;
+    if (isUserKey(name)) return state.ownerFor(envelope);
+    // Members keep a few records of bounded size for all tokens together.
+    if (!isInForce("everythingCounts", state.counters) || name.startsWith(keyRoots.members)) return null;
+    // Every token that creates a child in ZooKeeper writes the parent's counter, which has no value.
+    return present !== null && value.length === 0 ? present.owner : state.ownerFor(envelope);
   }
 
   delete(key: StoredKey): void {

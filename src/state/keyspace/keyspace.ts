@@ -7,11 +7,11 @@ import type { ServiceEvent } from "../registry/commands.ts";
 import type { ServiceChange } from "../registry/data/service-change.ts";
 import type { KeysEvent } from "./commands.ts";
 import type { KeyLease } from "./key-lease.ts";
-import { keyRoots, type Key, type KeyChange, type KeyRange, type KeyRoot } from "./model.ts";
+import { keyRoots, type Key, type KeyChange, type KeyRange, type KeyRoot, type Lease } from "./model.ts";
 import { SortedKeys } from "./sorted-keys.ts";
 import type { StoredKey } from "./stored-key.ts";
 import type { KeyQuery, KeysFound } from "./view.ts";
-import { namespaceOfKey } from "./user-keys.ts";
+import { isDeletedConfiguration, namespaceOfKey } from "./user-keys.ts";
 
 /** The state and the entry that a command on keys works with. A key can announce an instance, hence the registry. */
 export interface KeyspaceContext extends Context {
@@ -58,6 +58,7 @@ export class Keyspace {
   removeLease(lease: KeyLease): void {
     this.#leases.delete(lease.lease.id);
     this.#leasesByRoot.get(rootOf(lease))?.delete(lease);
+    this.#usage.addToPool("leases", lease.owner, -1, -bytesOfLease(lease.lease));
     this.#changed.remove(lease);
   }
 
@@ -121,6 +122,7 @@ export class Keyspace {
 
   loadLease(lease: KeyLease): void {
     this.#leases.set(lease.lease.id, lease);
+    this.#usage.addToPool("leases", lease.owner, 1, bytesOfLease(lease.lease));
     const root = rootOf(lease);
     this.#leasesByRoot.set(root, (this.#leasesByRoot.get(root) ?? new Set()).add(lease));
   }
@@ -138,7 +140,9 @@ export class Keyspace {
     const bytes = sign * bytesOf(key);
     this.bytes += bytes;
     this.heapBytes += bytes - sign * key.value.length;
-    this.#usage.add(holderOf(key), 0, bytes);
+    if (isDeletedConfiguration(key.name))
+      this.#usage.addToPool("deletedConfigurations", key.owner, sign, bytes);
+    else this.#usage.add(holderOf(key), 0, bytes);
     const lease = this.lease(key.lease);
     if (lease !== null) lease.bytes += bytes;
   }
@@ -156,8 +160,17 @@ export function bytesOf({ name, value }: Pick<Key, "name" | "value">): number {
   return 256 + 2 * name.length + value.length;
 }
 
+/** What a lease takes of the heap, without its id and data. */
+export const leaseHeapBytes = 768;
+
+/** The size of a lease without its keys. Quotas count this. */
+export function bytesOfLease({ id, data }: Pick<Lease, "id" | "data">): number {
+  return leaseHeapBytes + id.length + data.length;
+}
+
+/** Whose quotas the key uses up. */
 export function holderOf({ name, owner }: StoredKey): Holder {
-  return { namespace: namespaceOfKey(name), token: owner };
+  return { namespace: namespaceOfKey(name), token: isDeletedConfiguration(name) ? null : owner };
 }
 
 export function bytesOfChange({ before, after }: KeyChange): number {

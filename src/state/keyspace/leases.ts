@@ -1,6 +1,6 @@
 /** Grants, renews, revokes and ends leases of keys. */
 
-import type { KeyspaceContext } from "./keyspace.ts";
+import { bytesOfLease, type KeyspaceContext } from "./keyspace.ts";
 import type { KeyspaceResult, GrantLease, RenewLease, RevokeLease } from "./commands.ts";
 import { failure, type Failure } from "../common/failure.ts";
 import { isInForce } from "../common/versions.ts";
@@ -8,7 +8,7 @@ import { isWhole } from "../registry/declaration.ts";
 import { renewKeyLease } from "./described-instance.ts";
 import { KeyChanges } from "./key-changes.ts";
 import { KeyLease } from "./key-lease.ts";
-import { keyspaceLimitsOf } from "./limits.ts";
+import { keyspaceLimits, keyspaceLimitsOf } from "./limits.ts";
 
 export function applyGrantLease(
   context: KeyspaceContext,
@@ -31,16 +31,36 @@ export function applyGrantLease(
     return failure("conflict", `the lease ${JSON.stringify(id)} exists already`);
   if (keyspace.leaseCount >= limits.leases)
     return failure("storage_full", `there are ${limits.leases} leases already; revoke some, or let them end`);
+  const owner = leaseOwner(context);
+  const refused = owner === null ? null : ownerFault(context, owner, bytesOfLease({ id, data }));
+  if (refused !== null) return refused;
   state.counters.keyLeases += 1;
   const lease = new KeyLease(
     { id, ttlMs, atEnd, data: new Uint8Array(data) },
     state.leases.freeSlot(),
     -state.counters.keyLeases,
-    isInForce("leaseOwners", state.counters) ? envelope.by : null,
+    owner,
   );
   state.leases.grant(lease, state.now + ttlMs, state.memberNumber(envelope.member));
   keyspace.addLease(lease);
   return { ok: true, kind: "grantLease", revision: state.counters.revision };
+}
+
+function leaseOwner({ state, envelope }: KeyspaceContext): string | null {
+  if (isInForce("everythingCounts", state.counters)) return state.ownerFor(envelope);
+  return isInForce("leaseOwners", state.counters) ? envelope.by : null;
+}
+
+/** Why the token may not have one more lease of this size; null if it may. */
+function ownerFault({ state, keyspace }: KeyspaceContext, owner: string, bytes: number): Failure | null {
+  const { leases, leasesPerFreeLease } = keyspaceLimits;
+  const { count } = state.usage.share("leases", owner);
+  if (isInForce("poolShares", state.counters) && count >= leasesPerFreeLease * (leases - keyspace.leaseCount))
+    return failure(
+      "storage_full",
+      `the token ${owner} holds ${count} of the ${leases} leases and sessions, and the rest is kept for other tokens; revoke some, or let them end`,
+    );
+  return isInForce("everythingCounts", state.counters) ? state.quotas.leaseFault(owner, bytes) : null;
 }
 
 /** A renewal by name. Most renewals go by `incarnation`, together with those of instances. */

@@ -19,6 +19,11 @@ export const keyspaceLimits = {
   keysVisited: 1_000_000,
   branchesNested: 8,
   leases: 500_000,
+  /**
+   * A token may hold this many leases for each one that is free. So one token gets 95 % of them, and the next one 95 %
+   * of the rest.
+   */
+  leasesPerFreeLease: 19,
   /** The size of all keys of one lease: they end in one event. */
   leaseBytes: 3 * 1024 * 1024,
   leaseIdBytes: 256,

@@ -14,6 +14,15 @@ export function isUserKey(name: string): boolean {
   return userKey.test(name);
 }
 
+/** Nacos keeps deleted configurations below this name. */
+export const deletedFolder = ".deleted";
+
+const deletedPrefix = `${keyRoots.nacos}${deletedFolder}/`;
+
+export function isDeletedConfiguration(name: string): boolean {
+  return name.startsWith(deletedPrefix);
+}
+
 /** Only Nacos' configurations have one. */
 export function namespaceOfKey(name: string): string | null {
   if (!name.startsWith(keyRoots.nacos) || !isUserKey(name)) return null;

@@ -29,6 +29,7 @@ import { applyRegister } from "../registry/apply/register.ts";
 import { applyRemoveService, forget } from "../registry/apply/remove-service.ts";
 import { applyRenewOne } from "../registry/apply/renew.ts";
 import type { RegistryState } from "../registry/data/registry-state.ts";
+import type { Service } from "../registry/data/service.ts";
 import { ServiceChange } from "../registry/data/service-change.ts";
 import { applySetSettings } from "../registry/apply/settings.ts";
 import { commandVersion, isInForce } from "../common/versions.ts";
@@ -102,7 +103,8 @@ function applyOnce(context: EntryContext): CommandResult {
   const { keptResults } = machine;
   if (key === null) return applyAudited(context);
   const fingerprint = commandFingerprint(command);
-  const kept = keptResults.find(key, state.now);
+  const owner = isInForce("poolShares", state.counters) ? state.ownerFor(envelope) : null;
+  const kept = keptResults.find({ owner, key, fingerprint }, state.now);
   if (kept !== null) {
     if (kept.fingerprint === fingerprint) return kept.result;
     return failure("conflict", `the idempotency key ${key} was used for another request; use a new one`);
@@ -110,7 +112,7 @@ function applyOnce(context: EntryContext): CommandResult {
   const result = applyAudited(context);
   state.counters.keptResultSequence += 1;
   const sequence = state.counters.keptResultSequence;
-  keptResults.keep(new KeptResult({ key, sequence, at: state.now, fingerprint, result }));
+  keptResults.keep(new KeptResult({ owner, key, sequence, at: state.now, fingerprint, result }));
   return result;
 }
 
@@ -227,15 +229,20 @@ function removeOldData({ registry: state, events, keptResults }: MachineState): 
 }
 
 function forgetEmptyServices(state: RegistryState, limit: number): void {
-  const { catalog, counters } = state;
+  const { catalog, counters, quotas } = state;
+  for (const owner of catalog.emptiedBy) {
+    const surplus = (): Service | null => catalog.empty.oldestBeyond(owner, quotas.bytesOf(owner));
+    for (let service = surplus(); service !== null; service = surplus()) forget(state, service);
+  }
+  catalog.emptiedBy.clear();
   for (let i = 0; i < limit; i += 1) {
-    const service = catalog.oldestEmpty();
+    const service = catalog.empty.oldest();
     const { emptySince } = service ?? { emptySince: null };
     if (service === null || emptySince === null) return;
     const isOld = emptySince <= state.now - registryLimits.emptyServiceKeptMs;
     const areMany =
-      isInForce("emptyServicesBounded", counters) && catalog.emptyCount > registryLimits.emptyServicesKept;
+      isInForce("emptyServicesBounded", counters) && catalog.empty.size > registryLimits.emptyServicesKept;
     if (!isOld && !areMany) return;
-    forget(state, service);
+    forget(state, isOld ? service : catalog.empty.oldestOfLargestShare()!);
   }
 }

@@ -3,7 +3,8 @@
  * effect.
  *
  * They are kept for registryLimits.idempotencyMs of cluster time, within registryLimits.idempotencyKeys and
- * idempotencyBytes. A batch counts as many keys as it has operations.
+ * idempotencyBytes. A batch counts as many keys as it has operations. Each token has its own keys, and its results
+ * take no more than its quota.
  */
 
 import type { Command, CommandResult } from "./commands.ts";
@@ -11,11 +12,14 @@ import { commandToArray } from "./command-codec.ts";
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import { fingerprint, fingerprintText } from "../common/hash.ts";
 import { registryLimits } from "../registry/limits.ts";
-import { type ChangedRecords, numberKey, Recorded } from "../common/records.ts";
-import { AgedMap } from "../../base/lib/aged-map.ts";
+import { numberKey, Recorded } from "../common/records.ts";
+import { FairQueue } from "../common/fair-queue.ts";
+import type { SharedState } from "../common/shared-state.ts";
 import { readResult, resultToArray } from "./result-codec.ts";
 
 export class KeptResult extends Recorded {
+  /** The token that sent the write. Null without tokens, and before version 8 of the commands. */
+  readonly owner: string | null;
   readonly key: string;
   /** Orders results of equal time. */
   readonly sequence: number;
@@ -30,6 +34,7 @@ export class KeptResult extends Recorded {
   readonly bytes: number;
 
   constructor(fields: {
+    readonly owner: string | null;
     readonly key: string;
     readonly sequence: number;
     readonly at: number;
@@ -37,6 +42,7 @@ export class KeptResult extends Recorded {
     readonly result: CommandResult;
   }) {
     super();
+    this.owner = fields.owner;
     this.key = fields.key;
     this.sequence = fields.sequence;
     this.at = fields.at;
@@ -56,7 +62,8 @@ export class KeptResult extends Recorded {
   }
 
   override recordValue(): readonly unknown[] {
-    return [this.key, this.at, this.fingerprint, resultToArray(this.result)];
+    const fields = [this.key, this.at, this.fingerprint, resultToArray(this.result)];
+    return this.owner === null ? fields : [...fields, this.owner];
   }
 
   /** @param share Returns an equal result that takes less memory. */
@@ -71,56 +78,73 @@ export class KeptResult extends Recorded {
       at: fields.integer(),
       fingerprint: fields.text(),
       result: share(fields.nested("result", readResult)),
+      owner: fields.hasMore() ? fields.text() : null,
     });
   }
 }
 
+/** What a result counts for its token besides its own size, for each of its operations. */
+const bytesPerWeight = 512;
+
 export class KeptResults {
-  readonly #changed: ChangedRecords;
-  readonly #byKey = new AgedMap<string, KeptResult>();
+  readonly #state: SharedState;
+  readonly #kept: FairQueue<string, KeptResult>;
   #weight = 0;
   #bytes = 0;
 
-  constructor(changed: ChangedRecords) {
-    this.#changed = changed;
+  constructor(state: SharedState) {
+    this.#state = state;
+    this.#kept = new FairQueue("idempotencyResults", state.usage);
   }
 
-  find(key: string, now: number): KeptResult | null {
-    const kept = this.#byKey.get(key);
-    return kept === null || isTooOld(kept, now) ? null : kept;
+  find(write: Pick<KeptResult, "owner" | "key" | "fingerprint">, now: number): KeptResult | null {
+    const own = this.#kept.get(nameOf(write));
+    if (own !== null && !isTooOld(own, now)) return own;
+    // The first attempt may be from before the upgrade, when results had no owner.
+    const earlier = this.#kept.get(write.key);
+    return earlier?.fingerprint === write.fingerprint && !isTooOld(earlier, now) ? earlier : null;
   }
 
   keep(kept: KeptResult): void {
-    const replaced = this.#byKey.get(kept.key);
+    const replaced = this.#kept.get(nameOf(kept));
     if (replaced !== null) this.#drop(replaced);
     this.load(kept);
-    this.#changed.put(kept);
-    const { idempotencyKeys, idempotencyBytes } = registryLimits;
-    while (this.#weight > idempotencyKeys || this.#bytes > idempotencyBytes) {
-      const oldest = this.#byKey.oldest();
-      if (oldest === null || oldest === kept) return;
-      this.#drop(oldest);
-    }
+    this.#state.changed.put(kept);
+    for (let one = this.#surplus(kept); one !== null && one !== kept; one = this.#surplus(kept))
+      this.#drop(one);
   }
 
   /** At load: in order of sequence. */
   load(kept: KeptResult): void {
-    this.#byKey.set(kept.key, kept);
+    this.#kept.set(nameOf(kept), kept, kept.owner, kept.bytes + bytesPerWeight * kept.weight);
     this.#weight += kept.weight;
     this.#bytes += kept.bytes;
   }
 
   /** Drops up to `limit` results that are too old. */
   tidy(now: number, limit: number): void {
-    for (const kept of this.#byKey.tooOld(limit, (oldest) => isTooOld(oldest, now))) this.#drop(kept);
+    for (const kept of this.#kept.tooOld(limit, (oldest) => isTooOld(oldest, now))) this.#drop(kept);
+  }
+
+  /** The next result to drop after this token has added one; null if all fit. */
+  #surplus({ owner }: KeptResult): KeptResult | null {
+    const own = owner === null ? null : this.#kept.oldestBeyond(owner, this.#state.quotas.bytesOf(owner));
+    const { idempotencyKeys, idempotencyBytes } = registryLimits;
+    const isFull = this.#weight > idempotencyKeys || this.#bytes > idempotencyBytes;
+    return own ?? (isFull ? this.#kept.oldestOfLargestShare() : null);
   }
 
   #drop(kept: KeptResult): void {
-    this.#byKey.delete(kept.key);
+    this.#kept.delete(nameOf(kept));
     this.#weight -= kept.weight;
     this.#bytes -= kept.bytes;
-    this.#changed.remove(kept);
+    this.#state.changed.remove(kept);
   }
+}
+
+/** An idempotency key has no space. */
+function nameOf({ owner, key }: Pick<KeptResult, "owner" | "key">): string {
+  return owner === null ? key : `${owner} ${key}`;
 }
 
 /** Strings take their characters, and everything takes what V8 needs to hold it. */

@@ -239,7 +239,9 @@ class Loading {
       read.instance = this.#originals.storedInstance(read.instance);
       if (fields.hasMore())
         fields.nestedOrNull("change", (inner) => this.#readChangeOfInstance(service, read, inner));
-      if (fields.hasMore()) read.owner = this.state.registry.usage.sharedName(fields.text());
+      const { usage } = this.state.registry;
+      if (fields.hasMore()) read.owner = usage.sharedName(fields.textOrNull());
+      if (fields.hasMore()) read.overrideOwner = usage.sharedName(fields.text());
       return read;
     });
     service.add(registration);

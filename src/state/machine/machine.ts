@@ -38,11 +38,10 @@ import type {
 } from "../registry/view.ts";
 import type { EventsSince, MachineView, QuotaUse } from "./view.ts";
 import { keyspaceLimitsOf } from "../keyspace/limits.ts";
-import { bytesOf } from "../keyspace/keyspace.ts";
+import { bytesOf, leaseHeapBytes } from "../keyspace/keyspace.ts";
 import type { AdministrationView } from "../administration/view.ts";
 
 const revisionLeap = 2 ** 40;
-const leaseHeapBytes = 768;
 
 export class Machine implements MachineView {
   readonly administration: AdministrationView;
@@ -270,11 +269,8 @@ export class Machine implements MachineView {
   }
 
   quotas(): readonly QuotaUse[] {
-    const { quotas, usage } = this.#state.registry;
-    return quotas.all().map((quota) => {
-      const { instances, bytes } = usage.of(quota.scope, quota.name);
-      return { ...quota, used: { instances, bytes } };
-    });
+    const { quotas } = this.#state.registry;
+    return quotas.all().map((quota) => ({ ...quota, used: quotas.used(quota) }));
   }
 
   /** About how much of the heap the instances, keys and leases take. */

@@ -13,7 +13,7 @@ export class MachineState {
   readonly events = new EventWindow(this.registry.changed);
   readonly tokens = new StoredTokens(this.registry.changed);
   readonly auditTrail = new AuditTrail(this.registry.changed);
-  readonly keptResults = new KeptResults(this.registry.changed);
+  readonly keptResults = new KeptResults(this.registry);
 
   constructor() {
     this.registry.storedTokens = this.tokens;

@@ -54,7 +54,7 @@ export const registryLimits = {
   historyBytes: 16 * 1024 * 1024,
   /** By how much one entry shortens histories that an earlier release has left larger than that. */
   historyBytesTidiedPerEntry: 512 * 1024,
-  /** Empty services are kept this long, and at most this many of them. The most recently emptied ones stay. */
+  /** Empty services are kept this long, and at most this many of them. */
   emptyServiceKeptMs: 86_400_000,
   emptyServicesKept: 5_000,
   /** Overrides kept for instances that are gone. */

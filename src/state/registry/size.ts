@@ -3,7 +3,7 @@
 import { definitionLength, serviceCheckId, type DeclaredCheck } from "./checks.ts";
 import type { Register } from "./commands.ts";
 import { textLength } from "./declaration.ts";
-import type { Declaration, Instance, Override } from "./model.ts";
+import type { Declaration, Instance, Override, ServiceSettings } from "./model.ts";
 import type { Amount } from "../common/usage.ts";
 
 /** Only what its client has declared counts: an operator's override or check must not use up a team's quota. */
@@ -26,8 +26,28 @@ export function labelBytes({ tags, metadata }: Pick<Declaration, "tags" | "metad
 }
 
 export function overrideBytes(override: Override | null): number {
-  if (override === null) return 0;
-  return (override.tags ?? []).reduce((sum, tag) => sum + 32 + tag.length, 128 + override.reason.length);
+  return override === null ? 0 : 128 + override.reason.length + overrideTagBytes(override);
+}
+
+export function overrideTagBytes(override: Override | null): number {
+  return (override?.tags ?? []).reduce((sum, tag) => sum + 32 + tag.length, 0);
+}
+
+/** A service without its instances, its settings and its history. */
+export function bytesOfService({
+  namespace,
+  name,
+}: {
+  readonly namespace: string;
+  readonly name: string;
+}): number {
+  return 1024 + namespace.length + name.length;
+}
+
+/** What the settings add to `bytesOfService`. */
+export function bytesOfSettings({ trafficSplit, check }: ServiceSettings): number {
+  const checkBytes = check === null ? 0 : 512 + definitionLength(check);
+  return trafficSplit.reduce((sum, [version]) => sum + 64 + version.length, checkBytes);
 }
 
 /** The size of the instance that the command makes. */

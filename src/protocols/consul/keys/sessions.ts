@@ -12,6 +12,8 @@ import { json, type HttpResponse } from "../../../serving/listeners/http/respons
 import { optionalBody } from "../../../serving/listeners/http/body.ts";
 import { registryLimits } from "../../../state/registry/limits.ts";
 import { preview } from "../../../serving/input/invalid.ts";
+import { allKeysResource, keyResource } from "../../../serving/key-resources.ts";
+import { mayUseLease } from "../../../serving/lease-owners.ts";
 import { inTurns } from "../../../serving/long-work.ts";
 import { queryHeaders, waitUntil } from "../blocking.ts";
 import type { ConsulCall } from "../call.ts";
@@ -108,7 +110,21 @@ export async function destroySession(call: ConsulCall): Promise<HttpResponse> {
 }
 
 export function sessionInfo(call: ConsulCall): Promise<HttpResponse> {
-  return respondWithSessions(call, () => [call.caller.view.lease(leaseIdIn(call)) ?? []].flat());
+  return respondWithSessions(call, () => {
+    const lease = call.caller.view.lease(leaseIdIn(call));
+    return lease !== null && maySee(call, lease) ? [lease] : [];
+  });
+}
+
+/** Candidates of an election look up the session that holds the lock. So a token that sees the key sees the session. */
+function maySee(call: ConsulCall, { owner, keys }: LeaseState): boolean {
+  const { caller } = call;
+  if (seesAllKeys(call) || mayUseLease(caller, owner)) return true;
+  return keys().some((name) => caller.rights.sees(keyResource(name) ?? allKeysResource));
+}
+
+function seesAllKeys({ caller }: ConsulCall): boolean {
+  return caller.rights.sees(allKeysResource);
 }
 
 export function listSessions(call: ConsulCall): Promise<HttpResponse> {
@@ -123,10 +139,11 @@ export function sessionsOnNode(call: ConsulCall): Promise<HttpResponse> {
 }
 
 /** A token that may not read all keys sees only its own sessions. */
-function sessionsFor({ caller }: ConsulCall): readonly LeaseState[] {
+function sessionsFor(call: ConsulCall): readonly LeaseState[] {
+  const { caller } = call;
   const all = caller.view.leases(keyRoots.consul);
-  const seesAll = caller.rights.sees({ kind: "keys", namespace: null, name: "" });
-  return seesAll ? all : all.filter(({ owner }) => owner === caller.name);
+  if (seesAllKeys(call)) return all;
+  return all.filter(({ owner }) => owner !== null && caller.ownNames.includes(owner));
 }
 
 /** Sessions come and go without a revision. */

@@ -28,6 +28,13 @@ export const getUsage: Endpoint = read({
       historyBytes: view.usage.historyBytes,
       namespaces: await largest(view.usage.accounts("namespace")),
       tokens: await largest(view.usage.accounts("token")),
+      pools: {
+        leases: await largest(view.usage.shares("leases")),
+        deletedConfigurations: await largest(view.usage.shares("deletedConfigurations")),
+        emptyServices: await largest(view.usage.shares("emptyServices")),
+        retainedOverrides: await largest(view.usage.shares("retainedOverrides")),
+        idempotencyResults: await largest(view.usage.shares("idempotencyResults")),
+      },
       services: await largest(view.serviceSizes()),
       keys: await largest(await keyPrefixes(view)),
     }),

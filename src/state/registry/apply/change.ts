@@ -171,10 +171,17 @@ export function removeInstance(
   const wasProtected = service.isProtected;
   service.remove(registration);
   state.changed.remove(registration);
+  const owner = isInForce("poolShares", state.counters) ? registration.owner : null;
+  if (service.instanceCount === 0 && service.settings === null) service.changeSettings(null, owner);
   const { override, session } = instance;
   const drain = (note.mayReturn ?? reason === "expired") ? instance.drain : null;
   if (override !== null || drain !== null) {
-    const decisions = { override, drain, session };
+    const decisions = {
+      override,
+      drain,
+      session,
+      owner: override === null ? owner : registration.overrideOwner,
+    };
     state.retainedOverrides.retain(new RetainedOverride(keyText(instance), decisions, state.now, revision));
   }
   const { namespace, service: name, id } = instance;

@@ -7,7 +7,9 @@ import { limitsOf, registryLimits } from "../limits.ts";
 import type { Override } from "../model.ts";
 import type { Registration } from "../data/registration.ts";
 import { changeInstance, notRegistered, type Context } from "./change.ts";
-import { failure } from "../../common/failure.ts";
+import { failure, type Failure } from "../../common/failure.ts";
+import { isInForce } from "../../common/versions.ts";
+import { overrideTagBytes } from "../size.ts";
 
 type GivenOverride = NonNullable<SetOverride["override"]>;
 
@@ -20,6 +22,8 @@ export function applySetOverride(context: Context, command: SetOverride): Regist
 
   const override = given === null ? null : overrideFrom(given, context.state.now);
   const changed = !isSameOverride(registration.instance.override, override);
+  const refused = quotaFault(context, registration, override);
+  if (refused !== null) return refused;
   if (changed) change(context, registration, override, override?.reason ?? "cleared");
   const { instance } = registration;
   return { ok: true, kind: "setOverride", instance, revision: instance.revision, changed };
@@ -36,8 +40,20 @@ function change(
   override: Override | null,
   reason: string,
 ): void {
+  const service = context.state.catalog.serviceOf(registration.instance);
+  service.changeOwner(registration, registration.owner, override === null ? null : setterOf(context));
   changeInstance(context, registration, { override }, { type: "override", reason });
   context.state.noteOverrideEnd(registration);
+}
+
+function setterOf({ state, envelope }: Context): string | null {
+  return isInForce("everythingCounts", state.counters) ? state.ownerFor(envelope) : null;
+}
+
+/** Only tags can be large. A token with a full quota can still take an instance out of service. */
+function quotaFault(context: Context, { instance }: Registration, override: Override | null): Failure | null {
+  const bytes = overrideTagBytes(override) - overrideTagBytes(instance.override);
+  return context.state.quotas.fault([{ namespace: null, token: setterOf(context), instances: 0, bytes }]);
 }
 
 function overrideFault({ state }: Context, given: GivenOverride): string | null {

@@ -49,9 +49,18 @@ export function applyRegister(context: Context, command: Register): RegistryResu
     !isSameMonitoring(instance, monitoring)
   )
     return replace(context, present, command, declared);
+  takeOver(context, present);
   keepAlive(context, present);
   restartChecks(context, present, monitoring.checks, present);
   return registered(present, { created: false, changed: present.instance !== instance });
+}
+
+/** A program that got another token repeats its registration unchanged. Nothing visible changes. */
+function takeOver({ state, envelope }: Context, present: Registration): void {
+  const owner = state.ownerFor(envelope);
+  if (owner === null || owner === present.owner || !isInForce("everythingCounts", state.counters)) return;
+  state.catalog.serviceOf(present.instance).changeOwner(present, owner);
+  state.changed.put(present);
 }
 
 function registered(
@@ -143,6 +152,7 @@ function registerNew(context: Context, command: Register, declared: Declaration)
     isInForce("oneRecordPerChange", state.counters),
   );
   registration.owner = state.ownerFor(envelope);
+  if (retained?.override) registration.overrideOwner = retained.owner;
   service.add(registration);
   state.byNode.add(registration);
   state.changed.put(registration);

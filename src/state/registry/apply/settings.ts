@@ -13,6 +13,8 @@ import { defaultServiceSettings, type ServiceSettings } from "../model.ts";
 import { changeService, type Context } from "./change.ts";
 import { applyServiceCheck } from "./checks.ts";
 import { failure } from "../../common/failure.ts";
+import { isInForce } from "../../common/versions.ts";
+import { bytesOfService, bytesOfSettings } from "../size.ts";
 
 const settingNames = Object.keys(defaultServiceSettings) as (keyof ServiceSettings)[];
 
@@ -34,14 +36,19 @@ export function applySetSettings(context: Context, command: SetSettings): Regist
 
   const changed = settingNames.filter((name) => !isSame(settings[name], present[name]));
   if (changed.length > 0) {
-    const service = state.catalog.ensure(command.namespace, command.service);
     const isDefault = settingNames.every((name) => isSame(settings[name], defaultServiceSettings[name]));
-    service.settings = isDefault ? null : settings;
+    const owner = isInForce("everythingCounts", state.counters) ? state.ownerFor(context.envelope) : null;
+    const bytes = isDefault ? 0 : bytesOfService({ namespace, name: service }) + bytesOfSettings(settings);
+    const added = bytes - (state.catalog.service(namespace, service)?.settingsBytes ?? 0);
+    const refused = state.quotas.fault([{ namespace: null, token: owner, instances: 0, bytes: added }]);
+    if (refused !== null) return refused;
+    const stored = state.catalog.ensure(namespace, service);
+    stored.changeSettings(isDefault ? null : settings, owner);
     const reason = changed
       .map((name) => `${name} ${written(present[name])} -> ${written(settings[name])}`)
       .join(", ");
-    changeService(context, service, { type: "settings", reason });
-    if (changed.includes("check")) applyServiceCheck(context, service);
+    changeService(context, stored, { type: "settings", reason });
+    if (changed.includes("check")) applyServiceCheck(context, stored);
   }
   return { ok: true, kind: "setSettings", settings, revision: state.counters.revision };
 }

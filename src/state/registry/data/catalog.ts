@@ -4,7 +4,8 @@
  */
 
 import type { Instance, InstanceKey } from "../model.ts";
-import { AgedMap } from "../../../base/lib/aged-map.ts";
+import { FairQueue } from "../../common/fair-queue.ts";
+import { bytesOfService } from "../size.ts";
 import type { Registration } from "./registration.ts";
 import { Service } from "./service.ts";
 import { compareText } from "../../../base/lib/names.ts";
@@ -22,11 +23,14 @@ class Namespace {
 export class Catalog {
   readonly #namespaces = new Map<string, Namespace>();
   /** Services to be forgotten, in the order in which they became empty. */
-  readonly #empty = new AgedMap<Service, Service>();
+  readonly empty: FairQueue<Service, Service>;
+  /** The tokens that the present entry has given another empty service. */
+  readonly emptiedBy = new Set<string>();
   readonly #usage: Usage;
 
   constructor(usage: Usage) {
     this.#usage = usage;
+    this.empty = new FairQueue("emptyServices", usage);
   }
 
   service(namespace: string, name: string): Service | null {
@@ -72,7 +76,8 @@ export class Catalog {
   }
 
   forget(service: Service): void {
-    this.#empty.delete(service);
+    this.empty.delete(service);
+    service.changeSettings(null, null);
     const namespace = this.#namespaces.get(service.namespace);
     if (namespace === undefined) return;
     namespace.services.delete(service.name);
@@ -89,24 +94,16 @@ export class Catalog {
    * its own is never forgotten, because an operator has set them.
    */
   noteEmptiness(service: Service, now: number): void {
-    this.#empty.delete(service);
+    this.empty.delete(service);
     service.emptySince = service.instanceCount === 0 ? now : null;
     this.queueIfEmpty(service);
+    if (service.emptySince !== null && service.owner !== null) this.emptiedBy.add(service.owner);
   }
 
   /** At load: in order of (emptySince, revision). */
   queueIfEmpty(service: Service): void {
-    if (service.emptySince !== null && service.settings === null) this.#empty.set(service, service);
-  }
-
-  /** Services that can be forgotten. */
-  get emptyCount(): number {
-    return this.#empty.size;
-  }
-
-  /** The service that has been empty for longest. */
-  oldestEmpty(): Service | null {
-    return this.#empty.oldest();
+    if (service.emptySince !== null && service.settings === null)
+      this.empty.set(service, service, service.owner, bytesOfService(service));
   }
 
   /** Sorted by name, from the first one that is not below `from`. */

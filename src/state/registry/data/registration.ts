@@ -44,6 +44,8 @@ export class Registration extends Recorded {
   checkDeadlines = noDeadlines;
   /** The name of the token that registered it. */
   owner: string | null = null;
+  /** The name of the token that set its override. */
+  overrideOwner: string | null = null;
   /**
    * The change that made the instance what it is; null once events and history have dropped it. The stored record keeps
    * it until it is written anew.
@@ -76,11 +78,12 @@ export class Registration extends Recorded {
   }
 
   override recordValue(): readonly unknown[] {
-    const { slot, connection, change, owner } = this;
+    const { slot, connection, change, owner, overrideOwner } = this;
     const suspicion = this.suspicion === null ? null : [this.suspicion.cause, this.suspicion.lastRenewal];
     const instance = instanceFields(this.instance);
     const fields = [slot, connection, suspicion, instance];
     const all = this.instance.checks.length === 0 ? fields : [...fields, this.checkDeadlines];
+    if (overrideOwner !== null) return [...all, change?.fieldsInInstance() ?? null, owner, overrideOwner];
     if (owner !== null) return [...all, change?.fieldsInInstance() ?? null, owner];
     return change === null ? all : [...all, change.fieldsInInstance()];
   }

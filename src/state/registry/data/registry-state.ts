@@ -12,7 +12,7 @@ import { never, type Registration } from "./registration.ts";
 export class RegistryState extends SharedState {
   readonly catalog = new Catalog(this.usage);
   readonly histories = new HistoryBudget(this.changed, this.usage);
-  readonly retainedOverrides = new RetainedOverrides(this.changed);
+  readonly retainedOverrides: RetainedOverrides = new RetainedOverrides(this);
   /** The slots of instances whose override has an end, by that time. */
   readonly overrideEnds = new DueHeap(
     (left, right) => this.leases.incarnationOf(left) - this.leases.incarnationOf(right),

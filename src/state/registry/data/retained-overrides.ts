@@ -4,14 +4,16 @@
  * has expired waits here too, for registryLimits.drainKeptMs.
  *
  * They are kept as long as empty services, within registryLimits.overridesRetained and overridesRetainedBytes.
+ * Those of one token take no more than its quota.
  */
 
 import type { FieldReader } from "../../../base/lib/message-pack.ts";
 import { overrideFields, readOverride } from "../codec.ts";
 import { registryLimits } from "../limits.ts";
 import type { Drain, InstanceKey, Override } from "../model.ts";
-import { type ChangedRecords, numberKey, Recorded } from "../../common/records.ts";
-import { AgedMap } from "../../../base/lib/aged-map.ts";
+import { numberKey, Recorded } from "../../common/records.ts";
+import { FairQueue } from "../../common/fair-queue.ts";
+import type { SharedState } from "../../common/shared-state.ts";
 import { isInForce } from "../../common/versions.ts";
 import { overrideBytes } from "../size.ts";
 import { keyText } from "./registration.ts";
@@ -21,6 +23,8 @@ export interface Decisions {
   readonly override: Override | null;
   readonly drain: Drain | null;
   readonly session: string | null;
+  /** The token that they count for: it has set the override, or else registered the instance. */
+  readonly owner: string | null;
 }
 
 export class RetainedOverride extends Recorded {
@@ -49,39 +53,45 @@ export class RetainedOverride extends Recorded {
   }
 
   override recordValue(): readonly unknown[] {
-    const { override, drain, session } = this.decisions;
-    const drained = drain === null ? [] : [drain.reason, session];
-    return [this.key, this.retainedAt, override && overrideFields(override), ...drained];
+    const { override, drain, session, owner } = this.decisions;
+    const fields = [this.key, this.retainedAt, override && overrideFields(override)];
+    if (owner !== null) return [...fields, drain?.reason ?? null, drain && session, owner];
+    return drain === null ? fields : [...fields, drain.reason, session];
   }
 
   static read(revision: number, fields: FieldReader): RetainedOverride {
     const key = fields.text();
     const retainedAt = fields.integer();
     const override = fields.nestedOrNull("override", readOverride);
-    const drain = fields.hasMore() ? { reason: fields.text() } : null;
-    const session = drain === null ? null : fields.textOrNull();
-    return new RetainedOverride(key, { override, drain, session }, retainedAt, revision);
+    const next = (): string | null => (fields.hasMore() ? fields.textOrNull() : null);
+    const [reason, session, owner] = [next(), next(), next()];
+    const drain = reason === null ? null : { reason };
+    return new RetainedOverride(key, { override, drain, session, owner }, retainedAt, revision);
   }
 }
 
 export class RetainedOverrides {
-  readonly #changed: ChangedRecords;
-  readonly #byKey = new AgedMap<string, RetainedOverride>();
+  readonly #state: SharedState;
+  readonly #byKey: FairQueue<string, RetainedOverride>;
   #bytes = 0;
 
-  constructor(changed: ChangedRecords) {
-    this.#changed = changed;
+  constructor(state: SharedState) {
+    this.#state = state;
+    this.#byKey = new FairQueue("retainedOverrides", state.usage);
   }
 
   retain(retained: RetainedOverride): void {
     this.load(retained);
-    this.#changed.put(retained);
-    const oldest = this.#byKey.oldest();
-    if (this.#byKey.size > registryLimits.overridesRetained && oldest !== null) this.#drop(oldest);
-    if (!isInForce("overridesCount", this.#changed)) return;
+    const { changed, quotas } = this.#state;
+    changed.put(retained);
+    const { owner } = retained.decisions;
+    const surplus = () => (owner === null ? null : this.#byKey.oldestBeyond(owner, quotas.bytesOf(owner)));
+    for (let one = surplus(); one !== null; one = surplus()) this.#drop(one);
+    if (this.#byKey.size > registryLimits.overridesRetained) this.#drop(this.#byKey.oldestOfLargestShare()!);
+    if (!isInForce("overridesCount", changed)) return;
     // An earlier release may have left more. Then this only keeps it from growing, and age does the rest.
     const bytesMax = Math.max(registryLimits.overridesRetainedBytes, this.#bytes - retained.bytes);
-    while (this.#bytes > bytesMax) this.#drop(this.#byKey.oldest()!);
+    while (this.#bytes > bytesMax) this.#drop(this.#byKey.oldestOfLargestShare()!);
   }
 
   /** Takes the decisions for an instance that comes back, without those that have ended meanwhile. */
@@ -90,16 +100,16 @@ export class RetainedOverrides {
     const retained = this.#byKey.get(keyText(key));
     if (retained === null) return null;
     this.#drop(retained);
-    const { override, drain, session } = retained.decisions;
+    const { override, drain, session, owner } = retained.decisions;
     const endsAt = override?.endsAt ?? null;
     const isOver = isTooOld(retained, now) || (endsAt !== null && endsAt <= now);
     const isDrainOver = retained.retainedAt <= now - registryLimits.drainKeptMs;
-    return { override: isOver ? null : override, drain: isDrainOver ? null : drain, session };
+    return { override: isOver ? null : override, drain: isDrainOver ? null : drain, session, owner };
   }
 
   /** At load: in order of revision. */
   load(retained: RetainedOverride): void {
-    this.#byKey.set(retained.key, retained);
+    this.#byKey.set(retained.key, retained, retained.decisions.owner, retained.bytes);
     this.#bytes += retained.bytes;
   }
 
@@ -111,7 +121,7 @@ export class RetainedOverrides {
   #drop(retained: RetainedOverride): void {
     this.#byKey.delete(retained.key);
     this.#bytes -= retained.bytes;
-    this.#changed.remove(retained);
+    this.#state.changed.remove(retained);
   }
 }
 

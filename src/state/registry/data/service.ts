@@ -13,7 +13,7 @@ import { Recorded } from "../../common/records.ts";
 import type { Usage } from "../../common/usage.ts";
 import type { Registration } from "./registration.ts";
 import type { DepartedInstance, InstanceCounts, ServiceSummary } from "../view.ts";
-import { bytesOfInstance } from "../size.ts";
+import { bytesOfInstance, bytesOfService, bytesOfSettings, overrideBytes } from "../size.ts";
 import { SortedByName } from "../../../base/lib/sorted-by-name.ts";
 
 /** The period in which expiries are counted together. The first expiry after its end opens the next one. */
@@ -35,8 +35,10 @@ export class Service extends Recorded {
   revision = 0;
   /** Cluster time since when it has no instance; null while it has one. */
   emptySince: number | null = null;
-  /** Null for the defaults. */
+  /** Null for the defaults. Only `changeSettings` changes them. */
   settings: ServiceSettings | null = null;
+  /** The token that it counts for while it has settings or is empty: it has set them, or had the last instance. */
+  owner: string | null = null;
   window: ProtectionWindow | null = null;
   /** Instances that stay listed only because of mass-expiry protection. */
   protectedCount = 0;
@@ -103,11 +105,33 @@ export class Service extends Recorded {
     this.#count(registration, 1);
   }
 
-  /** Call it together with a change of the instance, which writes the record. */
-  changeOwner(registration: Registration, owner: string | null): void {
-    if (owner === registration.owner) return;
+  /** Settings keep a service for ever, so they count with all of it. */
+  get settingsBytes(): number {
+    return this.settings === null ? 0 : bytesOfService(this) + bytesOfSettings(this.settings);
+  }
+
+  changeSettings(settings: ServiceSettings | null, owner: string | null): void {
+    this.#countSettings(-1);
+    this.settings = settings;
+    this.owner = owner;
+    this.#countSettings(1);
+  }
+
+  #countSettings(sign: 1 | -1): void {
+    if (this.settings !== null)
+      this.#usage.add({ namespace: null, token: this.owner }, 0, sign * this.settingsBytes);
+  }
+
+  /** The caller writes the record of the registration. */
+  changeOwner(
+    registration: Registration,
+    owner: string | null,
+    overrideOwner = registration.overrideOwner,
+  ): void {
+    if (owner === registration.owner && overrideOwner === registration.overrideOwner) return;
     this.#count(registration, -1);
     registration.owner = owner;
+    registration.overrideOwner = overrideOwner;
     this.#count(registration, 1);
   }
 
@@ -141,10 +165,16 @@ export class Service extends Recorded {
     return null;
   }
 
-  #count({ instance, owner }: Registration, difference: 1 | -1): void {
+  #count({ instance, owner, overrideOwner }: Registration, difference: 1 | -1): void {
     const bytes = difference * bytesOfInstance(instance);
     this.bytes += bytes;
     this.#usage.add({ namespace: this.namespace, token: owner }, difference, bytes);
+    if (overrideOwner !== null && instance.override !== null)
+      this.#usage.add(
+        { namespace: null, token: overrideOwner },
+        0,
+        difference * overrideBytes(instance.override),
+      );
     const status = statusOf(instance);
     this.#counts.total += difference;
     this.#counts[status] += difference;
@@ -164,7 +194,8 @@ export class Service extends Recorded {
       this.emptySince,
       this.settings === null ? null : settingsFields(this.settings),
       window === null ? null : [window.startedAt, window.base, window.removed],
-      ...(this.firstRevision === 0 ? [] : [this.firstRevision]),
+      ...(this.firstRevision === 0 && this.owner === null ? [] : [this.firstRevision]),
+      ...(this.owner === null ? [] : [this.owner]),
     ];
   }
 
@@ -172,9 +203,10 @@ export class Service extends Recorded {
   read(fields: FieldReader): void {
     this.revision = fields.integer();
     this.emptySince = fields.integerOrNull();
-    this.settings = fields.nestedOrNull("settings", readSettings);
+    const settings = fields.nestedOrNull("settings", readSettings);
     this.window = fields.nestedOrNull("window", readWindow);
     this.firstRevision = fields.hasMore() ? fields.integer() : 0;
+    this.changeSettings(settings, fields.hasMore() ? this.#usage.sharedName(fields.text()) : null);
   }
 }
 
