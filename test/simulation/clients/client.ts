@@ -123,7 +123,11 @@ export class Client {
       member,
       patienceMs(callTimeoutMs),
       (answer) => {
-        const options = { timeoutMs: callTimeoutMs, idempotencyKey: task.idempotencyKey, by: name, origin };
+        const { idempotencyKey } = task;
+        const by = idempotencyKey === null ? name : task.name;
+        if (idempotencyKey !== null)
+          checkers.outcomes.taken(name, { by, member: member.id, at: member.process!.wallMs() });
+        const options = { timeoutMs: callTimeoutMs, idempotencyKey, by, origin };
         member.replica?.writes.submit(task.command, options, (end) => {
           this.#writeEnded(name, member, end);
           this.#checkDeclared(name, task.command, end);
