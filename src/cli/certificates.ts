@@ -7,6 +7,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
+import { accessRights } from "../base/lib/access-token.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { changeTokens, newToken } from "./token-file.ts";
 
@@ -72,9 +73,10 @@ export function makeTokens(folder: string): void {
   const file = join(folder, "tokens.json");
   if (existsSync(file)) return;
   const { token, sha256 } = newToken();
-  const rights = ["read", "write", "operate"] as const;
   writeFileSync(join(folder, "client.token"), `${token}\n`, { mode: 0o600 });
-  changeTokens(file, () => [{ name: "client", sha256, rights, namespace: null, servicePrefix: null }]);
+  changeTokens(file, () => [
+    { name: "client", sha256, rights: accessRights, namespace: null, servicePrefix: null },
+  ]);
 }
 
 function openssl(...args: readonly string[]): void {

@@ -4,7 +4,7 @@ import { InvalidArgumentError, type Command } from "commander";
 import {
   accessRights,
   hasNamespaces,
-  parseSelector,
+  parseSelectors,
   selectorRule,
   type AccessRight,
   type AccessToken,
@@ -83,9 +83,9 @@ function usage(message: string): CommandFailure {
 }
 
 function selectorsIn(text: string, before: readonly Selected[] = []): readonly Selected[] {
-  const selected = parseSelector(text);
+  const selected = parseSelectors(text);
   if (selected === null) throw new InvalidArgumentError(`It must be ${selectorRule}.`);
-  return [...before, selected];
+  return [...before, ...selected];
 }
 
 function rightsIn(text: string): readonly AccessRight[] {

@@ -25,17 +25,20 @@ export class Anonymous {
   }
 
   #load(stored: AnonymousGrants): void {
-    const { grants, networks } = stored;
+    const { grants, networks, defaultNamespace } = stored;
     this.#stored = stored;
     this.#networks = networks.length === 0 ? null : new Networks(networks.filter(isNetwork));
-    this.#ofPrograms = identityWith(grants);
+    this.#ofPrograms = identityWith(grants, defaultNamespace);
     // The grants are for programs that cannot send a token. A person at the console can log in.
-    this.#ofBrowsers = identityWith(grants.map((grant) => ({ ...grant, right: "read" })));
+    this.#ofBrowsers = identityWith(
+      grants.map((grant) => ({ ...grant, right: "read" })),
+      defaultNamespace,
+    );
   }
 }
 
-function identityWith(grants: readonly Grant[]): Identity {
+function identityWith(grants: readonly Grant[], defaultNamespace?: string): Identity {
   const allowed = { rights: [], namespace: null, servicePrefix: null, grants };
   const token = { name: anonymousName, sha256: new Uint8Array(), ...allowed };
-  return { token, rights: new Rights(grantsOf(allowed)) };
+  return { token, rights: new Rights(grantsOf(allowed), defaultNamespace) };
 }

@@ -34,6 +34,7 @@ import type {
 import type { Following, Selection, Sink } from "./follow/selection.ts";
 import { mayUseLease, withWriterLimits } from "./lease-owners.ts";
 import type { Policy } from "./policy.ts";
+import { withoutLookalikes } from "./provider-keys.ts";
 import { resourceInWords, Rights, serviceResource, type Resource } from "./rights.ts";
 import type { RunningMember } from "./running-member.ts";
 import type { Slot } from "./slot.ts";
@@ -128,7 +129,7 @@ export class AdmittedCaller implements Caller {
   }
 
   get namespace(): string {
-    return this.rights.onlyNamespace ?? "default";
+    return this.rights.defaultNamespace;
   }
 
   must(right: Need[0], resource: Resource): void {
@@ -214,9 +215,7 @@ export class AdmittedCaller implements Caller {
     command: Command,
     { timeoutMs = timeouts.writeMsDefault, idempotencyKey = null }: WriteLimits = {},
   ): Promise<CommandResult> {
-    if (this.rights !== Rights.all)
-      for (const [right, resource] of needsOf(command, this.#onServices)) this.must(right, resource);
-    const limited = this.rights === Rights.all ? command : withWriterLimits(command, this);
+    const limited = this.rights === Rights.all ? command : this.#permitted(command);
     if (this.#host.pause.isRecent) await this.#mustStillWait();
     const { protocol, address } = this.request;
     const options = { timeoutMs, idempotencyKey, by: this.name, origin: { protocol, address } };
@@ -226,6 +225,13 @@ export class AdmittedCaller implements Caller {
       if (!one.ok && (one.code === "forbidden" || one.code === "storage_full"))
         this.#host.refusals.add(this.request, this.name, one.code, one.detail);
     return result;
+  }
+
+  /** The command as this token may submit it. Throws `forbidden`. */
+  #permitted(given: Command): Command {
+    const command = given.kind === "transaction" ? withoutLookalikes(this, given) : given;
+    for (const [right, resource] of needsOf(command, this.#onServices, this)) this.must(right, resource);
+    return withWriterLimits(command, this);
   }
 
   update<Result>(subject: string, attempt: () => Promise<Result>, limits: WriteLimits = {}): Promise<Result> {

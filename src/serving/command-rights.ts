@@ -1,34 +1,38 @@
 /** The rights that a command needs. Every write of a limited token is checked here, whatever its protocol. */
 
-import type { KeyRange, Operation, TransactionParts } from "../state/keyspace/model.ts";
+import type { KeyRange, Operation, Put, TransactionParts } from "../state/keyspace/model.ts";
 import type { AccessRight } from "../base/lib/access-token.ts";
 import type { Command } from "../state/machine/commands.ts";
 import { isProbe } from "../state/registry/checks.ts";
+import { isNode, type InstanceKey } from "../state/registry/model.ts";
+import type { Caller } from "./contract.ts";
 import { rangeResource } from "./key-resources.ts";
+import { marks } from "./legacy/untyped-checks.ts";
+import { servicesAt, servicesBeside } from "./provider-keys.ts";
 import { clusterResource, serviceResource, type Resource } from "./rights.ts";
 
 /** `see`: any right on the resource is enough. */
 export type Need = readonly [right: AccessRight | "see", resource: Resource];
 
+type Writer = Pick<Caller, "core" | "rights">;
+
 /**
  * `onServices`: the right for changes of services. The request's policy chooses it, because protocols differ in who
  * may override an instance.
  */
-export function needsOf(command: Command, onServices: AccessRight): readonly Need[] {
+export function needsOf(command: Command, onServices: AccessRight, by: Writer): readonly Need[] {
   switch (command.kind) {
     case "register": {
       const service = serviceResource(command);
       const isProbed =
         command.monitoring?.checks.some(({ definition }) => isProbe(definition)) ??
         Boolean(command.health?.checks);
+      const needs: Need[] = [[onServices, service], ...needsOfAddress(by, command, command.declared)];
       // A probe makes members open connections.
-      return isProbed
-        ? [
-            [onServices, service],
-            ["check", service],
-          ]
-        : [[onServices, service]];
+      return isProbed ? [...needs, ["check", service]] : needs;
     }
+    case "patch":
+      return [[onServices, serviceResource(command)], ...needsOfAddress(by, command, command.changes)];
     case "setSettings": {
       const rights = command.changes.check ? [onServices, "check" as const] : [onServices];
       return rights.map((right) => [right, serviceResource(command)]);
@@ -36,7 +40,6 @@ export function needsOf(command: Command, onServices: AccessRight): readonly Nee
     case "reportChecks":
       return command.reports.map((key) => [onServices, serviceResource(key)]);
     case "renewOne":
-    case "patch":
     case "deregister":
     case "setOverride":
     case "removeService":
@@ -44,9 +47,9 @@ export function needsOf(command: Command, onServices: AccessRight): readonly Nee
     case "presence":
       return command.instances.map((key) => [onServices, serviceResource(key)]);
     case "batch":
-      return command.operations.flatMap((operation) => needsOf(operation, onServices));
+      return command.operations.flatMap((operation) => needsOf(operation, onServices, by));
     case "transaction":
-      return needsOfTransaction(command);
+      return needsOfTransaction(by, command);
     case "grantLease":
     case "renewLease":
     case "revokeLease":
@@ -65,27 +68,74 @@ export function needsOf(command: Command, onServices: AccessRight): readonly Nee
   }
 }
 
-/** The rights that both branches need, whichever is taken. */
-function needsOfTransaction({ compare, success, failure }: TransactionParts): readonly Need[] {
-  return [...onKeys("see", compare), ...[...success, ...failure].flatMap(needsOfOperation)];
+/** Eureka's clients find a service by these, and ignore case. */
+const virtualAddresses = ["rollcall.eureka.vipAddress", "rollcall.eureka.secureVipAddress"];
+/** No address. Spring Cloud sends `unknown` for a program without a name. */
+const noAddresses = ["", "unknown"];
+
+/** The other services whose consumers arrive at this instance's address. */
+export function needsOfAddress(
+  { core }: Writer,
+  key: InstanceKey,
+  {
+    host,
+    metadata,
+  }: {
+    readonly host?: string | undefined;
+    readonly metadata?: readonly (readonly [string, string | null])[] | null | undefined;
+  },
+): readonly Need[] {
+  const needs = (metadata ?? [])
+    .filter(([name]) => virtualAddresses.includes(name))
+    .flatMap(([, addresses]) => (addresses ?? "").split(",").map(folded))
+    .filter((service) => !noAddresses.includes(service) && service !== folded(key.service))
+    .map((service): Need => ["write", serviceResource({ namespace: key.namespace, service })]);
+  const { view } = core.own;
+  if (!isNode(key) || host === undefined || view.instance(key)?.declared.host === host) return needs;
+  // A Consul service without an address of its own has that of its node.
+  const moved = view
+    .instancesOn(key.id)
+    .filter(({ declared }) => declared.host !== host && declared.metadata.some(isAtNode));
+  return [...needs, ...moved.map((one): Need => ["write", serviceResource(one)])];
 }
 
-function needsOfOperation(operation: Operation): readonly Need[] {
+/** As Java compares them: some letters have the same capital. */
+function folded(name: string): string {
+  return name.toUpperCase().toLowerCase();
+}
+
+function isAtNode([key, facts]: readonly [string, string]): boolean {
+  return key === marks.service && facts.includes('"isAtNode":true');
+}
+
+/** The rights that both branches need, whichever is taken. */
+function needsOfTransaction(by: Writer, { compare, success, failure }: TransactionParts): readonly Need[] {
+  return [...onKeys("see", compare), ...[...success, ...failure].flatMap((one) => needsOfOperation(by, one))];
+}
+
+function needsOfOperation(by: Writer, operation: Operation): readonly Need[] {
   switch (operation.kind) {
     case "branch":
-      return needsOfTransaction(operation);
+      return needsOfTransaction(by, operation);
     case "check":
       return onKeys("see", operation.comparisons);
     case "read":
       return onKeys("see", [operation]);
     case "delete":
-      return onKeys("write", [operation]);
-    case "put": {
-      const { instance } = operation;
-      const onKey = onKeys("write", [operation]);
-      return instance === undefined ? onKey : [...onKey, ["write", serviceResource(instance)]];
-    }
+    case "put":
+      return [...onKeys("write", [operation]), ...needsOfProviderKey(by, operation)];
   }
+}
+
+/** The services whose consumers read a key that is written or deleted. */
+export function needsOfProviderKey(
+  by: Writer,
+  key: Pick<Put, "name" | "value" | "instance">,
+): readonly Need[] {
+  const announced = key.instance === undefined ? [] : [serviceResource(key.instance)];
+  const atPath = servicesAt(key);
+  const read = atPath.length > 0 ? atPath : servicesBeside(by, key);
+  return [...announced, ...read].map((service) => ["write", service]);
 }
 
 function onKeys(right: Need[0], ranges: readonly KeyRange[]): readonly Need[] {

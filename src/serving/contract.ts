@@ -170,6 +170,8 @@ export interface Core {
   withoutSecret(request: IncomingRequest): Identity;
   /** The tokens of --auth-tokens-file. The others are in the replicated state. */
   readonly fileTokens: readonly AccessToken[];
+  /** The rights of every token, and the anonymous ones. */
+  allRights(): Iterable<Rights>;
   /** The length of a pause of this process that has just ended. 0 if there was none. */
   readonly recentPauseMs: number;
   /** What the member's operator should know. Empty until the member runs. */

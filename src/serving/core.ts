@@ -24,6 +24,7 @@ import { policies, type Policy } from "./policy.ts";
 import { RunningMember } from "./running-member.ts";
 import { Slot } from "./slot.ts";
 import { nobody, unlimited, reader, type Identity } from "./identity.ts";
+import type { Rights } from "./rights.ts";
 import { Tokens, stillStarting } from "./tokens.ts";
 import { RefusalLog, notAllowed } from "./refusals.ts";
 import { Retries } from "./update.ts";
@@ -216,6 +217,10 @@ export class MemberCore implements ServingCore {
 
   get hasTokens(): boolean {
     return !this.#tokens.isOpen;
+  }
+
+  allRights(): Iterable<Rights> {
+    return this.#tokens.allRights();
   }
 
   get fileTokens(): readonly AccessToken[] {

@@ -31,7 +31,8 @@ export function rangeResource({ name, end }: KeyRange): Resource | null {
   while (shared < name.length && name[shared] === end[shared]) shared += 1;
   // The range of a prefix ends with its last byte plus one.
   const isPrefix = end.length === shared + 1 && end.charCodeAt(shared) === name.charCodeAt(shared) + 1;
-  return keyResource(name.slice(0, isPrefix ? shared + 1 : shared));
+  const resource = keyResource(name.slice(0, isPrefix ? shared + 1 : shared));
+  return resource && { ...resource, isPrefix: true };
 }
 
 function keys(name: string): Resource {

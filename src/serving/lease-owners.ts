@@ -3,6 +3,7 @@
  * token or an operator ends it.
  */
 
+import { anyGroup, type Grant } from "../base/lib/access-token.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
 import type { WriterLimits } from "../state/keyspace/commands.ts";
 import type { Command } from "../state/machine/commands.ts";
@@ -29,15 +30,31 @@ export function mayUseLease(writer: Writer, owner: string | null): boolean {
 }
 
 /** Undefined for a token that may write all keys and all services, or no keys. */
-export function writerLimitsOf({ name, ownNames, rights }: Writer): WriterLimits | undefined {
+export function writerLimitsOf({
+  name,
+  ownNames,
+  rights,
+  view,
+}: Writer & Pick<Caller, "view">): WriterLimits | undefined {
   if (name === null || !rights.has("write", "keys")) return undefined;
   // Keys announce instances only in this namespace.
   const services = (service: string) => serviceResource({ namespace: "default", service });
   if (rights.may("write", allKeysResource) && rights.may("write", services(""))) return undefined;
-  const servicePrefixes = rights.grants
-    .filter(({ on, prefix }) => on === "services" && rights.may("write", services(prefix)))
-    .map(({ prefix }) => prefix);
-  return { servicePrefixes: [...new Set(servicePrefixes)], leaseOwners: usableOwners({ ownNames }) };
+  const writing = rights.grants.filter(
+    ({ right, on, namespace }) =>
+      right === "write" && on === "services" && (namespace ?? "default") === "default",
+  );
+  const namesOf = (grants: readonly Grant[]): string[] => [
+    ...new Set(
+      grants.map(({ prefix }) => (prefix.startsWith(anyGroup) ? prefix.slice(anyGroup.length) : prefix)),
+    ),
+  ];
+  const serviceNames = namesOf(writing.filter(({ isExact }) => isExact));
+  return {
+    servicePrefixes: namesOf(writing.filter(({ isExact }) => !isExact)),
+    leaseOwners: usableOwners({ ownNames }),
+    ...(serviceNames.length > 0 && isInForce("exactGrants", view) && { serviceNames }),
+  };
 }
 
 /** Adds the rights that only the state machine can check. */

@@ -2,21 +2,28 @@
 
 import {
   accessRights,
+  anyGroup,
+  coversName,
   grantsInWords,
   grantsOf,
-  hasNamespaces,
+  includes,
+  onlyNamespaceOf,
   resourceKinds,
   type AccessRight,
   type Grant,
   type ResourceKind,
 } from "../base/lib/access-token.ts";
+import { isReserved } from "../base/lib/reserved.ts";
+import { nodesPlace } from "../state/registry/model.ts";
 
 export interface Resource {
   readonly kind: ResourceKind;
   /** Null for keys and the cluster, and for all namespaces at once. */
   readonly namespace: string | null;
-  /** Grants are prefixes, so a right on a name is also one on all names that begin with it. */
+  /** Empty for all. */
   readonly name: string;
+  /** It stands for all names that begin with `name`, so a grant of an exact name does not cover it. */
+  readonly isPrefix?: boolean;
 }
 
 export function serviceResource(of: { readonly namespace: string; readonly service: string }): Resource {
@@ -37,19 +44,27 @@ export class Rights {
   readonly isLimited: boolean;
   /** The namespace that the token is limited to; null if it covers several, or none. */
   readonly onlyNamespace: string | null;
+  /** The namespace of requests that name none. */
+  readonly defaultNamespace: string;
   readonly #seeing: readonly Grant[];
+  /** Whether it may change every service, or look at the cluster. No team's token does. */
+  readonly #isClusterWide: boolean;
 
-  constructor(grants: readonly Grant[]) {
+  /** `defaultNamespace`: the one that the cluster has stored with the token. */
+  constructor(grants: readonly Grant[], defaultNamespace?: string) {
     this.grants = grants.map((grant) =>
       grant.on === "keys" ? { ...grant, prefix: withoutFirstSlash(grant.prefix) } : grant,
     );
     const reading = this.grants.filter(({ right }) => right === "read");
     this.#seeing = reading.length > 0 ? reading : this.grants;
+    this.#isClusterWide = grants.some(
+      ({ right, on, namespace, prefix }) =>
+        on === "cluster" || (on === "services" && right === "write" && namespace === null && prefix === ""),
+    );
     this.words = grantsInWords(grants);
     this.isLimited = !resourceKinds.every((kind) => this.sees({ kind, namespace: null, name: "" }));
-    const named = grants.filter(({ on }) => hasNamespaces(on));
-    const [only, ...others] = new Set(named.map(({ namespace }) => namespace));
-    this.onlyNamespace = others.length === 0 ? (only ?? null) : null;
+    this.onlyNamespace = onlyNamespaceOf(grants);
+    this.defaultNamespace = defaultNamespace ?? this.onlyNamespace ?? "default";
   }
 
   /** Equal for all tokens that see the same, for the keys of caches. */
@@ -63,12 +78,21 @@ export class Rights {
 
   /** Whether these rights allow everything that the others allow. */
   includes(others: Rights): boolean {
-    return others.grants.every((grant) => this.may(grant.right, resourceOf(grant)));
+    return others.grants.every((grant) => this.#includes(this.grants, grant, others));
   }
 
   /** Whether these rights see everything of this kind that the others see. */
   seesAllOf(others: Rights, kind: ResourceKind): boolean {
-    return others.#seeing.every((grant) => grant.on !== kind || this.sees(resourceOf(grant)));
+    const seeing = this.#seeing.map(asReading);
+    return others.#seeing.every(
+      (grant) => grant.on !== kind || this.#includes(seeing, asReading(grant), others),
+    );
+  }
+
+  #includes(own: readonly Grant[], grant: Grant, of: Rights): boolean {
+    const isOfAllServices = grant.on === "services" && grant.namespace === null && grant.prefix === "";
+    if (isOfAllServices && of.#isClusterWide && !this.#isClusterWide) return false;
+    return own.some((one) => includes(one, grant));
   }
 
   seesSameServices(others: Rights): boolean {
@@ -81,31 +105,43 @@ export class Rights {
   }
 
   may(right: AccessRight, resource: Resource): boolean {
-    return this.grants.some((grant) => grant.right === right && covers(grant, resource));
+    return this.grants.some((grant) => grant.right === right && this.#covers(grant, resource));
   }
 
   /** Whether the token may read the resource. Without any right to read, a write may still look at what it changes. */
   sees(resource: Resource): boolean {
-    return this.#seeing.some((grant) => covers(grant, resource));
+    return this.#seeing.some((grant) => this.#covers(grant, resource));
   }
 
-  /** The prefixes of all names that begin with the name of `resource`, and that the token sees. */
+  /**
+   * Where to look for the names that begin with the name of `resource`, and that the token sees. With an exact name or
+   * with any group, a prefix also has names that the token does not see.
+   */
   prefixesWithin(resource: Resource): readonly string[] {
-    if (this.sees(resource)) return [resource.name];
+    if (this.sees({ ...resource, isPrefix: true })) return [resource.name];
     return this.#seeing
-      .filter((grant) => grant.prefix.startsWith(resource.name))
-      .filter((grant) => covers(grant, { ...resource, name: grant.prefix }))
-      .map(({ prefix }) => prefix);
+      .filter((grant) => this.#reaches(grant, resource))
+      .map(({ on, prefix }) => (on === "services" && prefix.startsWith(anyGroup) ? resource.name : prefix))
+      .filter((prefix) => prefix.startsWith(resource.name));
+  }
+
+  #covers(grant: Grant, resource: Resource): boolean {
+    return this.#reaches(grant, resource) && coversName(grant, resource);
+  }
+
+  /** Whether the grant is about this kind and this namespace. */
+  #reaches({ right, on, namespace, prefix }: Grant, resource: Resource): boolean {
+    if (on !== resource.kind || (namespace !== null && namespace !== resource.namespace)) return false;
+    if (namespace !== null || on !== "services" || !isReserved(resource.namespace ?? "")) return true;
+    // Our own records. Nodes are part of Consul's catalog, which every consumer reads.
+    if (resource.namespace === nodesPlace.namespace)
+      return right === "read" || prefix === "" || prefix === nodesPlace.service;
+    return prefix === "" && this.#isClusterWide;
   }
 }
 
-function resourceOf({ on, namespace, prefix }: Grant): Resource {
-  return { kind: on, namespace, name: prefix };
-}
-
-function covers({ on, namespace, prefix }: Grant, resource: Resource): boolean {
-  if (on !== resource.kind || (namespace !== null && namespace !== resource.namespace)) return false;
-  return resource.name.startsWith(prefix);
+function asReading(grant: Grant): Grant {
+  return { ...grant, right: "read" };
 }
 
 /** ZooKeeper's paths begin with a slash, Consul's keys do not, and etcd has both. One grant covers all three. */

@@ -126,6 +126,13 @@ export class Tokens {
     return (this.#storedTokens?.named(name) ?? null) !== null;
   }
 
+  *allRights(): Generator<Rights> {
+    for (const { rights } of this.#byName.values()) yield rights;
+    for (const stored of this.#storedTokens?.all() ?? [])
+      yield this.#identityOf(stored, stored.secret)?.rights ?? Rights.none;
+    yield new Rights(this.#storedTokens?.anonymous?.grants ?? []);
+  }
+
   /** Whether a stored token has changed or expired since the last call. */
   haveChanged(): boolean {
     const stored = this.#storedTokens;
@@ -167,7 +174,7 @@ export class Tokens {
     const { name, grants } = stored;
     const sha256 = Buffer.from(secret.digest, "hex");
     const token = { name, sha256, rights: [], namespace: null, servicePrefix: null, grants };
-    const identity = { token, rights: new Rights(grantsOf(token)) };
+    const identity = { token, rights: new Rights(grantsOf(token), stored.defaultNamespace) };
     this.#stored.set(stored, identities.set(secret, identity));
     return identity;
   }

@@ -265,7 +265,12 @@ export class View implements MachineView {
 
   #servicesSeen(namespace: string, page = allServices): readonly ServiceSummary[] {
     const prefixes = this.#caller.rights.prefixesWithin(serviceResource({ namespace, service: page.prefix }));
-    const found = prefixes.flatMap((prefix) => this.#all.services(namespace, { ...page, prefix }));
+    const found = prefixes.flatMap((prefix) => {
+      if (this.#caller.rights.sees({ ...serviceResource({ namespace, service: prefix }), isPrefix: true }))
+        return this.#all.services(namespace, { ...page, prefix });
+      const all = this.#all.services(namespace, { ...allServices, prefix, after: page.after });
+      return all.filter(({ name }) => this.#seesService({ namespace, service: name }));
+    });
     const byName = new Map(found.map((service) => [service.name, service]));
     return [...byName.keys()]
       .sort()

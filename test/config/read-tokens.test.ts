@@ -59,3 +59,11 @@ test.each(wrong)(
     expect(() => read(given)).not.toThrow(/hunter2|secret/);
   },
 );
+
+test("a list that was written as one grant stays one grant, with a warning", () => {
+  const doubts: string[] = [];
+  const text = JSON.stringify({ tokens: [{ name: "a", sha256, grants: { write: ["services:a-, keys"] } }] });
+  const [token] = readTokens({ path: "tokens.json", text, doubt: (one) => doubts.push(one) });
+  expect(token?.grants).toMatchObject([{ on: "services", prefix: "a-, keys" }]);
+  expect(doubts).toEqual([expect.stringContaining('"services:a-, keys" as one grant of the token a')]);
+});

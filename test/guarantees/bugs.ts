@@ -112,7 +112,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   tokenNamespace: {
     name: "every token uses the default namespace",
     file: "serving/caller.ts",
-    find: 'this.rights.onlyNamespace ?? "default"',
+    find: "this.rights.defaultNamespace",
     replace: '"default"',
     caughtBy: "Consul",
     error: /403 The token "staging" may not read the service "default\/web"/,
@@ -160,10 +160,18 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   teams: {
     name: "a grant covers every name",
     file: "serving/rights.ts",
-    find: "return resource.name.startsWith(prefix);",
-    replace: "return true;",
+    find: " && coversName(grant, resource);",
+    replace: ";",
     caughtBy: "ZooKeeper",
     error: /expected 'accepted' to be 'denied'/,
+  },
+  foreignAddresses: {
+    name: "only the instance that a key announces needs a right",
+    file: "serving/command-rights.ts",
+    find: "[...announced, ...read]",
+    replace: "announced",
+    caughtBy: "ZooKeeper",
+    error: /to B's service: expected 'accepted' to be 'denied'/,
   },
   exhaustion: {
     name: "a full pool refuses every token",

@@ -66,6 +66,7 @@ export type Guarantee =
   | "subscriptionMetrics"
   | "consumers"
   | "teams"
+  | "foreignAddresses"
   | "exhaustion"
   | "manyWriters";
 

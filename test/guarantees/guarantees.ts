@@ -14,6 +14,7 @@ import { timeouts } from "../../src/serving/limits.ts";
 import { deregister, register } from "../support/commands.ts";
 import { aRequest } from "../support/local-core.ts";
 import type { LocalMember } from "../support/local-member.ts";
+import { detours, sharedGrants } from "./detours.ts";
 import { host, type Driver, type Guarantee, type Lacking } from "./driver.ts";
 import type { Refusal } from "./refusal.ts";
 import { admin, aToken, aWorld, type Protocol, type Side, type World } from "./world.ts";
@@ -525,6 +526,21 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
         "of a",
         "of b",
       ]);
+    },
+  },
+
+  foreignAddresses: {
+    sentence: "team A cannot make B's consumers call an address of its choice",
+    needs: ["provide"],
+    cases: ({ title }) => ["a registration", ...Object.keys(detours[title] ?? {})],
+    check: async (driver, protocol, way) => {
+      const team = (name: string): AccessToken =>
+        aToken(name, { read: ["services"], write: [`services:${name}-`, ...sharedGrants] });
+      const { leader } = await worldOf(driver, protocol, { more: [team("a"), team("b")] });
+      const [a, b] = [leader.at(protocol, "a"), leader.at(protocol, "b")];
+      const detour = detours[driver.title]?.[way] ?? ((at, service) => driver.provide(at, service, 9));
+      expect(await outcomeOf(driver, detour(a, "a-web", a)), "to its own service").toBe("accepted");
+      expect(await outcomeOf(driver, detour(a, "b-web", b)), "to B's service").toBe("denied");
     },
   },
 

@@ -6,6 +6,8 @@
 import {
   accessRights,
   parseGrants,
+  parseSelectors,
+  selectorOf,
   selectorRule,
   type AccessRight,
   type AccessToken,
@@ -36,6 +38,12 @@ export function readTokens({
   const tokens = list.map((given, i) =>
     token(given, `token ${i + 1} in line ${lineOf("tokens", i)}`, problems),
   );
+  // Reading it as a list would widen a token that is in use.
+  for (const { name, grants = [] } of tokens)
+    for (const text of grants.map(selectorOf).filter((one) => parseSelectors(one)?.length !== 1))
+      doubt?.(
+        `${path} has "${text}" as one grant of the token ${name}. If it is a list, put each item in its own quotes.`,
+      );
   for (const unique of ["name", "sha256"] as const) {
     const values = list.map(({ [unique]: value }) =>
       unique === "sha256" && typeof value === "string" ? value.toLowerCase() : value,

@@ -1,6 +1,7 @@
 /** The rights of a bearer token. The token itself is never kept, only its digest. */
 
 import { isName } from "./names.ts";
+import { isReserved } from "./reserved.ts";
 
 export const accessRights = ["read", "write", "operate", "check", "admin"] as const;
 
@@ -41,6 +42,26 @@ export interface Grant {
   readonly namespace: string | null;
   /** How the name of the service, the key, or the data id of the configuration begins. Empty for all. */
   readonly prefix: string;
+  /** `prefix` is the whole name. Only for services and configurations. */
+  readonly isExact?: true;
+}
+
+/** Before the name of a service in a grant: in any Nacos group, or in none. No group has this name. */
+export const anyGroup = "*@@";
+
+/** Some names: one, or with `isPrefix` all that begin like it. */
+interface Names {
+  readonly name: string;
+  readonly isPrefix?: boolean;
+}
+
+/** Whether the grant covers all these names, whatever its namespace. */
+export function coversName({ on, prefix, isExact }: Grant, { name, isPrefix }: Names): boolean {
+  if (isExact && isPrefix === true) return false;
+  const isGrouped = on === "services" && prefix.startsWith(anyGroup);
+  const wanted = isGrouped ? prefix.slice(anyGroup.length) : prefix;
+  const matches = (one: string): boolean => (isExact ? one === wanted : one.startsWith(wanted));
+  return matches(name) || (isGrouped && name.includes("@@") && matches(name.slice(name.indexOf("@@") + 2)));
 }
 
 export interface AccessToken {
@@ -81,31 +102,54 @@ export function grantsOf(token: Omit<AccessToken, "name" | "sha256">): readonly 
   );
 }
 
-function includes(wide: Grant, narrow: Grant): boolean {
+/** Whether one grant allows everything that the other allows. */
+export function includes(wide: Grant, narrow: Grant): boolean {
   if (wide.right !== narrow.right || wide.on !== narrow.on) return false;
-  return (
-    (wide.namespace === null || wide.namespace === narrow.namespace) && narrow.prefix.startsWith(wide.prefix)
-  );
+  const isSameScope = wide.namespace === narrow.namespace;
+  // A grant without a namespace does not always cover our own records.
+  if (!isSameScope && (wide.namespace !== null || isReserved(narrow.namespace!))) return false;
+  if (narrow.prefix.startsWith(anyGroup) && wide.prefix !== "" && !wide.prefix.startsWith(anyGroup))
+    return false;
+  // This prefix covers Consul's nodes in their own namespace, and a shorter one does not.
+  if (narrow.namespace === null && narrow.prefix === "nodes" && wide.prefix !== "" && wide.prefix !== "nodes")
+    return false;
+  return coversName(wide, { name: narrow.prefix, isPrefix: !narrow.isExact });
 }
 
-/** The resources of a grant as the command line takes them: `[NAMESPACE/]KIND[:PREFIX]`. */
-export function selectorOf({ on, namespace, prefix }: Omit<Grant, "right">): string {
-  return `${namespace === null ? "" : `${namespace}/`}${on}${prefix === "" ? "" : `:${prefix}`}`;
+/** The resources of a grant as the command line takes them: `[NAMESPACE/]KIND[:PREFIX]` or `[NAMESPACE/]KIND=NAME`. */
+export function selectorOf({ on, namespace, prefix, isExact }: Omit<Grant, "right">): string {
+  const names = prefix === "" ? "" : `${isExact ? "=" : ":"}${prefix}`;
+  return `${namespace === null ? "" : `${namespace}/`}${on}${names}`;
 }
 
 export const selectorRule =
-  "services, keys, configurations, cluster or audit. A prefix follows a colon, as in keys:shop/. Services and configurations may have a namespace before them, as in team-a/services";
+  "services, keys, configurations, cluster or audit. A prefix follows a colon, as in keys:shop/. Services and configurations may have an exact name, as in services=web, and a namespace before them, as in team-a/services. Each item of a list needs its kind";
 
-const selectorPattern = new RegExp(`^(?:([^/]+)/)??(${grantKinds.join("|")})(?::(.{1,512}))?$`, "u");
+const selectorPattern = new RegExp(`^(?:([^/]+)/)??(${grantKinds.join("|")})(?:([:=])(.{1,512}))?$`, "u");
 
 /** The inverse of `selectorOf`. Null if the text is not valid. */
 export function parseSelector(text: string): Omit<Grant, "right"> | null {
-  const [, namespace = null, kind, prefix = ""] = selectorPattern.exec(text) ?? [];
+  const [, namespace = null, kind, sign, prefix = ""] = selectorPattern.exec(text) ?? [];
   const on = grantKinds.find((one) => one === kind);
   if (on === undefined || ((on === "cluster" || on === "audit") && prefix !== "")) return null;
   if (namespace !== null && !(hasNamespaces(on) && isName(namespace))) return null;
+  if (sign === "=")
+    return hasNamespaces(on) && !prefix.endsWith("*") ? { on, namespace, prefix, isExact: true } : null;
   // A star at the end can only mean "and all that begin like this".
   return { on, namespace, prefix: prefix.replace(/\*$/, "") };
+}
+
+/** What a person has typed: one selector, or a list with commas or spaces. Null if it is neither. */
+export function parseSelectors(text: string): readonly Omit<Grant, "right">[] | null {
+  const items = text
+    .split(/[\s,]+/)
+    .filter(Boolean)
+    .map(parseSelector);
+  const valid = items.filter((item) => item !== null);
+  if (valid.length > 0 && valid.length === items.length) return valid;
+  // The prefix of keys may have a space.
+  const whole = valid.length === 1 && !text.includes(",") ? parseSelector(text.trim()) : null;
+  return whole?.on === "keys" ? [whole] : null;
 }
 
 /** Grants as the token file and the API have them: selectors by right, such as `{"write": ["keys:shop/"]}`. */
@@ -132,6 +176,44 @@ export function parseGrants(value: unknown): readonly Grant[] | null {
     }
   }
   return grants;
+}
+
+/** `parseGrants` for what a person has typed, after `parseSelectors` has accepted each text. */
+export function typedGrants(typed: {
+  readonly [right: string]: readonly string[] | undefined;
+}): readonly Grant[] {
+  return accessRights.flatMap((right) =>
+    (typed[right] ?? []).flatMap((text) => parseSelectors(text) ?? []).map((one) => ({ right, ...one })),
+  );
+}
+
+/** The namespace that the grants are limited to; null if they cover several, or none. */
+export function onlyNamespaceOf(grants: readonly Grant[]): string | null {
+  const named = grants.filter(({ on }) => hasNamespaces(on));
+  const [only, ...others] = new Set(named.map(({ namespace }) => namespace));
+  return others.length === 0 ? (only ?? null) : null;
+}
+
+/**
+ * The namespace of a stored token's requests that name none. It stays while the token can use it as before, so that an
+ * added grant moves no running program. Otherwise it is the only one that the token may write, or else read.
+ */
+export function defaultNamespaceOf(
+  grants: readonly Grant[],
+  before: { readonly grants: readonly Grant[]; readonly defaultNamespace?: string } | null,
+): string {
+  if (before !== null) {
+    const kept = before.defaultNamespace ?? onlyNamespaceOf(before.grants) ?? "default";
+    const isThere = ({ on, namespace }: Grant): boolean => hasNamespaces(on) && (namespace ?? kept) === kept;
+    const [had, has] = [before.grants.filter(isThere), grants.filter(isThere)];
+    if (had.some(isWriting) ? has.some(isWriting) : had.length > 0 && has.length > 0) return kept;
+  }
+  const writing = grants.filter((grant) => isWriting(grant) && !isReserved(grant.namespace ?? ""));
+  return onlyNamespaceOf(grants) ?? onlyNamespaceOf(writing) ?? "default";
+}
+
+function isWriting({ right }: Grant): boolean {
+  return right === "write";
 }
 
 /** Such as "read services; write services:a-, keys:a/". */

@@ -78,7 +78,7 @@ export function putNode(
   return put(call, { ...nodesPlace, id: name }, node, present, changes);
 }
 
-/** The services without an address of their own follow their node, which the token was allowed to change. */
+/** The services without an address of their own follow their node, and the token was allowed to move them. */
 export async function moveServices(call: ConsulCall, node: string, host: string): Promise<void> {
   const { unrestricted } = call.caller;
   for (const service of await restOfWriteInTurns(allOn(call, node), null)) {

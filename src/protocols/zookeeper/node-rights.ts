@@ -6,10 +6,12 @@
  */
 
 import type { DescribedInstance, Key } from "../../state/keyspace/model.ts";
+import { needsOfProviderKey } from "../../serving/command-rights.ts";
+import { servicesBelow } from "../../serving/provider-keys.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { serviceResource, withoutFirstSlash, type Resource } from "../../serving/rights.ts";
 import { announcesVisibleService, seesService } from "../common/keys/visible-keys.ts";
-import { isMadeFromInstance, pathOf } from "./tree.ts";
+import { isMadeFromInstance, nodeName, pathOf } from "./tree.ts";
 
 /** The node with everything below it. */
 function subtree(path: string): Resource {
@@ -42,7 +44,12 @@ export function mustSee(caller: Caller, path: string): void {
 export function mustWrite(caller: Caller, path: string, instance?: DescribedInstance): void {
   if (caller.name === null) return;
   caller.must("write", subtree(path));
-  if (instance !== undefined) caller.must("write", serviceResource(instance));
+  for (const need of needsOfProviderKey(caller, { name: nodeName(path), instance })) caller.must(...need);
+}
+
+/** For a node that gets an ACL, or is ephemeral. Either can keep the providers below it from their consumers. */
+export function mustControl(caller: Caller, path: string): void {
+  for (const service of servicesBelow(path)) caller.must("write", service);
 }
 
 export function mayWrite({ rights }: Caller, path: string): boolean {

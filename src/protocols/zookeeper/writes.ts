@@ -6,6 +6,7 @@ import type { MachineView } from "../../state/machine/view.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { linkSessionsPath } from "../../base/lib/link-marks.ts";
 import { writerLimitsOf } from "../../serving/lease-owners.ts";
+import { announcedBy } from "../../serving/provider-keys.ts";
 import { withOrigin } from "../common/keys/copied-keys.ts";
 import { describedInstance } from "../common/keys/described-instance.ts";
 import { stillDrained } from "../common/keys/drained-providers.ts";
@@ -21,7 +22,7 @@ import {
 import { writerOf, type Client } from "./client.ts";
 import { ZooKeeperError, type ZooKeeperErrorName } from "./errors.ts";
 import { JuteWriter, type JuteReader } from "../../base/lib/jute.ts";
-import { leadsToGrant, mayWrite, mustSee, mustWrite } from "./node-rights.ts";
+import { leadsToGrant, mayWrite, mustControl, mustSee, mustWrite } from "./node-rights.ts";
 import { operations } from "./operations.ts";
 import {
   accessListName,
@@ -172,11 +173,14 @@ function readCreate(operation: number, request: JuteReader, by: Client): Write {
   const lease = (kind & kinds.ephemeral) !== 0 ? by.session.name : "";
   const name = nodeName(path);
   const described = describedInstance(path.slice(1), data ?? noData, lease !== "");
-  const instance = withOrigin(described, () => linkOfSession(by, lease));
+  const instance = withOrigin(announcedBy(by.caller, { name, instance: described }), () =>
+    linkOfSession(by, lease),
+  );
   // Other teams may need the same parent, so it must stay, and be open.
   const isPlain = !isSequential && lease === "" && instance === undefined && isOpen(accessList);
   const isSharedParent = isPlain && leadsToGrant(by.caller, path);
   if (!isSharedParent) mustWrite(by.caller, isSequential ? `${path}0` : path, instance);
+  if (lease !== "" || !isOpen(accessList)) mustControl(by.caller, path);
   // Curator puts its address into parents. Other teams must not take that for their own data.
   const value = isSharedParent && !mayWrite(by.caller, path) ? noData : (data ?? noData);
   const steps: Step[] = [...mustExist(parent)];
@@ -260,7 +264,8 @@ function readSetData(request: JuteReader, by: Client): Write {
   const permit = permitOf(by, checkPath(path), permissions.write);
   // A node that this member has not seen yet may be ephemeral.
   const hasLease = by.registry.key(nodeName(path))?.lease !== "";
-  const described = describedInstance(path.slice(1), data ?? noData, hasLease);
+  const recognised = describedInstance(path.slice(1), data ?? noData, hasLease);
+  const described = announcedBy(by.caller, { name: nodeName(path), instance: recognised });
   mustWrite(by.caller, path, described);
   const instance = withOrigin(stillDrained(by.registry, nodeName(path), described), () =>
     linkOfSession(by, by.session.name),
@@ -283,6 +288,7 @@ function readSetAcl(request: JuteReader, by: Client): Write {
   const [path, wishedList, version] = [request.text(), readAccessList(request), request.int()];
   const permit = permitOf(by, checkPath(path), permissions.admin);
   mustWrite(by.caller, path);
+  mustControl(by.caller, path);
   const put = putAccessList(path, resolved(wishedList, path, by.identities));
   const { name } = put;
   // An open node has none, which counts as the first one.

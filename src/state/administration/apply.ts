@@ -1,6 +1,6 @@
 /** Applies the commands on tokens and quotas. */
 
-import type { Grant } from "../../base/lib/access-token.ts";
+import { defaultNamespaceOf, type Grant } from "../../base/lib/access-token.ts";
 import { anonymousName, needsToken } from "../../base/lib/anonymous.ts";
 import { hasAtMost } from "../../base/lib/characters.ts";
 import { isName, nameRule } from "../../base/lib/names.ts";
@@ -17,6 +17,7 @@ import {
   type SetQuota,
   type SetAnonymous,
 } from "./commands.ts";
+import { isInForce } from "../common/versions.ts";
 import type { StoredTokens } from "./tokens.ts";
 import { hasExpired, type Secret, type Token } from "./view.ts";
 
@@ -25,6 +26,7 @@ interface Context {
   readonly quotas: Quotas;
   /** Wall clock of the member that took the request, ms since 1970. */
   readonly at: number;
+  readonly commandVersion: number;
 }
 
 export function applyAdministration(context: Context, command: AdministrationCommand): AdministrationResult {
@@ -46,7 +48,8 @@ function carryOut(context: Context, command: AdministrationCommand): Failure | n
   return null;
 }
 
-function addToken({ tokens, at }: Context, { name, digest, grants, lifetimeMs }: AddToken): Failure | null {
+function addToken(context: Context, { name, digest, grants, lifetimeMs }: AddToken): Failure | null {
+  const { tokens, at } = context;
   if (!isName(name)) return failure("invalid_argument", `the name of a token must be ${nameRule}`);
   if (tokens.named(name) !== null)
     return failure("conflict", `the token ${name} exists already; rotate it, or remove it first`);
@@ -55,7 +58,7 @@ function addToken({ tokens, at }: Context, { name, digest, grants, lifetimeMs }:
   if (tokens.size >= administrationLimits.tokens)
     return failure("storage_full", `there are ${administrationLimits.tokens} tokens already; remove some`);
   const secret = secretOf(digest, at, lifetimeMs);
-  tokens.put({ name, grants, createdAt: at, lifetimeMs, secret, previous: null });
+  tokens.put({ name, ...granted(context, grants, null), createdAt: at, lifetimeMs, secret, previous: null });
   return null;
 }
 
@@ -75,7 +78,8 @@ function rotateToken(
   return null;
 }
 
-function changeToken({ tokens, at }: Context, token: Token, change: ChangeToken): Failure | null {
+function changeToken(context: Context, token: Token, change: ChangeToken): Failure | null {
+  const { tokens, at } = context;
   const { lifetime, endsPrevious } = change;
   const grants = change.grants ?? token.grants;
   const fault = grantsFault(grants) ?? durationFault(lifetime?.ms ?? null);
@@ -87,19 +91,36 @@ function changeToken({ tokens, at }: Context, token: Token, change: ChangeToken)
     expiresAt: Math.min(token.previous.expiresAt ?? at, secret.expiresAt ?? Infinity),
   };
   const lifetimeMs = lifetime === null ? token.lifetimeMs : lifetime.ms;
-  tokens.put({ ...token, grants, lifetimeMs, secret, previous: endsPrevious ? null : previous });
+  tokens.put({
+    ...token,
+    ...granted(context, grants, token),
+    lifetimeMs,
+    secret,
+    previous: endsPrevious ? null : previous,
+  });
   return null;
 }
 
-function setAnonymous({ tokens }: Context, { grants, networks }: SetAnonymous): Failure | null {
+function setAnonymous(context: Context, { grants, networks }: SetAnonymous): Failure | null {
+  const { tokens } = context;
   const { anonymousNetworks, networkChars } = administrationLimits;
   if (grants.some(needsToken))
     return failure("invalid_argument", "admin, and operate on the cluster, always need a token");
   if (networks.length > anonymousNetworks || networks.some(({ length }) => length > networkChars))
     return failure("invalid_argument", `give at most ${anonymousNetworks} networks, such as 10.0.0.0/8`);
   const fault = grants.length === 0 ? null : grantsFault(grants);
-  if (fault === null) tokens.setAnonymous(grants.length === 0 ? null : { grants, networks });
+  if (fault === null)
+    tokens.setAnonymous(
+      grants.length === 0 ? null : { ...granted(context, grants, tokens.anonymous), networks },
+    );
   return fault;
+}
+
+type Granted = Pick<Token, "grants" | "defaultNamespace">;
+
+function granted(context: Context, grants: readonly Grant[], before: Granted | null): Granted {
+  if (!isInForce("defaultNamespaces", context)) return { grants };
+  return { grants, defaultNamespace: defaultNamespaceOf(grants, before) };
 }
 
 function secretOf(digest: string, at: number, lifetimeMs: number | null): Secret {

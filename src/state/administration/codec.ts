@@ -62,19 +62,20 @@ export function readAdministration(
   }
 }
 
-export function anonymousFields({ grants, networks }: AnonymousGrants): readonly unknown[] {
-  return [grants.map(grantFields), networks];
+export function anonymousFields({ grants, networks, defaultNamespace }: AnonymousGrants): readonly unknown[] {
+  return [grants.map(grantFields), networks, ...(defaultNamespace === undefined ? [] : [defaultNamespace])];
 }
 
 export function readAnonymous(fields: FieldReader): AnonymousGrants {
   return {
     grants: fields.nested("grants", readGrants),
     networks: fields.list("networks", (item) => item.text()),
+    ...(fields.hasMore() && { defaultNamespace: fields.text() }),
   };
 }
 
-export function grantFields({ right, on, namespace, prefix }: Grant): readonly unknown[] {
-  return [right, on, namespace, prefix];
+export function grantFields({ right, on, namespace, prefix, isExact }: Grant): readonly unknown[] {
+  return [right, on, namespace, prefix, ...(isExact ? [true] : [])];
 }
 
 export function readGrants(fields: FieldReader): readonly Grant[] {
@@ -86,6 +87,7 @@ export function readGrants(fields: FieldReader): readonly Grant[] {
         on: grant.oneOf(grantKinds),
         namespace: grant.textOrNull(),
         prefix: grant.text(),
+        ...(grant.hasMore() && grant.boolean() && { isExact: true as const }),
       })),
     );
   return grants;

@@ -18,9 +18,10 @@ export class TokenRecord extends Recorded {
   }
 
   override recordValue(): readonly unknown[] {
-    const { name, grants, createdAt, lifetimeMs, secret, previous } = this.token;
+    const { name, grants, createdAt, lifetimeMs, secret, previous, defaultNamespace } = this.token;
     const secrets = [secret, previous].map((one) => one && [one.digest, one.expiresAt]);
-    return [name, grants.map(grantFields), createdAt, lifetimeMs, ...secrets];
+    const fields = [name, grants.map(grantFields), createdAt, lifetimeMs, ...secrets];
+    return defaultNamespace === undefined ? fields : [...fields, defaultNamespace];
   }
 
   static read(fields: FieldReader): TokenRecord {
@@ -31,6 +32,7 @@ export class TokenRecord extends Recorded {
       lifetimeMs: fields.integerOrNull(),
       secret: fields.nested("secret", readSecret),
       previous: fields.nestedOrNull("previous secret", readSecret),
+      ...(fields.hasMore() && { defaultNamespace: fields.text() }),
     });
   }
 }

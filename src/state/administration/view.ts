@@ -14,6 +14,8 @@ export interface Secret {
 export interface Token {
   readonly name: string;
   readonly grants: readonly Grant[];
+  /** For requests that name no namespace. Absent if the grants were set before the rule `defaultNamespaces`. */
+  readonly defaultNamespace?: string;
   /** Wall clock, ms since 1970. */
   readonly createdAt: number;
   /** The lifetime of each new secret. */
@@ -26,6 +28,8 @@ export interface Token {
 /** What requests without a token may do. Never changed, only replaced. */
 export interface AnonymousGrants {
   readonly grants: readonly Grant[];
+  /** As that of a token. */
+  readonly defaultNamespace?: string;
   /** Such as `10.0.0.0/8`. None stands for all addresses. */
   readonly networks: readonly string[];
 }

@@ -93,6 +93,10 @@ export const ruleVersions = {
   everythingCounts: 8,
   /** Tokens have shares of the leases and of what is retained, and their own idempotency keys. */
   poolShares: 8,
+  /** Grants and the limits of a writer may have exact names. */
+  exactGrants: 8,
+  /** A stored token has a default namespace, which outlasts a change of its grants. */
+  defaultNamespaces: 8,
   /** Members report which of their clients use TLS, and for how long their list is complete. */
   clientSecurity: 8,
   /** The audit trail folds repeats, is bounded for each token, records more, and can be granted by itself. */

@@ -89,7 +89,7 @@ function readTexts(fields: FieldReader): string[] {
 export function transactionFields(transaction: Transaction): unknown[] {
   const { session, limits } = transaction;
   const fields = partsFields(transaction);
-  if (limits !== undefined) fields.push(session ?? null, [limits.servicePrefixes, limits.leaseOwners]);
+  if (limits !== undefined) fields.push(session ?? null, limitsFields(limits));
   else if (session !== undefined) fields.push(session);
   return fields;
 }
@@ -101,8 +101,13 @@ export function readTransaction(fields: FieldReader): Transaction {
   return { kind: "transaction", compare, success, failure, session, limits };
 }
 
+function limitsFields({ servicePrefixes, leaseOwners, serviceNames }: WriterLimits): unknown[] {
+  return [servicePrefixes, leaseOwners, ...(serviceNames === undefined ? [] : [serviceNames])];
+}
+
 function readLimits(fields: FieldReader): WriterLimits {
-  return { servicePrefixes: readTexts(fields), leaseOwners: readTexts(fields) };
+  const limits = { servicePrefixes: readTexts(fields), leaseOwners: readTexts(fields) };
+  return fields.hasMore() ? { ...limits, serviceNames: readTexts(fields) } : limits;
 }
 
 function partsFields({ compare, success, failure }: TransactionParts): unknown[] {

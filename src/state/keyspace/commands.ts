@@ -19,6 +19,8 @@ export interface Transaction extends TransactionParts {
 export interface WriterLimits {
   /** A key that has registered an instance can be changed only if its service begins with one of these. */
   readonly servicePrefixes: readonly string[];
+  /** Or if its service is one of these. */
+  readonly serviceNames?: readonly string[];
   /** A key can be attached only to a lease of one of these owners, or to a lease without an owner. */
   readonly leaseOwners: readonly string[];
 }

@@ -155,11 +155,12 @@ class Run {
   /** Throws unless the writer may change the key, and attach it to the lease. */
   #mustBeAllowed(key: StoredKey | null, lease = ""): void {
     if (this.#limits === undefined) return;
-    const { servicePrefixes, leaseOwners } = this.#limits;
+    const { servicePrefixes, serviceNames = [], leaseOwners } = this.#limits;
     const owner = this.#keyspace.lease(lease)?.owner ?? null;
     if (owner !== null && !leaseOwners.includes(owner)) throw new Refused(foreignLease(lease));
     const service = key === null ? undefined : instanceOf(this.#context, key)?.instance.service;
-    if (service === undefined || servicePrefixes.some((prefix) => service.startsWith(prefix))) return;
+    if (service === undefined || serviceNames.includes(service)) return;
+    if (servicePrefixes.some((prefix) => service.startsWith(prefix))) return;
     const reason = `the key announces an instance of ${JSON.stringify(service)}, which the token may not write`;
     throw new Refused(failure("forbidden", reason));
   }

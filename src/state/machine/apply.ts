@@ -183,7 +183,11 @@ function applyCommand(context: EntryContext, command: Command): CommandResult {
     case "setQuota":
     case "recordAction": {
       const { machine, state, envelope } = context;
-      return applyAdministration({ tokens: machine.tokens, quotas: state.quotas, at: envelope.at }, command);
+      const { commandVersion } = state.counters;
+      return applyAdministration(
+        { tokens: machine.tokens, quotas: state.quotas, at: envelope.at, commandVersion },
+        command,
+      );
     }
   }
 }

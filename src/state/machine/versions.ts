@@ -24,6 +24,8 @@ export function versionOf(command: Command): number {
     return ruleVersions.anonymousGrants;
   if ("grants" in command && command.grants?.some(({ on }) => on === "audit"))
     return ruleVersions.auditByToken;
+  if ("grants" in command && command.grants?.some(({ isExact }) => isExact)) return ruleVersions.exactGrants;
+  if (command.kind === "transaction" && command.limits?.serviceNames) return ruleVersions.exactGrants;
   if (isAdministration(command)) return ruleVersions.administration;
   if (usesTypedChecks(command)) return ruleVersions.typedChecks;
   if (usesDrains(command)) return ruleVersions.lastingDrains;

@@ -15,7 +15,9 @@ export function seesService(rights: Rights, service: string): boolean {
 
 /** It parses the key, because the instance may be gone by the time that a watch gets the change. */
 export function announcesVisibleService(rights: Rights, key: Key): boolean {
-  const described = key.lease === "" ? undefined : describedByKey(key);
+  // A key that only looks like a provider has registered nothing.
+  const isOrdinary = key.lease === "" || ("incarnation" in key && key.incarnation === 0);
+  const described = isOrdinary ? undefined : describedByKey(key);
   return described !== undefined && seesService(rights, described.service);
 }
 

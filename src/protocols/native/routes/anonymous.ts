@@ -2,7 +2,7 @@
 
 import { anonymousGrants } from "../../../api/schemas.ts";
 import type { Json } from "../../../api/types.ts";
-import { grantsJson, parseGrants } from "../../../base/lib/access-token.ts";
+import { grantsJson, typedGrants } from "../../../base/lib/access-token.ts";
 import { isNetwork, networkRule } from "../../../base/net/networks.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { listOf, strict, text } from "../../../serving/input/schema-parts.ts";
@@ -50,7 +50,7 @@ export const putAnonymous: Endpoint = write({
   responses,
   handle: async ({ caller, body: given, write: submit }) => {
     const { networks = [] } = given;
-    await submit({ kind: "setAnonymous", grants: parseGrants(given.grants) ?? [], networks });
+    await submit({ kind: "setAnonymous", grants: typedGrants(given.grants), networks });
     return json(200, storedJson(caller));
   },
 });

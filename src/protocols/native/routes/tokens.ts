@@ -10,9 +10,9 @@ import {
   accessRights,
   grantsJson,
   grantsOf,
-  parseGrants,
-  parseSelector,
+  parseSelectors,
   selectorRule,
+  typedGrants,
   type AccessToken,
 } from "../../../base/lib/access-token.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
@@ -28,12 +28,14 @@ import { policies } from "../../../serving/policy.ts";
 const { tokenMsMax, grantsPerToken } = administrationLimits;
 const overlapMsDefault = 86_400_000;
 
-const selector = text(1_024).refine((one) => parseSelector(one) !== null, {
+const selector = text(1_024).refine((one) => parseSelectors(one) !== null, {
   error: `must be ${selectorRule}`,
 });
 export const grants = strict(
   Object.fromEntries(accessRights.map((right) => [right, listOf(selector, 0, grantsPerToken).optional()])),
-).describe("For each right, the resources that it covers: `[NAMESPACE/]KIND[:PREFIX]`.");
+).describe(
+  "For each right, the resources that it covers: `[NAMESPACE/]KIND[:PREFIX]`, or `[NAMESPACE/]KIND=NAME`.",
+);
 const lifetimeMs = integer(1, tokenMsMax, "milliseconds").nullable();
 const sha256 = pattern(/^[0-9a-f]{64}$/, "must be 64 lower-case hexadecimal digits")
   .optional()
@@ -102,7 +104,7 @@ export const addToken: Endpoint = write({
       );
     mustNotBeInFile(caller, given.name);
     const { digest, ...secret } = secretFor(caller, given.sha256);
-    const command = { name: given.name, digest, grants: parseGrants(given.grants) ?? [] };
+    const command = { name: given.name, digest, grants: typedGrants(given.grants) };
     await submit({ kind: "addToken", ...command, lifetimeMs: given.lifetimeMs ?? null });
     return json(201, { ...stored(caller, given.name), ...secret });
   },
@@ -148,7 +150,7 @@ export const changeToken: Endpoint = write({
     await submit({
       kind: "changeToken",
       name: params.name,
-      grants: change.grants === undefined ? null : (parseGrants(change.grants) ?? []),
+      grants: change.grants === undefined ? null : typedGrants(change.grants),
       lifetime: change.lifetimeMs === undefined ? null : { ms: change.lifetimeMs },
       endsPrevious: change.endPrevious ?? false,
     });

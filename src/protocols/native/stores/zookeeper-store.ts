@@ -4,7 +4,8 @@ import { keyRoots, prefixRange, type KeyRange } from "../../../state/keyspace/mo
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { allKeysResource, keyResource } from "../../../serving/key-resources.ts";
-import { serviceResource } from "../../../serving/rights.ts";
+import { needsOfProviderKey } from "../../../serving/command-rights.ts";
+import { announcedBy } from "../../../serving/provider-keys.ts";
 import { describedInstance } from "../../common/keys/described-instance.ts";
 import { hasPermission, permissions, tokenIdentities } from "../../zookeeper/access-lists.ts";
 import { writerOf, unscopedView } from "../../zookeeper/client.ts";
@@ -69,8 +70,8 @@ function hasKeys(caller: Caller, range: KeyRange): boolean {
 function creation(caller: Caller, path: string, value: Uint8Array): Change {
   const name = nodeName(path);
   caller.must("write", keyResource(name)!);
-  const announced = describedInstance(path.slice(1), value, false);
-  if (announced !== undefined) caller.must("write", serviceResource(announced));
+  const instance = announcedBy(caller, { name, instance: describedInstance(path.slice(1), value, false) });
+  for (const need of needsOfProviderKey(caller, { name, instance })) caller.must(...need);
   const parentPath = parentOf(path);
   const parent = unscopedView(caller).key(nodeName(parentPath));
   if (parent === null && parentPath !== "/")
