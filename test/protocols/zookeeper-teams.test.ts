@@ -183,3 +183,14 @@ test.each([
   await expect(logInBySasl(client, user, password)).rejects.toThrow("authFailed");
   await client.closed();
 });
+
+test("a login by SASL is no client without a token, and stays when the anonymous grants are closed", async () => {
+  const { leader, connect, a } = await twoTeams();
+  await leader.ask("PUT", "/v1/anonymous", { grants: { read: ["services"] } });
+  const [fresh, continued] = [await connect(), await connect(a)];
+  for (const client of [fresh, continued]) await logInBySasl(client, "a", "a");
+  expect(await (await leader.ask("GET", "/v1/clients?without=token")).json()).toMatchObject({ clients: [] });
+  expect(leader.member.registry.lease(sessionName(fresh.session.id))?.owner).toBe("a");
+  await leader.ask("DELETE", "/v1/anonymous");
+  await createAll(fresh, "/teams", "/teams/a");
+});

@@ -262,7 +262,7 @@ export class Connection implements Watcher {
     bytes: Buffer,
     response: JuteWriter,
   ): Promise<void> {
-    if (!session.isClaimed && operation !== operations.auth)
+    if (!session.isClaimed && operation !== operations.auth && operation !== operations.sasl)
       await this.#claim(session, this.#login.withoutToken());
     switch (operation) {
       case operations.ping:
