@@ -1,5 +1,7 @@
 /** Requests to the member that serves this page. The page sends none to other servers. */
 
+import { consoleHeader } from "../base/lib/anonymous.ts";
+
 /**
  * The address of the member as this browser reaches it, without a slash at its end. A proxy may serve it below a path.
  * The script of this page is in the folder `console` there.
@@ -41,7 +43,7 @@ export interface Request {
 /** Resolves with every successful response. Rejects with an ApiError. */
 export async function send(path: string, request: Request = {}): Promise<Response> {
   const { method = "GET", body, accept = "application/json", signal } = request;
-  const headers = new Headers({ accept });
+  const headers = new Headers({ accept, [consoleHeader]: "1" });
   const known = token.get();
   if (known !== null) headers.set("authorization", `Bearer ${known}`);
   if (body !== undefined) headers.set("content-type", body instanceof Blob ? body.type : "application/json");

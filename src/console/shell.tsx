@@ -81,7 +81,9 @@ export function Shell({ app }: { readonly app: App }) {
         </nav>
         <ClusterState app={app} />
         {token.get() !== null && app.live.access !== null && <LogOut app={app} />}
-        {app.live.access?.name === anonymousName && <LogIn app={app} />}
+        {app.live.access?.name === anonymousName && app.live.trouble?.error.code !== "unauthenticated" && (
+          <LogIn app={app} />
+        )}
       </header>
       <Banner app={app} />
       <main id="main" tabIndex={-1}>

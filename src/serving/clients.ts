@@ -3,6 +3,7 @@
  */
 
 import { AgedMap } from "../base/lib/aged-map.ts";
+import { anonymousName } from "../base/lib/anonymous.ts";
 import { joinNames, serviceNameChars } from "../base/lib/names.ts";
 import type { ClientsQuery, SeenClient, ClientsReport } from "../cluster/replica/ports.ts";
 import type { IncomingRequest } from "./request.ts";
@@ -10,7 +11,7 @@ import { serviceResource, type Rights } from "./rights.ts";
 
 /** A `Caller`, or what a protocol without tokens knows of its client. */
 export interface Requester {
-  readonly request: Pick<IncomingRequest, "protocol" | "address" | "isEncrypted">;
+  readonly request: Pick<IncomingRequest, "protocol" | "address" | "isEncrypted" | "isConsole">;
   /** The name of the token. */
   readonly name: string | null;
   readonly rights: Rights;
@@ -91,10 +92,11 @@ export class Clients {
     return held([client, ...this.#usesOf(client, requester.rights, consumed)]);
   }
 
-  report(query: ClientsQuery): ClientsReport {
+  report(query: ClientsQuery, hasTokens: boolean): ClientsReport {
     const security = {
       completeMs: performance.now() - this.#completeSinceMs,
       tlsOptional: this.#tlsOptional,
+      hasTokens,
     };
     return { clients: this.list(query), security };
   }
@@ -115,8 +117,9 @@ export class Clients {
     });
   }
 
-  #clientOf({ request, name: token }: Omit<Requester, "rights">): Client {
+  #clientOf({ request, name }: Omit<Requester, "rights">): Client {
     const { protocol, address, isEncrypted = null } = request;
+    const token = name === anonymousName && request.isConsole === true ? null : name;
     const key = `${protocol} ${address} ${isEncrypted} ${token ?? ""}`;
     const atMs = performance.now();
     const known = this.#clients.get(key);

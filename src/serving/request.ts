@@ -25,6 +25,8 @@ export interface IncomingRequest {
    * protocols without TLS, such as DNS, and for the member's own requests.
    */
   readonly isEncrypted?: boolean;
+  /** Whether it says that it comes from the console. This gives no rights. */
+  readonly isConsole?: boolean;
   readonly output: Output;
   /** Called only if a token is needed. Null for a protocol without tokens, whose clients may read everything. */
   credentials(): Credentials | null;

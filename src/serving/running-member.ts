@@ -31,7 +31,7 @@ export class RunningMember {
     this.cursor = new Cursor(core, member);
     this.#stopEvents = member.onEvents((events) => this.cursor.wake(events.length));
     member.setWatchProgress((revision, budgetMs, done) => whenSent(this, { revision, budgetMs }, done));
-    member.setLocalClients((query) => core.clients.report(query));
+    member.setLocalClients((query) => core.clients.report(query, core.hasTokens));
     const startedAtMs = performance.now();
     member.setServingReport(() => ({
       isReady: core.readiness().every(({ ok }) => ok),

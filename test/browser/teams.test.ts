@@ -126,3 +126,38 @@ test("a team sees its own part, is told what it may not see, and needs no token 
   await page.getByRole("link", { name: "pay/a" }).click();
   expect(await page.getByLabel("Value").isEditable()).toBe(false);
 });
+
+test("with anonymous grants a visitor reads, logs in for more, and sees who comes without a token", async (context) => {
+  const { page, url, statusOf } = await setUp(context);
+  await statusOf("admin", "PUT", "/v1/anonymous", { grants: { write: ["services"] } });
+  await statusOf("admin", "PUT", "/v1/services/web/instances/a", {
+    host: "10.0.0.1",
+    port: 80,
+    ttlMs: 600_000,
+  });
+  const click = (name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
+  await page.goto(url);
+  await page.getByRole("link", { name: "web up" }).click();
+  await expectShown(page.getByText("10.0.0.1:80"));
+  await expectAccessible(page);
+
+  await click("Log in");
+  await click("Go on without a token");
+  await click("Log in");
+  await logIn(page, "admin");
+  await page.getByRole("link", { name: "Cluster", exact: true }).click();
+  const withoutToken = page.getByRole("region", { name: "Clients without a token" });
+  // The visit itself does not count.
+  await expectShown(withoutToken.getByText("No client has come without a token"));
+  await fetch(`${url}/v1/services`);
+  await expectShown(withoutToken.getByText("@anonymous"));
+  await expectAccessible(page);
+
+  await click("Log out admin");
+  await expectShown(page.getByRole("button", { name: "Log in" }));
+  await page.getByRole("link", { name: "Services", exact: true }).click();
+  await expectShown(page.getByRole("link", { name: "web up" }));
+  await statusOf("admin", "DELETE", "/v1/anonymous");
+  await expectShown(page.getByRole("heading", { name: "This cluster asks for a token" }));
+  await logIn(page, "team");
+});

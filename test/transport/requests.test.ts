@@ -64,7 +64,7 @@ const replies: readonly PeerResponse[] = [
   {
     kind: "clients",
     clients: [seenClient, { ...seenClient, protocol: "etcd", isEncrypted: false }],
-    security: { completeMs: 2.5, tlsOptional: ["etcd"] },
+    security: { completeMs: 2.5, tlsOptional: ["etcd"], hasTokens: true },
   },
   {
     kind: "clusterStatus",

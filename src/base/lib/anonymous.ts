@@ -9,3 +9,6 @@ export const anonymousName = "@anonymous";
 export function needsToken({ right, on }: Pick<Grant, "right" | "on">): boolean {
   return right === "admin" || (right === "operate" && on === "cluster");
 }
+
+/** The console sends it. Its user can log in, so a visit is no reason to keep the anonymous grants. */
+export const consoleHeader = "rollcall-console";

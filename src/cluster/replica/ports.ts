@@ -201,6 +201,8 @@ export interface ClientsReport {
     readonly completeMs: number;
     /** The protocols whose port takes connections with and without TLS. */
     readonly tlsOptional: readonly string[];
+    /** False at a member that asks for no tokens, and so knows no names. */
+    readonly hasTokens: boolean;
   } | null;
 }
 

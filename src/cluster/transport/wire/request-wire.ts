@@ -185,14 +185,17 @@ function clientsFields({ clients, security }: ClientsReport): readonly unknown[]
     const fields = [protocol, address, token, idleMs, isSubscribed, isByName];
     return security === null || isEncrypted === null ? fields : [...fields, isEncrypted];
   });
-  return security === null ? [listed] : [listed, security.completeMs, security.tlsOptional];
+  return security === null
+    ? [listed]
+    : [listed, security.completeMs, security.tlsOptional, security.hasTokens];
 }
 
 function readClients(fields: FieldReader): ClientsReport {
   const clients = fields.list("clients", (item) => item.nested("client", readClient));
   if (!fields.hasMore()) return { clients, security: null };
   const completeMs = fields.number(0);
-  return { clients, security: { completeMs, tlsOptional: fields.list("protocols", (item) => item.text()) } };
+  const tlsOptional = fields.list("protocols", (item) => item.text());
+  return { clients, security: { completeMs, tlsOptional, hasTokens: fields.boolean() } };
 }
 
 function readClient(fields: FieldReader): SeenClient {

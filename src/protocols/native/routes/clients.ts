@@ -27,9 +27,6 @@ export const listClients: Endpoint = read({
   handle: async ({ caller, query: { limit, without } }) => {
     const byMember = await caller.cluster.clients(null);
     const seen = withoutDuplicateProbes(seenBy(byMember));
-    // A member that asks for no tokens knows no names.
-    const hasNoToken = ({ token, isEncrypted }: Seen): boolean =>
-      token === anonymousName || (!caller.core.hasTokens && isEncrypted !== null);
     const isPlain = ({ isEncrypted }: Seen): boolean => isEncrypted === false;
     const shown = without === undefined ? seen : seen.filter(without === "token" ? hasNoToken : isPlain);
     const tlsOptional = new Set([...byMember.values()].flatMap((one) => one?.security?.tlsOptional ?? []));
@@ -60,12 +57,22 @@ export const listConsumers: Endpoint = read({
   },
 });
 
-type Seen = SeenClient & { readonly member: string };
+interface Seen extends SeenClient {
+  readonly member: string;
+  /** Whether that member asks for no tokens, and so knows no names. */
+  readonly isMemberOpen: boolean;
+}
 
 function seenBy(byMember: ClientsByMember): readonly Seen[] {
-  return [...byMember.keys()]
-    .sort()
-    .flatMap((member) => byMember.get(member)?.clients.map((client) => ({ ...client, member })) ?? []);
+  return [...byMember.keys()].sort().flatMap((member) => {
+    const report = byMember.get(member);
+    const isMemberOpen = report?.security?.hasTokens === false;
+    return report?.clients.map((client) => ({ ...client, member, isMemberOpen })) ?? [];
+  });
+}
+
+function hasNoToken({ token, isEncrypted, isMemberOpen }: Seen): boolean {
+  return token === anonymousName || (isMemberOpen && isEncrypted !== null);
 }
 
 function keyOf({ protocol, address, isEncrypted, token }: SeenClient): string {
@@ -82,7 +89,8 @@ function withoutDuplicateProbes(seen: readonly Seen[]): readonly Seen[] {
   }
   // A health check from the same address may go on after the client has moved to TLS.
   return seen.filter(
-    (one) => one.token !== null || (idleMs.get(keyOf(one)) ?? Infinity) > one.idleMs + 1_000,
+    (one) =>
+      one.token !== null || one.isMemberOpen || (idleMs.get(keyOf(one)) ?? Infinity) > one.idleMs + 1_000,
   );
 }
 

@@ -13,6 +13,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { TLSSocket } from "node:tls";
+import { consoleHeader } from "../../../base/lib/anonymous.ts";
 import { shorten } from "../../../base/lib/characters.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { isCallerGone } from "../../../base/net/caller-gone.ts";
@@ -124,6 +125,10 @@ class ServedExchange implements Exchange, ServedRequest {
 
   get status(): number {
     return this.measuredStatus ?? this.response.statusCode;
+  }
+
+  get isConsole(): boolean {
+    return this.request.headers[consoleHeader] !== undefined;
   }
 
   credentials(): Credentials {
