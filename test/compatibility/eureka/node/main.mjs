@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Eureka } from "eureka-js-client";
 
 const [command, name] = process.argv.slice(2);
+const registry = process.argv.at(-1).replace(/^(?!https:)/, "http://");
 
 const server = createServer((request, response) => response.end(name));
 await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -20,7 +21,7 @@ const client = new Eureka({
     leaseInfo: { durationInSecs: 3 },
   },
   eureka: {
-    serviceUrls: { default: [`http://${process.argv.at(-1)}/eureka/apps/`] },
+    serviceUrls: { default: [`${registry}/eureka/apps/`] },
     registerWithEureka: command === "provide",
     heartbeatInterval: 1_000,
     registryFetchInterval: 200,

@@ -68,9 +68,10 @@ func optionsFor(addresses []string) (vo.NacosClientParam, error) {
 		constant.WithNotLoadCacheAtStart(true),
 		// Otherwise the last provider never leaves.
 		constant.WithUpdateCacheWhenEmpty(true),
-		constant.WithUsername("any"),
-		constant.WithPassword(os.Getenv("TOKEN")),
 	)
+	if token := os.Getenv("TOKEN"); token != "" {
+		client.Username, client.Password = "any", token
+	}
 	if scheme == "https" {
 		client.TLSCfg = *constant.NewTLSConfig(constant.WithCA(os.Getenv("CA_FILE"), ""))
 	}

@@ -1,5 +1,6 @@
 """Providers and a consumer that find each other with kazoo (https://kazoo.readthedocs.io)."""
 
+import json
 import os
 import sys
 import time
@@ -15,7 +16,9 @@ SERVICE = "/services/compatibility"
 
 def connect(registry):
     timeout = int(os.environ.get("SESSION_MS", "3000")) / 1000
-    client = KazooClient(hosts=registry, timeout=timeout, auth_data=[("digest", f"any:{os.environ['TOKEN']}")])
+    token, authority = os.environ.get("TOKEN"), os.environ.get("CA_FILE")
+    login = [("digest", f"any:{token}")] if token else []
+    client = KazooClient(hosts=registry, timeout=timeout, auth_data=login, use_ssl=bool(authority), ca=authority)
     client.start()
     return client
 
@@ -32,12 +35,15 @@ def provide(name, client):
 
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     Thread(target=server.serve_forever, daemon=True).start()
-    path = f"{SERVICE}/127.0.0.1:{server.server_port}"
+    address = f"127.0.0.1:{server.server_port}"
+    path = f"{SERVICE}/{address}"
+    # In Curator's format, so that the node is also an instance.
+    instance = {"name": "compatibility", "id": address, "address": "127.0.0.1", "port": server.server_port}
     while True:
         try:
             client.ensure_path(SERVICE)
             if client.exists(path) is None:
-                client.create(path, ephemeral=True)
+                client.create(path, json.dumps(instance).encode(), ephemeral=True)
         except KazooException as error:
             print(repr(error), flush=True)
         time.sleep(0.5)
