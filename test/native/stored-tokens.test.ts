@@ -197,7 +197,11 @@ test("doctor and the metrics warn of a quota that fills up and of a token that e
     await fetch(`${url}/metrics`, { headers: { authorization: "Bearer admin" } })
   ).text();
   expect(metrics).toMatch(/rollcall_quota_used_ratio\{scope="token",name="shop".*\} 0.8/);
-  expect(metrics).toMatch(/rollcall_usage_bytes\{scope="token",name="shop".*\} 4096/);
+  const [results] = JSON.parse((await run("usage -o json")).printed).pools.idempotencyResults;
+  expect(results).toMatchObject({ name: "shop", count: 4 });
+  expect(metrics).toContain(
+    `rollcall_usage_bytes{scope="token",name="shop",member="n1"} ${4096 + results.bytes}\n`,
+  );
   for (const code of ["quota_low", "token_expires"])
     expect(metrics).toMatch(new RegExp(`code="${code}".*\\} 1`));
 });

@@ -267,6 +267,13 @@ export const examples: Readonly<Record<string, Example>> = {
       historyBytes: 530,
       namespaces: [{ name: "default", instances: 2, bytes: 2_400 }],
       tokens: [],
+      pools: {
+        leases: [],
+        deletedConfigurations: [],
+        emptyServices: [],
+        retainedOverrides: [],
+        idempotencyResults: [],
+      },
       services: [{ namespace: "default", name: "web", instances: 2, bytes: 2_400 }],
       keys: [],
     },
