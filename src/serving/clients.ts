@@ -57,6 +57,7 @@ export class Clients {
   readonly #clients = new AgedMap<string, Client>();
   readonly #tlsOptional: readonly string[];
   #bytes = 0;
+  #memberIds: readonly string[] = [];
   /** Every client that has come since then is in the list. Monotonic clock. */
   #completeSinceMs = performance.now();
 
@@ -90,6 +91,12 @@ export class Clients {
   subscribes(requester: Requester, consumed: Consumed): () => void {
     const client = this.#clientOf(requester);
     return held([client, ...this.#usesOf(client, requester.rights, consumed)]);
+  }
+
+  /** Call it regularly with the ids of all members. A member that leaves takes its list of clients along. */
+  noteMembers(ids: readonly string[]): void {
+    if (this.#memberIds.some((id) => !ids.includes(id))) this.#completeSinceMs = performance.now();
+    this.#memberIds = ids;
   }
 
   report(query: ClientsQuery, hasTokens: boolean): ClientsReport {

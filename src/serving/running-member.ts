@@ -39,7 +39,11 @@ export class RunningMember {
       subscriptions: this.subscriptions.count,
     }));
     const spreading = new Spreading(core, this.subscriptions);
-    this.#spreadTimer = setInterval(() => spreading.step(member.servingReports()), spreadEveryMs).unref();
+    this.#spreadTimer = setInterval(() => {
+      const reports = member.servingReports();
+      core.clients.noteMembers([...reports.keys()]);
+      spreading.step(reports);
+    }, spreadEveryMs).unref();
     const { withoutLeaderMsMax } = core.limits.watch;
     this.#sendAwayAtMs = performance.now() + withoutLeaderMsMax;
     this.#timer = setInterval(() => this.#check(), Math.min(checkEveryMs, withoutLeaderMsMax)).unref();

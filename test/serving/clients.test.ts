@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { parseGrants } from "../../src/base/lib/access-token.ts";
 import { clientLimits, Clients, type Requester } from "../../src/serving/clients.ts";
 import { Rights } from "../../src/serving/rights.ts";
@@ -51,4 +51,19 @@ test("a flood of addresses displaces the oldest clients, but no subscriber", () 
     true,
     true,
   ]);
+});
+
+test("the list is complete only since a member has left", () => {
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const clients = new Clients();
+  for (const ids of [
+    ["n1", "n2"],
+    ["n1", "n3"],
+    ["n1", "n3", "n4"],
+  ]) {
+    clients.noteMembers(ids);
+    vi.advanceTimersByTime(1_000);
+  }
+  expect(clients.report(null, true).security?.completeMs).toBe(2_000);
 });
