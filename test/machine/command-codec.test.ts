@@ -133,3 +133,20 @@ test("a newer version or an unknown command stops the member before anything is 
   }
   expect(registry.revision).toBe(0);
 });
+
+test("exact names stay exact, in a grant and in the limits of a writer", () => {
+  const grant = { right: "write", on: "services", namespace: null, prefix: "db" } as const;
+  const limits = { servicePrefixes: ["a-"], leaseOwners: ["a"], serviceNames: ["db"] };
+  const commands: readonly Command[] = [
+    {
+      kind: "addToken",
+      name: "a",
+      digest: "",
+      grants: [grant, { ...grant, isExact: true }],
+      lifetimeMs: null,
+    },
+    { kind: "transaction", compare: [], success: [], failure: [], limits },
+  ];
+  const batch = { version: commandVersion, envelopes: commands.map((command) => anEnvelope(command)) };
+  expect(decodeCommands(encodeCommands(batch)).envelopes.map(({ command }) => command)).toEqual(commands);
+});

@@ -194,3 +194,11 @@ test("a login by SASL is no client without a token, and stays when the anonymous
   await leader.ask("DELETE", "/v1/anonymous");
   await createAll(fresh, "/teams", "/teams/a");
 });
+
+test("a node of a team's own that looks like a provider stays hidden from other teams", async () => {
+  const { a, b } = await twoTeams();
+  await createAll(a, "/teams", "/teams/a", "/teams/a/shards");
+  await a.create("/teams/a/shards/7", "worker:9000", flags.ephemeral);
+  expect(await b.children("/teams/a/shards")).toEqual([]);
+  await expect(b.data("/teams/a/shards/7")).rejects.toThrow("noAuth");
+});
