@@ -465,6 +465,13 @@ function status(client: EtcdClient, path: string, sent: Buffer): Promise<unknown
   });
 }
 
+test("a call that fails before any message has its status in the headers, as retry policies need it", async () => {
+  const { client } = await serveEtcd();
+  const stream = client.open("/etcdserverpb.KV/Unknown").resume().end();
+  const headers = await new Promise((resolve) => stream.on("response", resolve));
+  expect(headers).toMatchObject({ "grpc-status": "12" });
+});
+
 test("a watch with the revision of another cluster is told to start over, and one just ahead waits", async () => {
   const { client } = await serveEtcd();
   await client.ask("put", { key: bytes("a/1") });

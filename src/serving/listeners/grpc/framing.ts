@@ -95,9 +95,13 @@ export class Responder {
     this.stream = stream;
     stream.on("wantTrailers", () => {
       stream.sendTrailers(this.#trailers);
-      // The call is over, even if the client would send more. Node sends the trailers in the next turn.
-      if (!stream.readableEnded) setImmediate(() => this.#close());
+      this.#closeSoon();
     });
+  }
+
+  /** The call is over, even if the client would send more. Node sends the trailers in the next turn. */
+  #closeSoon(): void {
+    if (!this.stream.readableEnded) setImmediate(() => this.#close());
   }
 
   #close(): void {
@@ -126,8 +130,14 @@ export class Responder {
         "grpc-status": String(error.code),
         "grpc-message": encodeURI(error.message.toWellFormed()),
       };
-    this.#respond();
-    this.stream.end();
+    if (error === null || this.stream.headersSent) {
+      this.#respond();
+      this.stream.end();
+      return true;
+    }
+    // "Trailers-Only", as gRPC's own servers send it. A client's retry policy applies only before it has got headers.
+    this.stream.respond({ ...responseHeaders, ...this.#trailers }, { endStream: true, sendDate: false });
+    this.#closeSoon();
     return true;
   }
 
