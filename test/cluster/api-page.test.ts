@@ -33,6 +33,7 @@ const one = "/v1/services/{service}/instances/{id}";
 const before: Readonly<Record<string, string>> = {
   [`DELETE ${one}/override`]: `PUT ${one}/override`,
   "POST /v1/tokens/{name}/rotate": "POST /v1/tokens",
+  "GET /v1/anonymous": "PUT /v1/anonymous",
   "GET /v1/quotas": "PUT /v1/quotas/{scope}/{name}",
   "GET /v1/services/{service}/consumers": "GET /v1/services/{service}/instances",
   "DELETE /v1/services/{service}": `DELETE ${one}`,

@@ -59,7 +59,9 @@ export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
     ...differentVersions(cluster),
     ...onPeerTls(
       cluster,
-      views.flatMap((view) => (view.cluster?.clusterId === cluster.clusterId ? [view.cluster] : [])),
+      views.flatMap((view) =>
+        view.cluster !== null && view.cluster.clusterId === cluster.clusterId ? [view.cluster] : [],
+      ),
     ),
   ];
   // It has exited on purpose, and starting it again does not help.
