@@ -146,3 +146,9 @@ test("the next snapshot that is offered is newer than the installed one", () => 
   cluster.overload(behind, 0);
   cluster.waitForAgreement(60_000);
 });
+
+test("after an installation, the member counts cluster time from the snapshot on, so that no lock delay ends early", () => {
+  cluster.time.runUntil(() => count(behind) === before + after, 60_000, "the end of the installation");
+  const member = cluster.replica(behind);
+  expect(member.clusterNow()).toBe(member.registry.clusterTime);
+});

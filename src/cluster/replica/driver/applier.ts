@@ -70,7 +70,7 @@ export class Applier {
     return this.#base;
   }
 
-  /** When the last entry was applied here, on the monotonic clock. */
+  /** When the last entry or snapshot was applied here, on the monotonic clock. */
   get appliedAtMs(): number {
     return this.#appliedAtMs;
   }
@@ -108,6 +108,7 @@ export class Applier {
     const before = this.#registry.revision;
     this.#registry = registry;
     this.#base = base;
+    this.#appliedAtMs = this.#options.ports.clock.monotonicMs();
     this.#stateHashes.loaded(base.last.index, registry);
     this.#proposals.jumpedTo(base.last.index);
     this.#notifyWaiters();
