@@ -2,6 +2,7 @@
 
 import { createHash, randomBytes } from "node:crypto";
 import { chmodSync, chownSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { readTokensFile } from "../base/config/read-file.ts";
 import { readTokens } from "../base/config/read-tokens.ts";
 import { readFileText } from "../base/config/text-file.ts";
 import { grantsJson, type AccessToken } from "../base/lib/access-token.ts";
@@ -17,7 +18,7 @@ export function newToken(): { readonly token: string; readonly sha256: Uint8Arra
 /** Null if there is no such file. Throws a ConfigError if it cannot be used. */
 export function tokensIn(path: string, doubt: (doubt: string) => void = note): readonly AccessToken[] | null {
   try {
-    return readTokens({ path, text: readFileText(`The token file ${path}`, path), doubt });
+    return readTokensFile(path, doubt);
   } catch (error) {
     if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === "ENOENT") return null;
     throw error;

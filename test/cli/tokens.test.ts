@@ -141,3 +141,14 @@ test.each([
   expect(added).toMatchObject({ status: 1, noted: expect.stringContaining(says) });
   expect(readFileSync(file)).toEqual(bytes);
 });
+
+test("a token file that members accept is listed, also with a comment in Windows-1252", async () => {
+  const file = join(newFolder(), "tokens.json");
+  const token = `{"name": "deploy", "sha256": "${"0".repeat(64)}", "rights": ["read"]}`;
+  writeFileSync(file, `// für CI\n{"tokens": [${token}]}`, "latin1");
+  expect(await rollcall("tokens", "list", "--file", file)).toMatchObject({
+    status: 0,
+    printed: expect.stringContaining("deploy"),
+    noted: expect.stringContaining("in line 1: a character is not UTF-8"),
+  });
+});
