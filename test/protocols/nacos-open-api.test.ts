@@ -1,6 +1,7 @@
 /** Nacos' Open API as scripts and probes use it: services, namespaces, versions 2 and 3, logins and health paths. */
 
 import { expect, test } from "vitest";
+import { nodesPlace } from "../../src/state/registry/model.ts";
 import type { Fields } from "../support/nacos-client.ts";
 import { serveHttp, token } from "./serve-nacos.ts";
 
@@ -192,4 +193,12 @@ test("Prometheus gets the instances of all namespaces, of one, or of one name in
     { targets: ["10.0.0.1:2"], labels: { __meta_clusterName: "DEFAULT" } },
     { targets: ["10.0.0.1:1"], labels: { __meta_clusterName: "east", a_b_c: "1", _2_x: "2", version: "3" } },
   ]);
+});
+
+test("Consul's nodes are not targets for Prometheus", async () => {
+  const { ask } = await serveHttp();
+  const { namespace, service } = nodesPlace;
+  await ask("POST", `ns/instance?namespaceId=${namespace}&serviceName=${service}&ip=10.0.0.1&port=1`);
+  expect((await ask("GET", `../prometheus/namespaceId/${namespace}`)).json).toHaveLength(1);
+  expect((await ask("GET", "../prometheus")).json).toEqual([]);
 });

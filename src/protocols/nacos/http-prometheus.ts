@@ -3,7 +3,7 @@
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { longJson } from "../../serving/listeners/http/long-response.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
-import { effective, type Instance } from "../../state/registry/model.ts";
+import { effective, nodesPlace, type Instance } from "../../state/registry/model.ts";
 import { labelName } from "../common/prometheus-labels.ts";
 import { servicesIn } from "../common/services.ts";
 import type { NacosCall } from "./http-call.ts";
@@ -15,9 +15,10 @@ export function listTargets(call: NacosCall): Promise<HttpResponse> {
   const { caller } = call;
   const { view } = caller;
   const { namespaceId, service } = call.names;
+  // Consul's nodes are stored as instances, but have no port to scrape.
   const namespaces =
     namespaceId === undefined
-      ? view.namespaces().map(({ name }) => name)
+      ? view.namespaces().flatMap(({ name }) => (name === nodesPlace.namespace ? [] : name))
       : [namespaceOf(caller, namespaceId)];
   const lists = namespaces.flatMap((namespace) => {
     const names = servicesIn(view, namespace).map(({ name }) => name);
