@@ -84,6 +84,7 @@ function lengthOf(data: Buffer, bytesMax: number): number {
 
 const responseHeaders = { "content-type": "application/grpc" };
 const responseOptions = { waitForTrailers: true, sendDate: false };
+const trailersOnly = { endStream: true, sendDate: false };
 const successTrailers = { "grpc-status": "0" };
 
 /** The server's side of a call. */
@@ -136,7 +137,7 @@ export class Responder {
       return true;
     }
     // "Trailers-Only", as gRPC's own servers send it. A client's retry policy applies only before it has got headers.
-    this.stream.respond({ ...responseHeaders, ...this.#trailers }, { endStream: true, sendDate: false });
+    this.stream.respond({ ...responseHeaders, ...this.#trailers }, trailersOnly);
     this.#closeSoon();
     return true;
   }
