@@ -87,7 +87,7 @@ export function needsOfAddress(
 ): readonly Need[] {
   const needs = (metadata ?? [])
     .filter(([name]) => virtualAddresses.includes(name))
-    .flatMap(([, addresses]) => (addresses ?? "").split(",").map(folded))
+    .flatMap(([, addresses]) => (addresses ?? "").split(",").map((address) => folded(address.trim())))
     .filter((service) => !noAddresses.includes(service) && service !== folded(key.service))
     .map((service): Need => ["write", serviceResource({ namespace: key.namespace, service })]);
   const { view } = core.own;

@@ -100,7 +100,7 @@ export function servicesBeside(
   { name, instance }: Pick<Put, "name" | "instance">,
 ): readonly Resource[] {
   const parent = parentOf(name);
-  const service = serviceNamed(decoded(parent.slice(parent.lastIndexOf("/") + 1)));
+  const service = serviceOfParent(name);
   if (rights.may("write", service)) return [];
   if (instance !== undefined)
     return service.name === "providers" || decoded(parent).endsWith(`/${instance.service}`) ? [] : [service];
@@ -115,22 +115,33 @@ function parentOf(name: string): string {
   return name.slice(0, name.lastIndexOf("/"));
 }
 
+function serviceOfParent(name: string): Resource {
+  return serviceNamed(decoded(name.split("/").at(-2)));
+}
+
 /** How the keys of go-zero and rpcx end. The holder of a lock or of a shard often looks the same. */
 const ambiguous = /(?<!\.rpc)\/(?:\d+|[a-z0-9]+@[^/]+)$/;
 
 /**
  * What the key announces. That is nothing if it only looks like a provider: the token may not write the service, and
- * no team that may write the service shares the path.
+ * no team that may write the service shares the path. Any other key with a lease is a provider, and gets its refusal.
  */
 export function announcedBy(
   { rights, core }: Pick<Caller, "rights" | "core">,
-  { name, instance }: Pick<Put, "name" | "instance">,
+  { name, instance, lease }: Pick<Put, "name" | "instance" | "lease">,
 ): Put["instance"] {
-  if (instance === undefined || !ambiguous.test(name)) return instance;
-  const [service, key] = [serviceResource(instance), keyResource(name)!];
-  if (rights.may("write", service)) return instance;
+  if (instance === undefined) return instance;
+  const isLasting = (lease ?? core.own.view.key(name)?.lease ?? "") === "";
+  if (!isLasting && !ambiguous.test(name)) return instance;
+  // The value names a service, and consumers go by the path.
+  const [named, read] = [serviceResource(instance), serviceOfParent(name)];
+  if (rights.may("write", named)) return instance;
+  const key = keyResource(name)!;
   const isShared = Iterator.from(core.allRights()).some(
-    (other) => other.may("write", service) && other.may("write", key) && !other.may("write", serviceNamed()),
+    (other) =>
+      (other.may("write", named) || (other.may("write", read) && !rights.may("write", read))) &&
+      other.may("write", key) &&
+      !other.may("write", serviceNamed()),
   );
   return isShared ? instance : undefined;
 }

@@ -83,3 +83,27 @@ test("a key of a team's own that looks like a provider is stored, and announces 
   }
   expect(leader.member.registry.instanceCount).toBe(0);
 });
+
+test("a lasting key with the fields of a provider is refused only at a path that another team shares", async () => {
+  const { leader, etcd } = await aTeam({ write: ["services:shop-", "keys:shop/", "keys:shared/"] });
+  const grants = { write: ["services:pay-", "keys:shared/"] };
+  await leader.ask("POST", "/v1/tokens", { name: "pay", grants });
+  await etcd("lease/grant", { ID: 7, TTL: 60 });
+  const put = async (parent: string, name: string, lease = 0): Promise<number> => {
+    const value = btoa(JSON.stringify({ id: "main", name, address: "10.0.0.5", port: 5432 }));
+    return (await etcd("kv/put", { key: btoa(`${parent}/main`), value, lease })).status;
+  };
+  expect(await put("shop/databases", "orders")).toBe(200);
+  expect(await put("shop/databases", "orders", 7), "a provider").toBe(403);
+  expect([await put("shared/any", "pay-api"), await put("shared/pay-api", "any")]).toEqual([403, 403]);
+  expect(leader.member.registry.instanceCount).toBe(0);
+});
+
+test("a list of Eureka's virtual addresses may have spaces after its commas", async () => {
+  const { ask } = await aTeam({ write: ["services:shop-"] });
+  const register = async (addresses: string): Promise<number> => {
+    const metadata = { "rollcall.eureka.vipAddress": addresses };
+    return (await ask("PUT", "/v1/services/shop-a/instances/i", { ...address, metadata })).status;
+  };
+  expect([await register("shop-a, shop-b"), await register("shop-a, pay")]).toEqual([201, 403]);
+});

@@ -173,7 +173,7 @@ function readCreate(operation: number, request: JuteReader, by: Client): Write {
   const lease = (kind & kinds.ephemeral) !== 0 ? by.session.name : "";
   const name = nodeName(path);
   const described = describedInstance(path.slice(1), data ?? noData, lease !== "");
-  const instance = withOrigin(announcedBy(by.caller, { name, instance: described }), () =>
+  const instance = withOrigin(announcedBy(by.caller, { name, lease, instance: described }), () =>
     linkOfSession(by, lease),
   );
   // Other teams may need the same parent, so it must stay, and be open.
