@@ -24,9 +24,14 @@ export function auditFilterOf(caller: Caller): (entry: AuditEntry) => boolean {
     const { action, subject } = entry;
     if (kindOfAction[action] === "tokens") return subject === name;
     if (action.startsWith("quota.")) return subject === `token:${name}`;
-    const isOfMany = /^\d+ keys$/.test(entry.detail);
-    const resource = resourceOf(entry, isOfMany ? subject.replace(/\*$/, "") : subject);
-    return resource !== null && (isOfMany ? own.prefixesWithin(resource).length > 0 : own.sees(resource));
+    if (subject.endsWith("*") && /^\d+ keys$/.test(entry.detail)) {
+      const many = resourceOf(entry, subject.slice(0, -1));
+      return many !== null && own.prefixesWithin(many).length > 0;
+    }
+    // The grant `keys:shop/` covers the node /shop itself.
+    const isNode = action.startsWith("key.") && subject.startsWith("zookeeper:");
+    const resource = resourceOf(entry, isNode ? `${subject}/` : subject);
+    return resource !== null && own.sees(resource);
   };
 }
 

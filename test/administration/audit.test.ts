@@ -144,6 +144,28 @@ test("a lasting key that gets a lease is recorded, and so is a key under a lock 
   ]);
 });
 
+test("a key that loses its lease and keeps its value is recorded", () => {
+  as("a", lease);
+  as("a", transaction([put("etcd/kept", "1", { lease: lease.id })]));
+  as("a", transaction([{ kind: "put", name: "etcd/kept", lease: "" }]));
+  expect(trail()).toEqual(["a key.write etcd:kept"]);
+});
+
+test("without a token only repeats from one address are one entry, and changes of members never are", () => {
+  const command = transaction([put("etcd/busy", "")]);
+  for (const address of ["10.0.0.1", "10.0.0.2", "10.0.0.1"])
+    harness.entry(anEnvelope(command, { by: "@anonymous", origin: { ...origin, address } }));
+  for (let i = 0; i < 2; i += 1) {
+    as("a", { kind: "recordAction", action: "leader.transfer", subject: "n2", detail: "" });
+    as("a", { kind: "setAnonymous", grants: [], networks: [] });
+  }
+  expect(harness.registry.administration.audit({ kind: "keys", limit: 9 })).toMatchObject([
+    { address: "10.0.0.1", count: 2 },
+    { address: "10.0.0.2", count: 1 },
+  ]);
+  expect(trail({ by: "a" })).toHaveLength(4);
+});
+
 test("ACLs, purged configurations, and Nacos' services and namespaces are recorded, but not together with their key", () => {
   as("a", transaction([put("zookeeper/1/node", ""), put("zookeeper/acl/node", "")]));
   as("b", transaction([put("zookeeper/acl/node", "other")]));

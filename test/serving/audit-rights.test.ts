@@ -1,6 +1,7 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { Json } from "../../src/api/types.ts";
 import { aToken, aWorld } from "../guarantees/world.ts";
+import { ZooKeeperClient } from "../support/zookeeper-client.ts";
 
 const tokens = [
   aToken("auditor", { read: ["audit"] }),
@@ -52,4 +53,22 @@ test("a team reads the entries about what it may change, also a deletion of many
     "token:pay",
     "consul:*",
   ]);
+});
+
+test("a team reads who changed the top node of its ZooKeeper tree", async () => {
+  const { leader } = await aWorld(["zookeeper"], tokens);
+  const client = new ZooKeeperClient(leader.at("zookeeper").ports[0]!);
+  onTestFinished(() => client.disconnect());
+  await (await client.start(60_000)).authenticate("any:admin");
+  for (const path of ["/pay", "/payroll"]) await client.create(path);
+  const headers = { authorization: "Bearer pay" };
+  const response = await fetch(`${leader.at("native").url}/v1/audit`, { headers });
+  expect(await response.json()).toMatchObject({ entries: [{ subject: "zookeeper:/pay", by: "admin" }] });
+});
+
+test("the anonymous grant to write a key does not show who else wrote it", async () => {
+  const { leader } = await aWorld([]);
+  await leader.ask("PUT", "/v1/anonymous", { grants: { write: ["keys"] }, networks: [] });
+  const response = await fetch(`${leader.at("native").url}/v1/audit`);
+  expect(await response.text()).toContain("may not read the audit trail");
 });

@@ -96,8 +96,9 @@ function nameOf({ before, after }: KeyChange): string {
 function isAudited({ before, after }: KeyChange, owner: string | null, stored: Stored): boolean {
   const [was, is] = [isLasting(before, stored), isLasting(after, stored)];
   if (after === null) return was || (before instanceof StoredKey && before.owner !== owner);
-  // From now on the key can vanish without a request.
-  if (was && !is && isInForce("auditByToken", stored)) return true;
+  // From now on the key can vanish without a request, or it no longer ends with its lease.
+  const changesKind = was ? !is : is && stored.atEndOf(before?.lease ?? "") === "delete";
+  if (changesKind && isInForce("auditByToken", stored)) return true;
   // The end of a lease that releases its keys keeps their values.
   return (was || is) && after.value !== before?.value;
 }
