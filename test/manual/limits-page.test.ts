@@ -84,7 +84,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "History of a service": `${count(registry.historyPerService)} events`,
     "History of all services": `${size(registry.historyBytes)}; the longest history loses its oldest event first`,
     "Services without instances": `${time(registry.emptyServiceKeptMs)}, for up to ${count(registry.emptyServicesKept)} services`,
-    "Audit trail": `${count(administration.auditEntries)} entries of each kind`,
+    "Audit trail": `${count(administration.auditEntries)} entries of each kind for each token, and ${count(administration.auditEntriesOfAll)} for all tokens together`,
     "Overrides of instances that are gone": `${count(registry.overridesRetained)}, or ${size(registry.overridesRetainedBytes)}`,
     "Drain of an instance that has expired": time(registry.drainKeptMs),
     "Results for an `Idempotency-Key`": `${time(registry.idempotencyMs)}, for up to ${count(registry.idempotencyKeys)} keys or ${size(registry.idempotencyBytes)}`,
@@ -217,9 +217,9 @@ test("src/manual/limits.md has the limits that the code enforces", async () => {
 test("the windows and caches fit the smallest heap that the manual recommends, even if all are full", () => {
   const page = readFileSync(new URL("../../src/manual/operations.md", import.meta.url), "utf8");
   const heapBytes = Number(/a heap of at least (\d+) MiB/.exec(page)?.[1]) * 2 ** 20;
-  // Written and deleted keys are two kinds.
+  // Written and deleted keys are two kinds. The index of repeats has both texts of an entry again.
   const audit =
-    (auditKinds.length + 1) * administration.auditEntries * (400 + 2 * administration.auditTextChars);
+    (auditKinds.length + 1) * administration.auditEntriesOfAll * (500 + 4 * administration.auditTextChars);
   const windows =
     eventLimits.bytes + registry.idempotencyBytes + registry.historyBytes + registry.overridesRetainedBytes;
   const ofState = emptyHeapBytes + windows + audit + registry.emptyServicesKept * 1024;
