@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { expect, test } from "vitest";
+import { untilUpgraded } from "../release/members.ts";
 import { certificatesFor } from "../support/certificates.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { freePortRun } from "../support/free-ports.ts";
@@ -46,4 +47,24 @@ test("--tls-mode and --trusted-proxies reach every port of a member", async () =
     nacosGrpc: both,
     native: both,
   });
+});
+
+test("the audit trail and its log line have the address that a trusted proxy names", async () => {
+  const cluster = await TestCluster.start({ size: 1, flags: { "trusted-proxies": `${host}/32` } });
+  const member = cluster.member("n1");
+  await untilUpgraded(cluster);
+  const socket = connect(Number(new URL(member.clientUrl).port), host);
+  const body = '{"instances":1}';
+  socket.write("PROXY TCP4 10.0.0.7 10.0.0.1 50000 7401\r\n");
+  socket.write(
+    `PUT /v1/quotas/namespace/blue HTTP/1.0\r\nHost: ${host}\r\nContent-Type: application/json\r\n`,
+  );
+  socket.write(`Content-Length: ${body.length}\r\n\r\n${body}`);
+  const [response] = await once(socket, "data");
+  socket.destroy();
+  expect(String(response)).toContain("HTTP/1.1 200");
+  expect((await cluster.request(member, "GET", "/v1/audit")).body).toMatchObject({
+    entries: [{ action: "quota.set", address: "10.0.0.7" }],
+  });
+  await expect.poll(() => member.log).toMatch(/quota\.set.*namespace:blue.*10\.0\.0\.7/);
 });

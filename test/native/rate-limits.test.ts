@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { aToken } from "../guarantees/world.ts";
 import { serve } from "./harness.ts";
 
 test("without rates nothing is limited, and no header says so", async () => {
@@ -29,4 +30,14 @@ test("renewals, deregistrations and health checks are never limited", async () =
     expect((await get("/readyz")).status).toBe(200);
   }
   expect((await ask("DELETE", "/v1/services/web/instances/a1")).status).toBe(200);
+});
+
+test("two tokens at one address have limits of their own", async () => {
+  const { get } = await serve({
+    rates: { reads: 0.1, writes: 0.1 },
+    tokens: [aToken("shop"), aToken("pay")],
+  });
+  const read = async (token: string): Promise<number> =>
+    (await get("/v1/services/web/instances", { authorization: `Bearer ${token}` })).status;
+  expect([await read("shop"), await read("shop"), await read("pay")]).toEqual([200, 429, 200]);
 });

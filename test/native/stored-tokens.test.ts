@@ -3,6 +3,7 @@
 import { hash } from "node:crypto";
 import { afterEach, expect, test, vi } from "vitest";
 import { accessRights, type AccessRight, type AccessToken } from "../../src/base/lib/access-token.ts";
+import { RollcallError } from "../../src/base/lib/errors.ts";
 import { silentLogger, type LogFields } from "../../src/base/observability/logger.ts";
 import { unknownStaleMs } from "../../src/serving/member.ts";
 import { policies } from "../../src/serving/policy.ts";
@@ -32,10 +33,8 @@ interface Secured extends Served {
 
 async function secured(): Promise<Secured> {
   const logged: LogFields[] = [];
-  const logger = {
-    ...silentLogger,
-    info: (fields: LogFields, line: string) => void logged.push({ line, ...fields }),
-  };
+  const log = (fields: LogFields, line: string): void => void logged.push({ line, ...fields });
+  const logger = { ...silentLogger, info: log, warn: log };
   const served = await serve({ tokens, logger });
   // The member's wall clock is part of its envelopes.
   vi.useFakeTimers({ toFake: ["Date"], now: 1_760_000_001_000 });
@@ -161,6 +160,28 @@ test("a team sees its own quotas, and refusals are logged once for each client, 
     { code: "unauthenticated", by: null },
   ]);
   expect(JSON.stringify(logged)).not.toContain("wrong-secret");
+});
+
+test("the next line about a refusal counts those that were left out", async () => {
+  const { as, logged } = await secured();
+  for (let i = 0; i < 3; i += 1) await as("wrong-secret", "GET", "/v1/services");
+  await as("operator", "GET", "/v1/tokens");
+  expect(logged.filter(({ line }) => line === "audit: refused").at(-1)).toMatchObject({
+    by: "operator",
+    omitted: 2,
+  });
+});
+
+test("a backup, and a membership change whose entry cannot be written, are in the log", async () => {
+  const { as, url, member, logged } = await secured();
+  await (await fetch(`${url}/v1/cluster/backup`, { headers: { authorization: "Bearer operator" } })).bytes();
+  vi.spyOn(member, "submit").mockRejectedValueOnce(new RollcallError("unavailable", "No leader."));
+  await as("operator", "DELETE", "/v1/cluster/members/n4");
+  expect(logged.filter(({ line }) => String(line).startsWith("audit"))).toMatchObject([
+    { line: "audit", action: "backup", by: "operator" },
+    { line: "audit: not stored", action: "member.remove", subject: "n4", reason: "No leader." },
+  ]);
+  expect(member.registry.administration.audit({ limit: 1 })).toEqual([]);
 });
 
 test("the trail has tokens, settings and membership, in pages", async () => {
