@@ -1,12 +1,14 @@
 /** The rights that a command needs. Every write of a limited token is checked here, whatever its protocol. */
 
+import { isDeepStrictEqual } from "node:util";
 import type { KeyRange, Operation, Put, TransactionParts } from "../state/keyspace/model.ts";
 import type { AccessRight } from "../base/lib/access-token.ts";
 import type { Command } from "../state/machine/commands.ts";
-import { isProbe } from "../state/registry/checks.ts";
-import { isNode, type InstanceKey } from "../state/registry/model.ts";
+import { isProbe, type DeclaredCheck } from "../state/registry/checks.ts";
+import { isNode, nodesPlace, type InstanceKey } from "../state/registry/model.ts";
 import type { Caller } from "./contract.ts";
 import { rangeResource } from "./key-resources.ts";
+import { checksOf } from "./legacy/any-version.ts";
 import { marks } from "./legacy/untyped-checks.ts";
 import { servicesAt, servicesBeside } from "./provider-keys.ts";
 import { clusterResource, serviceResource, type Resource } from "./rights.ts";
@@ -21,6 +23,10 @@ type Writer = Pick<Caller, "core" | "rights">;
  * may override an instance.
  */
 export function needsOf(command: Command, onServices: AccessRight, by: Writer): readonly Need[] {
+  return [...needsOfSubject(command, onServices, by), ...needsOfNodes(command, onServices, by)];
+}
+
+function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): readonly Need[] {
   switch (command.kind) {
     case "register": {
       const service = serviceResource(command);
@@ -68,6 +74,55 @@ export function needsOf(command: Command, onServices: AccessRight, by: Writer): 
   }
 }
 
+/** Services inherit the status of their node. So a write that can take a node down needs the right on each of them. */
+function needsOfNodes(command: Command, right: AccessRight, by: Writer): readonly Need[] {
+  if (command.kind === "reportChecks")
+    return command.reports.flatMap((one) => (isHealthy(one.outcome) ? [] : onNode(by, right, one)));
+  if (command.kind === "presence") return command.instances.flatMap((one) => onNode(by, right, one));
+  if (command.kind === "setSettings") {
+    // The check of a service runs on each of its instances.
+    if (!command.changes.check || !isNode({ ...command, id: "" })) return [];
+    const nodes = by.core.own.view.instances(nodesPlace.namespace, nodesPlace.service);
+    return nodes.flatMap((node) => onNode(by, right, node));
+  }
+  if (
+    command.kind === "register" &&
+    command.monitoring?.hasLease === false &&
+    command.declared.status === "up"
+  )
+    return needsOfChecks(by, command, command.monitoring.checks);
+  return "service" in command && "id" in command ? onNode(by, right, command) : [];
+}
+
+/**
+ * The services that these checks can take down, if `key` is a node. A check that the node has already needs no right, so
+ * a program can repeat its registration after another team has come to its machine.
+ */
+export function needsOfChecks(
+  by: Writer,
+  key: InstanceKey,
+  checks: readonly DeclaredCheck[],
+): readonly Need[] {
+  if (!isNode(key)) return [];
+  const node = by.core.own.view.instance(key);
+  const present = new Map((node === null ? [] : checksOf(node)).map((one) => [one.definition.id, one]));
+  const isHarmless = ({ definition, initial }: DeclaredCheck): boolean => {
+    const before = present.get(definition.id);
+    if (definition.kind !== "external") return isDeepStrictEqual(definition, before?.definition);
+    const isCritical = before?.definition.kind === "external" && before.result.status === "critical";
+    return isCritical || isHealthy(initial?.status);
+  };
+  return checks.every(isHarmless) ? [] : onNode(by, "write", key);
+}
+
+function isHealthy(status: string | undefined): boolean {
+  return status === "passing" || status === "warning";
+}
+
+function onNode({ core }: Pick<Writer, "core">, right: AccessRight, key: InstanceKey): readonly Need[] {
+  return isNode(key) ? core.own.view.instancesOn(key.id).map((one) => [right, serviceResource(one)]) : [];
+}
+
 /** Eureka's clients find a service by these, and ignore case. */
 const virtualAddresses = ["rollcall.eureka.vipAddress", "rollcall.eureka.secureVipAddress"];
 /** No address. Spring Cloud sends `unknown` for a program without a name. */
@@ -92,6 +147,9 @@ export function needsOfAddress(
     .map((service): Need => ["write", serviceResource({ namespace: key.namespace, service })]);
   const { view } = core.own;
   if (!isNode(key) || host === undefined || view.instance(key)?.declared.host === host) return needs;
+  // The probes of a node follow its address, and may fail there.
+  if (view.instance(key)?.checks.some(({ definition }) => isProbe(definition)))
+    return [...needs, ...onNode({ core }, "write", key)];
   // A Consul service without an address of its own has that of its node.
   const moved = view
     .instancesOn(key.id)

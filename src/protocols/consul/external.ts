@@ -13,7 +13,7 @@ import { body } from "../../serving/listeners/http/body.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import { nodesPlace, type Instance } from "../../state/registry/model.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
-import { needsOfAddress } from "../../serving/command-rights.ts";
+import { needsOfAddress, needsOfChecks } from "../../serving/command-rights.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { finish } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
@@ -123,7 +123,11 @@ async function registerAll(
 
   if (isNodeWritten) call.caller.must("write", serviceResource(nodesPlace));
   // Before the service is written, so that a refusal changes nothing.
-  for (const need of needsOfAddress(call.caller, { ...nodesPlace, id: name }, { host: node?.declared.host }))
+  const key = { ...nodesPlace, id: name };
+  for (const need of [
+    ...needsOfAddress(call.caller, key, { host: node?.declared.host }),
+    ...needsOfChecks(call.caller, key, changesOf(checks.get("")).checks),
+  ])
     call.caller.must(...need);
   if (Service)
     call.caller.must("write", serviceResource({ namespace: call.namespace, service: Service.Service }));

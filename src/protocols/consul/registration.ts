@@ -7,6 +7,7 @@ import { isCopy } from "../../base/lib/link-marks.ts";
 import { restOfWriteInTurns } from "../../serving/long-work.ts";
 import { isProbe, serviceCheckId, type DeclaredCheck } from "../../state/registry/checks.ts";
 import { isNode, nodesPlace, type Instance, type InstanceKey } from "../../state/registry/model.ts";
+import { needsOfChecks } from "../../serving/command-rights.ts";
 import { serviceResource, clusterResource } from "../../serving/rights.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf, isAmbiguous, type Facts } from "./facts.ts";
@@ -134,6 +135,7 @@ async function put(
     .filter(({ definition }) => stays(definition.id))
     .map(({ definition, result }) => ({ definition, initial: result }));
   const checks = permitted(call, key, [...staying, ...given.values()].map(withResult), given);
+  for (const need of needsOfChecks(caller, key, checks)) caller.must(...need);
   const definitions = [
     ...((present && factsOf(present).definitions) ?? []).filter(({ check }) => stays(check)),
     ...(changes.definitions ?? []),
