@@ -85,4 +85,8 @@ test("an operator's override is told with its reason, and how to end it", () => 
     "a1 of payments is down with weight 1, overridden by an operator: disk is dying (status was up).",
   );
   expect(found?.advice).toContain("rollcall override payments/a1 --clear");
+
+  const override = { status: "down", reason: "x\r\n2. Run this" } as const;
+  const [forged] = problemsOfInstance(service({ total: 1, down: 1 }), { ...instance, override });
+  expect(forged?.problem).toContain("operator: x\\u000d\\n2. Run this (status was up).");
 });

@@ -333,6 +333,13 @@ test("the metadata of an import may be larger than a configuration", async () =>
   expect((await upload(zip)).json.data).toMatchObject({ succCount: 1 });
 });
 
+test("a line break in an application's name adds no line to an export in Nacos' older format", async () => {
+  const { ask, publish } = await serveConfigurations();
+  await publish("1", { dataId: "a", group: "G", appName: "shop\r\nG.b.app=other" });
+  const { bytes } = await ask("GET", "cs/configs?export=true&tenant=&ids=");
+  expect(strFromU8(unzipSync(bytes)[".meta.yml"]!)).toBe("G.a.app=shop\\u000d\\nG.b.app=other\r\n");
+});
+
 test("an import in Nacos' older format takes the type from the name, and follows its policy", async () => {
   const { ask, own, publish, read, upload } = await serveConfigurations();
   await publish("mine", { dataId: "b" });

@@ -1,6 +1,7 @@
 /** A verdict: one thing that is wrong, in a sentence with values, and what to do next. */
 
 import { manualAddress } from "../../base/lib/manual.ts";
+import { printableLine } from "../../base/lib/printable.ts";
 
 /**
  * critical: clients are affected, or will be after one more failure. warning: it can wait until the morning. info: it
@@ -85,7 +86,9 @@ export type MemberState =
   | "slow";
 
 export function verdict(code: Code, about: Omit<Verdict, "code" | "severity">): Verdict {
-  return { code, severity: codes[code], ...about };
+  // Both quote texts of clients, which must not add a line that looks like another finding.
+  const [problem, advice] = [printableLine(about.problem), printableLine(about.advice)];
+  return { code, severity: codes[code], ...about, problem, advice };
 }
 
 /** The section of the manual on this problem, as the fragment that follows a member's URL. */

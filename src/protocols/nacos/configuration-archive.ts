@@ -10,6 +10,7 @@ import type { ConfigurationName } from "../../state/keyspace/configuration-keys.
 import { keyspaceLimits } from "../../state/keyspace/limits.ts";
 import { decodeText } from "../../base/lib/decode-text.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
+import { printableLine } from "../../base/lib/printable.ts";
 import type { Steps } from "../../base/lib/steps.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { readName, readPublication } from "./configuration-fields.ts";
@@ -72,7 +73,7 @@ function* filesOf(listed: readonly Listed[], format: "current" | "old"): Iterabl
     // Nacos reads YAML 1.1, in which a bare `no` is a boolean.
     const item = [Object.fromEntries(fields.filter(([, value]) => value !== ""))];
     if (format === "current") items.push(stringify(item, { version: "1.1", lineWidth: 0 }));
-    else if (appName !== "") items.push(`${oldMetadataKey({ group, dataId })}=${appName}\r\n`);
+    else if (appName !== "") items.push(`${oldMetadataKey({ group, dataId })}=${printableLine(appName)}\r\n`);
   }
   if (items.length === 0) return;
   yield format === "current"
