@@ -4,8 +4,7 @@ import { clock, sleep } from "../client/clock.ts";
 import { instancePath, instancesPath, servicePath } from "../client/paths.ts";
 import type { ServiceList } from "../client/types.ts";
 import { recordId } from "../api/diagnosis/links.ts";
-import { linksNamespace } from "../base/lib/link-marks.ts";
-import { ledgerService } from "./ledger.ts";
+import { ledgerService, linksNamespace, servicesOfLink } from "../base/lib/link-marks.ts";
 import { LinkError, reasonOf } from "./link-error.ts";
 import { takeoverMs } from "./link.ts";
 import { recordFor, type LinkRecord } from "./record.ts";
@@ -82,7 +81,7 @@ export async function removeLink(
     await leadership.close();
   }
   // Empty services are forgotten after a day anyway, so a token without this right does no harm.
-  for (const service of [name, ledgerService(name), `${name}:leader`])
+  for (const service of servicesOfLink(name))
     await registry
       .call({ method: "DELETE", path: servicePath(linksNamespace, service), signal })
       .catch(() => {});

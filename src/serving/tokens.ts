@@ -10,8 +10,10 @@ import { hash } from "node:crypto";
 import { grantsOf, type AccessToken } from "../base/lib/access-token.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
 import { RollcallError } from "../base/lib/errors.ts";
+import { linksNamespace } from "../base/lib/link-marks.ts";
 import { Anonymous } from "./anonymous.ts";
 import type { Credentials, Identity } from "./identity.ts";
+import { OwnLinks } from "./legacy/own-links.ts";
 import { Rights } from "./rights.ts";
 import { hasExpired, type Secret, type Token, type TokensView } from "../state/administration/view.ts";
 import { unknownStaleMs, type RegistryMember } from "../cluster/replica/registry-member.ts";
@@ -36,6 +38,7 @@ export class Tokens {
     nextExpiryMs: 0,
   };
   readonly #anonymous = new Anonymous();
+  readonly #ownLinks = new OwnLinks();
   inFile: readonly AccessToken[] = [];
   #isOpen = true;
   #byDigest = new Map<string, Identity>();
@@ -154,15 +157,25 @@ export class Tokens {
 
   #withName(name: string): Identity | undefined {
     const stored = this.#storedTokens?.named(name) ?? null;
-    return this.#byName.get(name) ?? (stored === null ? undefined : this.#identityOf(stored, stored.secret));
+    return this.#withLinks(
+      this.#byName.get(name) ?? (stored === null ? undefined : this.#identityOf(stored, stored.secret)),
+    );
+  }
+
+  #withLinks(identity: Identity | undefined): Identity | undefined {
+    const registry = this.#member()?.registry;
+    if (!identity?.token || registry === undefined || registry.serviceCount(linksNamespace) === 0)
+      return identity;
+    return this.#ownLinks.addTo(identity, this.namesOf(identity.token.name)[0], registry);
   }
 
   #withDigest(digest: string): Identity | undefined {
     const inFile = this.#byDigest.get(digest);
-    if (inFile !== undefined) return inFile;
+    if (inFile !== undefined) return this.#withLinks(inFile);
     const stored = this.#storedTokens?.withDigest(digest) ?? null;
     if (stored === null) return undefined;
-    return this.#identityOf(stored, stored.previous?.digest === digest ? stored.previous : stored.secret);
+    const secret = stored.previous?.digest === digest ? stored.previous : stored.secret;
+    return this.#withLinks(this.#identityOf(stored, secret));
   }
 
   /** Undefined once the secret has expired. */

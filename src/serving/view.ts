@@ -206,6 +206,10 @@ export class View implements MachineView {
     return this.#found(this.#forService(key.namespace, key.service).instance(key));
   }
 
+  ownerOf(key: InstanceKey): string | null {
+    return this.#forCluster.ownerOf(key);
+  }
+
   deadline(key: InstanceKey): number | null {
     return this.#found(this.#forService(key.namespace, key.service).deadline(key));
   }

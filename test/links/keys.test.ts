@@ -1,8 +1,15 @@
 /** What is special about the keys of each protocol. `move.ts` has what they share. */
 
+import { hash } from "node:crypto";
 import { expect, test } from "vitest";
+import { Ledger } from "../../src/links/ledger.ts";
+import { removeLink } from "../../src/links/operations.ts";
+import { createRecord, readRecord } from "../../src/links/record.ts";
+import { defaultSettings } from "../../src/links/settings.ts";
+import { digestOf } from "../../src/links/side.ts";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
+import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/serve-consul.ts";
 import { serve, type Served } from "../native/harness.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
@@ -108,4 +115,104 @@ test("a key of Consul keeps its bytes and all 64 bits of its flags", async () =>
   const copied = async (): Promise<string> => (await home.ask("GET", "/kv/a%20b/c")).text;
   await expect.poll(copied).toContain('"Flags":18446744073709551615');
   expect(await copied()).toContain('"Value":"AP/+Cg=="');
+});
+
+/** A link that copies the key `password`. Its processes may use the tokens `first` and `second`. */
+async function linkWithTokens() {
+  const tokens = [aToken("first"), aToken("second")];
+  const [home, old] = await Promise.all([serveConsul({ tokens }), serveConsul()]);
+  const contextOf = (token: string) => linkContext(home.url, "old", { token });
+  const { registry } = contextOf("first");
+  const [url, gateway] = [`consul://127.0.0.1:${old.port}`, `consul://127.0.0.1:${home.port}`];
+  const asFirst = { "X-Consul-Token": "first" };
+  return {
+    registry,
+    start: (token: string) => startLink(contextOf(token), { url, gateway, keys: [""] }),
+    write: (value: string) => old.ask("PUT", "/kv/password", value),
+    writeCopy: (value: string) => home.ask("PUT", "/kv/password", value, asFirst),
+    copy: async () => (await home.ask("GET", "/kv/password?raw", undefined, asFirst)).text,
+    stored: () =>
+      home.member.registry.instances("rollcall.links", "old:ledger").flatMap((page) => page.declared.tags),
+  };
+}
+
+const plainDigest = (value: string): string => digestOf("password", "0", hash("sha256", value));
+
+test("the ledger confirms no guessed value, and a link that starts again still knows its copies", async () => {
+  const { start, write, copy, stored } = await linkWithTokens();
+  await write("winter");
+  const first = start("first");
+  await expect.poll(copy).toBe("winter");
+  expect(stored()).toEqual([expect.stringMatching(/^.{11}$/)]);
+  expect(stored()).not.toContain(plainDigest("winter"));
+  await first.stop();
+  await write("spring");
+  start("first");
+  await expect.poll(copy).toBe("spring");
+});
+
+test("a ledger with plain digests causes no conflict, and loses them after the grace time", async () => {
+  const { registry, start, write, writeCopy, copy, stored } = await linkWithTokens();
+  const { signal } = new AbortController();
+  await new Ledger(registry, "old", null).keep([plainDigest("winter")], 0, signal);
+  expect(stored()).toEqual([plainDigest("winter")]);
+  await Promise.all([writeCopy("winter"), write("spring")]);
+  const link = start("first");
+  await expect.poll(copy).toBe("spring");
+  await link.stop();
+
+  const ledger = new Ledger(registry, "old", "first");
+  await ledger.load(0, signal);
+  await ledger.keep([plainDigest("winter")], 121_000, signal);
+  expect(stored()).toHaveLength(1);
+  expect(stored()).not.toContain(plainDigest("winter"));
+  expect(ledger.has({ id: "password", digest: plainDigest("winter") })).toBe(true);
+});
+
+test("a ledger with another token knows the keys that it has seen equal as a standby, and no foreign value", async () => {
+  const { registry } = await linkWithTokens();
+  const { signal } = new AbortController();
+  const entry = (value: string) => ({ id: "password", digest: plainDigest(value) });
+  const side = (value: string) => new Map([["password", entry(value)]]);
+  await new Ledger(registry, "old", "first").keep([plainDigest("winter")], 0, signal);
+  const ledger = new Ledger(registry, "old", "second");
+  const known = async (): Promise<string[]> => {
+    await ledger.load(0, signal);
+    return ["winter", "spring", "foreign"].filter((value) => ledger.has(entry(value)));
+  };
+  expect(await known()).toEqual([]);
+  ledger.notice(side("winter"), side("winter"));
+  ledger.notice(side("spring"), side("foreign"));
+  expect(await known()).toEqual(["winter"]);
+});
+
+test("a link that a team has created with a grant on a prefix keeps working, and no other link opens to the team", async () => {
+  const grants = { read: ["services"], write: ["services:shop-", "keys:shop/"] };
+  // The wider grant stands for what the prefix covered when the link was created.
+  const former = { ...aToken("former", { write: ["rollcall.links/services"] }), name: "shop" };
+  const tokens = [former, aToken("shop", grants), aToken("twin", grants), aToken("admin")];
+  const [home, old] = await Promise.all([serveConsul({ tokens }), serveConsul()]);
+  const contextOf = (token: string, name = "shop-consul") => linkContext(home.url, name, { token });
+  const [url, gateway] = [`consul://127.0.0.1:${old.port}`, `consul://127.0.0.1:${home.port}`];
+  const settings = { ...defaultSettings, url, gateway, keys: ["shop/"] };
+  const record = { settings, mark: "shop-consul@c-test", keysDirection: "in", hasExported: false } as const;
+  const { signal } = new AbortController();
+  await createRecord(contextOf("former").registry, "shop-consul", record, signal);
+  await createRecord(contextOf("admin").registry, "shop-consul2", record, signal);
+  await old.ask("PUT", "/kv/shop/color", "blue");
+
+  const context = contextOf("shop");
+  const link = startLink(context, settings);
+  await expect.poll(async () => (await statusOf(context))?.state).toBe("in sync");
+  expect((await home.ask("GET", "/kv/shop/color?raw", undefined, { "X-Consul-Token": "shop" })).text).toBe(
+    "blue",
+  );
+  for (const { registry, name } of [contextOf("twin"), contextOf("shop", "shop-consul2")])
+    await expect(readRecord(registry, name, signal)).rejects.toMatchObject({ status: 403 });
+
+  await link.stop();
+  await removeLink(context, record, { isHereOnly: false, signal });
+  await expect(createRecord(context.registry, "shop-consul", record, signal)).rejects.toMatchObject({
+    status: 403,
+  });
 });

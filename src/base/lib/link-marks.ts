@@ -16,6 +16,15 @@ export const linkMarks = {
 /** The namespace in which each link is a service, with its settings and reports. */
 export const linksNamespace = "rollcall.links";
 
+export function ledgerService(link: string): string {
+  return `${link}:ledger`;
+}
+
+/** The services in that namespace that hold a link's record, its ledger and its election. */
+export function servicesOfLink(link: string): readonly string[] {
+  return [link, ledgerService(link), `${link}:leader`];
+}
+
 /** In ZooKeeper, each session that holds copies has an ephemeral child of this node. */
 export const linkSessionsPath = "/rollcall-links";
 

@@ -149,6 +149,10 @@ export class Machine implements MachineView {
     return this.#state.registry.catalog.find(key)?.instance ?? null;
   }
 
+  ownerOf(key: InstanceKey): string | null {
+    return this.#state.registry.catalog.find(key)?.owner ?? null;
+  }
+
   deadline(key: InstanceKey): number | null {
     const registration = this.#state.registry.catalog.find(key);
     return registration?.instance.hasLease === true ? registration.dueAt : null;

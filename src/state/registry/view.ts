@@ -96,6 +96,8 @@ export interface RegistryView {
   readonly instanceCount: number;
 
   instance(key: InstanceKey): Instance | null;
+  /** The name of the token that has registered it; null when not registered, or without a token. */
+  ownerOf(key: InstanceKey): string | null;
   /** Cluster time at which the lease ends unless renewed; null when not registered, or without a lease. */
   deadline(key: InstanceKey): number | null;
   /** The share of its capacity that the instance uses, 0 to 1; null when its last renewal did not say. */
