@@ -84,11 +84,16 @@ function decodedPart(part: string): string {
   return part.replaceAll("%24", "$");
 }
 
-/** Go reads the names of JSON fields in any case. */
+/**
+ * Go reads the names of JSON fields in any case. If a repeated field is not a string, Go keeps the earlier one, which
+ * `JSON.parse` has dropped. So that value needs the right on all services, whose name is empty.
+ */
 function namesIn(value: Uint8Array): readonly string[] {
   try {
     const fields = Object.entries<unknown>(JSON.parse(Buffer.from(value).toString()));
-    return fields.flatMap(([key, name]) => (/^name$/i.test(key) && typeof name === "string" ? [name] : []));
+    return fields
+      .filter(([key]) => /^name$/i.test(key))
+      .map(([, name]) => (typeof name === "string" ? name : ""));
   } catch {
     return [];
   }

@@ -10,6 +10,7 @@ import { policies } from "../../src/serving/policy.ts";
 import { noOutput } from "../../src/serving/request.ts";
 import { rollcall, type Ended } from "../cli/commands.ts";
 import { servedMember } from "../cli/served-member.ts";
+import { aWorld } from "../guarantees/world.ts";
 import { aRequest } from "../support/local-core.ts";
 import { serve, type Reply, type Served } from "./harness.ts";
 import { failureLimits } from "../../src/serving/tokens.ts";
@@ -245,4 +246,22 @@ test("a stored token named NAME-old shares neither leases nor a quota with the t
   const register = async (secret: string): Promise<number> =>
     (await as(secret, "PUT", "/v1/services/web/instances/a", { host: "10.0.0.1", port: 80 })).status;
   expect([await register(secrets[1]!), await register(secrets[0]!)]).toEqual([507, 201]);
+});
+
+test("a member that is cut off accepts a removed token until it is back", async () => {
+  const { leader, follower } = await aWorld([], [], { withoutLeaderMsMax: 600_000 });
+  const { token } = (await (await leader.ask("POST", "/v1/tokens", shop)).json()) as {
+    readonly token: string;
+  };
+  const status = async (): Promise<number> =>
+    (
+      await fetch(`${follower.at("native").url}/v1/services`, {
+        headers: { authorization: `Bearer ${token}` },
+      })
+    ).status;
+  follower.member.cutOff();
+  await leader.ask("DELETE", "/v1/tokens/shop");
+  expect(await status()).toBe(200);
+  follower.member.catchUp(leader.member);
+  expect(await status()).toBe(401);
 });

@@ -11,6 +11,7 @@ import {
   typedGrants,
   type GrantsJson,
 } from "../../src/base/lib/access-token.ts";
+import { servicesAt } from "../../src/serving/provider-keys.ts";
 import { Rights } from "../../src/serving/rights.ts";
 import { checkProperty } from "../support/property.ts";
 
@@ -161,4 +162,10 @@ test("a token that was stored without a default namespace keeps the one that it 
   const before = { grants: typedGrants({ read: ["services"], write: ["a/services"] }) };
   const grants = [...before.grants, ...typedGrants({ write: ["keys:a/"] })];
   expect([defaultNamespaceOf(grants, before), defaultNamespaceOf(grants, null)]).toEqual(["default", "a"]);
+});
+
+test("a go-micro value whose name is hidden behind a null needs the right on all services", () => {
+  const value = Buffer.from('{"name":"pay","name":null}');
+  const needed = servicesAt({ name: "etcd//micro/registry/shop/x", value });
+  expect(needed.map(({ name }) => name)).toEqual(["shop", ""]);
 });
