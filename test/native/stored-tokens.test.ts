@@ -259,6 +259,7 @@ test("a member that is cut off accepts a removed token until it is back", async 
         headers: { authorization: `Bearer ${token}` },
       })
     ).status;
+  follower.member.catchUp(leader.member);
   follower.member.cutOff();
   await leader.ask("DELETE", "/v1/tokens/shop");
   expect(await status()).toBe(200);
