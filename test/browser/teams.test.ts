@@ -114,7 +114,7 @@ test("a team sees its own part, is told what it may not see, and needs no token 
   await page.getByRole("link", { name: "Services", exact: true }).click();
   await logIn(page, "team");
   const tabs = page.getByRole("navigation", { name: "Pages" }).getByRole("link");
-  expect(await tabs.allTextContents()).toEqual(["Services", "History", "Keys", "Cluster", "Manual"]);
+  expect(await tabs.allTextContents()).toEqual(["Services", "History", "Keys", "Cluster", "Audit", "Manual"]);
   await expectShown(page.getByText('-H "Authorization: Bearer $ROLLCALL_TOKEN"'));
   await page.goto(`${url}/#/services/default/pay`);
   await expectShown(page.getByText('The token "team" may not read the service "default/pay".'));

@@ -4,6 +4,7 @@ import { runPage } from "../support/manual-page.ts";
 test("the audit trail is as the manual says, and a backup has it and the hashes of stored tokens", async () => {
   const page = await runPage("audit.md");
   await page.run("rollcall backup saved && rollcall restore saved --data restored --id m1");
-  expect(await page.run("rollcall inspect restored")).toMatch(/token: 1\n +trail: 3\n/);
+  // The restore has added an entry.
+  expect(await page.run("rollcall inspect restored")).toMatch(/token: 1\n +trail: 4\n/);
   await page.run(`! grep -qFe "$(cat shop.token)" saved`);
 });

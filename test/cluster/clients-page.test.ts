@@ -13,5 +13,5 @@ test("every command of the page about clients works, and finds the clients of ot
       ],
       silentMembers: [],
     });
-  expect(await page.run("rollcall clients")).toMatch(/127\.0\.0\.1\s+eureka\s.*ago\s+n3/);
+  expect(await page.run("rollcall clients")).toMatch(/127\.0\.0\.1\s+eureka\s.*ago\s+no\s+n3/);
 });

@@ -179,7 +179,7 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     find: "over > this.#reserve ||",
     replace: "over > 0 ||",
     caughtBy: "HTTP API with streams",
-    error: /already has 64/,
+    error: /503 \/v1\/presence/,
   },
   manyWriters: {
     name: "a write that meets another one is not tried again",
@@ -214,8 +214,8 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   routesOfTeams: {
     name: "the list of services ignores the token",
     file: "serving/view.ts",
-    find: "this.#caller.rights.prefixesWithin(serviceResource({ namespace, service: page.prefix }))",
-    replace: "[page.prefix]",
+    find: "this.#isLimited ? this.#servicesSeen(namespace, page)",
+    replace: "false ? this.#servicesSeen(namespace, page)",
     caughtBy: "every route",
     error: /^\+ +"nacos ServiceListRequest"/m,
   },
