@@ -2,7 +2,8 @@
 
 import { useEffect, useState } from "preact/hooks";
 import type { ClientList } from "../api/types.ts";
-import { gapsIn, lastSeenInWords } from "../api/diagnosis/clients.ts";
+import { gapsIn } from "../api/diagnosis/clients.ts";
+import { ClientTable } from "./client-table.tsx";
 import { useResponse } from "./use-response.ts";
 
 /** Reads change no revision, and each request goes to every member. */
@@ -24,28 +25,7 @@ export function Consumers({ path }: { readonly path: string }) {
       {list.total === 0 ? (
         <p class="quiet">No client has discovered this service since the members started.</p>
       ) : (
-        <table>
-          <thead>
-            <tr>
-              <th>Address</th>
-              <th>Protocol</th>
-              <th>Token</th>
-              <th>Reads</th>
-              <th>Last read</th>
-            </tr>
-          </thead>
-          <tbody>
-            {list.clients.map((client) => (
-              <tr key={`${client.protocol} ${client.address} ${client.token} ${client.tls}`}>
-                <td>{client.address}</td>
-                <td>{client.protocol}</td>
-                <td>{client.token}</td>
-                <td>{client.reads === "list" ? "many services" : "this service"}</td>
-                <td>{lastSeenInWords(client, Date.now())}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
+        <ClientTable clients={list.clients} areConsumers />
       )}
       {gapsIn(list).map((gap) => (
         <p key={gap} class="quiet">

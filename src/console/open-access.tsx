@@ -1,7 +1,8 @@
 /** The clients that still come without a token or without TLS, while the cluster allows that. */
 
-import { lastSeenInWords, openAccessInWords } from "../api/diagnosis/clients.ts";
+import { openAccessInWords } from "../api/diagnosis/clients.ts";
 import type { ClientList } from "../api/types.ts";
+import { ClientTable } from "./client-table.tsx";
 import { useResponse } from "./use-response.ts";
 
 /** Each request goes to every member. */
@@ -21,28 +22,7 @@ export function OpenAccess({ without }: { readonly without: keyof typeof titles 
       <h2 id={`without-${without}`}>{titles[without]}</h2>
       <p>{words.state}</p>
       <p class="quiet">{words.advice}</p>
-      {list.total > 0 && (
-        <table>
-          <thead>
-            <tr>
-              <th>Address</th>
-              <th>Protocol</th>
-              <th>Token</th>
-              <th>Last seen</th>
-            </tr>
-          </thead>
-          <tbody>
-            {list.clients.map((client) => (
-              <tr key={`${client.protocol} ${client.address} ${client.token} ${client.tls}`}>
-                <td>{client.address}</td>
-                <td>{client.protocol}</td>
-                <td>{client.token}</td>
-                <td>{lastSeenInWords(client, nowMs)}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      )}
+      {list.total > 0 && <ClientTable clients={list.clients} />}
       {list.total > shownMax && <p class="quiet">These are the {shownMax} most recent.</p>}
     </section>
   );

@@ -1,7 +1,7 @@
 /**
  * Divides a pool of this member among tokens, without a setting. Until the pool is full, any token may take any part of
- * it. Then a reserve is left for the tokens that hold less than the largest holder. The less of the reserve is free, the
- * less a token must hold to get some, so that a second program that leaks does not use it up.
+ * it. Then a reserve is left for the tokens that hold less than the largest holder. As the reserve fills, the limit for
+ * each of these tokens falls, so a second program that leaks cannot use it up.
  */
 
 import type { ReadinessCheck } from "../api/types.ts";
