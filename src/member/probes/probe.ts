@@ -22,6 +22,8 @@ export interface Observation {
    */
   readonly outcome: CheckStatus | "silent" | "skipped";
   readonly output: string;
+  /** A refused or reset connection. It may come from a firewall or a sidecar, so the other voters must confirm it. */
+  readonly isRefused?: true;
 }
 
 export class Prober {
@@ -33,8 +35,11 @@ export class Prober {
     this.#userAgent = `Rollcall Health Check (${member})`;
   }
 
-  /** `instance`: the address for a check that has none of its own. Ends within the check's timeout, and never rejects. */
-  async probe(check: ProbeCheck, instance: HostAndPort): Promise<Observation> {
+  /**
+   * `instance`: the address for a check that has none of its own. `after` times the check's timeout, at which the probe
+   * ends at the latest. Never rejects.
+   */
+  async probe(check: ProbeCheck, instance: HostAndPort, after = nodeScheduler.after): Promise<Observation> {
     const ended = Promise.withResolvers<Observation>();
     const sockets: Socket[] = [];
     let isOver = false;
@@ -44,7 +49,7 @@ export class Prober {
       sockets.push(socket.on("error", (error) => ended.resolve(failureOf(error))));
       return socket;
     };
-    const cancel = nodeScheduler.after(check.timeoutMs, () =>
+    const cancel = after(check.timeoutMs, () =>
       ended.resolve({ outcome: "silent", output: `no response within ${check.timeoutMs} ms` }),
     );
     const address = { host: withoutBrackets(check.host ?? instance.host), port: check.port ?? instance.port };
@@ -79,9 +84,9 @@ function observationOf(status: number | null): Observation {
 }
 
 const failures: Readonly<Record<string, Observation>> = {
-  ECONNREFUSED: { outcome: "critical", output: "connection refused" },
-  ECONNRESET: { outcome: "critical", output: "connection reset" },
-  EPIPE: { outcome: "critical", output: "connection reset" },
+  ECONNREFUSED: { outcome: "critical", output: "connection refused", isRefused: true },
+  ECONNRESET: { outcome: "critical", output: "connection reset", isRefused: true },
+  EPIPE: { outcome: "critical", output: "connection reset", isRefused: true },
   ETIMEDOUT: { outcome: "silent", output: "connection timed out" },
   EHOSTUNREACH: { outcome: "silent", output: "no route to host" },
   EHOSTDOWN: { outcome: "silent", output: "no route to host" },
