@@ -11,10 +11,14 @@ const linkLocal = [
   "fe80::1%eth0",
 ];
 
-test("without a list, every address is allowed except link-local ones, however they are written", () => {
+test("without a list, every address is allowed except link-local ones and metadata services, however they are written", () => {
   const networks = new CheckNetworks([]);
   expect(["10.0.0.7", "127.0.0.1", "::1", "2001:db8::1"].filter((ip) => !networks.allows(ip))).toEqual([]);
-  expect([...linkLocal, "fd00:ec2::254"].filter((ip) => networks.allows(ip))).toEqual([]);
+  expect(
+    [...linkLocal, "fd00:ec2::254", "100.100.100.200", "::ffff:100.100.100.200"].filter((ip) =>
+      networks.allows(ip),
+    ),
+  ).toEqual([]);
 });
 
 test("with a list, only its networks are allowed", () => {

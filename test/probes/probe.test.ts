@@ -3,21 +3,17 @@
 import { createServer as createHttpServer, type RequestListener } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
 import { createServer as createHttpsServer } from "node:https";
-import { createServer, type AddressInfo, type Server } from "node:net";
+import { createServer } from "node:net";
 import { text } from "node:stream/consumers";
-import type { TLSSocket } from "node:tls";
+import { getCACertificates, setDefaultCACertificates, type TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { CheckNetworks } from "../../src/base/net/check-networks.ts";
 import { Prober } from "../../src/member/probes/probe.ts";
+import { checkFields, checkOf } from "../../src/protocols/consul/check-definitions.ts";
 import type { ProbeCheck } from "../../src/state/registry/checks.ts";
 import { certificatesFor } from "../support/certificates.ts";
 import { httpCheck, tcpCheck } from "../support/checks.ts";
-
-async function listen(server: Server, host = "127.0.0.1"): Promise<number> {
-  await new Promise<void>((resolve) => server.listen(0, host, resolve));
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
-}
+import { listen, oddTargets, targetsOfNewerConsul } from "../support/odd-targets.ts";
 
 async function closedPort(): Promise<number> {
   const server = createServer();
@@ -42,6 +38,57 @@ function grpcCheck(service: string): ProbeCheck {
 const byPath: RequestListener = ({ url = "" }, response) => {
   response.writeHead(Number(url.slice(1, 4)), { Location: url.slice(5) || "/200" }).end("secret");
 };
+
+test("odd targets get the status that Consul gives them", async () => {
+  const certificate = certificatesFor("target").of("target");
+  for (const [name, [status, start]] of Object.entries({ ...oddTargets, ...targetsOfNewerConsul })) {
+    const { definition } = checkOf(
+      checkFields.parse(await start(certificate)),
+      { id: "c", name },
+      "127.0.0.1",
+    );
+    expect.soft(await probe(definition as ProbeCheck, 0), name).toMatch(new RegExp(`^${status}: `));
+  }
+});
+
+test("headers without an end are cut off, and the output says what is wrong", async () => {
+  const endless = `HTTP/1.1 200 OK\r\n${"X-Note: more\r\n".repeat(30_000)}`;
+  const port = await listen(
+    createServer((socket) =>
+      socket
+        .resume()
+        .on("error", () => {})
+        .write(endless),
+    ),
+  );
+  expect(await probe(httpCheck(), port)).toBe(
+    "critical: the response is not HTTP, or its headers do not end",
+  );
+});
+
+test("a line break in the method or a header fails the check before it connects", async () => {
+  const port = await closedPort();
+  const odd = "x\r\nX-Other: 1";
+  for (const change of [{ method: odd }, { headers: [[odd, "1"]] }, { headers: [["X", odd]] }] as const)
+    expect(await probe(httpCheck(change), port)).toMatch(/^critical: request failed \(ERR_INVALID_/);
+});
+
+test("a certificate must be valid for the server name, which may be an address", async () => {
+  const certificate = certificatesFor("n1").of("n1");
+  const trusted = getCACertificates("default");
+  onTestFinished(() => setDefaultCACertificates(trusted));
+  setDefaultCACertificates([certificate.ca]);
+  const port = await listen(createHttpsServer(certificate, byPath), "127.0.0.2");
+  const as = (serverName: string | null): Promise<string> =>
+    probe(httpCheck({ host: "127.0.0.2", path: "/200", tls: { verify: true, serverName } }), port);
+  for (const name of ["n1", "n1.", "127.0.0.1"]) expect(await as(name), name).toBe("passing: HTTP 200 OK");
+  for (const name of ["n2", null]) expect(await as(name)).toMatch(/^critical: certificate rejected/);
+});
+
+test("a TCP check passes when the server resets the connections that it accepts", async () => {
+  const port = await listen(createServer((socket) => socket.resetAndDestroy()));
+  expect(await probe(tcpCheck(), port)).toBe("passing: connection accepted");
+});
 
 test("a TCP check passes when the port accepts connections, also by name", async () => {
   const port = await listen(createServer());
@@ -89,13 +136,13 @@ test("redirects are followed only if the check says so, and not for ever", async
   expect(await probe(endless, port)).toBe("critical: too many redirects");
 });
 
-test("a redirect to another server gets no headers, and only if its address may be probed", async () => {
+test("a redirect to another host gets no login, and only if its address may be probed", async () => {
   const keys: unknown[] = [];
   const other = createHttpServer(({ headers }, response) =>
-    response.end(String(keys.push(headers["x-key"]))),
+    response.end(String(keys.push(headers.authorization))),
   );
   const path = `/302/http://127.0.0.2:${await listen(other, "127.0.0.2")}/`;
-  const check = httpCheck({ path, followsRedirects: true, headers: [["X-Key", "secret"]] });
+  const check = httpCheck({ path, followsRedirects: true, headers: [["Authorization", "secret"]] });
   const port = await listen(createHttpServer(byPath));
   expect(await probe(check, port, ["127.0.0.1/32"])).toMatch(/^silent: .*--check-networks/);
   expect(keys).toEqual([]);
@@ -151,7 +198,8 @@ test("a gRPC check passes when the health service says SERVING", async () => {
         const head = { ":status": 200, "content-type": "application/grpc" };
         if (frame.includes("unknown"))
           return stream.respond({ ...head, "grpc-status": "5" }, { endStream: true });
-        stream.respond(head);
+        stream.respond(head, { waitForTrailers: true });
+        stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
         stream.end(Buffer.from([0, 0, 0, 0, 2, 8, frame.subarray(8).toString() === long ? 1 : 2]));
       });
   });

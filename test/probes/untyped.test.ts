@@ -9,7 +9,7 @@ import type { CheckDefinition } from "../../src/state/registry/checks.ts";
 import type { Register } from "../../src/state/registry/commands.ts";
 import { statusOf, type Instance } from "../../src/state/registry/model.ts";
 import type { Caller } from "../../src/serving/contract.ts";
-import { commandVersion, versionBefore } from "../../src/state/common/versions.ts";
+import { commandVersion, ruleVersions, versionBefore } from "../../src/state/common/versions.ts";
 import { checked, httpCheck, tcpCheck, ttlCheck } from "../support/checks.ts";
 import { aKey, register } from "../support/commands.ts";
 import { settle } from "../support/hand-clock.ts";
@@ -122,6 +122,24 @@ test("before the upgrade is complete, probes are written in the earlier form, an
   member.commit(command);
   expect(checksOf(find(member)).map(({ definition }) => definition)).toEqual(definitions);
   expect(statusOf(find(member))).toBe("starting");
+});
+
+test("details of probes are left out until all members know them, and the earlier form keeps TLSSkipVerify", () => {
+  const { member } = earlierCluster();
+  const page = httpCheck({ host: "h", port: 81, redirectTls: { verify: false, serverName: null } });
+  member.commit(throughConsul(member, [page]));
+  expect(checksOf(find(member))[0]?.definition).toEqual(page);
+  const definitions = [page, tcpCheck({ failsAtRefusal: true })];
+  const storedAt = (version: number): readonly CheckDefinition[] => {
+    member.commandVersion = version;
+    member.commit({ kind: "expire" });
+    const command = throughConsul(member, definitions);
+    expect(versionOf(command)).toBe(version);
+    member.commit(command);
+    return find(member).checks.map(({ definition }) => definition);
+  };
+  expect(storedAt(versionBefore("probeDetails"))).toEqual([httpCheck({ host: "h", port: 81 }), tcpCheck()]);
+  expect(storedAt(ruleVersions.probeDetails)).toEqual(definitions);
 });
 
 test("before the upgrade is complete, a TTL check passes, keeps its result, and expires", async () => {

@@ -65,7 +65,7 @@ export const options = {
     "The addresses of your load balancers, such as 10.0.0.5/32. On their connections, a member takes the client's address from the PROXY protocol or from X-Forwarded-For. Anyone in these networks can claim any address, so list only the proxies. Default: none.",
   ),
   checkNetworks: networkList(
-    "The networks that health checks may connect to. The rule applies to the resolved address, and again after each redirect. Default: every address except link-local ones, where clouds keep their metadata service. A link-local network must be listed by itself. Give every member the same list.",
+    "The networks that health checks may connect to. The rule applies to the resolved address, and again after each redirect. Default: every address except link-local ones and others where clouds keep their metadata service. Such a network must be listed by itself. Give every member the same list.",
   ),
   insecure: yesOrNo({
     fallback: "no",

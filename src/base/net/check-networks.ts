@@ -8,9 +8,9 @@ import ipaddr from "ipaddr.js";
 type Address = ipaddr.IPv4 | ipaddr.IPv6;
 type Network = [Address, number];
 
-/** Link-local addresses, and the metadata service of AWS, whose IPv6 address is outside of them. */
-const closedByDefault = ["169.254.0.0/16", "fe80::/10", "fd00:ec2::254/128"].map((cidr) =>
-  ipaddr.parseCIDR(cidr),
+/** Link-local addresses, and the metadata services outside of them: that of AWS for IPv6, and that of Alibaba Cloud. */
+const closedByDefault = ["169.254.0.0/16", "fe80::/10", "fd00:ec2::254/128", "100.100.100.200/32"].map(
+  (cidr) => ipaddr.parseCIDR(cidr),
 );
 
 export class CheckNetworks {

@@ -2,7 +2,12 @@
 
 import type { LookupAddress } from "node:dns";
 import { connect, isIP, type LookupFunction, type Socket } from "node:net";
-import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
+import {
+  checkServerIdentity,
+  connect as connectTls,
+  createSecureContext,
+  type SecureContext,
+} from "node:tls";
 import { LRUCache } from "lru-cache";
 import type { ProbeTls } from "../../state/registry/checks.ts";
 import type { CheckNetworks } from "../../base/net/check-networks.ts";
@@ -39,11 +44,13 @@ export class Connector {
     if (!isName && !this.#networks.allows(host)) throw notAllowed();
     const options = { host, port, lookup: this.#lookUp, autoSelectFamily: true };
     if (tls === null) return connect(options);
-    const servername = tls.serverName ?? host;
+    // SNI has neither a final dot nor IP addresses (RFC 6066, section 3).
+    const servername = (tls.serverName ?? host).replace(/\.$/, "");
     return connectTls({
       ...options,
       secureContext: (this.#secureContext ??= createSecureContext()),
       rejectUnauthorized: tls.verify,
+      checkServerIdentity: (_, certificate) => checkServerIdentity(servername, certificate),
       ...(isIP(servername) === 0 && { servername }),
       ...(protocol !== undefined && { ALPNProtocols: [protocol] }),
     });

@@ -1,9 +1,9 @@
 /** Asks a gRPC server whether it serves: https://github.com/grpc/grpc/blob/master/doc/health-checking.md */
 
-import { connect } from "node:http2";
+import { connect, type IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
-import { frameOf, MessageReader } from "../../serving/listeners/grpc/framing.ts";
+import { frameOf, onlyMessage } from "../../serving/listeners/grpc/framing.ts";
 import { int, message, text } from "../../serving/listeners/grpc/protobuf.ts";
 import type { Endpoint } from "./connector.ts";
 
@@ -21,20 +21,25 @@ export function servingStatus(socket: Socket, endpoint: Endpoint, service: strin
     const session = connect(origin, { createConnection: () => socket }).on("error", reject);
     const stream = session.request({
       ":method": "POST",
+      // As in grpc-go. Proxies route by this name.
+      ":authority": endpoint.tls?.serverName ?? hostAndPort(endpoint),
       ":path": "/grpc.health.v1.Health/Check",
       "content-type": "application/grpc",
       te: "trailers",
     });
-    const end = (status: string): void => {
-      resolve(status);
-      session.destroy();
+    let code: number | null = null;
+    const noteCode = ({ "grpc-status": given }: IncomingHttpHeaders): void => {
+      if (given !== undefined) code = Number(given);
     };
-    stream.on("response", ({ "grpc-status": code }) => code !== undefined && end(`error ${Number(code)}`));
+    stream.on("response", noteCode).on("trailers", noteCode);
     stream.on("error", (error) => reject(error.cause ?? error));
-    new MessageReader(stream, responseBytesMax, (bytes) => healthCheckResponse.decode(bytes)).next().then(
-      ({ value }) => end(statuses[value?.status ?? 0] ?? "UNKNOWN"),
-      () => end("UNKNOWN"),
-    );
+    void onlyMessage(stream, responseBytesMax, () => {})
+      .then((bytes) => statuses[healthCheckResponse.decode(bytes).status] ?? "UNKNOWN")
+      .catch(() => "UNKNOWN")
+      .then((status) => {
+        resolve(code === 0 ? status : code === null ? "response without a status" : `error ${code}`);
+        session.destroy();
+      });
     stream.end(Buffer.concat(frameOf(healthCheckRequest.encode({ service }))));
   });
 }

@@ -1,6 +1,9 @@
-/** Sends the request of an HTTP check, and follows redirects as Go's client does for Consul. */
+/**
+ * Sends the request of an HTTP check, and follows redirects as Go's client does for Consul. Only the status and
+ * `Location` are read: Node's parser refuses many responses that Consul accepts.
+ */
 
-import { request, type IncomingMessage } from "node:http";
+import { validateHeaderName, validateHeaderValue } from "node:http";
 import type { Socket } from "node:net";
 import { hostAndPort, hostOfUrl, withBrackets } from "../../base/lib/host-and-port.ts";
 import type { HttpCheck } from "../../state/registry/checks.ts";
@@ -8,11 +11,19 @@ import type { Endpoint } from "./connector.ts";
 
 type Request = Endpoint & Pick<HttpCheck, "path" | "method" | "headers" | "body">;
 
+interface Head {
+  readonly status: number;
+  /** Empty if there is none. */
+  readonly location: string;
+}
+
+export const invalidResponseCode = "ROLLCALL_INVALID_RESPONSE";
+
 const redirectsMax = 10;
 
-/** The body is read only so that the target does not log a broken connection, and only within these bounds. */
+/** A connection is closed after this many bytes of headers and body. */
+const responseBytesMax = 256 * 1024;
 const bodyWaitMs = 100;
-const bodyBytesMax = 65_536;
 
 /** The status code of the last response; null after too many redirects. Rejects if a connection fails. */
 export async function httpStatus(
@@ -22,54 +33,96 @@ export async function httpStatus(
 ): Promise<number | null> {
   let next: Request = check;
   for (let redirects = 0; redirects <= redirectsMax; redirects += 1) {
-    const response = await send(open(next), next, userAgent);
-    const followed: Request | null = check.followsRedirects ? redirectOf(next, response) : null;
-    if (followed === null) return response.statusCode ?? 0;
+    const request = bytesOf(next, userAgent);
+    const socket = open(next);
+    socket.write(request);
+    const head = await headOf(socket);
+    const followed: Request | null = check.followsRedirects ? redirectOf(check, next, head) : null;
+    if (followed === null) return head.status;
+    // The target may serve one connection at a time.
+    socket.destroy();
     next = followed;
   }
   return null;
 }
 
-function send(socket: Socket, given: Request, userAgent: string): Promise<IncomingMessage> {
-  const { method, path, body } = given;
-  return new Promise((resolve, reject) => {
-    const headers = headersOf(given, userAgent);
-    const outgoing = request({ method, path, headers, createConnection: () => socket }, (response) => {
-      const timer = setTimeout(() => resolve(response), bodyWaitMs);
-      response.on("data", () => socket.bytesRead > bodyBytesMax && response.destroy());
-      response.on("close", () => {
-        clearTimeout(timer);
-        resolve(response);
-      });
-    });
-    outgoing
-      .on("upgrade", resolve)
-      .on("error", reject)
-      .end(body === "" ? undefined : body);
+/** Waits shortly for the rest of a response, so that the target does not log a broken connection. */
+export async function endOfBody(socket: Socket): Promise<void> {
+  if (socket.destroyed) return;
+  const timer = setTimeout(() => socket.destroy(), bodyWaitMs);
+  await new Promise((resolve) => socket.once("close", resolve));
+  clearTimeout(timer);
+}
+
+/** Resolves when the headers of the final response have ended. Lines may end in LF alone (RFC 9112, section 2.2). */
+function headOf(socket: Socket): Promise<Head> {
+  const { promise, resolve, reject } = Promise.withResolvers<Head>();
+  let [status, location, unfinished, isComplete] = [0, "", "", false];
+  const fail = (code: string): void => {
+    if (!isComplete) socket.destroy(Object.assign(new Error("the response cannot be read"), { code }));
+  };
+  const readLine = (line: string): void => {
+    if (status === 0) {
+      status = Number(/^HTTP\/\d\.\d +(\d{3})(?:\s|$)/.exec(line)?.[1] ?? 0);
+      if (status === 0) fail(invalidResponseCode);
+    } else if (line !== "" && line !== "\r") {
+      if (location === "" && /^location:/i.test(line))
+        location = Buffer.from(line.slice("location:".length), "latin1").toString().trim();
+    } else if (status < 200 && status !== 101) {
+      [status, location] = [0, ""];
+    } else {
+      isComplete = true;
+      resolve({ status, location });
+    }
+  };
+  socket.on("data", (chunk: Buffer) => {
+    if (!isComplete) {
+      const lines = chunk.toString("latin1").split("\n");
+      lines[0] = unfinished + lines[0];
+      unfinished = lines.pop()!;
+      for (const line of lines) if (!isComplete && !socket.destroyed) readLine(line);
+    }
+    if (socket.bytesRead <= responseBytesMax) return;
+    fail(invalidResponseCode);
+    socket.destroy();
   });
+  socket
+    .on("error", reject)
+    .on("end", () => fail(socket.bytesRead === 0 ? "ECONNRESET" : invalidResponseCode));
+  return promise;
 }
 
 /** They say where a request ends, so a check must not set them. */
 const framingHeaders = ["connection", "content-length", "transfer-encoding"];
 
-/** Name, value, name, value. */
-function headersOf(given: Request, userAgent: string): string[] {
-  const headers = ["Connection", "close"];
-  const defaults = new Map([
-    ["host", ["Host", authorityOf(given)]],
-    ["user-agent", ["User-Agent", userAgent]],
-    ["accept", ["Accept", "text/plain, text/*, */*"]],
-  ]);
-  for (const [name, value] of given.headers) {
-    if (framingHeaders.includes(name.toLowerCase())) continue;
-    defaults.delete(name.toLowerCase());
-    // Node writes one byte for each character.
-    headers.push(name, Buffer.from(value).toString("latin1"));
-  }
-  if (given.body !== "" || !["GET", "HEAD"].includes(given.method))
-    headers.push("Content-Length", String(Buffer.byteLength(given.body)));
-  for (const header of defaults.values()) headers.push(...header);
-  return headers;
+/** Throws for a line break in the method or a header, which the checks of earlier releases may have. */
+function bytesOf(given: Request, userAgent: string): string {
+  const { path, body } = given;
+  const method = given.method.toUpperCase();
+  // Both are tokens.
+  validateHeaderName(method);
+  const own = without(framingHeaders, given.headers);
+  const defaults = [
+    ["Host", authorityOf(given)],
+    ["User-Agent", userAgent],
+    ["Accept", "text/plain, text/*, */*"],
+    ["Connection", "close"],
+  ] as const;
+  const ownNames = own.map(([name]) => name.toLowerCase());
+  const headers = [...without(ownNames, defaults), ...own];
+  if (body !== "" || !["GET", "HEAD"].includes(method))
+    headers.push(["Content-Length", String(Buffer.byteLength(body))]);
+  const lines = headers.map(([name, value]) => {
+    validateHeaderName(name);
+    validateHeaderValue(name, Buffer.from(value).toString("latin1"));
+    return `${name}: ${value}\r\n`;
+  });
+  return `${method} ${path} HTTP/1.1\r\n${lines.join("")}\r\n${body}`;
+}
+
+/** `names`: in lower case. */
+function without(names: readonly string[], headers: Request["headers"]): Request["headers"] {
+  return headers.filter(([name]) => !names.includes(name.toLowerCase()));
 }
 
 function authorityOf(endpoint: Endpoint): string {
@@ -78,26 +131,35 @@ function authorityOf(endpoint: Endpoint): string {
     : hostAndPort(endpoint);
 }
 
-function redirectOf(from: Request, { statusCode = 0, headers }: IncomingMessage): Request | null {
-  if (![301, 302, 303, 307, 308].includes(statusCode) || headers.location === undefined) return null;
+/** Go sends these only to the host of the first request and its subdomains. */
+const loginHeaders = [
+  "authorization",
+  "www-authenticate",
+  "cookie",
+  "cookie2",
+  "proxy-authorization",
+  "proxy-authenticate",
+];
+
+function redirectOf(check: HttpCheck & Endpoint, from: Request, { status, location }: Head): Request | null {
+  if (![301, 302, 303, 307, 308].includes(status) || location === "") return null;
   const url = URL.parse(
-    headers.location,
+    location,
     `${from.tls === null ? "http" : "https"}://${hostAndPort(from)}${from.path}`,
   );
   if (url === null || !["http:", "https:"].includes(url.protocol)) return null;
   const isTls = url.protocol === "https:";
-  const [host, port] = [hostOfUrl(url), Number(url.port || (isTls ? 443 : 80))];
-  // Another server must not get the secrets of this one.
-  const isSameServer = host === from.host.toLowerCase() && port === from.port;
-  const serverName = isSameServer ? (from.tls?.serverName ?? null) : null;
-  const keepsMethod = statusCode === 307 || statusCode === 308 || from.method === "HEAD";
+  const host = hostOfUrl(url);
+  const isSameSite = `.${host}`.endsWith(`.${check.host.toLowerCase()}`);
+  const dropped = [...(isSameSite ? [] : loginHeaders), ...(URL.canParse(location) ? ["host"] : [])];
+  const keepsMethod = status === 307 || status === 308 || from.method === "HEAD";
   return {
     host,
-    port,
-    tls: isTls ? { verify: from.tls?.verify ?? true, serverName } : null,
+    port: Number(url.port || (isTls ? 443 : 80)),
+    tls: isTls ? (check.tls ?? check.redirectTls ?? { verify: true, serverName: null }) : null,
     path: url.pathname + url.search,
     method: keepsMethod ? from.method : "GET",
-    headers: isSameServer ? from.headers : [],
+    headers: without(dropped, from.headers),
     body: keepsMethod ? from.body : "",
   };
 }

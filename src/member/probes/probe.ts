@@ -12,7 +12,7 @@ import type { CheckStatus, ProbeCheck } from "../../state/registry/checks.ts";
 import { nodeScheduler } from "../../cluster/runtime/node-runtime.ts";
 import { Connector, notAllowedCode, type Endpoint } from "./connector.ts";
 import { servingStatus } from "./grpc-health.ts";
-import { httpStatus } from "./http-probe.ts";
+import { endOfBody, httpStatus, invalidResponseCode } from "./http-probe.ts";
 import type { CheckNetworks } from "../../base/net/check-networks.ts";
 
 export interface Observation {
@@ -39,23 +39,29 @@ export class Prober {
    * `instance`: the address for a check that has none of its own. `after` times the check's timeout, at which the probe
    * ends at the latest. Never rejects.
    */
-  async probe(check: ProbeCheck, instance: HostAndPort, after = nodeScheduler.after): Promise<Observation> {
-    const ended = Promise.withResolvers<Observation>();
+  async probe(
+    check: ProbeCheck,
+    instance: HostAndPort,
+    after = nodeScheduler.after.bind(nodeScheduler),
+  ): Promise<Observation> {
+    const timeout = Promise.withResolvers<Observation>();
     const sockets: Socket[] = [];
     let isOver = false;
     const open = (endpoint: Endpoint, protocol?: "h2"): Socket => {
       if (isOver) throw new Error("the probe has ended");
       const socket = this.#connector.connect(endpoint, protocol);
-      sockets.push(socket.on("error", (error) => ended.resolve(failureOf(error))));
+      // An error after the response changes nothing.
+      sockets.push(socket.on("error", () => {}));
       return socket;
     };
     const cancel = after(check.timeoutMs, () =>
-      ended.resolve({ outcome: "silent", output: `no response within ${check.timeoutMs} ms` }),
+      timeout.resolve({ outcome: "silent", output: `no response within ${check.timeoutMs} ms` }),
     );
     const address = { host: withoutBrackets(check.host ?? instance.host), port: check.port ?? instance.port };
-    this.#ask(open, { ...check, ...address }).then(ended.resolve, (error) => ended.resolve(failureOf(error)));
-    const observation = await ended.promise;
+    const asked = this.#ask(open, { ...check, ...address }).catch(failureOf);
+    const observation = await Promise.race([asked, timeout.promise]);
     isOver = true;
+    if (check.kind === "http") await Promise.race([Promise.all(sockets.map(endOfBody)), timeout.promise]);
     cancel();
     for (const socket of sockets) socket.destroy();
     return observation;
@@ -64,7 +70,8 @@ export class Prober {
   async #ask(open: Connector["connect"], check: ProbeCheck & Endpoint): Promise<Observation> {
     switch (check.kind) {
       case "tcp":
-        await once(open(check), check.tls === null ? "connect" : "secureConnect");
+        if (check.tls === null) await once(open(check), "connect").catch(ignoreReset);
+        else await once(open(check), "secureConnect");
         return { outcome: "passing", output: "connection accepted" };
       case "http":
         return observationOf(await httpStatus(open, check, this.#userAgent));
@@ -74,6 +81,11 @@ export class Prober {
       }
     }
   }
+}
+
+/** Some servers reset each connection that they have accepted. A busy member sees that before it sees the connection. */
+function ignoreReset(error: NodeJS.ErrnoException): void {
+  if (error.code !== "ECONNRESET") throw error;
 }
 
 function observationOf(status: number | null): Observation {
@@ -87,6 +99,10 @@ const failures: Readonly<Record<string, Observation>> = {
   ECONNREFUSED: { outcome: "critical", output: "connection refused", isRefused: true },
   ECONNRESET: { outcome: "critical", output: "connection reset", isRefused: true },
   EPIPE: { outcome: "critical", output: "connection reset", isRefused: true },
+  [invalidResponseCode]: {
+    outcome: "critical",
+    output: "the response is not HTTP, or its headers do not end",
+  },
   ETIMEDOUT: { outcome: "silent", output: "connection timed out" },
   EHOSTUNREACH: { outcome: "silent", output: "no route to host" },
   EHOSTDOWN: { outcome: "silent", output: "no route to host" },

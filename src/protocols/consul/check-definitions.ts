@@ -142,7 +142,7 @@ function definitionOf(
 
 type Request = Pick<
   HttpCheck,
-  "host" | "port" | "tls" | "path" | "method" | "headers" | "body" | "followsRedirects"
+  "host" | "port" | "tls" | "path" | "method" | "headers" | "body" | "followsRedirects" | "redirectTls"
 >;
 
 function requestOf(given: CheckFields, tls: ProbeTls, machine: string): Request {
@@ -172,6 +172,7 @@ function requestOf(given: CheckFields, tls: ProbeTls, machine: string): Request 
     headers,
     body: given.Body,
     followsRedirects: !given.DisableRedirects,
+    ...(!isTls && (!tls.verify || tls.serverName !== null) && { redirectTls: tls }),
   };
 }
 

@@ -9,7 +9,12 @@ import { cachedPerInstance } from "../../base/lib/instance-cache.ts";
 import type { Command } from "../../state/machine/commands.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { checksFault } from "../../state/registry/check-faults.ts";
-import type { Check, CheckStatus, DeclaredCheck } from "../../state/registry/checks.ts";
+import {
+  withoutProbeDetails,
+  type Check,
+  type CheckStatus,
+  type DeclaredCheck,
+} from "../../state/registry/checks.ts";
 import type { Register } from "../../state/registry/commands.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import type { Instance } from "../../state/registry/model.ts";
@@ -35,7 +40,8 @@ export function registrationInForce(registry: MachineView, given: Register): Reg
   const present = registry.instance(command);
   const untyped = present !== null && isUntyped(present) ? present : null;
   const checks = monitoring.checks.map((check) => withLastResult(check, untyped));
-  if (isInForce("typedChecks", registry)) return { ...command, monitoring: { ...monitoring, checks } };
+  if (isInForce("typedChecks", registry))
+    return { ...command, monitoring: { ...monitoring, checks: checksInForce(registry, checks) } };
 
   const fault = checksFault(monitoring.checks);
   if (fault !== null) throw new RollcallError("invalid_argument", fault);
@@ -47,6 +53,13 @@ export function registrationInForce(registry: MachineView, given: Register): Reg
   // The first release knows no health rules. There an instance with a TTL is removed as soon as its lease ends.
   const { health: _, ...plain } = written;
   return plain;
+}
+
+export function checksInForce(
+  registry: MachineView,
+  checks: readonly DeclaredCheck[],
+): readonly DeclaredCheck[] {
+  return isInForce("probeDetails", registry) ? checks : checks.map(withoutProbeDetails);
 }
 
 /** Members before the rule `consulCheckList` find the check of a Consul service or node by this mark. */

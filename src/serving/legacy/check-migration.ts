@@ -3,11 +3,13 @@
 import { setImmediate as turnOfTheLoop } from "node:timers/promises";
 import { permanentMark } from "../../base/lib/reserved.ts";
 import type { Batch } from "../../state/machine/commands.ts";
+import type { MachineView } from "../../state/machine/view.ts";
 import { definitionFault } from "../../state/registry/check-faults.ts";
 import type { Check, DeclaredCheck } from "../../state/registry/checks.ts";
 import type { Instance } from "../../state/registry/model.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
 import { isInForce } from "../../state/common/versions.ts";
+import { checksInForce } from "./any-version.ts";
 import { isUntyped, markOf, marks, readUntyped } from "./untyped-checks.ts";
 
 const writeOptions = { timeoutMs: 5_000, idempotencyKey: null, by: null };
@@ -60,7 +62,9 @@ export class Migration {
       const present = untyped
         .slice(first, first + instancesPerWrite)
         .map((key) => member.registry.instance(key));
-      const operations = present.flatMap((one) => (one !== null && isUntyped(one) ? typed(one) : []));
+      const operations = present.flatMap((one) =>
+        one !== null && isUntyped(one) ? typed(member.registry, one) : [],
+      );
       await member.submit({ kind: "batch", operations }, writeOptions);
     }
     return untyped.length;
@@ -68,7 +72,7 @@ export class Migration {
 }
 
 /** Its status stays as it is, but now follows from the results of its checks, and from its drain. */
-function typed(instance: Instance): Batch["operations"] {
+function typed(registry: MachineView, instance: Instance): Batch["operations"] {
   const { namespace, service, id, session, declared, incarnation, revision: ifRevision } = instance;
   const key = { namespace, service, id };
   const { checks, node } = readUntyped(instance);
@@ -84,7 +88,7 @@ function typed(instance: Instance): Batch["operations"] {
     session,
     ifAbsent: false,
     ifRevision,
-    monitoring: { checks: [...unique.values()], hasLease: false, node },
+    monitoring: { checks: checksInForce(registry, [...unique.values()]), hasLease: false, node },
   } as const;
   if (!isDrained || instance.drain !== null) return [register];
   // The drain comes first, so that the instance is never up in between. The next sweep registers it.

@@ -175,6 +175,7 @@ function definitionOf(listed: ListedCheck, run: Probes | undefined, position: nu
     ...request,
     headers: [...headers, ...loginOf(address)],
     followsRedirects,
+    ...(!isTls && !found.verify && { redirectTls: { verify: false, serverName: null } }),
     ...later,
   };
 }
@@ -265,7 +266,7 @@ function targetOf(check: ProbeCheck, declared: Declaration): Target {
   const common = { check: check.id, later: laterFields.parse(check) };
   if (check.kind === "tcp") return { kind: "tcp", ...address, ...common };
   const origin = `${check.tls === null ? "http" : "https"}://${hostAndPort(address)}`;
-  const verify = check.tls?.verify ?? true;
+  const verify = (check.tls ?? (check.kind === "http" ? check.redirectTls : null))?.verify ?? true;
   if (check.kind === "grpc") return { kind: "grpc", origin, service: check.service, verify, ...common };
   const grouped = [...Map.groupBy(check.headers, ([name]) => name)];
   const headers = Object.fromEntries(grouped.map(([name, pairs]) => [name, pairs.map(([, value]) => value)]));

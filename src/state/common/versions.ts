@@ -103,6 +103,8 @@ export const ruleVersions = {
   auditByToken: 8,
   /** A stored token whose name ends in `-old` owns what it stores. */
   storedTokensApart: 8,
+  /** An HTTP check has TLS settings for its redirects, and a TCP check may fail at the first refusal. */
+  probeDetails: 8,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

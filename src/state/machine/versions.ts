@@ -2,6 +2,7 @@
 
 import { anonymousName } from "../../base/lib/anonymous.ts";
 import type { Command, CommandKind } from "./commands.ts";
+import { withoutProbeDetails } from "../registry/checks.ts";
 import type { Patch } from "../registry/commands.ts";
 import {
   declarationDefaults,
@@ -27,6 +28,11 @@ export function versionOf(command: Command): number {
   if ("grants" in command && command.grants?.some(({ isExact }) => isExact)) return ruleVersions.exactGrants;
   if (command.kind === "transaction" && command.limits?.serviceNames) return ruleVersions.exactGrants;
   if (isAdministration(command)) return ruleVersions.administration;
+  if (
+    command.kind === "register" &&
+    command.monitoring?.checks.some((one) => withoutProbeDetails(one) !== one)
+  )
+    return ruleVersions.probeDetails;
   if (usesTypedChecks(command)) return ruleVersions.typedChecks;
   if (usesDrains(command)) return ruleVersions.lastingDrains;
   if (command.kind === "setSettings" && command.changes.trafficSplit !== undefined)

@@ -9,6 +9,7 @@ import {
   type CheckDefinition,
   type DeclaredCheck,
   type ProbeCheck,
+  type ProbeTls,
 } from "./checks.ts";
 
 export function definitionFields(definition: CheckDefinition): readonly unknown[] {
@@ -22,16 +23,25 @@ function probeFields(probe: ProbeCheck): readonly unknown[] {
   const common = [
     probe.host,
     probe.port,
-    probe.tls === null ? null : [probe.tls.verify, probe.tls.serverName],
+    probe.tls === null ? null : tlsFields(probe.tls),
     probe.intervalMs,
     probe.timeoutMs,
     probe.successesBeforePassing,
     probe.failuresBeforeWarning,
     probe.failuresBeforeCritical,
   ];
-  if (probe.kind === "tcp") return common;
+  if (probe.kind === "tcp") return probe.failsAtRefusal ? [...common, true] : common;
   if (probe.kind === "grpc") return [...common, probe.service];
-  return [...common, probe.path, probe.method, probe.headers, probe.body, probe.followsRedirects];
+  const later = probe.redirectTls === undefined ? [] : [tlsFields(probe.redirectTls)];
+  return [...common, probe.path, probe.method, probe.headers, probe.body, probe.followsRedirects, ...later];
+}
+
+function tlsFields({ verify, serverName }: ProbeTls): readonly unknown[] {
+  return [verify, serverName];
+}
+
+function readTls(fields: FieldReader): ProbeTls {
+  return { verify: fields.boolean(), serverName: fields.textOrNull() };
 }
 
 export function readDefinition(fields: FieldReader): CheckDefinition {
@@ -48,14 +58,15 @@ export function readDefinition(fields: FieldReader): CheckDefinition {
     ...common,
     host: fields.textOrNull(),
     port: fields.integerOrNull(),
-    tls: fields.nestedOrNull("tls", (tls) => ({ verify: tls.boolean(), serverName: tls.textOrNull() })),
+    tls: fields.nestedOrNull("tls", readTls),
     intervalMs: fields.integer(),
     timeoutMs: fields.integer(),
     successesBeforePassing: fields.integer(),
     failuresBeforeWarning: fields.integer(),
     failuresBeforeCritical: fields.integer(),
   };
-  if (kind === "tcp") return { kind, ...probe };
+  if (kind === "tcp")
+    return { kind, ...probe, ...(fields.hasMore() && fields.boolean() && { failsAtRefusal: true }) };
   if (kind === "grpc") return { kind, ...probe, service: fields.text() };
   return {
     kind,
@@ -67,6 +78,7 @@ export function readDefinition(fields: FieldReader): CheckDefinition {
     ),
     body: fields.text(),
     followsRedirects: fields.boolean(),
+    ...(fields.hasMore() && { redirectTls: fields.nested("tls", readTls) }),
   };
 }
 

@@ -54,10 +54,14 @@ export interface HttpCheck extends ProbeBase {
   readonly headers: readonly (readonly [name: string, value: string])[];
   readonly body: string;
   readonly followsRedirects: boolean;
+  /** For a check in plain text that is redirected to https. Without it, the certificate must be valid for the host. */
+  readonly redirectTls?: ProbeTls;
 }
 
 export interface TcpCheck extends ProbeBase {
   readonly kind: "tcp";
+  /** As in Nacos, a refused connection does not wait for `failuresBeforeCritical`. */
+  readonly failsAtRefusal?: true;
 }
 
 export interface GrpcCheck extends ProbeBase {
@@ -131,6 +135,18 @@ export function isProbe(definition: CheckDefinition): definition is ProbeCheck {
   return definition.kind !== "ttl" && definition.kind !== "external";
 }
 
+/** The check without the fields of the rule `probeDetails`; the same object if it has none of them. */
+export function withoutProbeDetails(check: DeclaredCheck): DeclaredCheck {
+  const { definition } = check;
+  if (definition.kind === "http" && definition.redirectTls !== undefined) {
+    const { redirectTls: _, ...plain } = definition;
+    return { ...check, definition: plain };
+  }
+  if (definition.kind !== "tcp" || definition.failsAtRefusal === undefined) return check;
+  const { failsAtRefusal: _, ...plain } = definition;
+  return { ...check, definition: plain };
+}
+
 /** Whether the check is critical only because it has no result yet. */
 export function isPending({ result }: Check): boolean {
   return result.status === "critical" && result.member === null;
@@ -147,8 +163,9 @@ export function definitionLength(definition: CheckDefinition): number {
   const addressed = named + (definition.host?.length ?? 0) + (definition.tls?.serverName?.length ?? 0);
   if (definition.kind === "tcp") return addressed;
   if (definition.kind === "grpc") return addressed + definition.service.length;
-  const { path, method, body, headers } = definition;
-  return addressed + path.length + method.length + body.length + headers.flat().join("").length;
+  const { path, method, body, headers, redirectTls } = definition;
+  const request = path.length + method.length + body.length + headers.flat().join("").length;
+  return addressed + request + (redirectTls?.serverName?.length ?? 0);
 }
 
 /** About how much memory the checks take: the same on every member. */
