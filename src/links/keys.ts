@@ -75,7 +75,7 @@ export function lastingRules(
     copyOf: remembered(({ value }) => (isMine(value) ? copyOfKey(value) : null)),
     owns: ({ id, value, digest }) =>
       isMine(value) &&
-      (ledger.has({ id, digest }) || (value.isBareNode === true && source.entries?.has(id) === true)),
+      (ledger.has(digest) || (value.isBareNode === true && source.entries?.has(id) === true)),
     placeOf: () => null,
     onTaken: ({ digest }, present) =>
       present.digest === digest

@@ -103,7 +103,6 @@ export class LinkProcess {
       const renewals = hasWorked ? wiring.markedFlows(({ isHome }) => !isHome) : [];
       await untilFirstEnds(signal, [
         elect,
-        (over) => wiring.standBy(over),
         ...renewals.map((flow) => (over: AbortSignal) => flow.keepAlive(over, isHomeSilent)),
       ]);
       const leadership = this.#leadership!;

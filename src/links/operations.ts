@@ -1,10 +1,11 @@
 /** What is done to a link once: a dry run, and its removal. */
 
 import { clock, sleep } from "../client/clock.ts";
-import { instancePath, instancesPath, servicePath } from "../client/paths.ts";
+import { instancePath, instancesPath, servicePath, type InstanceName } from "../client/paths.ts";
 import type { ServiceList } from "../client/types.ts";
 import { recordId } from "../api/diagnosis/links.ts";
 import { ledgerService, linksNamespace, servicesOfLink } from "../base/lib/link-marks.ts";
+import { secretOf, unlessNoSecret } from "./ledger.ts";
 import { LinkError, reasonOf } from "./link-error.ts";
 import { takeoverMs } from "./link.ts";
 import { recordFor, type LinkRecord } from "./record.ts";
@@ -75,16 +76,18 @@ export async function removeLink(
     const pages = (
       await registry.call<ServiceList>({ method: "GET", path, query: "?consistency=linearizable", signal })
     ).body;
-    for (const place of [...pages.instances, { namespace: linksNamespace, service: name, id: recordId }])
-      await registry.call({ method: "DELETE", path: instancePath(place), signal });
+    const remove = (place: InstanceName) =>
+      registry.call({ method: "DELETE", path: instancePath(place), signal });
+    for (const page of pages.instances) await remove(page);
+    await remove(secretOf(name)).catch(unlessNoSecret);
+    await remove({ namespace: linksNamespace, service: name, id: recordId });
   } finally {
     await leadership.close();
   }
   // Empty services are forgotten after a day anyway, so a token without this right does no harm.
-  for (const service of servicesOfLink(name))
-    await registry
-      .call({ method: "DELETE", path: servicePath(linksNamespace, service), signal })
-      .catch(() => {});
+  const services = servicesOfLink(name).map((service) => ({ namespace: linksNamespace, service }));
+  for (const { namespace, service } of [secretOf(name), ...services])
+    await registry.call({ method: "DELETE", path: servicePath(namespace, service), signal }).catch(() => {});
   return removed;
 }
 

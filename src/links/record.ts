@@ -26,10 +26,17 @@ export interface LinkRecord {
 
 const dayMs = 86_400_000;
 
+/** The namespace defaults to that of links. */
+interface Place {
+  readonly namespace?: string;
+  readonly service: string;
+  readonly id: string;
+}
+
 /** Stores an instance that the members renew. */
 export async function storePermanently(
   registry: Registry,
-  name: { readonly service: string; readonly id: string },
+  name: Place,
   { tags, metadata }: Pick<DeclarationChange, "tags" | "metadata">,
   { signal, isNew = false }: { readonly signal: AbortSignal; readonly isNew?: boolean },
 ): Promise<void> {
@@ -45,6 +52,18 @@ export async function storePermanently(
       metadata: { ...metadata, [permanentMark[0]]: permanentMark[1] },
     },
     signal,
+  });
+}
+
+/** Does nothing if the instance exists. */
+export async function createPermanently(
+  registry: Registry,
+  name: Place,
+  declared: Pick<DeclarationChange, "tags" | "metadata">,
+  signal: AbortSignal,
+): Promise<void> {
+  await storePermanently(registry, name, declared, { signal, isNew: true }).catch((error) => {
+    if (!(error instanceof RegistryError) || error.code !== "precondition_failed") throw error;
   });
 }
 
@@ -119,14 +138,7 @@ export async function createRecord(
     namespace: settings.namespace,
   };
   const metadata = { ...settingsFields(record), mark, keysDirection, ...region };
-  await storePermanently(
-    registry,
-    { service: name, id: recordId },
-    { metadata },
-    { signal, isNew: true },
-  ).catch((error) => {
-    if (!(error instanceof RegistryError) || error.code !== "precondition_failed") throw error;
-  });
+  await createPermanently(registry, { service: name, id: recordId }, { metadata }, signal);
 }
 
 export function storeSettings(

@@ -1,6 +1,6 @@
 /** Which sides and flows a link has, for each kind of registry. */
 
-import { clock, sleep } from "../client/clock.ts";
+import { clock } from "../client/clock.ts";
 import { Registry } from "../client/registry.ts";
 import type { KeysDirection } from "../api/diagnosis/links.ts";
 import { regionNamespace } from "../base/lib/link-marks.ts";
@@ -25,7 +25,6 @@ import { NacosConfigurationsSide } from "./sides/nacos-configurations.ts";
 import { NacosSide } from "./sides/nacos.ts";
 import { RollcallSide } from "./sides/rollcall.ts";
 import { ZooKeeperSide } from "./sides/zookeeper.ts";
-import { Bell } from "./tasks.ts";
 
 /** A link with its way into both registries. */
 export interface LinkContext {
@@ -54,8 +53,6 @@ export class Wiring {
   readonly #remote: Remote;
   readonly #isSelected: (service: string) => boolean;
   readonly #flows: { flow: AnyFlow; onlyWhen?: KeysDirection }[] = [];
-  #ledger: Ledger | null = null;
-  readonly #keysChanged = new Bell();
 
   /** No I/O. */
   constructor(context: LinkContext, record: LinkRecord) {
@@ -119,18 +116,6 @@ export class Wiring {
       .map(({ flow }) => flow);
   }
 
-  /** Until the signal aborts: notes which lasting keys the working process has copied. */
-  async standBy(signal: AbortSignal): Promise<void> {
-    for (;;) {
-      const [old, home] = [this.old.keys?.listing.entries, this.homeKeys?.listing.entries];
-      const startedAt = clock.now();
-      if (old && home) this.#ledger?.notice(old, home);
-      // Under constant change, this takes a quarter of the time at most.
-      await sleep(clock, Math.max(10, 3 * (clock.now() - startedAt)), signal);
-      await this.#keysChanged.wait(60_000, signal);
-    }
-  }
-
   close(): void {
     for (const { side } of this.sides) side.close();
   }
@@ -162,9 +147,7 @@ export class Wiring {
     ];
     this.old.keys = old;
     this.homeKeys = home;
-    for (const side of [old, home]) side.ringOnChange(this.#keysChanged);
-    const ledger = new Ledger(registry, name, token);
-    if (settings.keys.length > 0) this.#ledger = ledger;
+    const ledger = new Ledger(registry, name);
     const prefixes = providerPrefixes(kind, settings);
     const hasDubboKeys = kind === "zookeeper" || kind === "nacos";
 

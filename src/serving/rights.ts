@@ -13,6 +13,7 @@ import {
   type Grant,
   type ResourceKind,
 } from "../base/lib/access-token.ts";
+import { linkSecretsNamespace, linksNamespace } from "../base/lib/link-marks.ts";
 import { isReserved } from "../base/lib/reserved.ts";
 import { nodesPlace } from "../state/registry/model.ts";
 
@@ -105,11 +106,13 @@ export class Rights {
   }
 
   may(right: AccessRight, resource: Resource): boolean {
+    if (isLinkSecret(resource)) return this.may("write", { ...resource, namespace: linksNamespace });
     return this.grants.some((grant) => grant.right === right && this.#covers(grant, resource));
   }
 
   /** Whether the token may read the resource. Without any right to read, a write may still look at what it changes. */
   sees(resource: Resource): boolean {
+    if (isLinkSecret(resource)) return !this.isLimited || this.may("write", resource);
     return this.#seeing.some((grant) => this.#covers(grant, resource));
   }
 
@@ -132,12 +135,17 @@ export class Rights {
   /** Whether the grant is about this kind and this namespace. */
   #reaches({ right, on, namespace, prefix }: Grant, resource: Resource): boolean {
     if (on !== resource.kind || (namespace !== null && namespace !== resource.namespace)) return false;
+    if (isLinkSecret(resource)) return false;
     if (namespace !== null || on !== "services" || !isReserved(resource.namespace ?? "")) return true;
     // Our own records. Nodes are part of Consul's catalog, which every consumer reads.
     if (resource.namespace === nodesPlace.namespace)
       return right === "read" || prefix === "" || prefix === nodesPlace.service;
     return prefix === "" && this.#isClusterWide;
   }
+}
+
+function isLinkSecret({ kind, namespace }: Resource): boolean {
+  return kind === "services" && namespace === linkSecretsNamespace;
 }
 
 function asReading(grant: Grant): Grant {

@@ -2,9 +2,9 @@
 
 import { hash } from "node:crypto";
 import { expect, test } from "vitest";
-import { Ledger } from "../../src/links/ledger.ts";
+import { Ledger, secretOf } from "../../src/links/ledger.ts";
 import { removeLink } from "../../src/links/operations.ts";
-import { createRecord, readRecord } from "../../src/links/record.ts";
+import { createRecord, readRecord, storePermanently } from "../../src/links/record.ts";
 import { defaultSettings } from "../../src/links/settings.ts";
 import { digestOf } from "../../src/links/side.ts";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
@@ -138,7 +138,7 @@ async function linkWithTokens() {
 
 const plainDigest = (value: string): string => digestOf("password", "0", hash("sha256", value));
 
-test("the ledger confirms no guessed value, and a link that starts again still knows its copies", async () => {
+test("the ledger confirms no guessed value, and a link that starts again with another token still knows its copies", async () => {
   const { start, write, copy, stored } = await linkWithTokens();
   await write("winter");
   const first = start("first");
@@ -147,43 +147,63 @@ test("the ledger confirms no guessed value, and a link that starts again still k
   expect(stored()).not.toContain(plainDigest("winter"));
   await first.stop();
   await write("spring");
-  start("first");
+  start("second");
   await expect.poll(copy).toBe("spring");
 });
 
 test("a ledger with plain digests causes no conflict, and loses them after the grace time", async () => {
   const { registry, start, write, writeCopy, copy, stored } = await linkWithTokens();
   const { signal } = new AbortController();
-  await new Ledger(registry, "old", null).keep([plainDigest("winter")], 0, signal);
+  const page = { service: "old:ledger", id: `page-${plainDigest("winter")[0]}` };
+  await storePermanently(registry, page, { tags: [plainDigest("winter")] }, { signal });
   expect(stored()).toEqual([plainDigest("winter")]);
   await Promise.all([writeCopy("winter"), write("spring")]);
   const link = start("first");
   await expect.poll(copy).toBe("spring");
   await link.stop();
 
-  const ledger = new Ledger(registry, "old", "first");
+  const ledger = new Ledger(registry, "old");
   await ledger.load(0, signal);
   await ledger.keep([plainDigest("winter")], 121_000, signal);
   expect(stored()).toHaveLength(1);
   expect(stored()).not.toContain(plainDigest("winter"));
-  expect(ledger.has({ id: "password", digest: plainDigest("winter") })).toBe(true);
+  expect(ledger.has(plainDigest("winter"))).toBe(true);
 });
 
-test("a ledger with another token knows the keys that it has seen equal as a standby, and no foreign value", async () => {
-  const { registry } = await linkWithTokens();
+test("only the tokens that may write a link's records get its secret, and the secret ends with the link", async () => {
+  const tokens = [
+    aToken("link", { write: ["rollcall.links/services:old", "services:shop-", "keys:shop/"] }),
+    aToken("other-link", { read: ["rollcall.links/services"], write: ["rollcall.links/services:pay-"] }),
+    aToken("monitor", { read: ["services", "cluster"] }),
+    aToken("named", { write: ["rollcall.link-secrets/services"] }),
+  ];
+  const [home, old] = await Promise.all([serveConsul({ tokens }), serveConsul()]);
+  const [url, gateway] = [`consul://127.0.0.1:${old.port}`, `consul://127.0.0.1:${home.port}`];
+  await old.ask("PUT", "/kv/shop/color", "blue");
+  const context = linkContext(home.url, "old", { token: "link" });
+  const link = startLink(context, { url, gateway, keys: ["shop/"] });
+  await expect.poll(async () => (await statusOf(context))?.state).toBe("in sync");
+  const secret = home.member.registry.instance(secretOf("old"))!.declared.tags[0]!;
+  const namespace = `${home.url}/v1/namespaces/rollcall.link-secrets`;
+  const readers = [];
+  for (const { name } of tokens)
+    for (const path of [
+      "services",
+      "services/old:ledger/instances",
+      "services/old:ledger/instances/secret",
+    ]) {
+      const response = await fetch(`${namespace}/${path}`, { headers: { authorization: `Bearer ${name}` } });
+      if ((await response.text()).includes(secret)) readers.push(name);
+    }
+  expect(new Set(readers)).toEqual(new Set(["link"]));
+
+  await link.stop();
   const { signal } = new AbortController();
-  const entry = (value: string) => ({ id: "password", digest: plainDigest(value) });
-  const side = (value: string) => new Map([["password", entry(value)]]);
-  await new Ledger(registry, "old", "first").keep([plainDigest("winter")], 0, signal);
-  const ledger = new Ledger(registry, "old", "second");
-  const known = async (): Promise<string[]> => {
-    await ledger.load(0, signal);
-    return ["winter", "spring", "foreign"].filter((value) => ledger.has(entry(value)));
-  };
-  expect(await known()).toEqual([]);
-  ledger.notice(side("winter"), side("winter"));
-  ledger.notice(side("spring"), side("foreign"));
-  expect(await known()).toEqual(["winter"]);
+  await removeLink(context, (await readRecord(context.registry, "old", signal))!, {
+    isHereOnly: false,
+    signal,
+  });
+  expect(home.member.registry.instance(secretOf("old"))).toBeNull();
 });
 
 test("a link that a team has created with a grant on a prefix keeps working, and no other link opens to the team", async () => {

@@ -145,7 +145,7 @@ test("lasting keys: a foreign value is reported, and the loss of most keys is ne
   const reconciler = new Reconciler(
     source,
     listing([...copies, key("d", "foreign")]),
-    lastingRules(() => true, source, { has: ({ digest }) => ledger.has(digest) }),
+    lastingRules(() => true, source, ledger),
   );
   expect(stepsOf(reconciler, 100 * holdMs)).toEqual(["put a"]);
   expect(reconciler.plan(100 * holdMs)).toMatchObject({

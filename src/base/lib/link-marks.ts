@@ -16,6 +16,9 @@ export const linkMarks = {
 /** The namespace in which each link is a service, with its settings and reports. */
 export const linksNamespace = "rollcall.links";
 
+/** Has the secret of each ledger, under the ledger's name. The right on a secret is `write` on its ledger. */
+export const linkSecretsNamespace = "rollcall.link-secrets";
+
 export function ledgerService(link: string): string {
   return `${link}:ledger`;
 }

@@ -6,6 +6,7 @@
 import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { cachedPerInstance } from "../../base/lib/instance-cache.ts";
+import { linkSecretsNamespace } from "../../base/lib/link-marks.ts";
 import type { Command } from "../../state/machine/commands.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { checksFault } from "../../state/registry/check-faults.ts";
@@ -73,6 +74,13 @@ function withFirstCheckId(command: Register): Register {
 
 /** Leaves out the fields that older members do not know, because these writes must not wait for their upgrade. */
 export function inVersionInForce(registry: MachineView, command: Command): Command {
+  // Not `unavailable`, after which a link would wait for the upgrade.
+  if (
+    command.kind === "register" &&
+    command.namespace === linkSecretsNamespace &&
+    !isInForce("linkSecrets", registry)
+  )
+    throw new RollcallError("forbidden", "The secret of a link can be stored once all members are upgraded.");
   if (
     command.kind === "transaction" &&
     command.session !== undefined &&

@@ -105,6 +105,10 @@ export const ruleVersions = {
   storedTokensApart: 8,
   /** An HTTP check has TLS settings for its redirects, and a TCP check may fail at the first refusal. */
   probeDetails: 8,
+  /** A check of a node may apply to only some services. */
+  checksWithReach: 8,
+  /** Links store secrets, to which older members would apply other rights. */
+  linkSecrets: 8,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;
