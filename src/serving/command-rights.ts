@@ -1,17 +1,14 @@
 /** The rights that a command needs. Every write of a limited token is checked here, whatever its protocol. */
 
-import { isDeepStrictEqual } from "node:util";
 import type { KeyRange, Operation, Put, TransactionParts } from "../state/keyspace/model.ts";
 import type { AccessRight } from "../base/lib/access-token.ts";
 import type { Command } from "../state/machine/commands.ts";
-import { isProbe, type DeclaredCheck } from "../state/registry/checks.ts";
-import { isNode, nodesPlace, type InstanceKey } from "../state/registry/model.ts";
+import { isProbe } from "../state/registry/checks.ts";
+import { isNode, type InstanceKey } from "../state/registry/model.ts";
 import type { Caller } from "./contract.ts";
 import { rangeResource } from "./key-resources.ts";
-import { checksOf } from "./legacy/any-version.ts";
-import { marks } from "./legacy/untyped-checks.ts";
 import { servicesAt, servicesBeside } from "./provider-keys.ts";
-import { clusterResource, serviceResource, type Resource } from "./rights.ts";
+import { allServices, clusterResource, serviceResource, type Resource } from "./rights.ts";
 
 /** `see`: any right on the resource is enough. */
 export type Need = readonly [right: AccessRight | "see", resource: Resource];
@@ -23,7 +20,7 @@ type Writer = Pick<Caller, "core" | "rights">;
  * may override an instance.
  */
 export function needsOf(command: Command, onServices: AccessRight, by: Writer): readonly Need[] {
-  return [...needsOfSubject(command, onServices, by), ...needsOfNodes(command, onServices, by)];
+  return [...needsOfSubject(command, onServices, by), ...needsOfNodes(command, onServices)];
 }
 
 function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): readonly Need[] {
@@ -33,12 +30,12 @@ function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): 
       const isProbed =
         command.monitoring?.checks.some(({ definition }) => isProbe(definition)) ??
         Boolean(command.health?.checks);
-      const needs: Need[] = [[onServices, service], ...needsOfAddress(by, command, command.declared)];
+      const needs: Need[] = [[onServices, service], ...needsOfAddress(command, command.declared)];
       // A probe makes members open connections.
       return isProbed ? [...needs, ["check", service]] : needs;
     }
     case "patch":
-      return [[onServices, serviceResource(command)], ...needsOfAddress(by, command, command.changes)];
+      return [[onServices, serviceResource(command)], ...needsOfAddress(command, command.changes)];
     case "setSettings": {
       const rights = command.changes.check ? [onServices, "check" as const] : [onServices];
       return rights.map((right) => [right, serviceResource(command)]);
@@ -74,53 +71,18 @@ function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): 
   }
 }
 
-/** Services inherit the status of their node. So a write that can take a node down needs the right on each of them. */
-function needsOfNodes(command: Command, right: AccessRight, by: Writer): readonly Need[] {
-  if (command.kind === "reportChecks")
-    return command.reports.flatMap((one) => (isHealthy(one.outcome) ? [] : onNode(by, right, one)));
-  if (command.kind === "presence") return command.instances.flatMap((one) => onNode(by, right, one));
-  if (command.kind === "setSettings") {
-    // The check of a service runs on each of its instances.
-    if (!command.changes.check || !isNode({ ...command, id: "" })) return [];
-    const nodes = by.core.own.view.instances(nodesPlace.namespace, nodesPlace.service);
-    return nodes.flatMap((node) => onNode(by, right, node));
-  }
-  if (
-    command.kind === "register" &&
-    command.monitoring?.hasLease === false &&
-    command.declared.status === "up"
-  )
-    return needsOfChecks(by, command, command.monitoring.checks);
-  return "service" in command && "id" in command ? onNode(by, right, command) : [];
-}
-
 /**
- * The services that these checks can take down, if `key` is a node. A check that the node has already needs no right, so
- * a program can repeat its registration after another team has come to its machine.
+ * Any team's service may inherit the status and the address of a node. Consul's gateway decides what a limited token may
+ * do to one, in `protocols/consul/node-rights.ts`.
  */
-export function needsOfChecks(
-  by: Writer,
-  key: InstanceKey,
-  checks: readonly DeclaredCheck[],
-): readonly Need[] {
-  if (!isNode(key)) return [];
-  const node = by.core.own.view.instance(key);
-  const present = new Map((node === null ? [] : checksOf(node)).map((one) => [one.definition.id, one]));
-  const isHarmless = ({ definition, initial }: DeclaredCheck): boolean => {
-    const before = present.get(definition.id);
-    if (definition.kind !== "external") return isDeepStrictEqual(definition, before?.definition);
-    const isCritical = before?.definition.kind === "external" && before.result.status === "critical";
-    return isCritical || isHealthy(initial?.status);
-  };
-  return checks.every(isHarmless) ? [] : onNode(by, "write", key);
-}
-
-function isHealthy(status: string | undefined): boolean {
-  return status === "passing" || status === "warning";
-}
-
-function onNode({ core }: Pick<Writer, "core">, right: AccessRight, key: InstanceKey): readonly Need[] {
-  return isNode(key) ? core.own.view.instancesOn(key.id).map((one) => [right, serviceResource(one)]) : [];
+function needsOfNodes(command: Command, right: AccessRight): readonly Need[] {
+  const subjects =
+    command.kind === "reportChecks"
+      ? command.reports
+      : command.kind === "presence"
+        ? command.instances
+        : [command];
+  return subjects.some((one) => "service" in one && isNode(one)) ? [[right, allServices]] : [];
 }
 
 /** Eureka's clients find a service by these, and ignore case. */
@@ -129,41 +91,20 @@ const virtualAddresses = ["rollcall.eureka.vipAddress", "rollcall.eureka.secureV
 const noAddresses = ["", "unknown"];
 
 /** The other services whose consumers arrive at this instance's address. */
-export function needsOfAddress(
-  { core }: Writer,
+function needsOfAddress(
   key: InstanceKey,
-  {
-    host,
-    metadata,
-  }: {
-    readonly host?: string | undefined;
-    readonly metadata?: readonly (readonly [string, string | null])[] | null | undefined;
-  },
+  { metadata }: { readonly metadata?: readonly (readonly [string, string | null])[] | null | undefined },
 ): readonly Need[] {
-  const needs = (metadata ?? [])
+  return (metadata ?? [])
     .filter(([name]) => virtualAddresses.includes(name))
     .flatMap(([, addresses]) => (addresses ?? "").split(",").map((address) => folded(address.trim())))
     .filter((service) => !noAddresses.includes(service) && service !== folded(key.service))
-    .map((service): Need => ["write", serviceResource({ namespace: key.namespace, service })]);
-  const { view } = core.own;
-  if (!isNode(key) || host === undefined || view.instance(key)?.declared.host === host) return needs;
-  // The probes of a node follow its address, and may fail there.
-  if (view.instance(key)?.checks.some(({ definition }) => isProbe(definition)))
-    return [...needs, ...onNode({ core }, "write", key)];
-  // A Consul service without an address of its own has that of its node.
-  const moved = view
-    .instancesOn(key.id)
-    .filter(({ declared }) => declared.host !== host && declared.metadata.some(isAtNode));
-  return [...needs, ...moved.map((one): Need => ["write", serviceResource(one)])];
+    .map((service) => ["write", serviceResource({ namespace: key.namespace, service })]);
 }
 
 /** As Java compares them: some letters have the same capital. */
 function folded(name: string): string {
   return name.toUpperCase().toLowerCase();
-}
-
-function isAtNode([key, facts]: readonly [string, string]): boolean {
-  return key === marks.service && facts.includes('"isAtNode":true');
 }
 
 /** The rights that both branches need, whichever is taken. */

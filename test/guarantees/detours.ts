@@ -91,14 +91,10 @@ export const detours: Readonly<Record<string, Readonly<Record<string, Detour>>>>
       await external(owner, service, "10.0.0.2", service);
       await external(at, service, "10.0.0.3", "a-own");
     },
-    "the record of its node": async (at, service, owner) => {
-      await external(owner, service, "10.0.0.2", service);
-      await send(
-        `${at.url}/v1/namespaces/rollcall.consul/services/nodes/instances/${service}`,
-        at,
-        "PUT",
-        address,
-      );
+    "a tagged address of its node": async (at, service, owner) => {
+      await external(owner, `tagged-${service}`, "10.0.0.2", service);
+      const node = { Node: `tagged-${service}`, Address: "10.0.0.2", TaggedAddresses: { wan: "10.0.0.3" } };
+      await atPort(at, "PUT", "/v1/catalog/register", node);
     },
   },
   "etcd JSON": {

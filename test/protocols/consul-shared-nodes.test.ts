@@ -1,7 +1,7 @@
 /** Two teams with services on one node. Both have the grant on nodes. */
 
 import { expect, test } from "vitest";
-import { statusOf } from "../../src/state/registry/model.ts";
+import { nodesPlace, statusOf } from "../../src/state/registry/model.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "./serve-consul.ts";
 
@@ -13,15 +13,22 @@ async function sharedNode() {
     const own = [`services:${team}-`, "rollcall.consul/services:nodes"];
     return aToken(team, { read: ["services"], write: own, operate: own });
   });
-  const consul = await serveConsul({ tokens });
+  const consul = await serveConsul({ tokens: [...tokens, aToken("admin")] });
   const as = (team: string) => (path: string, body?: object) =>
     consul.put(path, body, { "X-Consul-Token": team });
-  const [shop, pay] = [as("shop"), as("pay")];
+  const [shop, pay, admin] = [as("shop"), as("pay"), as("admin")];
   expect(await shop("/agent/service/register", { Name: "shop-web", Port: 1 })).toBe(200);
+  expect(await pay("/agent/service/register", { Name: "pay-web", Port: 2 })).toBe(200);
+  const health = async (service: string) =>
+    JSON.parse(
+      (await consul.ask("GET", `/health/service/${service}`, undefined, { "X-Consul-Token": "pay" })).text,
+    );
   return {
     shop,
-    payArrives: async () =>
-      expect(await pay("/agent/service/register", { Name: "pay-web", Port: 2 })).toBe(200),
+    pay,
+    admin,
+    health,
+    member: consul.member,
     native: async (method: string, path: string, body?: object) => {
       const init = {
         method,
@@ -41,42 +48,123 @@ async function sharedNode() {
 const inCatalog = (Status: string) => ({ Node: node, Address: node, Check: { Name: "disk", Status } });
 const heartbeat = { Name: "beat", TTL: "1h", Status: "passing" };
 
-test("a team cannot take down or remove a node that has another team's service", async () => {
-  const { shop, payArrives, native, statuses } = await sharedNode();
-  expect(await shop("/agent/check/register", heartbeat)).toBe(200);
-  await payArrives();
-  const Service = { Service: "shop-db", Port: 3 };
-  const responses = {
-    criticalCheck: await shop("/catalog/register", { ...inCatalog("critical"), Service }),
-    newTtlCheck: await shop("/agent/check/register", { ...heartbeat, Name: "other" }),
-    shorterTtl: await shop("/agent/check/register", { ...heartbeat, TTL: "1s" }),
-    failure: await shop("/agent/check/fail/beat"),
-    deregistration: await shop("/catalog/deregister", { Node: node }),
-    registration: await native("PUT", record, { host: node, port: 0, status: "down" }),
-    patch: await native("PATCH", record, { status: "down" }),
-    override: await native("PUT", `${record}/override`, { status: "down", reason: "test" }),
-    removal: await native("DELETE", record),
+test("a team does anything with its own checks of a shared node, and they apply only to its own services", async () => {
+  const { shop, statuses, health } = await sharedNode();
+  const steps = [
+    ["/agent/check/register", heartbeat, "up"],
+    ["/agent/check/register", { ...heartbeat, TTL: "2h" }, "up"],
+    ["/agent/check/warn/beat", undefined, "up"],
+    ["/agent/check/fail/beat", undefined, "down"],
+    ["/agent/check/deregister/beat", undefined, "up"],
+    ["/agent/check/register", heartbeat, "up"],
+    ["/catalog/register", inCatalog("critical"), "down"],
+  ] as const;
+  for (const [path, body, status] of steps) {
+    expect([path, await shop(path, body), ...statuses()]).toEqual([
+      path,
+      200,
+      "pay-web up",
+      `shop-web ${status}`,
+    ]);
+    expect(await health("pay-web?passing")).toHaveLength(1);
+  }
+  expect(await health("shop-web?passing")).toEqual([]);
+});
+
+test.for(["pay", "admin"] as const)(
+  "a team cannot change a check of a node that %s has registered",
+  async (owner) => {
+    const world = await sharedNode();
+    const { shop, statuses } = world;
+    await world[owner]("/agent/check/register", heartbeat);
+    await world[owner]("/agent/check/fail/beat");
+    const Service = { Service: "shop-db", Port: 3 };
+    const responses = {
+      report: await shop("/agent/check/pass/beat"),
+      replacement: await shop("/agent/check/register", heartbeat),
+      inCatalog: await shop("/catalog/register", {
+        Node: node,
+        Address: node,
+        Service,
+        Check: { Name: "beat" },
+      }),
+      removal: await shop("/agent/check/deregister/beat"),
+      removalInCatalog: await shop("/catalog/deregister", { Node: node, CheckID: "beat" }),
+      removalOfNode: await shop("/catalog/deregister", { Node: node }),
+    };
+    expect(Object.entries(responses).filter(([, status]) => status !== 403)).toEqual([]);
+    expect(statuses()).toEqual(["pay-web down", `shop-web ${owner === "admin" ? "down" : "up"}`]);
+  },
+);
+
+test("a team cannot fail another team's check on a node without services, which would end its sessions", async () => {
+  const { shop, pay } = await sharedNode();
+  const lockNode = (Status: string) => ({ Node: "locks", Address: "10.0.0.2", Check: { Name: "k", Status } });
+  expect([
+    await pay("/catalog/register", lockNode("passing")),
+    await shop("/catalog/register", lockNode("critical")),
+    await shop("/catalog/deregister", { Node: "locks" }),
+    await pay("/catalog/deregister", { Node: "locks" }),
+  ]).toEqual([200, 403, 403, 200]);
+});
+
+test("a check without an owner goes to the team that reports it", async () => {
+  const { shop, admin, member, statuses } = await sharedNode();
+  await admin("/agent/check/register", heartbeat);
+  const { declared, checks } = member.registry.instance({ ...nodesPlace, id: node })!;
+  const unowned = checks.map(({ definition: { reach: _, ...definition } }) => ({ definition }));
+  const monitoring = { checks: unowned, hasLease: false, node: null };
+  const command = {
+    ...nodesPlace,
+    id: node,
+    declared,
+    monitoring,
+    session: null,
+    ifAbsent: false,
+    ifRevision: null,
   };
-  expect(Object.entries(responses).filter(([, status]) => status !== 403)).toEqual([]);
+  await member.submit({ kind: "register", ...command }, { timeoutMs: 1_000, idempotencyKey: null, by: null });
+  expect(await shop("/agent/check/fail/beat")).toBe(200);
+  expect(statuses()).toEqual(["pay-web up", "shop-web down"]);
+});
+
+test("a team cannot write the record of a node through our own API", async () => {
+  const { shop, native, statuses } = await sharedNode();
+  await shop("/agent/check/register", heartbeat);
+  expect([
+    await native("PUT", record, { host: node, port: 0, status: "down" }),
+    await native("PATCH", record, { status: "down" }),
+    await native("PUT", `${record}/override`, { status: "down", reason: "test" }),
+    await native("DELETE", record),
+  ]).toEqual([403, 403, 403, 403]);
   expect(statuses()).toEqual(["pay-web up", "shop-web up"]);
 });
 
-test("a team on a shared node keeps its checks, and adds checks that take nobody else down", async () => {
-  const { shop, payArrives, statuses } = await sharedNode();
-  await shop("/agent/check/register", heartbeat);
-  await payArrives();
+test("a team adds metadata to another team's node, but changes neither its addresses nor its metadata", async () => {
+  const { shop, pay, health } = await sharedNode();
+  const db = { Node: "db", Address: "10.0.0.2" };
+  const labels = { NodeMeta: { env: "prod" }, TaggedAddresses: { wan: "10.1.0.2" } };
+  await pay("/catalog/register", { ...db, ...labels, Service: { Service: "pay-db" } });
   expect([
-    await shop("/agent/check/register", heartbeat),
-    await shop("/agent/check/pass/beat"),
-    await shop("/catalog/register", inCatalog("passing")),
-    await shop("/agent/check/deregister/beat"),
-    await shop("/agent/check/register", { Name: "own", TTL: "1h", ServiceID: "shop-web" }),
-  ]).toEqual([200, 200, 200, 200, 200]);
-  expect(statuses()).toEqual(["pay-web up", "shop-web starting"]);
+    await shop("/catalog/register", { ...db, NodeMeta: { rack: "7" }, Service: { Service: "shop-db" } }),
+    await shop("/catalog/register", { ...db, NodeMeta: { env: "test" } }),
+    await shop("/catalog/register", { ...db, TaggedAddresses: { wan: "10.6.6.6" } }),
+    await shop("/catalog/register", { ...db, TaggedAddresses: { lan_ipv4: "10.6.6.6" } }),
+    await shop("/catalog/register", { ...db, Address: "10.6.6.6" }),
+  ]).toEqual([200, 403, 403, 403, 403]);
+  const [{ Node }] = await health("pay-db");
+  expect([Node.Address, Node.TaggedAddresses, Node.Meta]).toEqual([
+    db.Address,
+    labels.TaggedAddresses,
+    { env: "prod", rack: "7" },
+  ]);
 });
 
-test("a team can take down a node that has only its own services", async () => {
-  const { shop, statuses } = await sharedNode();
-  expect(await shop("/catalog/register", inCatalog("critical"))).toBe(200);
-  expect(statuses()).toEqual(["shop-web down"]);
+test("a team that registers a node first does not choose the address of another team's service", async () => {
+  const { shop, pay, health } = await sharedNode();
+  expect(await shop("/catalog/register", { Node: "10.0.0.9", Address: "10.6.6.6" })).toBe(403);
+  expect(await shop("/catalog/register", { Node: "db", Address: "10.6.6.6" })).toBe(200);
+  const Service = { Service: "pay-db" };
+  await pay("/catalog/register", { Node: "db", Address: "10.0.0.2", SkipNodeUpdate: true, Service });
+  expect((await health("pay-db"))[0].Service.Address).toBe("10.0.0.2");
 });

@@ -63,8 +63,8 @@ function* ownServices(call: ConsulCall): Steps<readonly Instance[]> {
   return yield* sortInSteps(own, (left, right) => left.incarnation - right.incarnation);
 }
 
-function checksOfNode(call: ConsulCall, node: string): CheckJson[] {
-  return nodeChecksJson(call, node).filter(({ CheckID }) => CheckID !== aliveCheckId);
+function checksOfNode(call: ConsulCall, node: string, service?: Instance): CheckJson[] {
+  return nodeChecksJson(call, node, service).filter(({ CheckID }) => CheckID !== aliveCheckId);
 }
 
 /** A client that sends the hash of the present state waits until the state changes. */
@@ -95,7 +95,7 @@ function worstOf(all: readonly string[]): Health {
 }
 
 function healthJson(call: ConsulCall, instance: Instance) {
-  const Checks = [...checksOfNode(call, factsOf(instance).node), ...checksJson(instance)];
+  const Checks = [...checksOfNode(call, factsOf(instance).node, instance), ...checksJson(instance)];
   const AggregatedStatus = worstOf(
     Checks.map(({ Status, Type }) => (Type === "maintenance" ? Type : Status)),
   );

@@ -19,7 +19,15 @@ import { anyNode } from "./directory.ts";
 import { fields, lenientBody, textField } from "./fields.ts";
 import { goFlag } from "./go-values.ts";
 import { findOn, mustFindAtAgent, nodeRecord } from "./lookup.ts";
-import { changeChecks, keyOf, putNode, putService, updateNode, asOperator } from "./registration.ts";
+import {
+  reporterOn,
+  changeChecks,
+  keyOf,
+  putNode,
+  putService,
+  updateNode,
+  asOperator,
+} from "./registration.ts";
 import { describeService, hostOfNode, serviceFields, type Described } from "./service-definitions.ts";
 
 const serviceBody = body(
@@ -120,9 +128,12 @@ export async function updateCheck(call: ConsulCall): Promise<HttpResponse> {
 async function report(call: ConsulCall, status: CheckStatus, output: string): Promise<HttpResponse> {
   await updateNode(call, call.machine, async () => {
     const { instance, id } = await mustFindAtAgent(call, "check", call.names["check"] ?? "");
-    if (checksOf(instance).some(({ definition }) => definition.id === id && isProbe(definition)))
+    const { definition } = checksOf(instance).find((check) => check.definition.id === id) ?? {};
+    if (definition !== undefined && isProbe(definition))
       throw new RollcallError("unavailable", `CheckID ${preview(id)} does not have associated TTL`);
-    await reportCheck(call.caller, instance, id, status, output);
+    if (definition === undefined || !isNode(instance))
+      return reportCheck(call.caller, instance, id, status, output);
+    await reportCheck(await reporterOn(call, instance, definition), instance, id, status, output);
   });
   return done;
 }

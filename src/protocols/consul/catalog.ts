@@ -51,7 +51,7 @@ export async function healthService(call: ConsulCall): Promise<HttpResponse> {
   const isPassingOnly = hasFlag(call, "passing");
   return respondForInstances(call, (now, instance) => {
     const { node } = factsOf(instance);
-    const Checks = [...nodeChecksJson(now, node), ...checksJson(instance)];
+    const Checks = [...nodeChecksJson(now, node, instance), ...checksJson(instance)];
     if (isPassingOnly && Checks.some(({ Status }) => Status !== "passing")) return [];
     return [{ Node: nodeJson(now, node), Service: serviceJson(instance), Checks }].filter(isKept);
   });

@@ -10,10 +10,10 @@ import { shorten } from "../../base/lib/characters.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { body } from "../../serving/listeners/http/body.ts";
+import { reaches } from "../../state/registry/checks.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import { nodesPlace, type Instance } from "../../state/registry/model.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
-import { needsOfAddress, needsOfChecks } from "../../serving/command-rights.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import { finish } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
@@ -31,6 +31,7 @@ import {
   unsupported,
 } from "./fields.ts";
 import { allOn, findOn, nodeRecord } from "./lookup.ts";
+import { mustDescribeNode, mustOwnCheck, reachOf, withLabelsOfOthers } from "./node-rights.ts";
 import { isSameName } from "./machine.ts";
 import {
   changeChecks,
@@ -115,20 +116,27 @@ async function registerAll(
   const others = otherIds.map((other) => findOn(call, "service", name, other) ?? missingService(other));
 
   const isSkipped = given.SkipNodeUpdate && (known !== null || given.Address === "");
-  const node = isSkipped ? undefined : describeNode(name, { ...given, Meta: given.NodeMeta });
   const before = nodeRecord(call, name);
+  const labels = withLabelsOfOthers(call, name, given);
+  const node = isSkipped
+    ? undefined
+    : describeNode(name, { ...given, ...labels, Meta: labels.NodeMeta }, reachOf(call.caller));
   const nodeHost = (node ?? before)?.declared.host ?? hostOfNode(name);
-  const service = Service && describeService(Service, { id, node: name, isExternal: true }, nodeHost);
-  const isNodeWritten = checks.has("") || (node !== undefined && !isSameNode(before, given, node));
+  const service =
+    Service &&
+    describeService(
+      isSkipped && before !== null ? withoutForeignAddress(call, Service, before, given.Address) : Service,
+      { id, node: name, isExternal: true },
+      nodeHost,
+    );
+  const isNodeWritten = checks.has("") || (node !== undefined && !isSameNode(before, node));
 
-  if (isNodeWritten) call.caller.must("write", serviceResource(nodesPlace));
   // Before the service is written, so that a refusal changes nothing.
-  const key = { ...nodesPlace, id: name };
-  for (const need of [
-    ...needsOfAddress(call.caller, key, { host: node?.declared.host }),
-    ...needsOfChecks(call.caller, key, changesOf(checks.get("")).checks),
-  ])
-    call.caller.must(...need);
+  if (isNodeWritten) call.caller.must("write", serviceResource(nodesPlace));
+  if (node !== undefined) mustDescribeNode(call, name, nodeHost, labels);
+  const replaced = new Set(changesOf(checks.get("")).checks.map(({ definition }) => definition.id));
+  for (const { definition } of before?.checks ?? [])
+    if (replaced.has(definition.id)) mustOwnCheck(call, name, definition);
   if (Service)
     call.caller.must("write", serviceResource({ namespace: call.namespace, service: Service.Service }));
   // Both go into one entry of the log.
@@ -143,8 +151,10 @@ async function registerAll(
         changesOf(checks.get(id)),
       ),
   ]);
-  if (!isNodeWritten && node !== undefined && !isSameNode(nodeRecord(call, name), given, node))
+  if (!isNodeWritten && node !== undefined && !isSameNode(nodeRecord(call, name), node)) {
+    mustDescribeNode(call, name, nodeHost, labels);
     await putNode(call, name, { checks: [] }, node);
+  }
   for (const other of others) await changeChecks(call, other, changesOf(checks.get(factsOf(other).id)));
   if (node !== undefined && before?.declared.host !== nodeHost && known !== null)
     await moveServices(call, name, nodeHost);
@@ -158,14 +168,30 @@ function missingService(id: string): never {
 }
 
 /** As in Consul, a registration that leaves its node as it is needs no right on nodes. */
-function isSameNode(present: Instance | null, given: Registration, { declared, facts }: Described): boolean {
-  if (present === null) return false;
-  const { definitions: _, ...stored } = factsOf(present);
-  const { host, zone } = present.declared;
-  return isDeepStrictEqual(
-    [stored, host, zone, Object.fromEntries(givenMetadata(present.declared)), nodeAddressesOf(present)],
-    [facts, declared.host, declared.zone, given.NodeMeta, given.TaggedAddresses],
+function isSameNode(present: Instance | null, wanted: Described): boolean {
+  const shown = ({ declared, facts: { definitions: _, reach: __, ...facts } }: Described) => [
+    facts,
+    declared.host,
+    declared.zone,
+    Object.fromEntries(givenMetadata(declared)),
+    nodeAddressesOf({ declared }),
+  ];
+  return (
+    present !== null &&
+    isDeepStrictEqual(shown({ declared: present.declared, facts: factsOf(present) }), shown(wanted))
   );
+}
+
+/** A service does not follow a node that another team has registered at another address than the request states. */
+function withoutForeignAddress(
+  { namespace }: ConsulCall,
+  service: NonNullable<Registration["Service"]>,
+  node: Instance,
+  stated: string,
+): NonNullable<Registration["Service"]> {
+  const { reach, address = node.declared.host } = factsOf(node);
+  const isForeign = address !== stated && !reaches(reach, { namespace, service: service.Service });
+  return isForeign ? { ...service, Address: service.Address || stated } : service;
 }
 
 /** The program that runs these checks registers them again with each result. */

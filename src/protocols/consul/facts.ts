@@ -40,6 +40,16 @@ const storedFacts = z.object({
   isConnectNative: z.boolean().optional(),
   /** The `ID` of an external node. */
   nodeId: z.string().optional(),
+  /** The services that the token which described an external node may write. */
+  reach: z
+    .array(
+      z.object({
+        namespace: z.string().nullable(),
+        prefix: z.string(),
+        isExact: z.literal(true).exactOptional(),
+      }),
+    )
+    .optional(),
   /** What the program that runs external checks has stored about them. */
   definitions: z
     .array(z.object({ check: z.string(), type: z.string(), definition: z.record(z.string(), z.unknown()) }))
@@ -79,10 +89,14 @@ export function serviceAddressesOf(service: Instance): z.output<typeof serviceAd
   return readMark(service, marks.consul, serviceAddresses) ?? {};
 }
 
-export function nodeAddressesOf(node: Instance): z.output<typeof nodeAddresses> {
+export function nodeAddressesOf(node: Pick<Instance, "declared">): z.output<typeof nodeAddresses> {
   return readMark(node, marks.consul, nodeAddresses) ?? {};
 }
 
-function readMark<Value>({ declared }: Instance, mark: string, schema: z.ZodType<Value>): Value | undefined {
+function readMark<Value>(
+  { declared }: Pick<Instance, "declared">,
+  mark: string,
+  schema: z.ZodType<Value>,
+): Value | undefined {
   return parseStored(markOf(declared, mark) ?? "null", schema);
 }

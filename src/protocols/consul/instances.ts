@@ -8,6 +8,7 @@ import { isCopy } from "../../base/lib/link-marks.ts";
 import { memoize } from "../../base/lib/memoize.ts";
 import { isProbe, serviceCheckId, type Check, type CheckStatus } from "../../state/registry/checks.ts";
 import { effective, isNode, statusOf, type Instance } from "../../state/registry/model.ts";
+import { nodeAsSeenBy } from "../../state/registry/data/nodes.ts";
 import { statusCause } from "../../state/registry/status.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf, isOfConsul, nodeAddressesOf, serviceAddressesOf } from "./facts.ts";
@@ -134,10 +135,14 @@ const blank = { Notes: "", Output: "", Type: "", Interval: "", Timeout: "", Defi
 
 export const aliveCheckId = "serfHealth";
 
-/** Every machine that asks or registers counts as an agent that is alive. */
-export function nodeChecksJson(call: Pick<ConsulCall, "caller" | "nodes">, node: string): CheckJson[] {
+/** Every machine that asks or registers counts as an agent that is alive. With `service`, only the checks that apply to it. */
+export function nodeChecksJson(
+  call: Pick<ConsulCall, "caller" | "nodes">,
+  node: string,
+  service?: Instance,
+): CheckJson[] {
   const own = nodeRecord(call, node);
-  const checks = own === null ? [] : checksJson(own);
+  const checks = own === null ? [] : checksJson(service === undefined ? own : nodeAsSeenBy(own, service));
   if (own !== null && factsOf(own).isExternal === true) return checks;
   const alive = {
     Node: node,

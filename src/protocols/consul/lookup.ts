@@ -3,7 +3,7 @@
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isNode, nodesPlace, type Instance } from "../../state/registry/model.ts";
 import { preview } from "../../serving/input/invalid.ts";
-import { serviceResource } from "../../serving/rights.ts";
+import { allServices, serviceResource } from "../../serving/rights.ts";
 import { filterInSteps, forEachInSteps, sortInSteps, type Steps } from "../../base/lib/steps.ts";
 import { positionOf } from "../../base/lib/sorted-by-name.ts";
 import { instancesNamed } from "../common/services.ts";
@@ -89,6 +89,12 @@ export function* allOn({ directory, caller }: ConsulCall, node: string): Steps<I
     if (!isOfConsul(instance) || factsOf(instance).node === node) registered.add(instance);
   });
   return yield* sortInSteps([...registered], (left, right) => left.incarnation - right.incarnation);
+}
+
+/** The instances on a node that the token may not write. */
+export function othersOn({ caller: { rights, core } }: ConsulCall, node: string): readonly Instance[] {
+  if (rights.may("write", allServices)) return [];
+  return core.own.view.instancesOn(node).filter((one) => !rights.may("write", serviceResource(one)));
 }
 
 /** The node that a client means, in its registered spelling; null if there is none. */

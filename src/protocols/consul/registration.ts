@@ -1,17 +1,24 @@
 /** Writes services and nodes with their checks, for the agent's API and for the catalog's. */
 
 import { permanentMark } from "../../base/lib/reserved.ts";
+import type { Caller } from "../../serving/contract.ts";
 import { checksOf } from "../../serving/legacy/any-version.ts";
 import { marks } from "../../serving/legacy/untyped-checks.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
 import { restOfWriteInTurns } from "../../serving/long-work.ts";
-import { isProbe, serviceCheckId, type DeclaredCheck } from "../../state/registry/checks.ts";
+import {
+  isProbe,
+  serviceCheckId,
+  type DeclaredCheck,
+  type Reach,
+  type CheckDefinition,
+} from "../../state/registry/checks.ts";
 import { isNode, nodesPlace, type Instance, type InstanceKey } from "../../state/registry/model.ts";
-import { needsOfChecks } from "../../serving/command-rights.ts";
 import { serviceResource, clusterResource } from "../../serving/rights.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf, isAmbiguous, type Facts } from "./facts.ts";
 import { nodeRecord, allOn } from "./lookup.ts";
+import { mustOwnCheck, reachOf } from "./node-rights.ts";
 import { describeMachine, type Described } from "./service-definitions.ts";
 
 /** Checks to add or replace. Existing checks stay, except the ones that `isRemoved` names. */
@@ -106,6 +113,20 @@ export function changeChecks(call: ConsulCall, present: Instance, changes: Check
   return put(call, keyOf(present), describedOf(present), present, changes);
 }
 
+/** The caller that reports this check of a node. Throws `forbidden` unless the check is the token's. */
+export async function reporterOn(
+  call: ConsulCall,
+  node: Instance,
+  definition: CheckDefinition,
+): Promise<Caller> {
+  call.caller.must("write", serviceResource(node));
+  mustOwnCheck(call, node.id, definition);
+  // A check of an earlier release applies to all services, until it is known whose it is.
+  if (definition.reach === undefined && reachOf(call.caller) !== undefined)
+    await changeChecks(call, node, { checks: [{ definition }] });
+  return call.caller.unrestricted;
+}
+
 function describedOf(instance: Instance): Described {
   return { declared: instance.declared, facts: factsOf(instance) };
 }
@@ -119,7 +140,8 @@ async function put(
 ): Promise<Instance> {
   const { caller } = call;
   caller.must("write", serviceResource(key));
-  const given = new Map(changes.checks.map((check) => [check.definition.id, check]));
+  const reach = isNode(key) ? reachOf(caller) : undefined;
+  const given = new Map(changes.checks.map((check) => [check.definition.id, withReach(check, reach)]));
   const stays = (id: string): boolean => id !== serviceCheckId && !given.has(id) && !changes.isRemoved?.(id);
   const last = new Map(
     (present === null ? [] : checksOf(present)).map((check) => [check.definition.id, check]),
@@ -135,7 +157,7 @@ async function put(
     .filter(({ definition }) => stays(definition.id))
     .map(({ definition, result }) => ({ definition, initial: result }));
   const checks = permitted(call, key, [...staying, ...given.values()].map(withResult), given);
-  for (const need of needsOfChecks(caller, key, checks)) caller.must(...need);
+  for (const [id, { definition }] of last) if (!stays(id)) mustOwnCheck(call, key.id, definition);
   const definitions = [
     ...((present && factsOf(present).definitions) ?? []).filter(({ check }) => stays(check)),
     ...(changes.definitions ?? []),
@@ -157,8 +179,12 @@ async function put(
   } as const;
   // The probes that stay need no right, as long as they reach the same address. `permitted` has checked the new ones.
   const { host, port } = present?.declared ?? {};
-  const writer = host === declared.host && port === declared.port ? caller.unrestricted : caller;
-  return (await writer.register(instance)).instance;
+  const isChecked = isNode(key) || (host === declared.host && port === declared.port);
+  return (await (isChecked ? caller.unrestricted : caller).register(instance)).instance;
+}
+
+function withReach(check: DeclaredCheck, reach: Reach | undefined): DeclaredCheck {
+  return reach === undefined ? check : { ...check, definition: { ...check.definition, reach } };
 }
 
 function copyAt({ caller }: ConsulCall, key: InstanceKey): Instance | null {
@@ -188,13 +214,17 @@ function permitted(
   return checks.map((check) => {
     const { id, name, notes } = check.definition;
     const idle = { kind: "external", id, name, notes, deregisterAfterMs: null } as const;
-    return isNewProbe(check) ? { definition: idle, initial } : check;
+    return isNewProbe(check) ? withReach({ definition: idle, initial }, check.definition.reach) : check;
   });
 }
 
 /** Removes nothing unless the token may remove all. Instances that are gone or replaced meanwhile do not count. */
-export async function removeAll({ caller }: ConsulCall, instances: readonly Instance[]): Promise<void> {
-  for (const instance of instances) caller.must("write", serviceResource(instance));
+export async function removeAll(call: ConsulCall, instances: readonly Instance[]): Promise<void> {
+  for (const instance of instances) {
+    call.caller.must("write", serviceResource(instance));
+    for (const { definition } of instance.checks) mustOwnCheck(call, instance.id, definition);
+  }
+  const caller = call.caller.unrestricted;
   for (let start = 0; start < instances.length; start += removalsAtOnce) {
     const removals = instances
       .slice(start, start + removalsAtOnce)

@@ -5,6 +5,7 @@ import { isReserved } from "../../base/lib/reserved.ts";
 import { marks } from "../../serving/legacy/untyped-checks.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { parseHostAndPort } from "../../base/lib/host-and-port.ts";
+import type { Reach } from "../../state/registry/checks.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import type { Declaration } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
@@ -119,7 +120,11 @@ interface Labels {
 }
 
 /** A node as the catalog registers it. */
-export function describeNode(name: string, given: Labels & { ID: string; Address: string }): Described {
+export function describeNode(
+  name: string,
+  given: Labels & { ID: string; Address: string },
+  reach: Reach | undefined,
+): Described {
   const { ID, Address, Locality } = given;
   const host = hostIn(Address) ?? hostOfNode(name);
   return {
@@ -130,6 +135,7 @@ export function describeNode(name: string, given: Labels & { ID: string; Address
       isExternal: true,
       ...(Address !== host && { address: Address }),
       ...(ID !== "" && { nodeId: ID }),
+      ...(reach !== undefined && { reach: [...reach] }),
       ...(Locality?.Region && { region: Locality.Region }),
     },
   };

@@ -6,6 +6,7 @@ import type { Caller } from "../../serving/contract.ts";
 import type { MemberFacts } from "../../serving/member.ts";
 import { ordered } from "../../serving/ordering.ts";
 import { canonicalIp } from "../../base/net/ip-address.ts";
+import { nodeAsSeenBy } from "../../state/registry/data/nodes.ts";
 import {
   effective,
   nodesPlace,
@@ -166,7 +167,7 @@ function* findInstances(
 /** False if its node is in maintenance, or has a critical check. From the rule `nodeStatus` on, its status says so. */
 function isNodeUp(registry: RegistryView, instance: Instance): boolean {
   const node = registry.instance({ ...nodesPlace, id: factsOf(instance).node });
-  return node === null || statusOf(node) === "up";
+  return node === null || statusOf(nodeAsSeenBy(node, instance)) === "up";
 }
 
 /** One name that is too long would make the whole response unreadable (RFC 1035, 2.3.4). */

@@ -27,6 +27,8 @@ export function versionOf(command: Command): number {
     return ruleVersions.auditByToken;
   if ("grants" in command && command.grants?.some(({ isExact }) => isExact)) return ruleVersions.exactGrants;
   if (command.kind === "transaction" && command.limits?.serviceNames) return ruleVersions.exactGrants;
+  if (command.kind === "register" && command.monitoring?.checks.some(({ definition }) => definition.reach))
+    return ruleVersions.checksWithReach;
   if (isAdministration(command)) return ruleVersions.administration;
   if (
     command.kind === "register" &&

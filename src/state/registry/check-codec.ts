@@ -12,7 +12,17 @@ import {
   type ProbeTls,
 } from "./checks.ts";
 
+/** A reach comes first, because each kind has optional fields of its own at the end. */
 export function definitionFields(definition: CheckDefinition): readonly unknown[] {
+  const reach = definition.reach?.map(({ namespace, prefix, isExact = false }) => [
+    namespace,
+    prefix,
+    isExact,
+  ]);
+  return reach === undefined ? fieldsOfKind(definition) : ["reach", reach, ...fieldsOfKind(definition)];
+}
+
+function fieldsOfKind(definition: CheckDefinition): readonly unknown[] {
   const { kind, id, name, notes, deregisterAfterMs } = definition;
   const common = [kind, id, name, notes, deregisterAfterMs];
   if (isProbe(definition)) return [...common, ...probeFields(definition)];
@@ -45,7 +55,21 @@ function readTls(fields: FieldReader): ProbeTls {
 }
 
 export function readDefinition(fields: FieldReader): CheckDefinition {
-  const kind = fields.oneOf([...probeKinds, "ttl", "external"]);
+  const first = fields.oneOf([...kinds, "reach"]);
+  if (first !== "reach") return readKind(first, fields);
+  const reach = fields.list("reach", (item) =>
+    item.nested("names", (names) => ({
+      namespace: names.textOrNull(),
+      prefix: names.text(),
+      ...(names.boolean() && { isExact: true as const }),
+    })),
+  );
+  return { ...readKind(fields.oneOf(kinds), fields), reach };
+}
+
+const kinds = [...probeKinds, "ttl", "external"] as const;
+
+function readKind(kind: CheckDefinition["kind"], fields: FieldReader): CheckDefinition {
   const common = {
     id: fields.text(),
     name: fields.text(),

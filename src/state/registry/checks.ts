@@ -3,6 +3,8 @@
  * `apply/checks.ts` records their results.
  */
 
+import { coversName, type Grant } from "../../base/lib/access-token.ts";
+
 /** An instance with a `warning` check is still up. */
 export const checkStatuses = ["passing", "warning", "critical"] as const;
 export type CheckStatus = (typeof checkStatuses)[number];
@@ -12,6 +14,22 @@ export const probeKinds = ["http", "tcp", "grpc"] as const;
 /** The id of the check that a service's settings give to each of its instances. No other check may have it. */
 export const serviceCheckId = "_service";
 
+/** Some services, named as in the grants of a token. */
+export type Reach = readonly Pick<Grant, "namespace" | "prefix" | "isExact">[];
+
+export function reaches(
+  reach: Reach | undefined,
+  to: { readonly namespace: string; readonly service: string },
+): boolean {
+  return (
+    reach?.some(
+      (names) =>
+        (names.namespace ?? to.namespace) === to.namespace &&
+        coversName({ right: "write", on: "services", ...names }, { name: to.service }),
+    ) ?? true
+  );
+}
+
 interface CheckBase {
   /** Unique among the checks of one instance. */
   readonly id: string;
@@ -20,6 +38,8 @@ interface CheckBase {
   readonly notes: string;
   /** The instance is removed when this check has been critical for so long; null for never. */
   readonly deregisterAfterMs: number | null;
+  /** For a check of a node: the services that it applies to. Without it, all. */
+  readonly reach?: Reach | undefined;
 }
 
 export interface ProbeTls {
@@ -171,7 +191,9 @@ export function definitionLength(definition: CheckDefinition): number {
 /** About how much memory the checks take: the same on every member. */
 export function checksBytes(checks: readonly Check[]): number {
   let bytes = 0;
-  for (const { definition, result } of checks)
+  for (const { definition, result } of checks) {
     bytes += 384 + definitionLength(definition) + result.output.length;
+    for (const { prefix } of definition.reach ?? []) bytes += 128 + prefix.length;
+  }
   return bytes;
 }

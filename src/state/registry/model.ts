@@ -125,7 +125,7 @@ export const plainHealth = {
 /** The service whose instances stand for nodes. Their ids are the names of the nodes. */
 export const nodesPlace = { namespace: "rollcall.consul", service: "nodes" } as const;
 
-export function isNode({ namespace, service }: InstanceKey): boolean {
+export function isNode({ namespace, service }: Omit<InstanceKey, "id">): boolean {
   return namespace === nodesPlace.namespace && service === nodesPlace.service;
 }
 

@@ -6,14 +6,7 @@
 import { failure, type Failure } from "../../common/failure.ts";
 import type { Sender } from "../../common/shared-state.ts";
 import type { DeleteReason, ServiceEvent } from "../commands.ts";
-import {
-  isNode,
-  nodeOf,
-  nodesPlace,
-  type InheritedStatus,
-  type Instance,
-  type InstanceKey,
-} from "../model.ts";
+import { isNode, nodeOf, nodesPlace, type Instance, type InstanceKey } from "../model.ts";
 import { HistoryLine } from "../data/history.ts";
 import { inheritedFrom, oldestOf } from "../data/nodes.ts";
 import { RetainedOverride } from "../data/retained-overrides.ts";
@@ -77,14 +70,14 @@ function makeInstance(
     checks: fields.checks,
     lapsed: fields.lapsed,
     drain: fields.drain,
-    inherited: inheritedOn(state, nodeOf(fields)),
+    inherited: inheritedFrom(recordOf(state, nodeOf(fields)), fields),
   };
 }
 
-function inheritedOn(state: RegistryState, node: string | null): InheritedStatus | null {
+function recordOf(state: RegistryState, node: string | null): Instance | null {
   if (node === null || !isInForce("nodeStatus", state.counters)) return null;
   const nodes = state.catalog.service(nodesPlace.namespace, nodesPlace.service);
-  return inheritedFrom(nodes?.find(node)?.instance ?? null);
+  return nodes?.find(node)?.instance ?? null;
 }
 
 /** After any change of an instance: if it stands for a node, the instances on that node follow its status. */
@@ -95,13 +88,18 @@ function followNode(context: Context, changed: InstanceKey): void {
 /** Later entries change the instances for which this one has no room. */
 export function applyNodeStatus(context: Context, node: string): void {
   const { byNode, backlog } = context.state;
-  const inherited = inheritedOn(context.state, node);
-  const note = { type: "status", reason: inherited?.reason ?? `its node ${node} is up` } as const;
-  const outdated = byNode.on(node).filter(({ instance }) => instance.inherited?.reason !== inherited?.reason);
+  const record = recordOf(context.state, node);
+  const reasonFor = (instance: Instance): string | undefined => inheritedFrom(record, instance)?.reason;
+  const outdated = byNode
+    .on(node)
+    .filter(({ instance }) => instance.inherited?.reason !== reasonFor(instance));
   const next = oldestOf(outdated, backlog.remaining);
   backlog.remaining -= next.length;
   backlog.note({ node }, next.length < outdated.length);
-  for (const registration of next) changeInstance(context, registration, {}, note);
+  for (const registration of next) {
+    const reason = reasonFor(registration.instance) ?? `its node ${node} is up`;
+    changeInstance(context, registration, {}, { type: "status", reason });
+  }
 }
 
 /** The protection of a service also begins and ends with the checks that it holds. */

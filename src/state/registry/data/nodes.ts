@@ -4,14 +4,22 @@
  */
 
 import { shorten } from "../../../base/lib/characters.ts";
+import { reaches } from "../checks.ts";
 import { registryLimits } from "../limits.ts";
-import { statusOf, isNode, nodeOf, type InheritedStatus, type Instance } from "../model.ts";
+import { statusOf, nodeOf, type InheritedStatus, type Instance, type InstanceKey } from "../model.ts";
 import { statusCause } from "../status.ts";
 import type { Registration } from "./registration.ts";
 
-/** What the instances on this node inherit; null if it is up, or not registered. */
-export function inheritedFrom(node: Instance | null): InheritedStatus | null {
-  if (node === null || !isNode(node)) return null;
+/** The node with only the checks that apply to this instance. */
+export function nodeAsSeenBy(node: Instance, instance: InstanceKey): Instance {
+  const checks = node.checks.filter(({ definition }) => reaches(definition.reach, instance));
+  return checks.length === node.checks.length ? node : { ...node, checks };
+}
+
+/** What an instance on this node inherits; null if the node is up, or not registered. */
+export function inheritedFrom(whole: Instance | null, instance: InstanceKey): InheritedStatus | null {
+  if (whole === null || statusOf(whole) === "up") return null;
+  const node = nodeAsSeenBy(whole, instance);
   const status = statusOf(node);
   if (status === "up") return null;
   const cause = statusCause(node);

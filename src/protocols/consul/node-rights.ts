@@ -1,0 +1,93 @@
+/**
+ * What a token may do to a node. Teams share machines and the names of nodes, so the grant on nodes is not enough: a
+ * check of a node applies only to the services that its writer may write, and the rest needs the right on each service
+ * that it concerns.
+ */
+
+import { isIP } from "node:net";
+import { includes, type Grant } from "../../base/lib/access-token.ts";
+import { anonymousName } from "../../base/lib/anonymous.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { givenMetadata, isReserved } from "../../base/lib/reserved.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { preview } from "../../serving/input/invalid.ts";
+import { allServices, serviceResource } from "../../serving/rights.ts";
+import { isInForce } from "../../state/common/versions.ts";
+
+import { isProbe, reaches, type CheckDefinition, type Reach } from "../../state/registry/checks.ts";
+import { nodesPlace } from "../../state/registry/model.ts";
+import type { ConsulCall } from "./call.ts";
+import { factsOf, nodeAddressesOf } from "./facts.ts";
+import { nodeRecord, othersOn } from "./lookup.ts";
+import { hostOfNode } from "./service-definitions.ts";
+
+/** The services that the token may write. Undefined where nothing is recorded, and any token may take the check over. */
+export function reachOf({ name, rights, view }: Caller): Reach | undefined {
+  const isNobody = (name ?? anonymousName) === anonymousName && rights.may("write", allServices);
+  if (isNobody || !isInForce("checksWithReach", view)) return undefined;
+  return rights.grants
+    .filter(({ right, on }) => right === "write" && on === "services")
+    .filter(({ namespace, prefix }) => !isReserved(namespace ?? "") && prefix !== nodesPlace.service)
+    .map(({ namespace, prefix, isExact }) => ({ namespace, prefix, ...(isExact && { isExact }) }));
+}
+
+/** Throws `forbidden` unless the token may replace, report or remove this check of the node. */
+export function mustOwnCheck(call: ConsulCall, node: string, { id, reach }: CheckDefinition): void {
+  const { caller } = call;
+  if (reach === undefined || caller.rights.may("write", allServices)) return;
+  if (reach.length > 0 && !overlap(reach, reachOf(caller) ?? []))
+    throw new RollcallError(
+      "forbidden",
+      `The check ${preview(id)} of the node ${preview(node)} is for services that this token may not write. Give yours another id.`,
+    );
+  for (const instance of othersOn(call, node))
+    if (reaches(reach, instance)) caller.must("write", serviceResource(instance));
+}
+
+function overlap(left: Reach, right: Reach): boolean {
+  const asGrant = (names: Reach[number]): Grant => ({ right: "write", on: "services", ...names });
+  return left
+    .map(asGrant)
+    .some((one) => right.map(asGrant).some((other) => includes(one, other) || includes(other, one)));
+}
+
+/** The part of a catalog registration that consumers see of its node. */
+interface NodeLabels {
+  readonly NodeMeta: Readonly<Record<string, string>>;
+  readonly TaggedAddresses: Readonly<Record<string, string>>;
+}
+
+/** While another team has services on the node, the labels that a registration leaves out stay. */
+export function withLabelsOfOthers(call: ConsulCall, name: string, given: NodeLabels): NodeLabels {
+  const present = nodeRecord(call, name);
+  if (present === null || othersOn(call, name).length === 0) return given;
+  return {
+    NodeMeta: { ...Object.fromEntries(givenMetadata(present.declared)), ...given.NodeMeta },
+    TaggedAddresses: { ...nodeAddressesOf(present), ...given.TaggedAddresses },
+  };
+}
+
+/** Throws `forbidden` unless the token may give the node this host and these labels. */
+export function mustDescribeNode(call: ConsulCall, name: string, host: string, given: NodeLabels): void {
+  const { caller } = call;
+  const present = nodeRecord(call, name);
+  const hostBefore = present?.declared.host ?? hostOfNode(name);
+  const addressesBefore = present === null ? {} : nodeAddressesOf(present);
+  const hasNewAddress =
+    host !== hostBefore ||
+    Object.entries(given.TaggedAddresses).some(([tag, one]) => one !== (addressesBefore[tag] ?? hostBefore));
+  const changesMeta =
+    present !== null && givenMetadata(present.declared).some(([key, value]) => given.NodeMeta[key] !== value);
+
+  // Any team may start a service on this machine later, and would get the new address.
+  if (hasNewAddress && isIP(name) !== 0) caller.must("write", allServices);
+  for (const instance of othersOn(call, name))
+    if (changesMeta || (hasNewAddress && factsOf(instance).isAtNode))
+      caller.must("write", serviceResource(instance));
+  // Probes follow the address of their node.
+  for (const { definition } of host === hostBefore ? [] : (present?.checks ?? []))
+    if (isProbe(definition)) {
+      caller.must("check", serviceResource(nodesPlace));
+      mustOwnCheck(call, name, definition);
+    }
+}
