@@ -9,8 +9,11 @@ import type { SeenClient } from "../../src/serving/member.ts";
 import { policies, type Policy } from "../../src/serving/policy.ts";
 import { noOutput } from "../../src/serving/request.ts";
 import { WatchedNames } from "../../src/serving/watched-names.ts";
-import { effective, type Instance } from "../../src/state/registry/model.ts";
+import { serviceCheckId } from "../../src/state/registry/checks.ts";
+import { effective, statusOf, type Instance } from "../../src/state/registry/model.ts";
 import { timeouts } from "../../src/serving/limits.ts";
+import { Fleet } from "../probes/fleet.ts";
+import { tcpCheck } from "../support/checks.ts";
 import { deregister, register } from "../support/commands.ts";
 import { aRequest } from "../support/local-core.ts";
 import type { LocalMember } from "../support/local-member.ts";
@@ -545,7 +548,8 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
   },
 
   exhaustion: {
-    sentence: "while team A has taken all that it can get, team B still registers, watches and writes",
+    sentence:
+      "while team A has taken all that it can get, team B still registers, watches, writes and is checked",
     needs: ["list"],
     check: async (driver, protocol) => {
       const tokens = [aToken("a", teamGrants(driver, "a-")), aToken("b", teamGrants(driver, "b-"))];
@@ -570,10 +574,30 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       else commit(leader.member, 1, { service: "b-web" });
       expect(await driver.list(b, "b-web")).toEqual([1]);
       if (can(driver, "store")) await driver.store.put(b, "b-key", "of b");
-      if (!can(driver, "subscribe")) return;
-      const subscriber = await driver.subscribe(b, "b-web");
-      commit(leader.member, 2, { service: "b-web" });
-      await expect.poll(() => subscriber.ports().length).toBe(2);
+      if (can(driver, "subscribe")) {
+        const subscriber = await driver.subscribe(b, "b-web");
+        commit(leader.member, 2, { service: "b-web" });
+        await expect.poll(() => subscriber.ports().length).toBe(2);
+      }
+      // A's targets hang on every probe connection. B's target hangs too, and then returns.
+      const fleet = new Fleet({ openMax: 8, voters: 1, state: leader.member });
+      fleet.target = () => "silent";
+      for (let i = 0; i < 32; i += 1)
+        fleet.add(["a"], tcpCheck({ timeoutMs: 300_000 }), { service: `a-${i}`, token: "a" });
+      await fleet.pass(500);
+      const check = tcpCheck({ id: serviceCheckId, host: "b", intervalMs: 1_000, timeoutMs: 1_500 });
+      leader.member.commit({
+        kind: "setSettings",
+        namespace: "default",
+        service: "b-web",
+        changes: { check },
+      });
+      const statuses = () => new Set(leader.member.registry.instances("default", "b-web").map(statusOf));
+      await fleet.pass(2_000);
+      expect(statuses(), "while B's target hangs").toEqual(new Set(["down"]));
+      fleet.target = (id) => (id === "b" ? "passing" : "silent");
+      await fleet.pass(2_000);
+      expect(statuses(), "when B's target is back").toEqual(new Set(["up"]));
     },
   },
 

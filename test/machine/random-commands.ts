@@ -12,6 +12,7 @@ import {
   serviceCheckId,
   type CheckDefinition,
   type ProbeCheck,
+  noResponses,
 } from "../../src/state/registry/checks.ts";
 import {
   instanceStatuses,
@@ -118,7 +119,7 @@ const report = fc.record({
   key,
   incarnation: rarely(revision),
   check: fc.constantFrom("p", "t", "u", "e", serviceCheckId),
-  outcome: fc.oneof(checkStatus, fc.constant("silent" as const)),
+  outcome: fc.oneof(checkStatus, fc.constantFrom(...noResponses)),
   output: text,
 });
 

@@ -2,6 +2,9 @@
 
 import { expect, test } from "vitest";
 import type { TcpCheck } from "../../src/state/registry/checks.ts";
+import { versionBefore } from "../../src/state/common/versions.ts";
+import { statusOf } from "../../src/state/registry/model.ts";
+import { LocalMember } from "../support/local-member.ts";
 import { tcpCheck } from "../support/checks.ts";
 import { aKey } from "../support/commands.ts";
 import { Fleet } from "./fleet.ts";
@@ -12,8 +15,12 @@ function idsOf(count: number, prefix = "i"): string[] {
 
 const check = tcpCheck({ intervalMs: 2_000, timeoutMs: 1_000 });
 
-async function healthy(count: number, changes: Partial<TcpCheck> = {}): Promise<Fleet> {
-  const fleet = new Fleet();
+async function healthy(
+  count: number,
+  changes: Partial<TcpCheck> = {},
+  options: ConstructorParameters<typeof Fleet>[0] = {},
+): Promise<Fleet> {
+  const fleet = new Fleet(options);
   await fleet.pass(100);
   fleet.add(idsOf(count), { ...check, ...changes });
   await fleet.pass(500);
@@ -129,15 +136,96 @@ test("after a silence of all targets that outlasts the protection, all return", 
   expect(fleet.counts).toMatchObject({ up: 8, suspect: 0 });
 });
 
-test("a timeout during a pause of the member is not reported", async () => {
-  const fleet = await healthy(1);
-  const { revision } = fleet.state.registry;
-  fleet.target = () => "silent";
+test.for([
+  ["passing", 1],
+  ["silent", 0],
+] as const)(
+  "a pause of the member extends the timeout of a %s target by its length",
+  async ([outcome, up]) => {
+    const fleet = await healthy(1, { intervalMs: 60_000 }, { voters: 1 });
+    fleet.target = () => outcome;
+    fleet.latencyMs = () => 800;
+    while (fleet.probes.length === 0) await fleet.pass(50);
+    fleet.paused.add("n1");
+    await fleet.pass(5_000);
+    fleet.paused.clear();
+    expect(await fewestUp(fleet, 850)).toBe(1);
+    expect(await fewestUp(fleet, 250)).toBe(up);
+  },
+);
+
+test("a response that waited through a long pause of the member is not reported", async () => {
+  const fleet = await healthy(1, {}, { voters: 1 });
+  fleet.target = () => "critical";
+  fleet.latencyMs = () => 100;
   while (fleet.probes.length === 0) await fleet.pass(50);
   fleet.target = () => "passing";
-  await fleet.pass(1_500, false);
-  await fleet.pass(3_000);
+  fleet.paused.add("n1");
+  await fleet.pass(6_000);
+  fleet.paused.clear();
+  expect(await fewestUp(fleet, 3_000)).toBe(1);
+});
+
+test("refused connections count within one interval, and protection holds none of them", async () => {
+  const fleet = await healthy(8);
+  fleet.target = () => "refused";
+  await fleet.pass(2_300);
+  expect(fleet.counts).toMatchObject({ down: 8, suspect: 0 });
+  const { revision } = fleet.state.registry;
+  await fleet.pass(6_000);
   expect(fleet.state.registry.revision).toBe(revision);
+});
+
+test("a failing check shows the present reason, and members that differ in it write nothing", async () => {
+  const fleet = await healthy(1);
+  const output = (): unknown => fleet.state.registry.instance(aKey("i0"))?.checks[0]?.result.output;
+  for (const outcome of ["refused", "silent", "critical"] as const) {
+    fleet.target = () => outcome;
+    await fleet.pass(4_000);
+    expect(output()).toBe(outcome);
+  }
+  fleet.target = (_, member) => (member === "n2" ? "silent" : "refused");
+  await fleet.pass(8_000);
+  const { revision } = fleet.state.registry;
+  await fleet.pass(8_000);
+  expect(fleet.state.registry.revision).toBe(revision);
+});
+
+test("members that all lack file descriptors take nothing down", async () => {
+  const fleet = await healthy(8);
+  fleet.target = () => "skipped";
+  expect(await fewestUp(fleet, 8_000)).toBe(8);
+});
+
+test("when an outage ends, protection releases the instance that still hangs, and no other", async () => {
+  const fleet = await healthy(8);
+  fleet.target = () => "silent";
+  await fleet.pass(6_000);
+  const held = fleet.state.registry
+    .instances("default", "web")
+    .filter(({ checks }) => checks[0]!.result.isHeld);
+  const takenDown = new Set<string>();
+  fleet.state.onEvents((events) => {
+    for (const event of events)
+      if (event.type === "put" && statusOf(event.instance) === "down") takenDown.add(event.instance.id);
+  });
+  fleet.target = (id, member) => (id === held[0]!.id || member === "n1" ? "silent" : "passing");
+  await fleet.pass(8_000);
+  expect([...takenDown]).toEqual([held[0]!.id]);
+  expect(fleet.counts).toMatchObject({ up: 7, down: 1, suspect: 0 });
+});
+
+test("during an upgrade, two members confirm a timeout and a refusal needs no confirmation", async () => {
+  const state = new LocalMember();
+  state.commandVersion = versionBefore("allVotersConfirm");
+  const fleet = await healthy(4, {}, { state });
+  fleet.target = (id, member) => (id === "i0" ? "refused" : member === "n3" ? "skipped" : "silent");
+  await fleet.pass(10_000);
+  const results = state.registry.instances("default", "web").map(({ checks }) => checks[0]!.result);
+  const failures = results.filter(({ status }) => status === "critical");
+  expect(new Set(failures.map(({ output, silentFor }) => `${output} ${silentFor.length}`))).toEqual(
+    new Set(["refused 0", "silent 2"]),
+  );
 });
 
 test("long-dead instances are probed once a minute, and still return", async () => {
@@ -155,7 +243,7 @@ test("long-dead instances are probed once a minute, and still return", async () 
 });
 
 test("dead instances whose probes hang do not delay a new one", async () => {
-  const fleet = new Fleet(8);
+  const fleet = new Fleet({ openMax: 8 });
   fleet.target = () => "critical";
   fleet.add(idsOf(200, "dead"), { ...check, timeoutMs: 10_000 });
   await fleet.pass(2_000);
@@ -164,6 +252,31 @@ test("dead instances whose probes hang do not delay a new one", async () => {
   fleet.add(["new"], check);
   await fleet.pass(150);
   expect(fleet.counts.up).toBe(1);
+});
+
+test("hanging instances that share no zone or service delay a new one by a second at most", async () => {
+  const fleet = new Fleet({ openMax: 256, voters: 1 });
+  for (const id of idsOf(1_000, "lost"))
+    fleet.add([id], { ...check, intervalMs: 10_000, timeoutMs: 60_000 }, { service: id });
+  await fleet.pass(3_000);
+  fleet.target = (id) => (id.startsWith("lost") ? "silent" : "passing");
+  for (const [before, id] of idsOf(12).entries()) {
+    fleet.add([id], check);
+    await fleet.pass(1_100);
+    expect(fleet.counts.up, "new instances that are up").toBe(before + 1);
+  }
+  expect(fleet.open.get("n1")).toBeGreaterThan(250);
+});
+
+test("all hanging instances are found, although they take each other's connections", async () => {
+  const fleet = await healthy(1, {}, { openMax: 16 });
+  for (const id of idsOf(60, "hung"))
+    fleet.add([id], { ...check, timeoutMs: 3_000 }, { service: id.slice(-1) });
+  await fleet.pass(2_000);
+  fleet.target = () => "silent";
+  await fleet.pass(90_000);
+  const results = fleet.state.registry.checkedInstances().map(({ checks }) => checks[0]!.result);
+  expect(results.filter(({ silentFor }) => silentFor.length < 3)).toEqual([]);
 });
 
 test("changes that came without events, as in a snapshot, are found", async () => {

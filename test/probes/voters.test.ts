@@ -4,12 +4,13 @@ import { Voters } from "../../src/member/probes/voters.ts";
 import { LocalMember } from "../support/local-member.ts";
 
 test.each([
-  { applied: { n1: 9, n2: 9, n3: 1 }, probing: ["n1", "n2"] },
+  { applied: { n1: 9, n2: 9, n3: 1 }, forMs: 6_000, probing: ["n1", "n2"] },
   // Alone, n1 would need no confirmation of its timeouts.
-  { applied: { n1: 9, n2: 1, n3: 1 }, probing: ["n1", "n2", "n3"] },
+  { applied: { n1: 9, n2: 1, n3: 1 }, forMs: 6_000, probing: ["n1", "n2", "n3"] },
+  { applied: { n1: 9, n2: 1, n3: 1 }, forMs: 10_000, probing: ["n1"] },
 ])(
-  "voters that stay behind lose their checks while a quorum is left: $applied",
-  async ({ applied, probing }) => {
+  "voters that stay behind lose their checks, and later if no quorum is left: $applied for $forMs ms",
+  async ({ applied, forMs, probing }) => {
     const member = new LocalMember();
     const picture = await member.cluster();
     const peers = Object.entries(applied).map(([id, appliedIndex]) => ({
@@ -19,7 +20,7 @@ test.each([
     }));
     member.cluster = () => Promise.resolve({ ...picture, peers });
     const voters = new Voters(member);
-    for (const nowMs of [0, 6_000]) {
+    for (const nowMs of [0, forMs]) {
       voters.refresh(nowMs);
       await nextTurn();
     }

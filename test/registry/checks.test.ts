@@ -1,7 +1,7 @@
 /** Checks in the state machine: results, deadlines, confirmation, protection, and the check of a service. */
 
 import { expect, test } from "vitest";
-import { serviceCheckId, type CheckDefinition } from "../../src/state/registry/checks.ts";
+import { intervalOf, serviceCheckId, type CheckDefinition } from "../../src/state/registry/checks.ts";
 import { statusOf, type InstanceStatus } from "../../src/state/registry/model.ts";
 import { statusCause } from "../../src/state/registry/status.ts";
 import { Harness } from "../machine/harness.ts";
@@ -89,9 +89,10 @@ test("a check that stays critical for deregisterAfterMs removes its instance, wh
   expect(lastReason(harness)).toBe('TTL check "t" was critical for 60000 ms');
 });
 
-test("a timeout counts only when a second member has seen it", () => {
+test("a failure to connect counts only when all voters have seen it", () => {
   const harness = passing(["a"]);
   for (let i = 0; i < 2; i += 1) harness.ok(report("a", "tcp", "silent", "timeout"), { member: "n1" });
+  harness.ok(report("a", "tcp", "refused", "connection reset"), { member: "n3" });
   expect(status(harness)).toBe("up");
   harness.ok(report("a", "tcp", "silent", "timeout"), { member: "n2" });
   expect(status(harness)).toBe("down");
@@ -121,7 +122,7 @@ test("protection holds half of the silent instances for its time, and then all c
   const harness = passing(eight);
   const summary = (): unknown => harness.registry.service("default", "web");
   for (const id of eight)
-    for (const member of ["n1", "n2"]) harness.ok(report(id, "tcp", "silent"), { member });
+    for (const member of ["n1", "n2", "n3"]) harness.ok(report(id, "tcp", "silent"), { member });
   harness.restart();
   harness.pass(299_999);
   expect(summary()).toMatchObject({ instances: { up: 4, down: 4, suspect: 4 }, protected: true });
@@ -130,6 +131,32 @@ test("protection holds half of the silent instances for its time, and then all c
   expect(harness.events.at(-1)).toMatchObject({ type: "service", protected: false });
   for (const id of eight) harness.ok(report(id, "tcp", "passing"));
   expect(summary()).toMatchObject({ instances: { up: 8 } });
+});
+
+test("protection counts an instance only while it is down, whether a check or its lease has failed", () => {
+  const harness = passing(eight);
+  for (let round = 0; round < 6; round += 1) {
+    harness.ok({ ...report("a", "tcp", "silent"), voters: ["n1"] });
+    expect(status(harness)).toBe("down");
+    harness.ok(report("a", "tcp", "passing"));
+    harness.ok(register("leased", { ttlMs: 2_000 }));
+    harness.restart();
+    harness.pass(2_001);
+    expect(harness.ids()).toEqual(eight);
+  }
+});
+
+test("an unchanged registration restores the interval of a check that has failed for long, and only then is a change", () => {
+  const harness = passing(["a"]);
+  harness.ok(report("a", "tcp", "critical"));
+  const result = () => harness.find(aKey("a")).checks[0]!.result;
+  harness.pass(3_600_000);
+  expect(intervalOf(tcpCheck(), result(), harness.now)).toBe(60_000);
+  const { sinceAt } = result();
+  const again = () => harness.ok(checked("a", [tcpCheck()]), { at: sinceAt + harness.now }).changed;
+  expect([again(), again()]).toEqual([true, false]);
+  expect(intervalOf(tcpCheck(), result(), harness.now)).toBe(10_000);
+  expect(result()).toMatchObject({ status: "critical", sinceAt });
 });
 
 test("registering again keeps the result of a check, unless it tests another address", () => {

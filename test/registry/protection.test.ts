@@ -168,7 +168,7 @@ test("a window that opens without a visible change is recorded too", () => {
   expect(harness.pass(18_000).suspected).toBe(1);
   expect(harness.registry.revision).toBe(before);
   harness.save();
-  expect(unpack(fieldsOf(harness.snapshot.get("service/default/web")!))).toContainEqual([20_000, 2, 0]);
+  expect(unpack(fieldsOf(harness.snapshot.get("service/default/web")!))).toContainEqual([20_000, 2, 0, 2]);
 });
 
 test("protection, its window and its holds survive a restart", () => {

@@ -13,9 +13,9 @@ export function checkInWords(check: CheckState, nowMs: number): string {
   const silent = `no response at ${silentFor.join(" and ")}`;
   if (held === true) return `silent, kept by mass-expiry protection: ${output}`;
   const age = timeInWords(Math.max(0, nowMs - Date.parse(since)));
-  const unconfirmed = silentFor.length === 1 && status !== "critical" ? `; ${silent}` : "";
+  const unconfirmed = silentFor.length > 0 && status !== "critical" ? `; ${silent}` : "";
   if (member === undefined) return `no result yet${silentFor.length === 0 ? "" : `; ${silent}`}`;
-  const seenBy = silentFor.length > 1 ? silentFor.join(" and ") : member;
+  const seenBy = status === "critical" && silentFor.includes(member) ? silentFor.join(" and ") : member;
   const word = status === "critical" ? "failing" : status;
   return `${word} for ${age}, seen by ${seenBy}${output === "" ? "" : `: ${output}`}${unconfirmed}`;
 }

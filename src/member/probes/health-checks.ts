@@ -1,7 +1,7 @@
 /** Starts and stops everything in this folder, for one running member. */
 
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
-import { every, nodeClock } from "../../cluster/runtime/node-runtime.ts";
+import { every, nodeClock, nodeScheduler } from "../../cluster/runtime/node-runtime.ts";
 import { CheckNetworks } from "../../base/net/check-networks.ts";
 import { Migration } from "../../serving/legacy/check-migration.ts";
 import { Prober } from "./probe.ts";
@@ -15,13 +15,13 @@ export interface HealthCheckOptions extends Pick<RunnerParts, "openMax" | "onPro
 
 const untypedTickMs = 500;
 
-/** Returns how to stop. Open probes end by their timeouts. */
+/** Returns how to stop. */
 export function runHealthChecks(
   member: RegistryMember,
   { networks, ...options }: HealthCheckOptions,
 ): () => void {
   const prober = new Prober(member.id, new CheckNetworks(networks));
-  const runner = new CheckRunner({ member, prober, clock: nodeClock, ...options });
+  const runner = new CheckRunner({ member, prober, clock: nodeClock, scheduler: nodeScheduler, ...options });
   const untyped = new UntypedRunner(member, prober, options.openMax);
   const migration = new Migration(member);
   const tickUntyped = (): void => {
@@ -29,7 +29,7 @@ export function runHealthChecks(
     untyped.tick(nodeClock.monotonicMs());
     void migration.tick(nodeClock.monotonicMs());
   };
-  const stops = [runner.stop, every(tickMs, () => runner.tick()), every(untypedTickMs, tickUntyped)];
+  const stops = [() => runner.stop(), every(tickMs, () => runner.tick()), every(untypedTickMs, tickUntyped)];
   return () => {
     for (const stop of stops) stop();
   };

@@ -1,22 +1,26 @@
 /**
  * Runs this member's share of the probes, and reports the results that change something. There is no limit on the
- * number of checks: beyond what a member can do, probes come late, and those of failing checks come last.
+ * number of checks: beyond what a member can do, probes come late, and slow or failing ones come last.
  */
 
-import { isFailing } from "../../state/registry/checks.ts";
+import { isInForce } from "../../state/common/versions.ts";
+import { intervalOf, isConfirmed, isFailing, type Probers } from "../../state/registry/checks.ts";
 import type { CheckReport } from "../../state/registry/commands.ts";
-import type { Clock } from "../../cluster/replica/ports.ts";
+import { areFewDown } from "../../state/registry/data/protection.ts";
+import type { Clock, Scheduler } from "../../cluster/replica/ports.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
-import { intervalOf, probersOf } from "./assignment.ts";
+import { probersOf } from "./assignment.ts";
+import { FairQueue } from "./fair-queue.ts";
 import type { Observation, Prober } from "./probe.ts";
 import { nextTurnMs, Schedule, type Planned } from "./schedule.ts";
 import { Streak } from "./streak.ts";
-import { staleMsMax, Voters } from "./voters.ts";
+import { behindMsMax, staleMsMax, Voters } from "./voters.ts";
 
 export interface RunnerParts {
   readonly member: RegistryMember;
   readonly prober: Pick<Prober, "probe">;
   readonly clock: Clock;
+  readonly scheduler: Pick<Scheduler, "after">;
   /** Each open probe takes a file descriptor. */
   readonly openMax: number;
   /** `delayMs`: how much later than planned the probe began. */
@@ -29,112 +33,247 @@ export const tickMs = 50;
 const costPerTick = 40;
 const costOfTls = 4;
 
-/** A pause between two ticks after which a timeout says more about this member than about the target. */
-const lagMs = 500;
+/** Beyond this, the time between two ticks is a pause of this member, and does not count against a target. */
+const lagMs = 2 * tickMs;
+/** A probe that is open for this long counts as failing for the share of connections. */
+const slowMs = 1_000;
 const retryMs = 1_000;
 const reportsPerCommand = 256;
 const writeOptions = { timeoutMs: 5_000, idempotencyKey: null, by: null };
 
-/** Probes that are due, in order, and how many of the kind are open. */
-class Queue {
-  readonly waiting = new Set<Planned>();
-  open = 0;
+interface OpenProbe {
+  /** By `#runningMs`. */
+  readonly startedMs: number;
+  /** Closes its connection. */
+  end: () => void;
 }
 
 export class CheckRunner {
   readonly #parts: RunnerParts;
-  readonly #schedule = new Schedule();
+  readonly #schedule: Schedule;
   readonly #voters: Voters;
-  readonly #healthy = new Queue();
-  /** Their probes may take their whole timeout. */
-  readonly #failing = new Queue();
-  readonly #reports = new Map<Planned, CheckReport>();
+  readonly #healthy = new FairQueue<Planned>();
+  /** Failing checks and slow probes, which may take their whole timeout. */
+  readonly #failing = new FairQueue<Planned>();
+  readonly #open = new Map<Planned, OpenProbe>();
+  readonly #reports = new Map<Planned, { readonly report: CheckReport; readonly seenAtMs: number }>();
+  /** When this member was last stale, or paused for so long that others took over. Earlier results are outdated. */
+  #absentAtMs = -Infinity;
   #tickedAtMs = 0;
-  #laggedAtMs = -Infinity;
-  readonly stop: () => void;
+  #ranMs = 0;
+  readonly #stopEvents: () => void;
 
   constructor(parts: RunnerParts) {
     this.#parts = parts;
+    this.#schedule = new Schedule(parts.member.id, (planned) => this.#drop(planned));
     this.#voters = new Voters(parts.member);
-    this.stop = parts.member.onEvents((events) => this.#schedule.follow(events, parts.clock.monotonicMs()));
+    this.#stopEvents = parts.member.onEvents((events) =>
+      this.#schedule.follow(events, parts.clock.monotonicMs()),
+    );
+  }
+
+  stop(): void {
+    this.#stopEvents();
+    for (const planned of this.#open.keys()) this.#drop(planned);
   }
 
   /** To be called every `tickMs`. */
   tick(): void {
-    const { member, clock, openMax } = this.#parts;
+    const { member, clock } = this.#parts;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#tickedAtMs > lagMs) this.#laggedAtMs = nowMs;
+    const isStale = member.staleMs() > staleMsMax;
+    if (isStale || nowMs - this.#tickedAtMs > behindMsMax) this.#absentAtMs = nowMs;
+    this.#ranMs = this.#runningMs();
     this.#tickedAtMs = nowMs;
-    if (member.staleMs() > staleMsMax) return;
+    if (isStale) return;
     this.#schedule.catchUp(member.registry, nowMs);
     if (!this.#schedule.isEmpty) this.#voters.refresh(nowMs);
     if (this.#voters.ids.length === 0) return;
     this.#sendReports();
     this.#queueDue(nowMs);
-    // Failing checks always get a quarter, and never more than half of the connections.
-    let spent = this.#start(this.#failing, costPerTick / 4, openMax / 2);
-    spent += this.#start(this.#healthy, costPerTick - spent, openMax);
-    this.#start(this.#failing, costPerTick - spent, openMax / 2);
+    this.#noteSlow();
+    // Failing checks always get a quarter of the probes.
+    let spent = this.#start(this.#failing, costPerTick / 4);
+    spent += this.#start(this.#healthy, costPerTick - spent);
+    this.#start(this.#failing, costPerTick - spent);
+  }
+
+  /** A clock that stands still while this member is paused. */
+  #runningMs(): number {
+    return this.#ranMs + Math.min(this.#parts.clock.monotonicMs() - this.#tickedAtMs, lagMs);
+  }
+
+  get #probers(): Probers {
+    return { voters: this.#voters.ids, commandVersion: this.#parts.member.registry.commandVersion };
   }
 
   #queueDue(nowMs: number): void {
     const { id } = this.#parts.member;
+    const probers = this.#probers;
     for (let due = this.#schedule.takeDue(nowMs); due !== null; due = this.#schedule.takeDue(nowMs)) {
-      const { hash, check } = due;
-      if (probersOf(hash, this.#voters.ids, check.result).includes(id)) {
-        const isHealthy = !isFailing(check) && !check.result.silentFor.includes(id);
-        (isHealthy ? this.#healthy : this.#failing).waiting.add(due);
-      } else {
+      const { result } = due.check;
+      due.isAsked &&= probers.voters.includes(id) && !isConfirmed(result.silentFor, probers);
+      if (due.isAsked || probersOf(due.hash, result, probers).includes(id)) this.#queue(due);
+      else {
         due.streak = null;
         this.#planNext(due, nowMs);
       }
     }
   }
 
+  #queue(planned: Planned): void {
+    const { check, wasSlow } = planned;
+    const fails = wasSlow || isFailing(check) || check.result.silentFor.includes(this.#parts.member.id);
+    (fails ? this.#failing : this.#healthy).set(planned, this.#groupsOf(planned), "waiting");
+  }
+
+  /** The targets of one token, zone or service often hang together. */
+  #groupsOf({ instance }: Planned): string[] {
+    const token = this.#parts.member.registry.ownerOf(instance) ?? "";
+    return [token, instance.declared.zone ?? "", `${instance.namespace}/${instance.service}`];
+  }
+
+  #noteSlow(): void {
+    for (const [planned, { startedMs }] of this.#open) {
+      if (this.#ranMs - startedMs < slowMs) break;
+      if (planned.wasSlow) continue;
+      planned.wasSlow = true;
+      this.#healthy.delete(planned);
+      this.#failing.set(planned, this.#groupsOf(planned), "open");
+    }
+  }
+
   /** Returns the cost of the probes that it began. */
-  #start(queue: Queue, costMax: number, queueOpenMax: number): number {
+  #start(queue: FairQueue<Planned>, costMax: number): number {
     let spent = 0;
-    for (const planned of queue.waiting) {
-      const isFull = this.#healthy.open + this.#failing.open >= this.#parts.openMax;
-      if (spent >= costMax || isFull || queue.open >= queueOpenMax) break;
-      queue.waiting.delete(planned);
-      if (planned.state === "gone") continue;
+    while (spent < costMax) {
+      const [planned, victim] = this.#next(queue) ?? [];
+      if (planned === undefined) break;
+      if (victim !== undefined) {
+        this.#drop(victim);
+        this.#queue(victim);
+      }
+      queue.set(planned, this.#groupsOf(planned), "open");
       spent += planned.check.definition.tls === null ? 1 : costOfTls;
-      void this.#probe(planned, queue);
+      void this.#probe(planned);
     }
     return spent;
   }
 
-  async #probe(planned: Planned, queue: Queue): Promise<void> {
-    const { member, prober, clock, onProbe } = this.#parts;
-    const { definition } = planned.check;
-    const startedMs = clock.monotonicMs();
-    queue.open += 1;
-    const { outcome: seen, output } = await prober.probe(definition, planned.instance.declared);
-    queue.open -= 1;
-    const nowMs = clock.monotonicMs();
-    const hasLagged = this.#laggedAtMs > startedMs || nowMs - this.#tickedAtMs > lagMs;
-    const outcome = seen === "silent" && hasLagged ? "skipped" : seen;
-    onProbe(definition.kind, outcome, startedMs - planned.dueAtMs);
-    if (planned.state === "gone") return;
-    if (outcome === "skipped") return this.#schedule.plan(planned, nowMs + retryMs);
-    this.#planNext(planned, nowMs);
-    planned.streak ??= new Streak(member.id);
-    const finding = planned.streak.add({ outcome, output }, planned.check, this.#voters.ids);
-    if (finding === null) return;
-    const { namespace, service, id, incarnation } = planned.instance;
-    this.#reports.set(planned, { namespace, service, id, incarnation, check: definition.id, ...finding });
+  /**
+   * The probe to begin, and the one that must give up its connection for that. Failing checks begin on half of the
+   * connections. Slow probes may keep more, until a healthy check needs one.
+   */
+  #next(queue: FairQueue<Planned>): readonly [Planned, Planned?] | undefined {
+    const { openMax } = this.#parts;
+    const planned = queue.next();
+    if (planned === undefined) return undefined;
+    const isFull = this.#open.size >= openMax;
+    if (queue === this.#failing) return isFull || queue.open >= openMax / 2 ? queue.exchange() : [planned];
+    if (!isFull) return [planned];
+    return this.#failing.open > openMax / 2 ? [planned, this.#failing.victim()!] : queue.exchange();
   }
 
-  #planNext(planned: Planned, nowMs: number): void {
-    const intervalMs = intervalOf(planned.check, this.#parts.member.clusterNow());
-    this.#schedule.plan(planned, nextTurnMs(planned.hash, intervalMs, nowMs));
+  /** Takes it out of the queues, and ends its probe without a result. */
+  #drop(planned: Planned): void {
+    this.#healthy.delete(planned);
+    this.#failing.delete(planned);
+    this.#open.get(planned)?.end();
+    this.#open.delete(planned);
+  }
+
+  async #probe(planned: Planned): Promise<void> {
+    const { prober, clock, onProbe } = this.#parts;
+    const { definition } = planned.check;
+    const beganAtMs = clock.monotonicMs();
+    const open: OpenProbe = { startedMs: this.#runningMs(), end: () => {} };
+    this.#open.set(planned, open);
+    const wasAsked = planned.isAsked;
+    planned.isAsked = false;
+    const isHeldNeedlessly = this.#isHeldNeedlessly(planned);
+    const seen = await prober.probe(definition, planned.instance.declared, (timeoutMs, end) => {
+      open.end = end;
+      return this.#atRunningMs(open.startedMs + timeoutMs, end);
+    });
+    if (this.#open.get(planned) !== open) {
+      planned.isAsked ||= wasAsked;
+      return;
+    }
+    this.#drop(planned);
+    planned.wasSlow = this.#runningMs() - open.startedMs >= slowMs;
+    onProbe(definition.kind, seen.outcome, beganAtMs - planned.dueAtMs);
+    const report = this.#count(planned, seen, wasAsked || planned.isAsked, isHeldNeedlessly);
+    // Silence lasts until now. A response may be as old as the probe, and older than a question that came meanwhile.
+    const isSilent = seen.outcome === "silent";
+    if (report !== null)
+      this.#reports.set(planned, { report, seenAtMs: isSilent ? clock.monotonicMs() : beganAtMs });
+    planned.isAsked &&= !isSilent;
+    if (planned.isAsked) this.#schedule.plan(planned, clock.monotonicMs());
+    else this.#planNext(planned, beganAtMs);
+    if (seen.outcome === "skipped") this.#schedule.hurry(planned, clock.monotonicMs() + retryMs);
+  }
+
+  /** Returns how to cancel the task. */
+  #atRunningMs(atMs: number, task: () => void): () => void {
+    let cancel: () => void;
+    const wait = (): void => {
+      const leftMs = Math.ceil(atMs - this.#runningMs());
+      cancel = this.#parts.scheduler.after(leftMs, () => (this.#runningMs() >= atMs ? task() : wait()));
+    };
+    wait();
+    return () => cancel();
+  }
+
+  #isHeldNeedlessly({ check, instance: { namespace, service } }: Planned): boolean {
+    const { registry } = this.#parts.member;
+    return (
+      check.result.isHeld &&
+      isInForce("protectionCountsDown", registry) &&
+      areFewDown(registry.service(namespace, service).instances, registry.settings(namespace, service))
+    );
+  }
+
+  #count(
+    planned: Planned,
+    seen: Observation,
+    isAsked: boolean,
+    isHeldNeedlessly: boolean,
+  ): CheckReport | null {
+    const probers = this.#probers;
+    const isByAll = isInForce("allVotersConfirm", probers);
+    if (seen.outcome === "skipped" && !isByAll) return null;
+    const found = {
+      outcome: seen.isRefused && isByAll ? "refused" : seen.outcome,
+      output: seen.output,
+    } as const;
+    planned.streak ??= new Streak(this.#parts.member.id);
+    const finding = planned.streak.add(found, planned.check, { ...probers, isAsked, isHeldNeedlessly });
+    if (finding === null) return null;
+    const { namespace, service, id, incarnation } = planned.instance;
+    return { namespace, service, id, incarnation, check: planned.check.definition.id, ...finding };
+  }
+
+  /** Plans its first turn after `afterMs`. The turn after a long probe may be due already. */
+  #planNext(planned: Planned, afterMs: number): void {
+    const { member, clock } = this.#parts;
+    const { definition, result } = planned.check;
+    const intervalMs = planned.streak?.isSucceeding
+      ? definition.intervalMs
+      : intervalOf(definition, result, member.clusterNow());
+    this.#schedule.plan(
+      planned,
+      Math.max(clock.monotonicMs(), nextTurnMs(planned.hash, intervalMs, afterMs)),
+    );
   }
 
   /** A report that fails is not sent again, because it may be outdated by then. The check runs again instead. */
   #sendReports(): void {
     const { member, clock } = this.#parts;
-    const all = [...this.#reports].filter(([planned]) => planned.state !== "gone");
+    const all: (readonly [Planned, CheckReport])[] = [];
+    for (const [planned, { report, seenAtMs }] of this.#reports) {
+      if (seenAtMs < this.#absentAtMs) this.#schedule.hurry(planned, clock.monotonicMs());
+      else if (planned.state !== "gone") all.push([planned, report]);
+    }
     this.#reports.clear();
     for (let first = 0; first < all.length; first += reportsPerCommand) {
       const part = all.slice(first, first + reportsPerCommand);

@@ -1,7 +1,7 @@
 /** All probes of the cluster, by the time at which they are due. It follows the events of the registry. */
 
 import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
-import { isProbe, type Check, type ProbeCheck } from "../../state/registry/checks.ts";
+import { isFailing, isProbe, type Check, type ProbeCheck } from "../../state/registry/checks.ts";
 import type { Instance, InstanceKey } from "../../state/registry/model.ts";
 import { keyText } from "../../state/registry/data/registration.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
@@ -17,6 +17,10 @@ export interface Planned {
   check: Check & { readonly definition: ProbeCheck };
   /** Null while this member does not probe it. */
   streak: Streak | null;
+  /** Another voter got no response, and waits for one probe of this member. */
+  isAsked: boolean;
+  /** Its last probe at this member was slow. */
+  wasSlow: boolean;
   /** Monotonic milliseconds. */
   dueAtMs: number;
   /** `taken`: it waits for its turn, or runs. `gone`: the check or its target has changed, so its result is void. */
@@ -30,6 +34,13 @@ export class Schedule {
   readonly #due = new DueHeap(() => 0);
   /** The last one that the schedule has seen. */
   #revision = -1;
+  readonly #member: string;
+  readonly #onGone: (planned: Planned) => void;
+
+  constructor(member: string, onGone: (planned: Planned) => void) {
+    this.#member = member;
+    this.#onGone = onGone;
+  }
 
   get isEmpty(): boolean {
     return this.#byInstance.size === 0;
@@ -83,9 +94,15 @@ export class Schedule {
     const kept = probed.map((check) => {
       const known = before.find((planned) => isSameProbe(planned, instance, check));
       if (known === undefined) return this.#add(instance, check, nowMs, isNew);
-      // Another member waits for a confirmation.
-      if (check.result.silentFor.length === 1 && known.check.result.silentFor.length === 0)
+      const { silentFor, since } = known.check.result;
+      const hasNewSilence = check.result.silentFor.some((id) => !silentFor.includes(id));
+      if (hasNewSilence && !check.result.silentFor.includes(this.#member)) {
+        known.isAsked = true;
         this.hurry(known, nowMs);
+      }
+      // A recovery, or a registration, ends the longer interval of a failing check.
+      if (isFailing(known.check) && check.result.since !== since)
+        this.hurry(known, nextTurnMs(known.hash, check.definition.intervalMs, nowMs));
       return Object.assign(known, { instance, check });
     });
     this.#keep(instance, kept);
@@ -94,7 +111,17 @@ export class Schedule {
   #add(instance: Instance, check: Planned["check"], nowMs: number, isNew: boolean): Planned {
     const slot = this.#freeSlots.pop() ?? this.#bySlot.length;
     const hash = hashOf(instance, check.definition.id);
-    const planned: Planned = { slot, hash, instance, check, streak: null, dueAtMs: 0, state: "taken" };
+    const planned: Planned = {
+      slot,
+      hash,
+      instance,
+      check,
+      streak: null,
+      isAsked: false,
+      wasSlow: false,
+      dueAtMs: 0,
+      state: "taken",
+    };
     this.#bySlot[slot] = planned;
     const isUrgent = isNew || check.result.member === null;
     this.plan(planned, isUrgent ? nowMs : nextTurnMs(hash, check.definition.intervalMs, nowMs));
@@ -109,6 +136,7 @@ export class Schedule {
       this.#due.delete(planned.slot);
       this.#bySlot[planned.slot] = null;
       this.#freeSlots.push(planned.slot);
+      this.#onGone(planned);
     }
     if (kept.length === 0) this.#byInstance.delete(name);
     else this.#byInstance.set(name, kept);

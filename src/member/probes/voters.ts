@@ -6,15 +6,15 @@ const refreshMs = 1_000;
 
 /** A member that knows no newer state than this would report on checks that may be gone, so it does not probe. */
 export const staleMsMax = 10_000;
-/** The others take over its checks before that. */
-const behindMsMax = staleMsMax / 2;
+/** The others take over its checks before that, if a quorum is left. */
+export const behindMsMax = staleMsMax / 2;
 
 export class Voters {
   /** Empty until the leader has reported them. */
   ids: readonly string[] = [];
   readonly #member: RegistryMember;
   #askAtMs = -Infinity;
-  /** The highest index that a member had applied, oldest first. The first is the one that a voter must have reached. */
+  /** The highest index that a member had applied, oldest first, back to `staleMsMax` ago. */
   readonly #applied: { readonly index: number; readonly atMs: number }[] = [];
 
   constructor(member: RegistryMember) {
@@ -37,18 +37,16 @@ export class Voters {
     );
     // A member that is cut off must not conclude that it is alone, and needs no confirmation of its timeouts.
     if (up.length < quorum) return;
-    const dueIndex = this.#dueIndex(Math.max(...peers.map(({ appliedIndex }) => appliedIndex)), nowMs);
-    const current = up.filter((voter) =>
-      peers.some(({ id, appliedIndex }) => id === voter && appliedIndex >= dueIndex),
-    );
-    this.ids = current.length < quorum ? up : current;
-  }
-
-  /** Notes the index of now, and returns that of `behindMsMax` ago. */
-  #dueIndex(index: number, nowMs: number): number {
     const applied = this.#applied;
-    applied.push({ index, atMs: nowMs });
-    while (applied.length > 1 && nowMs - applied[1]!.atMs >= behindMsMax) applied.shift();
-    return nowMs - applied[0]!.atMs >= behindMsMax ? applied[0]!.index : 0;
+    applied.push({ index: Math.max(...peers.map(({ appliedIndex }) => appliedIndex)), atMs: nowMs });
+    while (applied.length > 1 && nowMs - applied[1]!.atMs >= staleMsMax) applied.shift();
+    const within = (behindMs: number): string[] => {
+      const dueIndex = applied.findLast(({ atMs }) => nowMs - atMs >= behindMs)?.index ?? 0;
+      return up.filter((voter) =>
+        peers.some(({ id, appliedIndex }) => id === voter && appliedIndex >= dueIndex),
+      );
+    };
+    const current = within(behindMsMax);
+    this.ids = current.length < quorum ? within(staleMsMax) : current;
   }
 }

@@ -109,6 +109,12 @@ export const ruleVersions = {
   checksWithReach: 8,
   /** Links store secrets, to which older members would apply other rights. */
   linkSecrets: 8,
+  /** All voters confirm a failure to connect, and reports have the outcomes `refused` and `skipped`. */
+  allVotersConfirm: 8,
+  /** Mass-expiry protection no longer counts an instance that is back, and releases checks once few are down. */
+  protectionCountsDown: 8,
+  /** A registration restores the interval of a check that has failed for long. */
+  registrationRestoresInterval: 8,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

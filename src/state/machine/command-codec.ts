@@ -27,7 +27,7 @@ import {
   transactionFields,
 } from "../keyspace/codec.ts";
 import { definitionFields, readProbe } from "../registry/check-codec.ts";
-import { checkStatuses } from "../registry/checks.ts";
+import { checkStatuses, noResponses } from "../registry/checks.ts";
 import {
   declarationFields,
   healthFields,
@@ -330,7 +330,7 @@ function readReportChecks(fields: FieldReader): ReportChecks {
         ...readKey(report),
         incarnation: report.integerOrNull(),
         check: report.text(),
-        outcome: report.oneOf([...checkStatuses, "silent"]),
+        outcome: report.oneOf([...checkStatuses, ...noResponses]),
         output: report.text(),
       })),
     ),

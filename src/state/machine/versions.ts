@@ -35,6 +35,11 @@ export function versionOf(command: Command): number {
     command.monitoring?.checks.some((one) => withoutProbeDetails(one) !== one)
   )
     return ruleVersions.probeDetails;
+  if (
+    command.kind === "reportChecks" &&
+    command.reports.some(({ outcome }) => outcome === "refused" || outcome === "skipped")
+  )
+    return ruleVersions.allVotersConfirm;
   if (usesTypedChecks(command)) return ruleVersions.typedChecks;
   if (usesDrains(command)) return ruleVersions.lastingDrains;
   if (command.kind === "setSettings" && command.changes.trafficSplit !== undefined)

@@ -4,10 +4,18 @@
  */
 
 import { coversName, type Grant } from "../../base/lib/access-token.ts";
+import { isInForce } from "../common/versions.ts";
 
 /** An instance with a `warning` check is still up. */
 export const checkStatuses = ["passing", "warning", "critical"] as const;
 export type CheckStatus = (typeof checkStatuses)[number];
+
+/**
+ * Why a probe got no response. `silent`: nothing came back. `refused`: the connection was refused or reset. `skipped`:
+ * the member could not try.
+ */
+export const noResponses = ["silent", "refused", "skipped"] as const;
+export type NoResponse = (typeof noResponses)[number];
 
 export const probeKinds = ["http", "tcp", "grpc"] as const;
 
@@ -112,10 +120,11 @@ export interface CheckResult {
   readonly output: string;
   /** The member that probed, or that took the report. Null until the first result. */
   readonly member: string | null;
-  /** Since when the check has this status: cluster time, and the wall clock for people (ms since 1970). */
+  /** Cluster time since when the check has this status, or of the registration that restored its interval. */
   readonly since: number;
+  /** Since when it has this status, for people: the wall clock, ms since 1970. */
   readonly sinceAt: number;
-  /** Members whose probes get no response. One alone changes no status: its own network may be broken. */
+  /** Members whose probes get no response. Their own network may be broken, so see `isConfirmed`. */
   readonly silentFor: readonly string[];
   /** The check is silent, and mass-expiry protection keeps it from becoming critical for now. */
   readonly isHeld: boolean;
@@ -172,8 +181,33 @@ export function isPending({ result }: Check): boolean {
   return result.status === "critical" && result.member === null;
 }
 
-export function isFailing({ result }: Check): boolean {
+export function isFailing({ result }: Pick<Check, "result">): boolean {
   return result.status === "critical" && result.member !== null;
+}
+
+/** The voters that run probes at present, and the command version in force. */
+export interface Probers {
+  readonly voters: readonly string[];
+  readonly commandVersion: number;
+}
+
+/** Whether so many voters get no response that the fault lies with the target. */
+export function isConfirmed(silentFor: readonly string[], probers: Probers): boolean {
+  const { voters } = probers;
+  const needed = isInForce("allVotersConfirm", probers) ? voters.length : Math.min(2, voters.length);
+  return voters.filter((id) => silentFor.includes(id)).length >= needed;
+}
+
+const slowestIntervalMs = 60_000;
+
+/**
+ * The interval of a failing check grows to a thirtieth of its time in failure, so that long-dead instances cost little.
+ * The state machine asks this too, so a change needs a command version.
+ */
+export function intervalOf({ intervalMs }: ProbeCheck, result: CheckResult, clusterTime: number): number {
+  const failedMs = isFailing({ result }) ? clusterTime - result.since : 0;
+  // Whole multiples keep the check at its place within the interval.
+  return intervalMs * Math.max(1, Math.floor(Math.min(failedMs / 30, slowestIntervalMs) / intervalMs));
 }
 
 /** The characters of all texts in a definition. */

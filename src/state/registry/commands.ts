@@ -2,7 +2,7 @@
 
 import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
 import type { Failure } from "../common/failure.ts";
-import type { CheckStatus, DeclaredCheck } from "./checks.ts";
+import type { CheckStatus, DeclaredCheck, NoResponse } from "./checks.ts";
 import type {
   Declaration,
   HealthRules,
@@ -38,8 +38,7 @@ export interface CheckReport extends InstanceKey {
   readonly incarnation: number | null;
   /** Its id. */
   readonly check: string;
-  /** `silent`: a probe got no response. */
-  readonly outcome: CheckStatus | "silent";
+  readonly outcome: CheckStatus | NoResponse;
   readonly output: string;
 }
 

@@ -2,10 +2,11 @@
  * Checks take nothing down without a reason.
  *
  * - A TTL check does not expire before its TTL has passed since its last committed report.
- * - Silence makes a probe critical only after reports of two members.
+ * - A failure to connect makes a probe critical only after reports of several members.
  * - An instance without a lease expires only if it has a critical check that may remove it.
  */
 
+import { noResponses } from "../../../src/state/registry/checks.ts";
 import type { Instance, InstanceKey } from "../../../src/state/registry/model.ts";
 import { keyText } from "../../../src/state/registry/data/registration.ts";
 import type { Violate } from "../violation.ts";
@@ -18,7 +19,7 @@ export class HealthChecks {
   readonly #instances = new Map<string, Instance>();
   /** By check: the cluster time of its last report. */
   readonly #reportedAt = new Map<string, number>();
-  /** By check: the members that have ever reported silence. */
+  /** By check: the members that have ever reported no response. */
   readonly #silentAt = new Map<string, Set<string>>();
   readonly #idempotencyKeys = new Set<string>();
 
@@ -37,7 +38,7 @@ export class HealthChecks {
       for (const report of command.reports.filter((_, position) => result.accepted[position])) {
         const name = nameOf(report, report.check);
         reported.push(name);
-        if (report.outcome === "silent")
+        if (noResponses.some((outcome) => outcome === report.outcome))
           this.#silentAt.set(name, new Set(this.#silentAt.get(name)).add(member));
       }
     });
@@ -59,7 +60,7 @@ export class HealthChecks {
           checker,
           `${name} expired ${quietMs} ms after a report, with a TTL of ${definition.ttlMs} ms`,
         );
-      if (result.output === "silent" && (this.#silentAt.get(name)?.size ?? 0) < 2)
+      if (["silent", "refused"].includes(result.output) && (this.#silentAt.get(name)?.size ?? 0) < 2)
         this.#violate(checker, `${name} is critical, although only one member has reported silence`);
     }
   }

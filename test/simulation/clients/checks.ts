@@ -32,11 +32,12 @@ export function healthCommand(random: Random, name: string): Command {
     case "report": {
       const reports = [...keys, node].map((one) => {
         const check = random.pick(["tcp", "tcp", "beat", serviceCheckId]);
-        const silent = check === "beat" ? [] : (["silent", "silent", "silent"] as const);
+        const silent =
+          check === "beat" ? [] : (["silent", "silent", "silent", "silent", "refused", "skipped"] as const);
         const outcome = random.pick(["passing", "warning", "critical", ...silent] as const);
         return { ...one, incarnation: null, check, outcome, output: outcome };
       });
-      return { kind: "reportChecks", reports, voters: ["n1", "n2", "n3", "n4", "n5"] };
+      return { kind: "reportChecks", reports, voters: ["n1", "n2", "n3"] };
     }
     case "drain":
       return {

@@ -7,7 +7,10 @@
 
 import { shorten } from "../../../base/lib/characters.ts";
 import { definitionFields } from "../check-codec.ts";
+import { isInForce } from "../../common/versions.ts";
 import {
+  intervalOf,
+  isConfirmed,
   isFailing,
   isProbe,
   serviceCheckId,
@@ -16,14 +19,15 @@ import {
   type CheckResult,
   type CheckStatus,
   type DeclaredCheck,
+  type NoResponse,
 } from "../checks.ts";
 import type { RegistryResult, ReportChecks } from "../commands.ts";
 import { isSame } from "../declaration.ts";
 import { registryLimits } from "../limits.ts";
 import { statusOf, plainHealth, type Declaration, type Instance } from "../model.ts";
-import { mayExpire } from "../data/protection.ts";
+import { areFewDown, mayExpire } from "../data/protection.ts";
 import { never, type Registration } from "../data/registration.ts";
-import type { Service } from "../data/service.ts";
+import { hasCriticalCheck, type Service } from "../data/service.ts";
 import { nameCheck } from "../status.ts";
 import { positionOf } from "../../../base/lib/sorted-by-name.ts";
 import { changeInstance, removeInstance, type Context } from "./change.ts";
@@ -37,8 +41,10 @@ export function applyReportChecks(context: Context, { reports, voters }: ReportC
     if (position < 0 || incarnation !== (report.incarnation ?? incarnation)) return false;
     const output = shorten(registryLimits.checkOutputChars, report.output);
     const place = { context, registration, position };
-    if (report.outcome === "silent") noteSilence(place, output, voters);
-    else noteResponse(place, report.outcome, output, voters);
+    const { outcome } = report;
+    if (outcome === "silent" || outcome === "refused" || outcome === "skipped")
+      noteNoResponse(place, outcome, output, voters);
+    else noteResponse(place, outcome, output, voters);
     return true;
   });
   return { ok: true, kind: "reportChecks", accepted, revision: context.state.counters.revision };
@@ -58,8 +64,11 @@ function checkAt({ registration, position }: Place): Check {
 function noteResponse(place: Place, status: CheckStatus, output: string, voters: readonly string[]): void {
   const { member } = place.context.envelope;
   const { definition, result } = checkAt(place);
-  // After a confirmed silence, one response shows that the target is back.
-  const isBack = result.silentFor.length > 1;
+  const { commandVersion } = place.context.state.counters;
+  // After a confirmed failure to connect, one success shows that the target is back.
+  const isBack = isInForce("allVotersConfirm", { commandVersion })
+    ? status !== "critical" && isConfirmed(result.silentFor, { voters, commandVersion })
+    : result.silentFor.length > 1;
   const silentFor = isBack ? [] : result.silentFor.filter((id) => id !== member && voters.includes(id));
   // Programs may send another text with each heartbeat, and every change wakes all subscribers of the service.
   const isChatter = definition.kind === "ttl" && status === "passing" && result.output !== "";
@@ -77,19 +86,47 @@ function noteResponse(place: Place, status: CheckStatus, output: string, voters:
   }
 }
 
-/** A timeout counts once two members have seen it, or the only one that there is. */
-function noteSilence(place: Place, output: string, voters: readonly string[]): void {
-  const { member } = place.context.envelope;
+/** A member that could not try counts as getting no response, but only a real probe makes the check critical. */
+function noteNoResponse(place: Place, outcome: NoResponse, output: string, voters: readonly string[]): void {
+  const { state, envelope } = place.context;
+  const { member } = envelope;
+  const { commandVersion } = state.counters;
   const check = checkAt(place);
   const { result } = check;
   const silentFor = [...result.silentFor.filter((id) => id !== member && voters.includes(id)), member];
-  const isConfirmed = silentFor.length >= Math.min(2, voters.length);
   const isKnown = result.silentFor.includes(member);
-  if (isConfirmed && !result.isHeld && !(isKnown && isFailing(check)))
-    return becomeSilent(place, output, silentFor);
+  const isByAll = isInForce("allVotersConfirm", state.counters);
+  const counts = isByAll
+    ? outcome !== "skipped" && isConfirmed(silentFor, { voters, commandVersion })
+    : silentFor.length >= Math.min(2, voters.length);
+  const isRepeat = isKnown && isFailing(check) && (!isByAll || output === result.output);
+  if (counts && !isRepeat) {
+    if (outcome === "refused" || (result.isHeld && mayRelease(place))) return fail(place, output, silentFor);
+    if (!result.isHeld) return becomeSilent(place, output, silentFor);
+  }
   if (isKnown) return;
-  const next = isConfirmed ? "" : "; another member must confirm this";
+  const next = counts ? "" : "; another member must confirm this";
   change(place, { silentFor }, `got no response at ${member}: ${output}${next}`);
+}
+
+function mayRelease({ context: { state }, registration }: Place): boolean {
+  const service = state.catalog.serviceOf(registration.instance);
+  return (
+    isInForce("protectionCountsDown", state.counters) &&
+    areFewDown(service.summary().instances, service.effectiveSettings)
+  );
+}
+
+function fail(place: Place, output: string, silentFor: readonly string[]): void {
+  change(
+    place,
+    { status: "critical", output, silentFor, isHeld: false },
+    `failed: ${output}${seenAt(silentFor)}`,
+  );
+}
+
+function seenAt(members: readonly string[]): string {
+  return members.length === 0 ? "" : ` (at ${members.join(" and ")})`;
 }
 
 /** Silence may be the fault of the network, so mass-expiry protection limits how many instances it takes down. */
@@ -97,13 +134,10 @@ function becomeSilent(place: Place, output: string, silentFor: readonly string[]
   const { state } = place.context;
   const { instance } = place.registration;
   const service = state.catalog.serviceOf(instance);
-  const isDownAlready = instance.checks.some(({ result }) => result.status === "critical");
   // `mayExpire` changes the window of the service.
   state.changed.put(service);
-  const seen = silentFor.length === 0 ? "" : ` (at ${silentFor.join(" and ")})`;
-  if (isDownAlready || mayExpire(service, state.now))
-    return change(place, { status: "critical", output, silentFor }, `failed: ${output}${seen}`);
-  const reason = `is silent, kept by mass-expiry protection: ${output}${seen}`;
+  if (hasCriticalCheck(instance) || mayExpire(service, state)) return fail(place, output, silentFor);
+  const reason = `is silent, kept by mass-expiry protection: ${output}${seenAt(silentFor)}`;
   change(place, { output, silentFor, isHeld: true }, reason);
 }
 
@@ -218,6 +252,16 @@ export function restartChecks(
   declared.forEach(({ definition, initial }, position) => {
     if (definition.kind === "external" && initial !== undefined)
       noteResponse({ context, registration, position }, initial.status, initial.output, []);
+  });
+  const { now, counters } = context.state;
+  if (!isInForce("registrationRestoresInterval", counters)) return;
+  checks.forEach(({ definition, result }, position) => {
+    if (isProbe(definition) && intervalOf(definition, result, now) > definition.intervalMs)
+      change(
+        { context, registration, position },
+        { since: now },
+        "runs at its interval again after a registration",
+      );
   });
 }
 

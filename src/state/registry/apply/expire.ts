@@ -16,7 +16,7 @@ export function expireOne(context: Context, registration: Registration): boolean
   const { suspicion } = registration;
   // An instance that was kept for its full time expires in any case.
   const wasKept = suspicion !== null && suspicion.cause !== "presence";
-  if (!wasKept && !mayExpire(service, state.now)) {
+  if (!wasKept && !mayExpire(service, state)) {
     protect(context, registration);
     return false;
   }

@@ -3,6 +3,10 @@
  * died: it is more likely that they cannot reach the registry. So they stay listed as suspect for a while.
  */
 
+import { isInForce } from "../../common/versions.ts";
+import type { ServiceSettings } from "../model.ts";
+import type { InstanceCounts } from "../view.ts";
+import type { RegistryState } from "./registry-state.ts";
 import type { ProtectionWindow, Service } from "./service.ts";
 
 /**
@@ -10,20 +14,35 @@ import type { ProtectionWindow, Service } from "./service.ts";
  * after a window has ended opens the next one. The limit is a share of the instances that are listed at that
  * moment.
  */
-export function mayExpire(service: Service, now: number): boolean {
+export function mayExpire(service: Service, state: RegistryState): boolean {
   const settings = service.effectiveSettings;
-  const window = currentWindow(service, now, settings.protectionWindowMs);
+  const window = currentWindow(service, state);
   const removed = window.removed + 1;
-  const mostRemoved = Math.floor((window.base * settings.protectionMaxExpiredPercent) / 100);
-  const isAllowed = window.base < settings.protectionMinInstances || removed <= mostRemoved;
+  const isAllowed =
+    window.base < settings.protectionMinInstances || removed <= mostDown(window.base, settings);
   service.window = isAllowed ? { ...window, removed } : window;
   return isAllowed;
 }
 
-function currentWindow(service: Service, now: number, lengthMs: number): ProtectionWindow {
-  const { window } = service;
-  if (window !== null && now - window.startedAt < lengthMs) return window;
-  return { startedAt: now, base: service.instanceCount, removed: 0 };
+/** Whether so many instances are back that protection has no reason to hold the checks of the others. */
+export function areFewDown({ total, down, suspect }: InstanceCounts, settings: ServiceSettings): boolean {
+  return down + suspect <= mostDown(total, settings);
+}
+
+function mostDown(instances: number, settings: ServiceSettings): number {
+  return Math.floor((instances * settings.protectionMaxExpiredPercent) / 100);
+}
+
+function currentWindow(service: Service, { now, counters }: RegistryState): ProtectionWindow {
+  const { window, aliveCount } = service;
+  if (window === null || now - window.startedAt >= service.effectiveSettings.protectionWindowMs) {
+    const alive = isInForce("protectionCountsDown", counters) ? aliveCount : null;
+    return { startedAt: now, base: service.instanceCount, removed: 0, alive };
+  }
+  if (window.alive === null) return window;
+  // An instance that is back, or was replaced, no longer counts. This needs no list of ids in the window.
+  const missing = Math.max(0, window.alive - aliveCount);
+  return { ...window, removed: Math.min(window.removed, missing) };
 }
 
 /** For the history. */

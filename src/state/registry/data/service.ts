@@ -24,6 +24,8 @@ export interface ProtectionWindow {
   readonly base: number;
   /** How many of them have expired since. */
   readonly removed: number;
+  /** The service's `aliveCount` then. Null if the window was opened before version 8 of the commands. */
+  readonly alive: number | null;
 }
 
 type MutableCounts = { -readonly [Name in keyof InstanceCounts]: number };
@@ -55,6 +57,8 @@ export class Service extends Recorded {
   readonly #instances = new SortedByName(idOf);
   /** Instances with checks or health rules. */
   checkedCount = 0;
+  /** Instances that have no critical check, and are not kept as down after their lease. */
+  aliveCount = 0;
   /** Instances with a check that mass-expiry protection holds. */
   #heldCount = 0;
   readonly #counts: MutableCounts = { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0 };
@@ -181,6 +185,7 @@ export class Service extends Recorded {
     if (isSuspect(instance)) this.#counts.suspect += difference;
     if (isHeld(instance.checks)) this.#heldCount += difference;
     if (hasChecks(instance)) this.checkedCount += difference;
+    if (!instance.lapsed && !hasCriticalCheck(instance)) this.aliveCount += difference;
   }
 
   override get recordKey(): string {
@@ -193,7 +198,7 @@ export class Service extends Recorded {
       this.revision,
       this.emptySince,
       this.settings === null ? null : settingsFields(this.settings),
-      window === null ? null : [window.startedAt, window.base, window.removed],
+      window === null ? null : windowFields(window),
       ...(this.firstRevision === 0 && this.owner === null ? [] : [this.firstRevision]),
       ...(this.owner === null ? [] : [this.owner]),
     ];
@@ -218,6 +223,15 @@ export function hasChecks({ health, checks }: Instance): boolean {
   return health !== null || checks.length > 0;
 }
 
+export function hasCriticalCheck({ checks }: Instance): boolean {
+  return checks.some(({ result }) => result.status === "critical");
+}
+
+function windowFields({ startedAt, base, removed, alive }: ProtectionWindow): readonly number[] {
+  return alive === null ? [startedAt, base, removed] : [startedAt, base, removed, alive];
+}
+
 function readWindow(fields: FieldReader): ProtectionWindow {
-  return { startedAt: fields.integer(), base: fields.integer(), removed: fields.integer() };
+  const counted = { startedAt: fields.integer(), base: fields.integer(), removed: fields.integer() };
+  return { ...counted, alive: fields.hasMore() ? fields.integer() : null };
 }
