@@ -181,6 +181,14 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     caughtBy: "HTTP API with streams",
     error: /503 \/v1\/presence/,
   },
+  memberHealth: {
+    name: "a member that the leader cannot reach counts as healthy",
+    file: "serving/member-health.ts",
+    find: "const isReachable = peer?.reachable === true;",
+    replace: "const isReachable = peer !== undefined;",
+    caughtBy: "DNS",
+    error: /healthy members after a failure/,
+  },
   manyWriters: {
     name: "a write that meets another one is not tried again",
     file: "serving/update.ts",

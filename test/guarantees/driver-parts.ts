@@ -36,5 +36,6 @@ export function portsIn(addresses: readonly string[]): readonly number[] {
 }
 
 export const noKeys: Lacking = { lacks: "the protocol has no keys" };
+export const noMembers: Lacking = { lacks: "the protocol does not show the health of its servers" };
 export const onlyReads: Lacking = { lacks: "the protocol only reads" };
 export const onlyPolls: Lacking = { lacks: "its clients poll on their own schedule" };

@@ -68,7 +68,8 @@ export type Guarantee =
   | "teams"
   | "foreignAddresses"
   | "exhaustion"
-  | "manyWriters";
+  | "manyWriters"
+  | "memberHealth";
 
 /** Every function rejects if the member refuses. Whatever it opens, it closes in `onTestFinished`. */
 export interface Driver {
@@ -87,6 +88,8 @@ export interface Driver {
         get(at: Endpoint, name: string): Promise<string | null>;
       }
     | Lacking;
+  /** The places that show the health of the members, by name. */
+  readonly members: { readonly views: Readonly<Record<string, MemberView>> } | Lacking;
   /** Which refusal an error of these functions is. Null for any other error. */
   readonly refusalOf: (error: Error) => Refusal | null;
   /** The refusals for which `ended` resolves without an error, because the protocol has none for an open subscription. */
@@ -97,6 +100,15 @@ export interface Driver {
   keysOf?(servicePrefix: string): readonly string[];
   /** The guarantees that do not hold for this protocol, each with its reason. */
   readonly exceptions: { readonly [Name in Guarantee]?: string };
+}
+
+export interface MemberView {
+  /** `others`: all but the member that is asked. `followers`: the same, but only at the leader. */
+  readonly shows: "all" | "others" | "followers" | "itself";
+  /** It names the member that is asked if it knows of no healthy one. */
+  readonly isNeverEmpty?: true;
+  /** Resolves with the number of members that are shown as healthy. */
+  healthy(at: Endpoint): Promise<number>;
 }
 
 /** Something that many clients write to. `port` is that of an instance of `web`. */

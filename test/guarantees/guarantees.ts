@@ -17,12 +17,13 @@ import { tcpCheck } from "../support/checks.ts";
 import { deregister, register } from "../support/commands.ts";
 import { aRequest } from "../support/local-core.ts";
 import type { LocalMember } from "../support/local-member.ts";
+import { onThreeMachines } from "../support/member-health.ts";
 import { detours, sharedGrants } from "./detours.ts";
 import { host, type Driver, type Guarantee, type Lacking } from "./driver.ts";
 import type { Refusal } from "./refusal.ts";
 import { admin, aToken, aWorld, type Protocol, type Side, type World } from "./world.ts";
 
-export type Ability = "list" | "provide" | "subscribe" | "store";
+export type Ability = "list" | "provide" | "subscribe" | "store" | "members";
 
 /** A row may use the abilities that it needs, and those that it finds with `can`. */
 type Able = Driver & { readonly [Name in Ability]: Exclude<Driver[Name], Lacking> };
@@ -598,6 +599,30 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       fleet.target = (id) => (id === "b" ? "passing" : "silent");
       await fleet.pass(2_000);
       expect(statuses(), "when B's target is back").toEqual(new Set(["up"]));
+    },
+  },
+
+  memberHealth: {
+    sentence: "only members that the leader reaches are shown as healthy, and none without a leader",
+    needs: ["members"],
+    cases: ({ members }) => ("views" in members ? Object.keys(members.views) : []),
+    check: async (driver, protocol, name) => {
+      const { leader, follower } = await worldOf(driver, protocol);
+      const view = driver.members.views[name]!;
+      const dead = new Set<string>();
+      for (const { member } of [leader, follower]) onThreeMachines(member, dead);
+      const shown = () => Promise.all([leader, follower].map((side) => view.healthy(side.at(protocol))));
+      const expected = (up: number): number[] =>
+        ({ all: [up, up], others: [up - 1, up - 1], followers: [up - 1, 0], itself: [1, 1] })[view.shows];
+      expect(await shown(), "healthy members").toEqual(expected(3));
+      dead.add("n3");
+      await expect.poll(shown, { message: "healthy members after a failure" }).toEqual(expected(2));
+      dead.clear();
+      await expect.poll(shown, { message: "healthy members after its return" }).toEqual(expected(3));
+      follower.member.cutOff();
+      expect(await view.healthy(follower.at(protocol)), "healthy members without a leader").toBe(
+        view.isNeverEmpty ? 1 : 0,
+      );
     },
   },
 

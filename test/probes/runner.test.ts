@@ -60,6 +60,17 @@ test("explicit failures count within one interval, however many there are, and s
   expect(fleet.counts.up).toBe(8);
 });
 
+test("a check that fails at a refusal waits for its threshold only after timeouts", async () => {
+  const fleet = await healthy(2, {
+    failuresBeforeWarning: 3,
+    failuresBeforeCritical: 3,
+    failsAtRefusal: true,
+  });
+  fleet.target = (id) => (id === "i0" ? "critical" : "silent");
+  await fleet.pass(3_500);
+  expect(fleet.counts).toMatchObject({ up: 1, down: 1 });
+});
+
 test("the three thresholds count consecutive results", async () => {
   const fleet = await healthy(1, {
     failuresBeforeWarning: 2,

@@ -135,7 +135,8 @@ test("the members are the name servers of the domain, and the service consul unt
   expect(additionals).toMatchObject([{ type: "A", name: "7f000001.addr.consul", data: "127.0.0.1" }]);
   expect(await resolver.resolve4("consul.service.consul")).toEqual(["127.0.0.1"]);
   const servers = await resolver.resolveSrv("Consul.service.dc1.consul");
-  expect(new Set(servers.map(({ port }) => port))).toEqual(new Set([7501, 7502, 7503, 7504]));
+  // The leader has not heard of the fourth member.
+  expect(new Set(servers.map(({ port }) => port))).toEqual(new Set([7501, 7502, 7503]));
   member.commit(register("a", { host: "10.0.0.5", port: 1 }, "consul"));
   expect(await resolver.resolve4("consul.service.consul")).toEqual(["10.0.0.5"]);
 });

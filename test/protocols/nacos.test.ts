@@ -411,6 +411,67 @@ test("a persistent instance has a TCP check instead of a lease, which needs a ri
   expect(await hosts()).toMatchObject([{ healthy: false, ephemeral: false }]);
 });
 
+const ofDb = "serviceName=db&ip=10.0.0.1&port=53";
+const checker = (type: string, ports = "checkPort=80&useInstancePort4Check=true"): string =>
+  `ns/cluster?serviceName=db&clusterName=DEFAULT&${ports}&healthChecker={"type":"${type}"}`;
+
+test("with the checker NONE, the health of persistent instances is set by hand", async () => {
+  const { member, ask } = await serveHttp();
+  const healths = async () =>
+    (await ask("GET", "ns/instance/list?serviceName=db")).json.hosts.map(({ healthy }: Fields) => healthy);
+  const checks = () =>
+    member.registry.instances("default", "db").map((one) => one.checks.map(({ definition }) => definition));
+  const thresholds = { successesBeforePassing: 3, failuresBeforeCritical: 3, failsAtRefusal: true };
+  // The first entry brings the newest rules into force.
+  member.commit({ kind: "expire" });
+  await ask("POST", `ns/instance?${ofDb}&ephemeral=false&healthy=false`);
+  await ask("POST", `ns/instance?${ofDb}0&ephemeral=false&clusterName=other`);
+  await ask("POST", `ns/instance?${ofDb}1`);
+  expect(checks()).toMatchObject([[thresholds], [thresholds], []]);
+  expect(await ask("PUT", `ns/health/instance?${ofDb}&healthy=true`)).toMatchObject({ status: 400 });
+
+  expect(await ask("PUT", checker("NONE"))).toMatchObject({ status: 200 });
+  await ask("PUT", "ns/service?serviceName=db&protectThreshold=0");
+  await ask("POST", `ns/instance?${ofDb}2&ephemeral=false`);
+  expect(checks()).toMatchObject([[{ kind: "external" }], [thresholds], [], [{ kind: "external" }]]);
+  expect((await ask("GET", "ns/service?serviceName=db")).json.clusters).toMatchObject([
+    { name: "DEFAULT", healthChecker: { type: "NONE" } },
+    { name: "other", healthChecker: { type: "TCP" } },
+  ]);
+  expect(await healths()).toEqual([false, true, true, true]);
+  await ask("PUT", `ns/health/instance?${ofDb}&healthy=true`);
+  expect((await ask("PUT", `../v2/ns/health/instance?${ofDb}2&healthy=false`)).json).toMatchObject({
+    data: "ok",
+  });
+  // Neither an instance with heartbeats nor an unknown one is changed.
+  for (const port of [1, 9])
+    expect((await ask("PUT", `ns/health?${ofDb}${port}&valid=false`)).status).toBe(200);
+  member.advance(1_000);
+  expect(await healths()).toEqual([true, true, true, false]);
+
+  await ask("PUT", checker("TCP", "checkPort=22&useInstancePort4Check=false"));
+  expect(checks()).toMatchObject([[{ port: 22 }], [{ port: null }], [], [{ port: 22 }]]);
+  expect(await healths()).toEqual([true, true, true, false]);
+});
+
+test("a checker needs a known type, a port, a service, the right to check, and upgraded members", async () => {
+  const tokens = [token("writer", ["read", "write"]), token("checker", ["read", "write", "check"])];
+  const { member, ask } = await serveHttp({ tokens });
+  const statusOf = async (path: string, name = "checker") =>
+    (await ask("PUT", `${path}&accessToken=${name}`)).status;
+  member.commandVersion = 7;
+  await ask("POST", "ns/instance?serviceName=web&ip=10.0.0.1&port=1&accessToken=writer");
+  expect(await statusOf(checker("NONE"))).toBe(503);
+  member.commandVersion = 8;
+  member.commit({ kind: "expire" });
+  expect(await statusOf(checker("NONE"))).toBe(400);
+  await ask("POST", `ns/instance?${ofDb}&accessToken=writer`);
+  expect(await statusOf(checker("NONE"), "writer")).toBe(403);
+  expect(await statusOf(checker("MYSQL"))).toBe(400);
+  expect(await statusOf(checker("TCP", "checkPort=0&useInstancePort4Check=false"))).toBe(400);
+  expect(await statusOf(checker("NONE"))).toBe(200);
+});
+
 test("while a cluster is being upgraded, a persistent instance is stored as the last release stored it", async () => {
   const { member, ask } = await serveHttp();
   member.commandVersion = 6;

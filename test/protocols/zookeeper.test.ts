@@ -325,6 +325,10 @@ test("a monitor learns the state of the member from commands of four letters", a
   expect(await tell("srvr")).toMatch(/^Zookeeper version: 3.*Connections: 1.*Mode: leader.*Node count: 6/s);
   expect(await tell("stat")).toMatch(/^Zookeeper version.*\nClients:\n\nLatency/);
   expect(await tell("mntr")).toMatch(/zk_server_state\tleader.*zk_ephemerals_count\t1/s);
+  // One follower has lost entries, and the observer is down.
+  expect(await tell("mntr")).toContain(
+    "zk_quorum_size\t3\nzk_learners\t2\nzk_followers\t2\nzk_synced_followers\t1\nzk_synced_observers\t0\n",
+  );
   expect(await tell("envi")).toMatch(/^zookeeper.version=3\.\d+\.\d+/m);
   expect(await tell("dump")).toMatch("not in the whitelist");
 });

@@ -57,6 +57,7 @@ export class Streak {
     }
     const isPastThreshold = isAsked || isSilent || isFailing(check);
     if (isPastThreshold || this.#failures >= definition.failuresBeforeCritical) return found;
+    if (definition.kind === "tcp" && definition.failsAtRefusal && found.outcome !== "silent") return found;
     const warns = this.#failures >= definition.failuresBeforeWarning && result.status === "passing";
     return warns && result.silentFor.length === 0 ? { outcome: "warning", output: found.output } : null;
   }

@@ -1,6 +1,6 @@
 /** The records that gateways keep for themselves. They are keys below a root that no client sees, and need no right. */
 
-import type { Caller } from "../../serving/contract.ts";
+import type { Caller, WriteLimits } from "../../serving/contract.ts";
 import { writeIf, isUnchanged } from "../../serving/update.ts";
 import { keyRoots, type Key } from "../../state/keyspace/model.ts";
 
@@ -22,6 +22,11 @@ export async function changeRecord(
 }
 
 /** Replaces the record, whatever it was. */
-export async function replaceRecord(caller: Caller, name: string, value: Uint8Array): Promise<void> {
-  await writeIf(caller.unrestricted, [], [{ kind: "put", name: keyRoots.members + name, value }]);
+export async function replaceRecord(
+  caller: Caller,
+  name: string,
+  value: Uint8Array,
+  limits?: WriteLimits,
+): Promise<void> {
+  await writeIf(caller.unrestricted, [], [{ kind: "put", name: keyRoots.members + name, value }], limits);
 }

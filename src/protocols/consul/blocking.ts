@@ -19,6 +19,7 @@ import type { ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
 import { durationMs } from "./go-values.ts";
 import { nodeRecord, withNodeSnapshot, nodesRevision } from "./lookup.ts";
+import { ServerLists, serversEveryMs, type ServerList } from "./server-list.ts";
 
 const waitMsDefault = 300_000;
 
@@ -59,6 +60,37 @@ export async function respondForAll(call: ConsulCall, make: MakeList, machine = 
   const awaited = [{ namespace: call.namespace, service: "" }, nodesPlace];
   if (await waitForChange(call, awaited, revision)) await setTimeout(gatherMs);
   return encoded(call, revision, machine, make);
+}
+
+/**
+ * Like `respondForAll`, for a list that also shows the members, which `make` finds in its call. With `service`, no other
+ * service ends a blocking query.
+ */
+export async function respondWithServers(
+  call: ConsulCall,
+  make: MakeList,
+  machine: string,
+  service = "",
+): Promise<HttpResponse> {
+  if (call.region !== undefined) return respondForAll(call, make, machine);
+  const lists = call.caller.core.shared(ServerLists);
+  const ofServices = (): number =>
+    service === "" ? call.directory.servicesRevision : serviceRevision(call, service);
+  const revisionOf = (list: ServerList): number => Math.max(ofServices(), list.revision);
+  // A list that is not recorded has a lower index, so that its client gets the next recorded one at once.
+  const shownOf = (list: ServerList): number => Math.max(0, revisionOf(list) - Number(!list.isRecorded));
+  const seen = seenRevision(call);
+  // A client that has a recorded list keeps waiting during an election.
+  const revision = (): number => {
+    lists.refreshIfDue();
+    const shown = shownOf(lists.latest);
+    return lists.latest.isKnown || shown === seen ? shown : revisionOf(lists.latest);
+  };
+  await lists.refresh();
+  const awaited = [{ namespace: call.namespace, service }, nodesPlace];
+  if (await waitForChange(call, awaited, revision, serversEveryMs)) await setTimeout(gatherMs);
+  const list = lists.latest;
+  return encoded({ ...call, servers: list.servers }, () => shownOf(list), machine + list.text, make);
 }
 
 /** For responses that are quick to make, or that change without a revision. */
@@ -151,11 +183,12 @@ async function waitForChange(
   call: ConsulCall,
   awaited: readonly Changing[],
   revision: () => number,
+  lookEveryMs?: number,
 ): Promise<boolean> {
   const seen = seenRevision(call);
   if (seen === null || !(await reaches(call, awaited, () => revision() >= seen))) return false;
   if (revision() !== seen) return false;
-  await waitUntil(call, awaited, () => revision() !== seen);
+  await waitUntil(call, awaited, () => revision() !== seen, lookEveryMs);
   return true;
 }
 

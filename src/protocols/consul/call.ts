@@ -25,6 +25,7 @@ import { filterFor, type Filter } from "./filter/filter.ts";
 import type { Shape } from "./filter/selectors.ts";
 import { durationMs, goFlag } from "./go-values.ts";
 import { machineOf } from "./machine.ts";
+import type { Server } from "./servers.ts";
 
 export interface ConsulCall extends HttpCall {
   /** The name of the data center, which is an option. */
@@ -38,6 +39,8 @@ export interface ConsulCall extends HttpCall {
   readonly directory: Directory;
   /** For a list that is built in turns: the registered nodes as they were at its index, sorted by name. */
   readonly nodes?: readonly Instance[];
+  /** For a list that shows the members: these as they were at its index. */
+  readonly servers?: readonly Server[];
   /** `leader` is Consul's default: the leader confirms that nothing newer is committed. */
   readonly consistency: "leader" | "consistent" | "stale";
 }

@@ -25,7 +25,7 @@ import {
   sortInSteps,
   type Steps,
 } from "../../base/lib/steps.ts";
-import { respondForAll, respondForService, respondNow } from "./blocking.ts";
+import { respondForAll, respondForService, respondWithServers } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
 import { shapes } from "./filter/selectors.ts";
@@ -41,31 +41,40 @@ import {
 } from "./instances.ts";
 import { nodeNamed, servicesOn, isRegistered } from "./lookup.ts";
 import { isSameName } from "./machine.ts";
-import { consulService } from "./members.ts";
+import { consulService, machineChecksJson } from "./members.ts";
 
 export async function healthService(call: ConsulCall): Promise<HttpResponse> {
   if (goFlag(call.query.get("passing") || "true") === null)
     throw invalidArgument([{ pointer: "passing", detail: "must be true or false" }]);
   const isKept = filterOf(call, shapes.health);
-  if (isOfServers(call)) return respondNow(call, (await consulService(call)).filter(isKept));
   const isPassingOnly = hasFlag(call, "passing");
-  return respondForInstances(call, (now, instance) => {
+  const isListed = (checks: readonly CheckJson[]): boolean =>
+    !isPassingOnly || checks.every(({ Status }) => Status === "passing");
+  const describe = (now: ConsulCall, instance: Instance): readonly object[] => {
     const { node } = factsOf(instance);
     const Checks = [...nodeChecksJson(now, node, instance), ...checksJson(instance)];
-    if (isPassingOnly && Checks.some(({ Status }) => Status !== "passing")) return [];
+    if (!isListed(Checks)) return [];
     return [{ Node: nodeJson(now, node), Service: serviceJson(instance), Checks }].filter(isKept);
-  });
+  };
+  return respondForInstances(call, describe, (now) =>
+    consulService(now).filter((server) => isListed(server.Checks) && isKept(server)),
+  );
 }
 
-/** Responds with the items that `describe` makes of each instance of the service in the path. */
+/** Responds with the items that `describe` makes of each instance of the service in the path, or with the members. */
 function respondForInstances(
   call: ConsulCall,
   describe: (now: ConsulCall, instance: Instance) => readonly object[],
+  describeServers: (now: ConsulCall) => readonly object[] = () => [],
 ): Promise<HttpResponse> {
-  return respondForService(call, serviceIn(call), function* (now) {
+  function* list(now: ConsulCall): LongText {
+    if (isOfServers(now)) return yield* jsonText(describeServers(now).values());
     const instances = yield* instancesFor(now);
     yield* jsonText(itemsOf(instances, (instance) => describe(now, instance)));
-  });
+  }
+  return isOfServers(call)
+    ? respondWithServers(call, list, "", serviceIn(call))
+    : respondForService(call, serviceIn(call), list);
 }
 
 /** For `jsonText`. A source without items still counts towards the length of a step. */
@@ -82,11 +91,14 @@ function* itemsOf<Source, Item>(
 
 export async function catalogService(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.catalogService);
-  if (isOfServers(call)) {
-    const servers = (await consulService(call)).map(({ Node, Service }) => catalogJson(Node, Service));
-    return respondNow(call, servers.filter(isKept));
-  }
-  return respondForInstances(call, (now, instance) => [onNodeJson(now, instance)].filter(isKept));
+  return respondForInstances(
+    call,
+    (now, instance) => [onNodeJson(now, instance)].filter(isKept),
+    (now) =>
+      consulService(now)
+        .map(({ Node, Service }) => catalogJson(Node, Service))
+        .filter(isKept),
+  );
 }
 
 /** Unless somebody has registered a service with this name. */
@@ -116,7 +128,7 @@ export function healthState(call: ConsulCall): Promise<HttpResponse> {
       checks.filter(
         (check) => (state === "any" || check.Status === state) && isMeant(check.Node) && isKept(check),
       );
-    const ofNodes = itemsOf(yield* nodeNames(now, services), (node) => kept(nodeChecksJson(now, node)));
+    const ofNodes = itemsOf(yield* nodeNames(now, services), (node) => kept(machineChecksJson(now, node)));
     const checksIn = ({ instances }: ListedService) =>
       itemsOf(instances, (instance) => kept(checksJson(instance)));
     if (query.has("near") || query.has("node-meta")) {
@@ -129,7 +141,7 @@ export function healthState(call: ConsulCall): Promise<HttpResponse> {
     yield* within("[", withCommas([jsonItems(ofNodes), ...texts]), "]");
   }
   // Only the list of passing checks has the caller's machine.
-  return respondForAll(
+  return respondWithServers(
     call,
     list,
     ["any", "passing"].includes(state) || call.query.has("near") ? call.machine : "",
@@ -140,7 +152,7 @@ export function healthNode(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.check);
   return respondForNode(call, [], (now, node, services) => {
     const checks = (instance: Instance | null): CheckJson[] =>
-      (instance === null ? nodeChecksJson(now, node) : checksJson(instance)).filter(isKept);
+      (instance === null ? machineChecksJson(now, node) : checksJson(instance)).filter(isKept);
     return itemsOf([null, ...services], checks);
   });
 }
@@ -178,7 +190,7 @@ export function nodes(call: ConsulCall): Promise<HttpResponse> {
     const names = yield* nearFirst(now, yield* filterInSteps(all, isMeantNode(now)), (name) => name);
     yield* jsonText(itemsOf(names, (name) => [nodeJson(now, name)].filter(isKept)));
   }
-  return respondForAll(call, list, call.machine);
+  return respondWithServers(call, list, call.machine);
 }
 
 /** A node with its services by id. `null` if there is none. */
@@ -212,21 +224,22 @@ function respondForNode(
 ): Promise<HttpResponse> {
   const { node: given = "" } = call.names;
   function* describe(now: ConsulCall): LongText {
-    const node = nodeNamed(now, given);
+    const node =
+      nodeNamed(now, given) ?? now.servers?.find((server) => isSameName(server.node, given))?.node ?? null;
     const services = node === null ? [] : yield* servicesOn(now, node);
     if (services.length === 0) now.caller.requireCaughtUp();
     yield* jsonText(node === null ? unknown : make(now, node, services));
   }
   // A machine without services is a node only for its own clients.
-  return respondForAll(call, describe, isSameName(given, call.machine) ? call.machine : "");
+  return respondWithServers(call, describe, isSameName(given, call.machine) ? call.machine : "");
 }
 
-/** The caller's machine, the nodes of the services that it may read, and the registered nodes if it may read those. */
+/** The machines of the caller and the members, the nodes of the services that it may read, and the registered nodes if it may read those. */
 function* nodeNames(
-  { caller, machine, region, nodes = [] }: ConsulCall,
+  { caller, machine, region, nodes = [], servers = [] }: ConsulCall,
   services: readonly ListedService[],
 ): Steps<string[]> {
-  const names = new Set(region === undefined ? [machine] : []);
+  const names = new Set(region === undefined ? [machine, ...servers.map(({ node }) => node)] : []);
   if (region === undefined && caller.rights.sees(serviceResource(nodesPlace)))
     yield* forEachInSteps(nodes, ({ id }) => names.add(id));
   yield* forEachInSteps(

@@ -97,6 +97,12 @@ export function othersOn({ caller: { rights, core } }: ConsulCall, node: string)
   return core.own.view.instancesOn(node).filter((one) => !rights.may("write", serviceResource(one)));
 }
 
+/** Whether a service is on this node, in any namespace and whatever the token. */
+export function hasInstancesOn({ directory, caller }: ConsulCall, node: string): boolean {
+  const isService = (instance: Instance): boolean => !isNode(instance);
+  return [...directory.on(node)].some(isService) || caller.core.own.view.instancesOn(node).some(isService);
+}
+
 /** The node that a client means, in its registered spelling; null if there is none. */
 export function nodeNamed({ directory, machine, caller }: ConsulCall, given: string): string | null {
   if (given.toLowerCase() === machine) return machine;

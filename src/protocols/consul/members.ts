@@ -1,11 +1,13 @@
 /** The members of the cluster as Consul's servers, and the machine that asks as an agent. */
 
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
+import type { MemberHealth } from "../../serving/member-health.ts";
 import { respondNow } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
 import { shapes } from "./filter/selectors.ts";
-import { machineId, nodeChecksJson, nodeJson } from "./instances.ts";
-import { portOf, serversOf, version } from "./servers.ts";
+import { aliveCheckId, machineId, nodeChecksJson, nodeJson, type CheckJson } from "./instances.ts";
+import { hasInstancesOn } from "./lookup.ts";
+import { healthOfMachine, portOf, serversOf, version } from "./servers.ts";
 
 /** Programs such as Vault take their own address from it. */
 export async function self(call: ConsulCall): Promise<HttpResponse> {
@@ -33,7 +35,7 @@ export async function self(call: ConsulCall): Promise<HttpResponse> {
     Config,
     DebugConfig: {},
     Coord: null,
-    Member: memberJson(call, node),
+    Member: memberJson(call, node, "up"),
     Stats,
     Meta: {},
     xDS: {},
@@ -43,26 +45,42 @@ export async function self(call: ConsulCall): Promise<HttpResponse> {
 /** Machines, not processes: each once. */
 export async function members(call: ConsulCall): Promise<HttpResponse> {
   const { datacenter, machine } = call;
-  const names = [...new Set([machine, ...(await serversOf(call.caller.member)).map(({ node }) => node)])];
+  const servers = await serversOf(call.caller.member);
+  const names = [...new Set([machine, ...servers.map(({ node }) => node)])];
   const isWide = hasFlag(call, "wan");
   const listed = names.map((name) => ({
-    ...memberJson(call, name),
+    ...memberJson(call, name, healthOfMachine(servers, name) ?? "up"),
     Name: isWide ? `${name}.${datacenter}` : name,
   }));
   return respondNow(call, listed.filter(filterOf(call, shapes.member)));
 }
 
-function memberJson({ datacenter }: ConsulCall, node: string) {
+/** Serf's number and name for each health. */
+const serfStatuses = {
+  up: { code: 1, name: "alive" },
+  unknown: { code: 0, name: "none" },
+  down: { code: 4, name: "failed" },
+} as const;
+
+function memberJson({ datacenter }: ConsulCall, node: string, health: MemberHealth) {
   const Tags = { acls: "0", build: version, dc: datacenter, id: machineId(node), role: "consul", vsn: "2" };
   const protocol = { ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2 };
   const delegate = { DelegateMin: 2, DelegateMax: 5, DelegateCur: 4 };
-  return { Name: node, Addr: node, Port: 8301, Tags, Status: 1, ...protocol, ...delegate };
+  return {
+    Name: node,
+    Addr: node,
+    Port: 8301,
+    Tags,
+    Status: serfStatuses[health].code,
+    ...protocol,
+    ...delegate,
+  };
 }
 
 /** Consul lists its servers as a service. */
-export async function consulService(call: ConsulCall) {
+export function consulService(call: ConsulCall) {
   // They have no tags.
-  const servers = call.query.has("tag") ? [] : await serversOf(call.caller.member);
+  const servers = call.query.has("tag") ? [] : (call.servers ?? []);
   return servers.map((server) => {
     const Node = nodeJson(call, server.node);
     const Service = {
@@ -76,8 +94,28 @@ export async function consulService(call: ConsulCall) {
       CreateIndex: 1,
       ModifyIndex: 1,
     };
-    return { Node, Service, Checks: nodeChecksJson(call, server.node) };
+    return { Node, Service, Checks: checksWith(call, server.node, failedChecks[server.health]) };
   });
+}
+
+const failedChecks = {
+  up: {},
+  unknown: { Status: "warning", Output: "No leader confirms that this member is alive" },
+  down: { Status: "critical", Output: "Agent not live or unreachable" },
+} as const;
+
+/** The checks of a node, with the health of the members on it. */
+export function machineChecksJson(call: ConsulCall, node: string): CheckJson[] {
+  const health = healthOfMachine(call.servers ?? [], node) ?? "up";
+  // Programs such as Fabio drop the services of a critical node, but these do not depend on the member.
+  const hasServices = health === "down" && hasInstancesOn(call, node);
+  return checksWith(call, node, { ...failedChecks[health], ...(hasServices && { Status: "warning" }) });
+}
+
+function checksWith(call: ConsulCall, node: string, alive: Partial<CheckJson>): CheckJson[] {
+  return nodeChecksJson(call, node).map((check) =>
+    check.CheckID === aliveCheckId ? { ...check, ...alive } : check,
+  );
 }
 
 export async function leader(call: ConsulCall): Promise<HttpResponse> {
@@ -105,19 +143,19 @@ export async function raftConfiguration(call: ConsulCall): Promise<HttpResponse>
 }
 
 export async function autopilotHealth(call: ConsulCall): Promise<HttpResponse> {
-  const { peers: views, failuresTolerated } = await call.caller.member.cluster();
-  const isAlive = (id: string): boolean =>
-    id === call.caller.member.id || (views.find((view) => view.id === id)?.reachable ?? false);
-  const Servers = (await serversOf(call.caller.member)).map(({ id, node, address, isLeader, isVoter }) => ({
+  const { member } = call.caller;
+  const [servers, { failuresTolerated }] = await Promise.all([serversOf(member), member.cluster()]);
+  const Servers = servers.map(({ id, node, address, isLeader, isVoter, health }) => ({
     ID: id,
     Name: node,
     Address: address,
-    SerfStatus: isAlive(id) ? "alive" : "failed",
+    SerfStatus: serfStatuses[health].name,
     Version: version,
     Leader: isLeader,
-    Healthy: isAlive(id),
+    Healthy: health === "up",
     Voter: isVoter,
   }));
-  const Healthy = call.caller.member.leader() !== null && Servers.every((server) => server.Healthy);
-  return json(Healthy ? 200 : 429, { Healthy, FailureTolerance: failuresTolerated, Servers });
+  const Healthy = member.leader() !== null && Servers.every((server) => server.Healthy);
+  const FailureTolerance = servers.some(({ health }) => health === "unknown") ? 0 : failuresTolerated;
+  return json(Healthy ? 200 : 429, { Healthy, FailureTolerance, Servers });
 }

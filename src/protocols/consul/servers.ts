@@ -1,12 +1,13 @@
 /** The members of the cluster, as Consul describes its servers. */
 
 import { hostOfUrl } from "../../base/lib/host-and-port.ts";
+import { membersWithHealth, type MemberHealth } from "../../serving/member-health.ts";
 import type { MemberFacts } from "../../serving/member.ts";
 
 /** Clients look at it to find out what they may use. This API is that of this release, without the service mesh. */
 export const version = "1.20.0";
 
-interface Server {
+export interface Server {
   readonly id: string;
   /** Where clients reach it, without the port. */
   readonly node: string;
@@ -14,17 +15,24 @@ interface Server {
   readonly address: string;
   readonly isLeader: boolean;
   readonly isVoter: boolean;
+  readonly health: MemberHealth;
 }
 
 export async function serversOf(member: MemberFacts): Promise<Server[]> {
-  const { members, raft } = await member.cluster();
-  return members.map(({ id, peerUrl, clientUrl }) => ({
+  return (await membersWithHealth(member)).map(({ id, peerUrl, clientUrl, isLeader, isVoter, health }) => ({
     id,
     node: hostOfUrl(clientUrl === "" ? peerUrl : clientUrl),
     address: new URL(peerUrl).host,
-    isLeader: id === member.leader(),
-    isVoter: raft.membership.voters.includes(id),
+    isLeader,
+    isVoter,
+    health,
   }));
+}
+
+/** A machine is as healthy as the best member on it. Null if it has none. */
+export function healthOfMachine(servers: readonly Server[], node: string): MemberHealth | null {
+  const onIt = servers.filter((server) => server.node === node).map(({ health }) => health);
+  return (["up", "unknown", "down"] as const).find((health) => onIt.includes(health)) ?? null;
 }
 
 /** The port at which the other members reach it. */

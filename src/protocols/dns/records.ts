@@ -124,9 +124,15 @@ function known(answers: readonly Answer[]): Records {
 /** The facts about an instance that go into records. */
 type Target = Pick<Declaration, "host" | "port" | "weight">;
 
-/** Consul lists its servers as a service. Here these are the members. */
+/** Consul lists its servers as a service. Here these are the members that are up. If none is known to be, it is this one. */
 async function consulServers(member: MemberFacts): Promise<readonly Target[]> {
-  return (await serversOf(member)).map((server) => ({ host: server.node, port: portOf(server), weight: 1 }));
+  const all = await serversOf(member);
+  const up = all.filter(({ health }) => health === "up");
+  return (up.length > 0 ? up : all.filter(({ id }) => id === member.id)).map((server) => ({
+    host: server.node,
+    port: portOf(server),
+    weight: 1,
+  }));
 }
 
 function isOfServers({ namespace, candidates }: Extract<Meaning, { kind: "service" }>): boolean {

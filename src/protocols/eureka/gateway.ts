@@ -8,6 +8,7 @@ import { policies } from "../../serving/policy.ts";
 import type { Gateway } from "../gateway.ts";
 import * as queries from "./queries.ts";
 import * as registrations from "./registrations.ts";
+import { serverStatus } from "./status.ts";
 
 const { listServices, readService, writeInstance, keepInstance, operateService } = policies;
 
@@ -22,6 +23,7 @@ export const eurekaRoutes = ["/eureka", "/eureka/v2"].flatMap((root) => [
   route("GET", `${root}/instances/{id}`, listServices, queries.instanceById),
   route("GET", `${root}/vips/{vip}`, listServices, queries.byVip),
   route("GET", `${root}/svips/{vip}`, listServices, queries.bySecureVip),
+  route("GET", `${root}/status`, policies.inspectMember, serverStatus),
   route("POST", `${root}/apps/{app}`, writeInstance, registrations.register),
   route("PUT", `${root}/apps/{app}/{id}`, keepInstance, registrations.beat),
   route("DELETE", `${root}/apps/{app}/{id}`, keepInstance, registrations.deregister),

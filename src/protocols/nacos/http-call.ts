@@ -74,7 +74,7 @@ export function longSuccess(call: NacosCall, data: object): Promise<HttpResponse
 }
 
 /** The wrapper that version 1 has for requests of Nacos' console. */
-export function consoleSuccess(call: NacosCall, data: object | boolean | null): HttpResponse {
+export function consoleSuccess(call: NacosCall, data: object | string | boolean | null): HttpResponse {
   return call.api > 1 ? success(call, data) : json(200, { code: 200, message: null, data });
 }
 

@@ -60,11 +60,11 @@ function instanceIn(parameters: Parameters): GivenInstance {
   });
 }
 
-function keyAt(place: Place, address: Pick<GivenInstance, "ip" | "port">): InstanceKey {
+export function keyAt(place: Place, address: Pick<GivenInstance, "ip" | "port">): InstanceKey {
   return { ...registryPlace(place), id: idOf(address) };
 }
 
-function addressIn(parameters: Parameters): Pick<GivenInstance, "ip" | "port"> {
+export function addressIn(parameters: Parameters): Pick<GivenInstance, "ip" | "port"> {
   parameters.required("port");
   return { ip: parameters.required("ip"), port: parameters.number("port") ?? 0 };
 }

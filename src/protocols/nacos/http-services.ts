@@ -22,11 +22,13 @@ import { invalidParameter, pageOf, type Parameters } from "./parameters.ts";
 import { putRecord } from "./records.ts";
 import { allHosts } from "./service-info.ts";
 import {
+  clusterSettingsIn,
   findServiceRecord,
   hasInstances,
   serviceExists,
   serviceKeyName,
   servicesOf,
+  type ClusterSettings,
   type ServiceRecord,
 } from "./services.ts";
 import { parseStored } from "../../serving/input/json.ts";
@@ -34,7 +36,7 @@ import { parseStored } from "../../serving/input/json.ts";
 const noSelector = { type: "none", contextType: "NONE" };
 
 /** Nacos allows 1,024. Every query of the service reads its record. */
-const metadataCharsMax = 16_384;
+export const metadataCharsMax = 16_384;
 
 function recordFrom({ parameters, api }: NacosCall): ServiceRecord {
   const selector = parameters.text("selector");
@@ -76,12 +78,26 @@ export function create(call: NacosCall): Promise<HttpResponse> {
 }
 
 export function update(call: NacosCall): Promise<HttpResponse> {
+  const { protectThreshold, metadata } = recordFrom(call);
+  return changeRecord(call, (record) => ({ ...record, protectThreshold, metadata }));
+}
+
+/** Changes the record of a service that exists, or makes its first one. */
+export function changeRecord(
+  call: NacosCall,
+  next: (record: ServiceRecord) => ServiceRecord,
+): Promise<HttpResponse> {
   const { view } = call.caller;
-  const record = recordFrom(call);
   return change(call, (place, keyName) => {
     if (!serviceExists(view, place)) return { operations: [], result: notFound(call, place) };
-    const ephemeral = isEphemeral(findServiceRecord(view, place), view, place);
-    return { operations: [putRecord(keyName, { ...record, ephemeral })], result: success(call, "ok") };
+    const found = findServiceRecord(view, place);
+    const record = next({
+      protectThreshold: 0,
+      metadata: {},
+      ...found,
+      ephemeral: isEphemeral(found, view, place),
+    });
+    return { operations: [putRecord(keyName, record)], result: success(call, "ok") };
   });
 }
 
@@ -112,27 +128,33 @@ function* describe({ caller: { view } }: NacosCall, place: Place) {
     groupName,
     hosts,
     clusters: [...(yield* groupInSteps(hosts, ({ clusterName }) => clusterName))],
+    settingsOf: (cluster: string) => clusterSettingsIn(record, cluster),
     ephemeral,
     settings: { protectThreshold, metadata, selector: noSelector },
   };
 }
 
-const clusterSettings = { healthChecker: { type: "TCP" }, metadata: {} };
+function clusterJson({ checker, metadata }: ClusterSettings): object {
+  return { healthChecker: { type: checker }, metadata };
+}
 
 export async function read(call: NacosCall): Promise<HttpResponse> {
   const place = placeIn(call);
   if (!serviceExists(call.caller.view, place)) return notFound(call, place);
-  const { name, groupName, clusters, ephemeral, settings } = await inTurns(
+  const { name, groupName, clusters, settingsOf, ephemeral, settings } = await inTurns(
     describe(call, place),
     call.caller,
   );
   const namespace = tenantOf(call.caller, place.namespace) || "public";
   if (call.api === 1) {
-    const listed = clusters.map(([cluster]) => ({ name: cluster, ...clusterSettings }));
+    const listed = clusters.map(([cluster]) => ({ name: cluster, ...clusterJson(settingsOf(cluster)) }));
     return success(call, { namespaceId: namespace, groupName, name, ...settings, clusters: listed });
   }
   const clusterMap = Object.fromEntries(
-    clusters.map(([clusterName]) => [clusterName, { clusterName, ...clusterSettings, hosts: null }]),
+    clusters.map(([clusterName]) => [
+      clusterName,
+      { clusterName, ...clusterJson(settingsOf(clusterName)), hosts: null },
+    ]),
   );
   return success(call, { namespace, serviceName: name, groupName, clusterMap, ...settings, ephemeral });
 }
@@ -211,15 +233,18 @@ function serviceWithInstances({ name: serviceName, groupName, clusters, settings
 export async function catalogService(call: NacosCall): Promise<HttpResponse> {
   const place = placeIn(call);
   if (!serviceExists(call.caller.view, place)) return notFound(call, place, 404);
-  const { name, groupName, clusters, settings } = await inTurns(describe(call, place), call.caller);
-  const common = {
+  const { name, groupName, clusters, settingsOf, settings } = await inTurns(
+    describe(call, place),
+    call.caller,
+  );
+  const listed = clusters.map(([cluster]) => ({
+    name: cluster,
     serviceName: groupedName(place.service),
-    ...clusterSettings,
+    ...clusterJson(settingsOf(cluster)),
     defaultPort: 80,
-    defaultCheckPort: 80,
-    useIPPort4Check: true,
-  };
-  const listed = clusters.map(([cluster]) => ({ name: cluster, ...common }));
+    defaultCheckPort: settingsOf(cluster).checkPort,
+    useIPPort4Check: settingsOf(cluster).usesInstancePort,
+  }));
   return success(call, { service: { name, groupName, ...settings }, clusters: listed });
 }
 

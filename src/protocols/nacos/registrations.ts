@@ -16,12 +16,19 @@ import {
 } from "../../state/registry/model.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
-import { probeDefaults } from "../../state/registry/checks.ts";
+import { probeDefaults, serviceCheckId } from "../../state/registry/checks.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { serviceResource } from "../../serving/rights.ts";
 import { instanceUpdate, noUpdate, updateOf, withUpdate, type Update } from "./instance-update.ts";
-import { declarationOf, heartbeatTimes, isPersistent, metadataOf, type GivenInstance } from "./instances.ts";
+import {
+  declarationOf,
+  defaultCluster,
+  heartbeatTimes,
+  isPersistent,
+  metadataOf,
+  type GivenInstance,
+} from "./instances.ts";
 import { putRecord, recordIn } from "./records.ts";
+import { clusterSettingsOf } from "./services.ts";
 
 /** How long an update waits for an instance that has left, as in Nacos. */
 const retainedMs = 60_000;
@@ -80,21 +87,67 @@ function heartbeatLease(declared: Declaration): { readonly ttlMs: number; readon
   return { ttlMs, keepDownMs: Math.min(Math.max(ipDeleteTimeout - ttlMs, 0), ttlMsMax) };
 }
 
-/** As in Nacos, a refused connection counts at once. */
-const portCheck = { kind: "tcp", ...probeDefaults, id: "tcp", intervalMs: 2_000, timeoutMs: 1_000 } as const;
+/** As in Nacos, three timeouts or three successes change the status, and a refused connection counts at once. */
+const portCheck = {
+  kind: "tcp",
+  ...probeDefaults,
+  id: "tcp",
+  intervalMs: 2_000,
+  timeoutMs: 1_000,
+  successesBeforePassing: 3,
+  failuresBeforeWarning: 3,
+  failuresBeforeCritical: 3,
+  failsAtRefusal: true,
+} as const;
 
-/** A persistent instance stays until it is deregistered, and is healthy while its port accepts connections. */
+/** For the checker `NONE`. */
+const manualCheck = { kind: "external", id: "manual", name: "", notes: "", deregisterAfterMs: null } as const;
+
+/** A persistent instance stays until it is deregistered. The checker of its cluster decides whether it is healthy. */
 export async function registerPersistent(
   caller: Caller,
   key: InstanceKey,
   given: GivenInstance,
 ): Promise<void> {
-  caller.must("check", serviceResource(key));
   const declared = declarationOf({ ...given, healthy: true }, registryLimits.ttlMsDefault);
-  // `healthy` is only the result until the first probe.
-  const initial = { status: given.healthy === false ? "critical" : "passing", output: "" } as const;
-  const monitoring = { checks: [{ definition: portCheck, initial }], hasLease: false, node: null };
-  await register(caller, key, (_, updated) => ({ declared: updated(declared), session: null, monitoring }));
+  // The checker may have been changed at another member.
+  await caller.read({ consistency: "linearizable" });
+  await register(caller, key, (_, updated) =>
+    persistent(caller, key, updated(declared), given.healthy ?? true),
+  );
+}
+
+/** Gives a persistent instance the present check of its cluster. Leaves other instances as they are. */
+export function renewCheck(caller: Caller, key: InstanceKey, isHealthy?: boolean): Promise<void> {
+  return register(caller, key, (present) => {
+    if (present === null || present.hasLease || present.id !== hostAndPort(present.declared)) return null;
+    const [check, ...others] = present.checks.filter(({ definition }) => definition.id !== serviceCheckId);
+    const isOfNacos = check?.definition.id === portCheck.id || check?.definition.id === manualCheck.id;
+    if (!isOfNacos || others.length > 0) return null;
+    return persistent(caller, key, present.declared, isHealthy ?? check.result.status !== "critical");
+  });
+}
+
+/** With a probe, `isHealthy` is only the result until the first one. */
+function persistent(
+  caller: Caller,
+  key: InstanceKey,
+  declared: Declaration,
+  isHealthy: boolean,
+): Registration {
+  const { checker, checkPort, usesInstancePort } = clusterSettingsOf(
+    caller.view,
+    key,
+    declared.zone ?? defaultCluster,
+  );
+  const definition =
+    checker === "NONE" ? manualCheck : { ...portCheck, port: usesInstancePort ? null : checkPort };
+  const initial = { status: isHealthy ? "passing" : "critical", output: "" } as const;
+  return {
+    declared,
+    session: null,
+    monitoring: { checks: [{ definition, initial }], hasLease: false, node: null },
+  };
 }
 
 /** Also finds an instance of another protocol, which has another id than its address. */

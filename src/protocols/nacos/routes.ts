@@ -6,14 +6,22 @@ import { listenToConfigurations } from "./configuration-requests.ts";
 import { nacosRoute as route, type Handler } from "./http-call.ts";
 import * as search from "./http-configuration-search.ts";
 import * as configurations from "./http-configurations.ts";
+import * as health from "./http-health.ts";
 import * as history from "./http-history.ts";
 import * as instances from "./http-instances.ts";
 import * as namespaces from "./http-namespaces.ts";
+import * as nodes from "./http-nodes.ts";
 import { listTargets } from "./http-prometheus.ts";
 import { serverInfoRoutes } from "./http-server-info.ts";
 import * as services from "./http-services.ts";
 
-const { readService: read, listServices: list, writeInstance: write, keepInstance: keep } = policies;
+const {
+  readService: read,
+  listServices: list,
+  writeInstance: write,
+  keepInstance: keep,
+  inspectMember,
+} = policies;
 const { readConfigurations: readConfiguration, writeConfigurations: writeConfiguration } = policies;
 /** A namespace is listed for a token that may read some of its services or configurations. */
 const readNamespaces = { ...list, scope: "nothing" } as const;
@@ -34,6 +42,18 @@ const readHistory: Handler = (call) =>
 export const nacosRoutes: readonly Route[] = [
   ...serverInfoRoutes,
 
+  ...["v1/core/cluster/nodes", "v2/core/cluster/node/list"].map((path) =>
+    route("GET", path, inspectMember, nodes.list),
+  ),
+  ...["v1/core/cluster/self", "v2/core/cluster/node/self"].map((path) =>
+    route("GET", path, inspectMember, nodes.self),
+  ),
+  ...["v1/core/cluster/health", "v2/core/cluster/node/self/health"].map((path) =>
+    route("GET", path, inspectMember, nodes.ownState),
+  ),
+  route("GET", "v1/core/cluster/simple/nodes", inspectMember, nodes.healthyAddresses),
+  route("GET", "v1/ns/operator/servers", inspectMember, nodes.servers),
+
   ...["v1/ns/instance", "v2/ns/instance", "v3/client/ns/instance"].flatMap((path) => [
     // In version 3 this is also the heartbeat.
     route("POST", path, path.startsWith("v3") ? keep : write, instances.register),
@@ -47,6 +67,8 @@ export const nacosRoutes: readonly Route[] = [
     route("PUT", `${version}/ns/instance/beat`, keep, instances.beat),
     route("PUT", `${version}/ns/instance/metadata/batch`, write, instances.addMetadata),
     route("DELETE", `${version}/ns/instance/metadata/batch`, write, instances.removeMetadata),
+    route("PUT", `${version}/ns/health`, write, health.setHealth),
+    route("PUT", `${version}/ns/health/instance`, write, health.setHealth),
     route("GET", `${version}/ns/service`, read, services.read),
     route("POST", `${version}/ns/service`, write, services.create),
     route("PUT", `${version}/ns/service`, write, services.update),
@@ -55,6 +77,7 @@ export const nacosRoutes: readonly Route[] = [
     route("GET", `${version}/cs/history/previous`, readConfiguration, history.readNewest),
     route("GET", `${version}/cs/history/configs`, readConfiguration, search.names),
   ]),
+  route("PUT", "v1/ns/cluster", write, health.updateCluster),
   route("GET", "v1/ns/catalog/services", list, services.catalogServices),
   route("GET", "v1/ns/catalog/service", read, services.catalogService),
   route("GET", "v1/ns/catalog/instances", read, services.catalogInstances),

@@ -7,6 +7,7 @@ import { hostname } from "node:os";
 import { keyRoots } from "../../state/keyspace/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import type { MemberFacts } from "../../serving/member.ts";
+import { membersWithHealth } from "../../serving/member-health.ts";
 import { descendantCount, ephemeralsOf, sessionLimits } from "./tree.ts";
 
 /** The release of ZooKeeper whose protocol this is. Clients look at it before they use newer requests. */
@@ -86,9 +87,10 @@ async function stateOf({ member, registry, figures, connections }: ServerFacts) 
 
 async function measurementsOf({ member, registry, figures, connections, watches }: ServerFacts) {
   const sessions = registry.leases(keyRoots.zookeeper);
+  const mode = await modeOf(member);
   return {
     zk_version: version,
-    zk_server_state: await modeOf(member),
+    zk_server_state: mode,
     zk_packets_received: figures.received,
     zk_packets_sent: figures.sent,
     zk_outstanding_requests: figures.received - figures.sent,
@@ -101,6 +103,22 @@ async function measurementsOf({ member, registry, figures, connections, watches 
     zk_ephemerals_count: sessions.reduce((sum, lease) => sum + ephemeralsOf(lease).length, 0),
     zk_watch_count: watches,
     zk_approximate_data_size: registry.keyBytes,
+    ...(mode === "leader" && (await followerCounts(member))),
+  };
+}
+
+/** Only a leader reports these. ZooKeeper's learners are its followers and its observers. */
+async function followerCounts(member: MemberFacts) {
+  const all = await membersWithHealth(member);
+  const learners = all.filter(({ isLeader, health }) => !isLeader && health === "up");
+  const synced = learners.filter(({ isSynced }) => isSynced);
+  return {
+    zk_quorum_size: all.filter(({ isVoter }) => isVoter).length,
+    zk_learners: learners.length,
+    // The earlier name of `zk_learners`, which monitors still read.
+    zk_followers: learners.length,
+    zk_synced_followers: synced.filter(({ isVoter }) => isVoter).length,
+    zk_synced_observers: synced.filter(({ isVoter }) => !isVoter).length,
   };
 }
 

@@ -1,5 +1,12 @@
 import { onTestFinished } from "vitest";
-import { host, type Driver, type Endpoint, type Provider, type Subscriber } from "../driver.ts";
+import {
+  host,
+  type Driver,
+  type Endpoint,
+  type MemberView,
+  type Provider,
+  type Subscriber,
+} from "../driver.ts";
 import { StatusError, type Refusal } from "../refusal.ts";
 
 /** Only a key may be missing. */
@@ -60,6 +67,30 @@ function refusalOf(error: Error): Refusal | null {
   return hasNoLeader.test(error.message) ? "unavailable" : null;
 }
 
+/** `isHealthy` gets each item of the list at this path. */
+function listed(path: string, isHealthy: (item: Readonly<Record<string, unknown>>) => boolean): MemberView {
+  const healthy = async (at: Endpoint): Promise<number> => {
+    // The health of the cluster comes with 429 if a member has failed.
+    const response = await fetch(`http://127.0.0.1:${at.ports[0]}/v1/${path}`, {
+      headers: { "X-Consul-Token": at.token },
+    });
+    const body = JSON.parse(await response.text());
+    // The caller's machine is an agent, but no member.
+    return (body.Servers ?? body).filter(
+      (item: Record<string, unknown>) =>
+        ![item["Node"], item["Addr"]].includes("127.0.0.1") && isHealthy(item),
+    ).length;
+  };
+  return { shows: "all", healthy };
+}
+
+const views = {
+  "agent/members": listed("agent/members", ({ Status }) => Status === 1),
+  "the service consul": listed("health/service/consul?passing&stale", () => true),
+  serfHealth: listed("health/state/any?stale", ({ Status }) => Status === "passing"),
+  autopilot: listed("operator/autopilot/health?stale", ({ Healthy }) => Healthy === true),
+};
+
 export const drivers: readonly Driver[] = [
   {
     title: "Consul",
@@ -74,6 +105,7 @@ export const drivers: readonly Driver[] = [
         return response.ok ? response.text() : null;
       },
     },
+    members: { views },
     refusalOf,
     subjects: {
       "the checks of one machine": {

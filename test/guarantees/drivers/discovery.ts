@@ -1,5 +1,5 @@
 import { host, type Driver, type Endpoint, type Subscriber } from "../driver.ts";
-import { ask, noKeys, portsIn, repeating } from "../driver-parts.ts";
+import { ask, noKeys, noMembers, portsIn, repeating } from "../driver-parts.ts";
 import { httpRefusal, StatusError } from "../refusal.ts";
 
 interface Listed {
@@ -58,6 +58,7 @@ export const drivers: readonly Driver[] = [
       ),
     subscribe,
     store: noKeys,
+    members: noMembers,
     refusalOf: httpRefusal,
     exceptions: {},
   },

@@ -22,6 +22,15 @@ export const drivers: readonly Driver[] = [
     provide: onlyReads,
     subscribe: onlyPolls,
     store: noKeys,
+    members: {
+      views: {
+        "consul.service.consul": {
+          shows: "all",
+          isNeverEmpty: true,
+          healthy: async (at) => (await list(at, "consul")).length,
+        },
+      },
+    },
     refusalOf: (error) => ((error as NodeJS.ErrnoException).code === "ESERVFAIL" ? "unavailable" : null),
     exceptions: { tokenNamespace: noTokens, teams: noTokens, exhaustion: noTokens, withoutToken: noTokens },
   },

@@ -17,6 +17,7 @@ interface Transport {
   /** Resolves after the first renewal. `ended`: for a stream that stays open. */
   keepAlive(id: bigint): Promise<{ readonly ended?: Promise<unknown> }>;
   /** The function that it returns rejects when the watch has ended. */
+  status(): Promise<of.StatusResponse>;
   watch(create: Sendable<of.WatchCreateRequest>): Promise<() => Promise<of.WatchResponse>>;
 }
 
@@ -26,6 +27,7 @@ function overGrpc({ ports, token }: Endpoint): Transport {
   return {
     range: (request) => client.ask("range", request),
     put: (request) => client.ask("put", request),
+    status: () => client.ask("status", {}),
     grant: async () => (await client.ask("leaseGrant", { ttl: 600 })).id,
     keepAlive: async (id) => {
       const renewals = client.keepAlive();
@@ -58,6 +60,8 @@ function overJson({ ports, token }: Endpoint): Transport {
     range: async (request) =>
       of.rangeResponse.fromJson(await (await post("kv/range", of.rangeRequest, request)).json()),
     put: async (request) => (await post("kv/put", of.putRequest, request)).json(),
+    status: async () =>
+      of.statusResponse.fromJson(await (await post("maintenance/status", of.emptyRequest, {})).json()),
     grant: async () => {
       const response = await post("lease/grant", of.leaseGrantRequest, { ttl: 600 });
       return of.leaseGrantResponse.fromJson(await response.json()).id;
@@ -130,6 +134,18 @@ function driverOf(title: string, connect: (at: Endpoint) => Transport): Driver {
       },
     },
     // etcd refuses a request without a token as an invalid argument.
+    members: {
+      views: {
+        status: {
+          shows: "itself",
+          healthy: async (at) => Number((await connect(at).status()).errors.length === 0),
+        },
+        "/health": {
+          shows: "itself",
+          healthy: async ({ ports }) => Number((await fetch(`http://127.0.0.1:${ports[0]}/health`)).ok),
+        },
+      },
+    },
     refusalOf: (error) =>
       error.message.includes("user name is empty") ? "denied" : (httpRefusal(error) ?? grpcRefusal(error)),
     keysOf: (prefix) => [`rpcx/${prefix}`],

@@ -16,6 +16,11 @@ async function list(at: Endpoint, service: string): Promise<readonly number[]> {
   return instances.filter(({ status }) => status === "UP").map(({ port }) => port.$);
 }
 
+async function statusOf(at: Endpoint, field: string): Promise<string> {
+  const xml = await (await ask(at, "/eureka/status")).text();
+  return new RegExp(`<${field}>(.*)</${field}>`).exec(xml)![1]!;
+}
+
 export const drivers: readonly Driver[] = [
   {
     title: "Eureka",
@@ -26,6 +31,15 @@ export const drivers: readonly Driver[] = [
     },
     subscribe: onlyPolls,
     store: noKeys,
+    members: {
+      views: {
+        replicas: {
+          shows: "others",
+          healthy: async (at) => (await statusOf(at, "available-replicas")).split(",").length - 1,
+        },
+        status: { shows: "itself", healthy: async (at) => Number((await statusOf(at, "status")) === "UP") },
+      },
+    },
     refusalOf: httpRefusal,
     exceptions: {},
   },

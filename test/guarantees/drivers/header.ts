@@ -1,5 +1,5 @@
 import { host, type Driver } from "../driver.ts";
-import { ask, noKeys, onlyPolls, portsIn, repeating } from "../driver-parts.ts";
+import { ask, noKeys, noMembers, onlyPolls, portsIn, repeating } from "../driver-parts.ts";
 import { httpRefusal } from "../refusal.ts";
 
 export const drivers: readonly Driver[] = [
@@ -15,6 +15,7 @@ export const drivers: readonly Driver[] = [
     },
     subscribe: onlyPolls,
     store: noKeys,
+    members: noMembers,
     refusalOf: httpRefusal,
     exceptions: {},
   },

@@ -1,7 +1,7 @@
 import { decode, encode } from "dns-packet";
 import { respond } from "../../../src/protocols/mdns/announcer.ts";
 import type { Driver } from "../driver.ts";
-import { noKeys, onlyPolls, onlyReads } from "../driver-parts.ts";
+import { noKeys, noMembers, onlyPolls, onlyReads } from "../driver-parts.ts";
 
 const query = encode({ type: "query", questions: [{ type: "PTR", name: "_rpcxservices.local" }] });
 const silence = new Error("no response");
@@ -22,6 +22,7 @@ export const drivers: readonly Driver[] = [
     provide: onlyReads,
     subscribe: onlyPolls,
     store: noKeys,
+    members: noMembers,
     refusalOf: (error) => (error === silence ? "unavailable" : null),
     exceptions: { tokenNamespace: noTokens, teams: noTokens, exhaustion: noTokens, withoutToken: noTokens },
   },

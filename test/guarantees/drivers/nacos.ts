@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { gunzipSync } from "node:zlib";
 import { onTestFinished } from "vitest";
 import { NacosClient, type Fields } from "../../support/nacos-client.ts";
-import { host, type Driver, type Endpoint, type Subscriber } from "../driver.ts";
+import { host, type Driver, type Endpoint, type MemberView, type Subscriber } from "../driver.ts";
 import { httpRefusal, StatusError } from "../refusal.ts";
 
 function portsOf({ hosts }: Fields): number[] {
@@ -83,6 +83,7 @@ const grpc: Driver = {
       return answer.content as string;
     },
   },
+  members: { lacks: "only the HTTP API shows the servers" },
   refusalOf: httpRefusal,
   // The stream ends.
   endsWithoutReason: ["denied", "unavailable"],
@@ -102,6 +103,10 @@ async function ask(
   if (response.status === 404) return null;
   if (!response.ok) throw new StatusError(response.status, text);
   return text;
+}
+
+function nodes(shows: MemberView["shows"], path: string, healthy = /"UP"/g): MemberView {
+  return { shows, healthy: async (at) => (await ask(at, "GET", path, {}))!.match(healthy)?.length ?? 0 };
 }
 
 async function poll(at: Endpoint, serviceName: string, udpPort = 0): Promise<Fields> {
@@ -146,6 +151,16 @@ const http: Driver = {
     put: async (at, name, content) =>
       void (await ask(at, "POST", "cs/configs", { ...configurationNamed(name), content })),
     get: (at, name) => ask(at, "GET", "cs/configs", configurationNamed(name)),
+  },
+  members: {
+    views: {
+      nodes: nodes("all", "core/cluster/nodes"),
+      "nodes of version 2": nodes("all", "../v2/core/cluster/node/list"),
+      addresses: nodes("all", "core/cluster/simple/nodes", /"10\.0\.9/g),
+      servers: nodes("all", "ns/operator/servers"),
+      self: nodes("itself", "core/cluster/self"),
+      health: nodes("itself", "../v2/core/cluster/node/self/health"),
+    },
   },
   refusalOf: httpRefusal,
   subjects: {

@@ -125,6 +125,8 @@ function storeAt(pathOf: (name: string) => string, field: string): Driver["store
   };
 }
 
+const ownHealth = { lacks: "`/v1/cluster` has the facts about the members, and `doctor` judges them" };
+
 export const drivers: readonly Driver[] = [
   {
     title: "HTTP API with streams",
@@ -141,6 +143,7 @@ export const drivers: readonly Driver[] = [
     },
     subscribe: watch,
     store: storeAt((name) => `/v1/keys/consul/value?key=${name}`, "value"),
+    members: ownHealth,
     refusalOf: httpRefusal,
     // The stream ends.
     endsWithoutReason: ["denied", "unavailable"],
@@ -158,6 +161,7 @@ export const drivers: readonly Driver[] = [
     },
     subscribe: poll,
     store: storeAt((name) => `/v1/configurations/G/${name}`, "content"),
+    members: ownHealth,
     refusalOf: httpRefusal,
     // The long poll returns early.
     endsWithoutReason: ["unavailable"],

@@ -1,5 +1,5 @@
 import type { Driver } from "../driver.ts";
-import { ask, noKeys, onlyPolls, onlyReads, portsIn } from "../driver-parts.ts";
+import { ask, noKeys, noMembers, onlyPolls, onlyReads, portsIn } from "../driver-parts.ts";
 import { httpRefusal } from "../refusal.ts";
 
 interface TargetGroup {
@@ -18,6 +18,7 @@ export const drivers: readonly Driver[] = [
     provide: onlyReads,
     subscribe: onlyPolls,
     store: noKeys,
+    members: noMembers,
     refusalOf: httpRefusal,
     exceptions: {},
   },

@@ -1,6 +1,6 @@
 import { XdsClient, type Answer } from "../../support/xds-client.ts";
 import type { Driver, Endpoint, Subscriber } from "../driver.ts";
-import { noKeys, onlyReads } from "../driver-parts.ts";
+import { noKeys, noMembers, onlyReads } from "../driver-parts.ts";
 import { grpcRefusal } from "../refusal.ts";
 
 interface Assignment {
@@ -60,6 +60,7 @@ export const drivers: readonly Driver[] = [
     provide: onlyReads,
     subscribe,
     store: noKeys,
+    members: noMembers,
     refusalOf: grpcRefusal,
     exceptions: {},
   },

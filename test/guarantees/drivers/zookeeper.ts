@@ -1,8 +1,10 @@
 // Providers and consumers with the nodes of rpcx.
 
+import { createConnection } from "node:net";
+import { text } from "node:stream/consumers";
 import { onTestFinished } from "vitest";
 import { flags, ZooKeeperClient } from "../../support/zookeeper-client.ts";
-import { host, type Driver, type Endpoint } from "../driver.ts";
+import { host, type Driver, type Endpoint, type MemberView } from "../driver.ts";
 import type { Refusal } from "../refusal.ts";
 
 async function connect({ ports, token }: Endpoint, before?: ZooKeeperClient): Promise<ZooKeeperClient> {
@@ -43,6 +45,15 @@ const refusals: Readonly<Record<string, Refusal>> = {
   disconnected: "unavailable",
 };
 
+function measured(name: string): MemberView {
+  const healthy = async ({ ports }: Endpoint): Promise<number> => {
+    const socket = createConnection(ports[0]!, "127.0.0.1");
+    socket.write("mntr");
+    return Number(new RegExp(`^${name}\\t(\\d+)`, "m").exec(await text(socket))?.[1] ?? 0);
+  };
+  return { shows: "followers", healthy };
+}
+
 export const drivers: readonly Driver[] = [
   {
     title: "ZooKeeper",
@@ -80,6 +91,9 @@ export const drivers: readonly Driver[] = [
       put: async (at, name, value) => write(await connect(at), `/${name}`, value, flags.persistent),
       get: async (at, name) =>
         unless<string | null>("noNode", (await connect(at)).data(`/${name}`), () => null),
+    },
+    members: {
+      views: { zk_followers: measured("zk_followers"), zk_synced_followers: measured("zk_synced_followers") },
     },
     refusalOf: ({ message }) => refusals[message] ?? null,
     // The connection is closed.
