@@ -15,7 +15,7 @@ import type { Key, KeyRange } from "../state/keyspace/model.ts";
 import type { KeyQuery, KeysFound, LeaseState } from "../state/keyspace/view.ts";
 import type { RegistryEvent } from "../state/machine/commands.ts";
 import type { EventsSince, MachineView } from "../state/machine/view.ts";
-import type { Instance, InstanceKey } from "../state/registry/model.ts";
+import type { Instance, InstanceKey, Declaration } from "../state/registry/model.ts";
 import type {
   HistoryQuery,
   InstanceFilter,
@@ -255,6 +255,10 @@ export class View implements MachineView {
 
   checkedInstances(): readonly Instance[] {
     return this.#visible(this.#all.checkedInstances());
+  }
+
+  hasDeadInstanceAt(address: Pick<Declaration, "host" | "port">): boolean {
+    return this.#forCluster.hasDeadInstanceAt(address);
   }
 
   instancesOn(node: string): readonly Instance[] {

@@ -324,6 +324,7 @@ export class LocalMember implements RegistryMember {
         commandVersion,
         key: (name) => this.registry.key(name),
         lease: (id) => this.registry.lease(id),
+        hasDeadInstanceAt: (address) => this.registry.hasDeadInstanceAt(address),
       }),
     };
     // Encoded and decoded, as between members.

@@ -129,4 +129,6 @@ export interface Sender {
   readonly at: number;
   /** The name of the access token, for the history; null without one. */
   readonly by: string | null;
+  /** Where the request came from, if the command needs it. */
+  readonly origin?: { readonly address: string } | undefined;
 }

@@ -115,6 +115,8 @@ export const ruleVersions = {
   protectionCountsDown: 8,
   /** A registration restores the interval of a check that has failed for long. */
   registrationRestoresInterval: 8,
+  /** Dead machines are reaped, and their checks and services give way to the next programs at their addresses. */
+  machinesEnd: 8,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -1,5 +1,6 @@
 /** Applies one entry: its commands in order, with nothing in between, and then the removal of old data. */
 
+import { beginReaping } from "../registry/apply/dead-machines.ts";
 import { kindNumbers, UnknownCommandError } from "./command-codec.ts";
 import type {
   Batch,
@@ -63,8 +64,10 @@ export function applyBatch(machine: MachineState, batch: CommandBatch): AppliedB
     !isInForce("barrier", state.counters) && isInForce("barrier", { commandVersion: batch.version });
   // A new cluster has no older release to go back to.
   if (isUpgrade && state.counters.revision > 0) state.changed.put(new Barrier());
+  const hadReaping = isInForce("machinesEnd", state.counters);
   state.counters.commandVersion = Math.max(state.counters.commandVersion, batch.version);
   state.changed.useVersion(state.counters.commandVersion);
+  if (!hadReaping && isInForce("machinesEnd", state.counters)) beginReaping(state);
   state.backlog.beginEntry(state.counters);
   const changes: (RegistryEvent | ServiceChange)[] = [];
   const audited: AuditEntry[] = [];

@@ -109,14 +109,21 @@ function growsKeys(operation: Operation, registry: Stored, freeBytes: number): b
   return present === null || (operation.value?.length ?? 0) > present.value.length + freeBytes;
 }
 
-/** The origin for the envelope of a command. Registrations and renewals, also those by keys, go without one. */
+/** The origin for the envelope of a command. Registrations and renewals, also those by keys, usually go without one. */
 export function originFor(
   command: Command,
   origin: Origin | undefined,
-  registry: Pick<MachineView, "key" | "lease" | "commandVersion">,
+  registry: Pick<MachineView, "key" | "lease" | "commandVersion" | "hasDeadInstanceAt">,
 ): Origin | undefined {
   if (origin === undefined || !isInForce("administration", registry)) return undefined;
-  return isAudited(command, registry) ? { protocol: origin.protocol, address: origin.address } : undefined;
+  // `dead-machines.ts` asks whether the registration comes from the machine of the dead instance.
+  const isArrival =
+    command.kind === "register" &&
+    isInForce("machinesEnd", registry) &&
+    registry.hasDeadInstanceAt(command.declared);
+  return isArrival || isAudited(command, registry)
+    ? { protocol: origin.protocol, address: origin.address }
+    : undefined;
 }
 
 function isAudited(command: Command, registry: Parameters<typeof originFor>[2]): boolean {

@@ -249,7 +249,7 @@ class Loading {
     if (!this.state.registry.leases.load(registration)) throw broken(key, "its lease belongs to another");
     this.state.registry.noteOverrideEnd(registration);
     this.state.registry.noteCheckDeadlines(registration);
-    this.state.registry.byNode.add(registration);
+    this.state.registry.index(registration);
     return registration;
   }
 

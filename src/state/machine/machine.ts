@@ -7,6 +7,7 @@
 
 import { compareText } from "../../base/lib/names.ts";
 import { takeSteps } from "../../base/lib/steps.ts";
+import { addressOf } from "../registry/silence.ts";
 import { applyBatch, type AppliedBatch } from "./apply.ts";
 import { firstDue } from "./renew-and-expire.ts";
 import type { CommandBatch } from "./commands.ts";
@@ -21,6 +22,7 @@ import {
   type Instance,
   type InstanceKey,
   type ServiceSettings,
+  type Declaration,
 } from "../registry/model.ts";
 import { matches, mismatches, noConditions } from "../registry/query.ts";
 import type { StateRecord } from "../common/record-format.ts";
@@ -193,6 +195,10 @@ export class Machine implements MachineView {
       for (const instance of service.instances()) if (hasChecks(instance)) found.push(instance);
     }
     return found;
+  }
+
+  hasDeadInstanceAt(address: Pick<Declaration, "host" | "port">): boolean {
+    return this.#state.registry.byDeadAddress.on(addressOf(address)).length > 0;
   }
 
   instancesOn(node: string): readonly Instance[] {

@@ -9,7 +9,7 @@ import { deleteKeyOf } from "../keyspace/key-changes.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import { endLease } from "../keyspace/leases.ts";
 import { applyBacklog } from "../registry/apply/backlog.ts";
-import { expireCheck } from "../registry/apply/checks.ts";
+import { expireOrReap, reviewMaintenance } from "../registry/apply/dead-machines.ts";
 import { expireOne } from "../registry/apply/expire.ts";
 import { keepAlive } from "../registry/apply/keep-alive.ts";
 import { endOverride } from "../registry/apply/override.ts";
@@ -50,7 +50,7 @@ export function applyExpire(context: KeyspaceContext): CommandResult {
       // Each of its keys counts, but a lease ends in one entry.
       if (isInForce("boundedEntries", state.counters)) acted += Math.max(0, due.lease.keys.size - 1);
       expireKeyLease(context, due.lease);
-    } else if ((due.kind === "check" ? expireCheck : expireOne)(context, due.registration)) {
+    } else if (endOf(due)(context, due.registration)) {
       expired += 1;
       deleteKeyOf(context, due.registration.incarnation);
     } else suspected += 1;
@@ -63,6 +63,11 @@ type Due = { readonly at: number } & (
   | { readonly kind: "lease" | "override" | "check"; readonly registration: Registration }
   | { readonly kind: "keyLease"; readonly lease: KeyLease }
 );
+
+function endOf({ kind, registration }: Exclude<Due, { kind: "keyLease" }>): typeof expireOne {
+  if (kind === "check") return expireOrReap;
+  return registration.instance.hasLease || registration.suspicion !== null ? expireOne : reviewMaintenance;
+}
 
 /** The next thing that is due: a lease, a suspicion (both are the lease's deadline), an override or a check. */
 export function firstDue(state: RegistryState): Due | null {

@@ -122,8 +122,9 @@ export function readDeclaredCheck(fields: FieldReader): DeclaredCheck {
 }
 
 export function checkFields({ definition, result }: Check): readonly unknown[] {
-  const { status, output, member, since, sinceAt, silentFor, isHeld } = result;
-  return [definitionFields(definition), status, output, member, since, sinceAt, silentFor, isHeld];
+  const { status, output, member, since, sinceAt, silentFor, isHeld, abandonedAt } = result;
+  const fields = [definitionFields(definition), status, output, member, since, sinceAt, silentFor, isHeld];
+  return abandonedAt === undefined ? fields : [...fields, abandonedAt];
 }
 
 export function readCheck(fields: FieldReader): Check {
@@ -137,6 +138,7 @@ export function readCheck(fields: FieldReader): Check {
       sinceAt: fields.integer(),
       silentFor: fields.list("members", (item) => item.text()),
       isHeld: fields.boolean(),
+      ...(fields.hasMore() && { abandonedAt: fields.integer() }),
     },
   };
 }

@@ -128,6 +128,8 @@ export interface CheckResult {
   readonly silentFor: readonly string[];
   /** The check is silent, and mass-expiry protection keeps it from becoming critical for now. */
   readonly isHeld: boolean;
+  /** For a silent check of a node: it does not apply to instances that registered after this revision. */
+  readonly abandonedAt?: number | undefined;
 }
 
 export interface Check {

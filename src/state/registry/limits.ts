@@ -33,6 +33,12 @@ export const registryLimits = {
   checkThresholdMax: 1_000,
   /** The TTL of a check, and how long it may be critical before its instance is removed: ten years. */
   checkTimeMsMax: 315_360_000_000,
+  /** After a check has got no response for this long, a new program at its address counts as another machine. */
+  deadAfterMs: 60_000,
+  /** A silent Consul node or service is removed after this time: Consul's `reconnect_timeout`. */
+  reapedAfterMs: 259_200_000,
+  /** The maintenance of a node ends when nothing has run there for this long. */
+  idleMaintenanceMs: 3_600_000,
   /** How long a drain waits for an instance that has expired or lost its connection. */
   drainKeptMs: 600_000,
   /** Instances that one `expire` entry may remove. */

@@ -3,7 +3,7 @@
  */
 
 import type { DeleteReason } from "./commands.ts";
-import type { Instance, InstanceKey, InstanceStatus, ServiceSettings } from "./model.ts";
+import type { Instance, InstanceKey, InstanceStatus, ServiceSettings, Declaration } from "./model.ts";
 
 export interface InstanceCounts {
   readonly total: number;
@@ -113,6 +113,8 @@ export interface RegistryView {
   checkedInstances(): readonly Instance[];
   /** The instances whose `nodeOf` is this, in no order. */
   instancesOn(node: string): readonly Instance[];
+  /** Whether an instance without a lease has this address, and its probes get no response. */
+  hasDeadInstanceAt(address: Pick<Declaration, "host" | "port">): boolean;
   /**
    * For each instance whether the filter returns it, and if not, why: one sentence for each condition that it
    * does not meet. It describes the state of now, also if it is read later.

@@ -6,7 +6,7 @@
 import { failure, type Failure } from "../../common/failure.ts";
 import type { Sender } from "../../common/shared-state.ts";
 import type { DeleteReason, ServiceEvent } from "../commands.ts";
-import { isNode, nodeOf, nodesPlace, type Instance, type InstanceKey } from "../model.ts";
+import { isNode, nodeOf, type Instance, type InstanceKey } from "../model.ts";
 import { HistoryLine } from "../data/history.ts";
 import { inheritedFrom, oldestOf } from "../data/nodes.ts";
 import { RetainedOverride } from "../data/retained-overrides.ts";
@@ -53,6 +53,7 @@ function makeInstance(
   incarnation: number,
   revision: number,
 ): Instance {
+  const node = state.nodeRecord(nodeOf(fields));
   return {
     namespace: fields.namespace,
     service: fields.service,
@@ -70,14 +71,8 @@ function makeInstance(
     checks: fields.checks,
     lapsed: fields.lapsed,
     drain: fields.drain,
-    inherited: inheritedFrom(recordOf(state, nodeOf(fields)), fields),
+    inherited: node === null ? null : inheritedFrom(node.instance, { ...fields, incarnation }),
   };
-}
-
-function recordOf(state: RegistryState, node: string | null): Instance | null {
-  if (node === null || !isInForce("nodeStatus", state.counters)) return null;
-  const nodes = state.catalog.service(nodesPlace.namespace, nodesPlace.service);
-  return nodes?.find(node)?.instance ?? null;
 }
 
 /** After any change of an instance: if it stands for a node, the instances on that node follow its status. */
@@ -88,7 +83,7 @@ function followNode(context: Context, changed: InstanceKey): void {
 /** Later entries change the instances for which this one has no room. */
 export function applyNodeStatus(context: Context, node: string): void {
   const { byNode, backlog } = context.state;
-  const record = recordOf(context.state, node);
+  const record = context.state.nodeRecord(node)?.instance ?? null;
   const reasonFor = (instance: Instance): string | undefined => inheritedFrom(record, instance)?.reason;
   const outdated = byNode
     .on(node)
@@ -140,9 +135,9 @@ export function changeInstance(
   const incarnation = changes.isNewRegistration === true ? revision : registration.instance.incarnation;
   const instance = makeInstance(state, { ...registration.instance, ...changes }, incarnation, revision);
   const wasProtected = service.isProtected;
-  state.byNode.delete(registration);
+  state.unindex(registration);
   service.replace(registration, instance);
-  state.byNode.add(registration);
+  state.index(registration);
   state.changed.put(registration);
   announce(context, service, { type: "put", revision, instance }, registration, note);
   announceProtection(context, service, wasProtected);
@@ -165,7 +160,7 @@ export function removeInstance(
   state.leases.release(registration);
   state.overrideEnds.delete(registration.slot);
   state.checkEnds.delete(registration.slot);
-  state.byNode.delete(registration);
+  state.unindex(registration);
   const wasProtected = service.isProtected;
   service.remove(registration);
   state.changed.remove(registration);
@@ -187,7 +182,15 @@ export function removeInstance(
   announce(context, service, event, registration, note);
   announceProtection(context, service, wasProtected);
   if (registration.isProtected) endProtectionOfOne(context, service);
+  restartMaintenance(state, state.nodeRecord(nodeOf(instance)));
   followNode(context, instance);
+}
+
+/** The time for which a node in maintenance has been idle begins anew. */
+export function restartMaintenance(state: RegistryState, node: Registration | null): void {
+  if (node === null || !isNode(node.instance) || node.instance.hasLease) return;
+  const dueAt = state.leaseEnd(node);
+  if (dueAt !== node.dueAt) state.leases.move(node, dueAt, node.via);
 }
 
 /**

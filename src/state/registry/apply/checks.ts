@@ -28,6 +28,7 @@ import { statusOf, plainHealth, type Declaration, type Instance } from "../model
 import { areFewDown, mayExpire } from "../data/protection.ts";
 import { never, type Registration } from "../data/registration.ts";
 import { hasCriticalCheck, type Service } from "../data/service.ts";
+import { endsWithMachine, reapingTime, ttlExpired } from "../silence.ts";
 import { nameCheck } from "../status.ts";
 import { positionOf } from "../../../base/lib/sorted-by-name.ts";
 import { changeInstance, removeInstance, type Context } from "./change.ts";
@@ -77,13 +78,20 @@ function noteResponse(place: Place, status: CheckStatus, output: string, voters:
     (output !== result.output && !isChatter) ||
     result.member === null ||
     result.isHeld ||
+    result.abandonedAt !== undefined ||
     silentFor.length !== result.silentFor.length;
   if (isNews) {
     const what = { passing: "passes", warning: "warns", critical: "failed" }[status];
-    change(place, { status, output, silentFor, isHeld: false }, output === "" ? what : `${what}: ${output}`);
+    change(
+      place,
+      { status, output, silentFor, isHeld: false, abandonedAt: undefined },
+      output === "" ? what : `${what}: ${output}`,
+    );
   } else if (definition.kind === "ttl" && status !== "critical") {
     setDeadline(place, place.context.state.now + definition.ttlMs);
   }
+  if (definition.kind === "ttl" && isReaped(checkAt(place), place))
+    setDeadline(place, reapingTime(checkAt(place), place.context.state.now));
 }
 
 /** A member that could not try counts as getting no response, but only a real probe makes the check critical. */
@@ -154,7 +162,7 @@ export function expireCheck(context: Context, registration: Registration): boole
   }
   if (isHeld)
     change(place, { status: "critical", isHeld: false }, `failed, and protection has ended: ${output}`);
-  else becomeSilent(place, "TTL expired", []);
+  else becomeSilent(place, ttlExpired, []);
   return false;
 }
 
@@ -179,13 +187,30 @@ function change(place: Place, changes: Partial<CheckResult>, what: string): void
   const note = { type: "check", reason: shorten(2 * registryLimits.reasonChars, reason) } as const;
   changeInstance(context, registration, { checks }, note);
   const goesOn = result.status === "critical" ? !isNewStatus : result.isHeld && before.result.isHeld;
-  if (!goesOn) setDeadline(place, deadlineOf(check, state.now, state.catalog.serviceOf(instance)));
+  if (!goesOn) setDeadline(place, deadlineOf(check, place));
 }
 
-function deadlineOf({ definition, result }: Check, now: number, service: Service): number {
+type Owner = Omit<Place, "position">;
+
+/** Whether the deadline of the check is that of `dead-machines.ts`. */
+function isReaped({ definition, result }: Check, { context, registration }: Owner): boolean {
+  return (
+    result.status === "critical" &&
+    definition.deregisterAfterMs === null &&
+    definition.kind !== "external" &&
+    endsWithMachine(registration.instance) &&
+    isInForce("machinesEnd", context.state.counters)
+  );
+}
+
+function deadlineOf(check: Check, owner: Owner): number {
+  const { definition, result } = check;
+  const { now, catalog } = owner.context.state;
+  if (isReaped(check, owner)) return reapingTime(check, now);
   if (result.status === "critical")
     return definition.deregisterAfterMs === null ? never : now + definition.deregisterAfterMs;
-  if (result.isHeld) return now + service.effectiveSettings.protectionHoldMs;
+  if (result.isHeld)
+    return now + catalog.serviceOf(owner.registration.instance).effectiveSettings.protectionHoldMs;
   return definition.kind === "ttl" ? now + definition.ttlMs : never;
 }
 
@@ -193,7 +218,11 @@ function setDeadline({ context, registration, position }: Place, deadline: numbe
   setDeadlines(context, registration, registration.checkDeadlines.with(position, deadline));
 }
 
-function setDeadlines({ state }: Context, registration: Registration, deadlines: readonly number[]): void {
+export function setDeadlines(
+  { state }: Pick<Context, "state">,
+  registration: Registration,
+  deadlines: readonly number[],
+): void {
   registration.checkDeadlines = deadlines;
   state.changed.put(registration);
   state.noteCheckDeadlines(registration);
@@ -242,11 +271,10 @@ export function restartChecks(
 ): void {
   const { checks } = registration.instance;
   if (checks.length === 0 && registration.checkDeadlines.length === 0) return;
-  const service = context.state.catalog.serviceOf(registration.instance);
   const deadlines = checks.map((check) => {
     // A process that registers again and again must not prolong the protection.
     const held = before?.instance.checks.findIndex(({ result }) => result.isHeld && result === check.result);
-    return before?.checkDeadlines[held ?? -1] ?? deadlineOf(check, context.state.now, service);
+    return before?.checkDeadlines[held ?? -1] ?? deadlineOf(check, { context, registration });
   });
   setDeadlines(context, registration, deadlines);
   declared.forEach(({ definition, initial }, position) => {
@@ -310,7 +338,7 @@ export function applyServiceCheck(context: Context, service: Service, from = "")
       { type: "check", reason },
     );
     const deadlines = registration.checkDeadlines.slice(0, own.length);
-    if (added) deadlines.push(deadlineOf(added, context.state.now, service));
+    if (added) deadlines.push(deadlineOf(added, { context, registration }));
     setDeadlines(context, registration, deadlines);
   }
 }

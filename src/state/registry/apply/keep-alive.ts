@@ -1,7 +1,7 @@
 /** Extends leases and ends suspicions, for renewals and for every other command that shows that a client is alive. */
 
 import type { Instance } from "../model.ts";
-import { never, type Registration, type Suspicion } from "../data/registration.ts";
+import type { Registration, Suspicion } from "../data/registration.ts";
 import {
   changeInstance,
   endProtectionOfOne,
@@ -14,12 +14,7 @@ import {
  * Starts the lease again from the entry's own time. An overdue instance that is still listed may renew too.
  */
 export function renewLease({ state, envelope }: Context, registration: Registration): void {
-  state.leases.move(registration, leaseEnd(registration, state.now), state.memberNumber(envelope.member));
-}
-
-/** When a lease ends that begins now. */
-export function leaseEnd({ instance }: Registration, now: number): number {
-  return instance.hasLease ? now + instance.declared.ttlMs : never;
+  state.leases.move(registration, state.leaseEnd(registration), state.memberNumber(envelope.member));
 }
 
 /** A renewal that changes nothing else. It is visible only if it ends a suspicion. Returns whether it did. */

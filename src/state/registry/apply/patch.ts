@@ -8,9 +8,8 @@ import type { RegistryResult, Patch } from "../commands.ts";
 import { changedFields, declarationFault, patchedDeclaration, tooLong } from "../declaration.ts";
 import { limitsOf, registryLimits } from "../limits.ts";
 import { statusOf, type Declaration, type Drain } from "../model.ts";
-import { leaseEnd } from "./keep-alive.ts";
 import type { Registration } from "../data/registration.ts";
-import { changeInstance, type Context, notRegistered, type Note } from "./change.ts";
+import { changeInstance, notRegistered, restartMaintenance, type Context, type Note } from "./change.ts";
 import { failure } from "../../common/failure.ts";
 import { checkIncarnation, checkRevision } from "./preconditions.ts";
 
@@ -51,6 +50,7 @@ function setDrain(context: Context, registration: Registration, drain: Drain | n
   const why = drain === null || drain.reason === "" ? "" : `: ${drain.reason}`;
   const reason = `${statusOf(instance)} -> ${statusOf({ ...instance, drain })}${why}`;
   changeInstance(context, registration, { drain }, { type: "status", reason });
+  restartMaintenance(context.state, registration);
 }
 
 /**
@@ -59,7 +59,7 @@ function setDrain(context: Context, registration: Registration, drain: Drain | n
  */
 function restartLease({ state }: Context, registration: Registration): void {
   if (registration.suspicion !== null) return;
-  state.leases.move(registration, leaseEnd(registration, state.now), registration.via);
+  state.leases.move(registration, state.leaseEnd(registration), registration.via);
 }
 
 function noteOf(

@@ -6,7 +6,7 @@
 import { hasAtMost } from "../../../base/lib/characters.ts";
 import { checksFault } from "../check-faults.ts";
 import type { Monitoring, RegistryResult, Register } from "../commands.ts";
-import type { Failure } from "../../common/failure.ts";
+import { failure, type Failure } from "../../common/failure.ts";
 import {
   canonicalDeclaration,
   changedFields,
@@ -25,9 +25,9 @@ import {
 } from "../model.ts";
 import { Registration } from "../data/registration.ts";
 import { announceAdded, firstInstance, type Context } from "./change.ts";
-import { failure } from "../../common/failure.ts";
 import { areSameChecks, checksFor, restartChecks } from "./checks.ts";
-import { changeAlive, keepAlive, leaseEnd } from "./keep-alive.ts";
+import { inheritsAbandonedCheck, noteArrival } from "./dead-machines.ts";
+import { changeAlive, keepAlive } from "./keep-alive.ts";
 import { checkRevision } from "./preconditions.ts";
 import { isInForce } from "../../common/versions.ts";
 
@@ -37,6 +37,7 @@ export function applyRegister(context: Context, command: Register): RegistryResu
   const present = context.state.catalog.find(command);
   const refused = commandFault(context, command) ?? checkPreconditions(command, present);
   if (refused !== null) return refused;
+  noteArrival(context, command);
   const declared = canonicalDeclaration(command.declared);
   if (present === null) return registerNew(context, command, declared);
   const { instance } = present;
@@ -46,7 +47,8 @@ export function applyRegister(context: Context, command: Register): RegistryResu
     instance.session !== command.session ||
     changedFields(instance.declared, declared).length > 0 ||
     !isSameHealth(instance.health, command.health) ||
-    !isSameMonitoring(instance, monitoring)
+    !isSameMonitoring(instance, monitoring) ||
+    inheritsAbandonedCheck(context.state, instance)
   )
     return replace(context, present, command, declared);
   takeOver(context, present);
@@ -154,7 +156,7 @@ function registerNew(context: Context, command: Register, declared: Declaration)
   registration.owner = state.ownerFor(envelope);
   if (retained?.override) registration.overrideOwner = retained.owner;
   service.add(registration);
-  state.byNode.add(registration);
+  state.index(registration);
   state.changed.put(registration);
   grantLease(context, registration);
   announceAdded(context, service, registration);
@@ -202,7 +204,7 @@ function replace(
 }
 
 function grantLease({ state, envelope }: Context, registration: Registration): void {
-  const dueAt = leaseEnd(registration, state.now);
+  const dueAt = state.leaseEnd(registration);
   state.leases.grant(registration, dueAt, state.memberNumber(envelope.member));
   state.noteOverrideEnd(registration);
 }

@@ -6,18 +6,23 @@
 import { shorten } from "../../../base/lib/characters.ts";
 import { reaches } from "../checks.ts";
 import { registryLimits } from "../limits.ts";
-import { statusOf, nodeOf, type InheritedStatus, type Instance, type InstanceKey } from "../model.ts";
+import { statusOf, type InheritedStatus, type Instance, type InstanceKey } from "../model.ts";
 import { statusCause } from "../status.ts";
 import type { Registration } from "./registration.ts";
 
+type OnNode = InstanceKey & Pick<Instance, "incarnation">;
+
 /** The node with only the checks that apply to this instance. */
-export function nodeAsSeenBy(node: Instance, instance: InstanceKey): Instance {
-  const checks = node.checks.filter(({ definition }) => reaches(definition.reach, instance));
+export function nodeAsSeenBy(node: Instance, instance: OnNode): Instance {
+  const checks = node.checks.filter(
+    ({ definition, result }) =>
+      reaches(definition.reach, instance) && instance.incarnation < (result.abandonedAt ?? Infinity),
+  );
   return checks.length === node.checks.length ? node : { ...node, checks };
 }
 
 /** What an instance on this node inherits; null if the node is up, or not registered. */
-export function inheritedFrom(whole: Instance | null, instance: InstanceKey): InheritedStatus | null {
+export function inheritedFrom(whole: Instance | null, instance: OnNode): InheritedStatus | null {
   if (whole === null || statusOf(whole) === "up") return null;
   const node = nodeAsSeenBy(whole, instance);
   const status = statusOf(node);
@@ -29,34 +34,6 @@ export function inheritedFrom(whole: Instance | null, instance: InstanceKey): In
     status: status === "draining" ? status : "down",
     reason: shorten(2 * registryLimits.reasonChars, reason),
   };
-}
-
-export class InstancesByNode {
-  /** Most hosts have one instance, and a set takes four times the memory of an entry here. */
-  readonly #byNode = new Map<string, Registration | Set<Registration>>();
-
-  add(registration: Registration): void {
-    const node = nodeOf(registration.instance);
-    if (node === null) return;
-    const known = this.#byNode.get(node);
-    if (known instanceof Set) known.add(registration);
-    else this.#byNode.set(node, known === undefined ? registration : new Set([known, registration]));
-  }
-
-  /** To be called while the registration still has the instance that it was added with. */
-  delete(registration: Registration): void {
-    const node = nodeOf(registration.instance);
-    if (node === null) return;
-    const known = this.#byNode.get(node);
-    if (known instanceof Set && known.size > 1) known.delete(registration);
-    else this.#byNode.delete(node);
-  }
-
-  /** In no order. */
-  on(node: string): Registration[] {
-    const known = this.#byNode.get(node);
-    return known instanceof Set ? [...known] : known === undefined ? [] : [known];
-  }
 }
 
 /** The `count` oldest, by incarnation, which is the same order on every member. */

@@ -2,10 +2,14 @@
 
 import { DueHeap } from "../../common/due-heap.ts";
 import { SharedState } from "../../common/shared-state.ts";
+import { isInForce } from "../../common/versions.ts";
+import { deadAddressOf } from "../silence.ts";
 import { Backlog } from "./backlog.ts";
 import { Catalog } from "./catalog.ts";
 import { HistoryBudget } from "./history-budget.ts";
-import { InstancesByNode } from "./nodes.ts";
+import { InstanceIndex } from "./instance-index.ts";
+import { isNode, nodeOf, nodesPlace } from "../model.ts";
+import { registryLimits } from "../limits.ts";
 import { RetainedOverrides } from "./retained-overrides.ts";
 import { never, type Registration } from "./registration.ts";
 
@@ -21,8 +25,33 @@ export class RegistryState extends SharedState {
   readonly checkEnds = new DueHeap(
     (left, right) => this.leases.incarnationOf(left) - this.leases.incarnationOf(right),
   );
-  readonly byNode = new InstancesByNode();
+  readonly byNode = new InstanceIndex(nodeOf);
+  readonly byDeadAddress = new InstanceIndex(deadAddressOf);
   readonly backlog = new Backlog(this.changed);
+
+  index(registration: Registration): void {
+    this.byNode.add(registration);
+    this.byDeadAddress.add(registration);
+  }
+
+  /** To be called before the instance of the registration changes. */
+  unindex(registration: Registration): void {
+    this.byNode.delete(registration);
+    this.byDeadAddress.delete(registration);
+  }
+
+  /** The registration of a node itself. Most machines have none. */
+  nodeRecord(node: string | null): Registration | null {
+    if (node === null || !isInForce("nodeStatus", this.counters)) return null;
+    return this.catalog.service(nodesPlace.namespace, nodesPlace.service)?.find(node) ?? null;
+  }
+
+  /** When a lease ends that begins now. For a node in maintenance, it is the time to look at the node again. */
+  leaseEnd({ instance }: Registration): number {
+    if (instance.hasLease) return this.now + instance.declared.ttlMs;
+    const isReviewed = instance.drain !== null && isNode(instance) && isInForce("machinesEnd", this.counters);
+    return isReviewed ? this.now + registryLimits.idleMaintenanceMs : never;
+  }
 
   /** To be called whenever the deadlines or the registration in a slot have changed. */
   noteCheckDeadlines({ slot, checkDeadlines }: Registration): void {

@@ -1,0 +1,180 @@
+/**
+ * Machines end, and others get their addresses. What a dead machine has left must neither keep the next programs down,
+ * nor return because of them.
+ *
+ * A machine that only reboots looks the same, and nothing would register its services again. So a new program removes
+ * only the services at its own address and port. The rest is reaped after three days, as in Consul.
+ */
+
+import { isInForce } from "../../common/versions.ts";
+import { isProbe, type Check } from "../checks.ts";
+import type { Register } from "../commands.ts";
+import { nodeAsSeenBy, oldestOf } from "../data/nodes.ts";
+import { never, type Registration } from "../data/registration.ts";
+import type { RegistryState } from "../data/registry-state.ts";
+import { registryLimits } from "../limits.ts";
+import { isNode, nodeOf, type Instance } from "../model.ts";
+import { addressOf, endsWithMachine, reapingTime, silentMs } from "../silence.ts";
+import { nameCheck } from "../status.ts";
+import { changeInstance, removeInstance, type Context } from "./change.ts";
+import { expireCheck, setDeadlines } from "./checks.ts";
+
+/** The checks that have got no response for this long. */
+function silentChecks({ instance, checkDeadlines }: Registration, now: number, forMs: number): Check[] {
+  return instance.checks.filter((check, i) => silentMs(check, checkDeadlines[i] ?? never, now) >= forMs);
+}
+
+/** Before a registration is applied: it shows that a program runs at its address. */
+export function noteArrival(context: Context, command: Register): void {
+  const { state } = context;
+  if (!isInForce("machinesEnd", state.counters) || isNode(command)) return;
+  const node = nodeOf({ ...command, node: command.monitoring?.node ?? null });
+  const record = state.nodeRecord(node);
+  if (record !== null) abandonChecks(context, record);
+
+  const dead = state.byDeadAddress
+    .on(addressOf(command.declared))
+    .filter((one) => isReplaced(context, one, command));
+  const reason = `its address went to ${command.service}/${command.id}`;
+  for (const registration of oldestOf(dead, registryLimits.followersPerEntry))
+    removeInstance(context, registration, "expired", { type: "expired", reason, mayReturn: false });
+}
+
+/** From now on, the node's silent checks apply only to the instances that are there already. */
+function abandonChecks(context: Context, record: Registration): void {
+  const { now, counters } = context.state;
+  const silent = silentChecks(record, now, registryLimits.deadAfterMs).filter(
+    ({ result }) => result.abandonedAt === undefined,
+  );
+  if (silent.length === 0) return;
+  const checks = record.instance.checks.map((check) =>
+    silent.includes(check)
+      ? { ...check, result: { ...check.result, abandonedAt: counters.revision + 1 } }
+      : check,
+  );
+  const reason = `${silent.map(nameCheck).join(" and ")} got no response for long, and no longer applies to new instances`;
+  changeInstance(context, record, { checks }, { type: "check", reason });
+}
+
+function isReplaced({ state, envelope }: Context, dead: Registration, command: Register): boolean {
+  const { instance, owner } = dead;
+  if (instance.namespace === command.namespace && instance.service === command.service) return false;
+  // A service that was there before is a neighbour in the same process.
+  const present = state.catalog.find(command);
+  if (present !== null && addressOf(present.instance.declared) === addressOf(command.declared)) return false;
+  // Another token must show that it is on that machine, or it could remove whatever is down.
+  const from = [command.monitoring?.node, envelope.origin?.address];
+  const isThere = from.some(
+    (address) => address === instance.declared.host || address === (instance.node ?? ""),
+  );
+  if (owner !== null && owner !== state.ownerFor(envelope) && !isThere) return false;
+  return silentChecks(dead, state.now, registryLimits.deadAfterMs).some(({ definition }) =>
+    isProbe(definition),
+  );
+}
+
+/** Whether the instance has its status from a check that no longer applies to new instances. */
+export function inheritsAbandonedCheck(state: RegistryState, instance: Instance): boolean {
+  const record = instance.inherited === null ? null : state.nodeRecord(nodeOf(instance));
+  if (record === null) return false;
+  return nodeAsSeenBy(record.instance, instance).checks.some(
+    ({ result }) => result.abandonedAt !== undefined,
+  );
+}
+
+/** `expireCheck`, or the reaping of a check without a time of its own. Returns whether the instance is gone. */
+export function expireOrReap(context: Context, registration: Registration): boolean {
+  const { state } = context;
+  const { instance, checkDeadlines } = registration;
+  const position = checkDeadlines.indexOf(Math.min(...checkDeadlines));
+  const check = instance.checks[position]!;
+  if (check.result.status !== "critical" || check.definition.deregisterAfterMs !== null)
+    return expireCheck(context, registration);
+
+  const lookAgainAt = (time: number): false => {
+    setDeadlines(context, registration, checkDeadlines.with(position, time));
+    return false;
+  };
+  const neighbours = state.byNode.on(instance.node ?? instance.id);
+  const isMachineAlive = [registration, ...neighbours].some(
+    (one) => one.incarnation <= instance.revision && showsLife(one.instance),
+  );
+  if (isMachineAlive || !silentChecks(registration, state.now, registryLimits.reapedAfterMs).includes(check))
+    return lookAgainAt(state.now + registryLimits.reapedAfterMs);
+
+  const reason = `its machine was reaped: ${nameCheck(check)} got no response for 72 hours`;
+  const remove = (one: Registration): void =>
+    removeInstance(context, one, "expired", { type: "expired", reason, mayReturn: false });
+  if (!isNode(instance)) {
+    remove(registration);
+    return true;
+  }
+  const left = neighbours.filter(
+    (one) => endsWithMachine(one.instance) && nodeAsSeenBy(instance, one.instance).checks.includes(check),
+  );
+  const next = oldestOf(left, Math.max(1, state.backlog.remaining));
+  state.backlog.remaining = Math.max(0, state.backlog.remaining - next.length);
+  next.forEach(remove);
+  if (next.length < left.length) return lookAgainAt(state.now + 1);
+  // The next owner of the address may have checks of its own, or be in maintenance.
+  if (instance.checks.length === 1 && (instance.drain === null || left.length === neighbours.length)) {
+    remove(registration);
+    return true;
+  }
+  changeInstance(
+    context,
+    registration,
+    { checks: instance.checks.toSpliced(position, 1) },
+    { type: "check", reason },
+  );
+  setDeadlines(context, registration, checkDeadlines.toSpliced(position, 1));
+  return false;
+}
+
+function showsLife({ hasLease, lapsed, checks }: Instance): boolean {
+  if (hasLease) return !lapsed;
+  return checks.some(
+    ({ definition, result }) => definition.kind !== "external" && result.status !== "critical",
+  );
+}
+
+/** The lease of a node in maintenance is due. The maintenance ends if nothing on the node has responded meanwhile. */
+export function reviewMaintenance(context: Context, record: Registration): boolean {
+  const { state } = context;
+  const { instance } = record;
+  const isIdle =
+    !showsLife(instance) &&
+    state.byNode
+      .on(instance.id)
+      .every(
+        (one) =>
+          !showsLife(one.instance) &&
+          silentChecks(one, state.now, registryLimits.idleMaintenanceMs).length > 0,
+      );
+  if (instance.drain !== null && isIdle) {
+    const reason = "its maintenance has ended: nothing has run on the node for an hour";
+    changeInstance(context, record, { drain: null }, { type: "status", reason });
+  }
+  state.leases.move(record, state.leaseEnd(record), record.via);
+  return false;
+}
+
+/** When the rule `machinesEnd` comes into force: the times of what is stored already begin now. */
+export function beginReaping(state: RegistryState): void {
+  for (const service of state.catalog.services())
+    for (const registration of service.registrations()) {
+      const { instance, checkDeadlines } = registration;
+      if (!endsWithMachine(instance)) continue;
+      if (instance.drain !== null)
+        state.leases.move(registration, state.leaseEnd(registration), registration.via);
+      const deadlines = instance.checks.map((check, i) =>
+        checkDeadlines[i] === never &&
+        check.result.status === "critical" &&
+        check.definition.kind !== "external"
+          ? reapingTime(check, state.now)
+          : checkDeadlines[i]!,
+      );
+      if (deadlines.some((time, i) => time !== checkDeadlines[i]))
+        setDeadlines({ state }, registration, deadlines);
+    }
+}
