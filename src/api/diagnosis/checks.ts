@@ -10,12 +10,13 @@ export function checkName({ id, name }: CheckState): string {
 /** As in "failing for 5 s, seen by n2: connection refused". `nowMs`: milliseconds since 1970. */
 export function checkInWords(check: CheckState, nowMs: number): string {
   const { status, output, since, member, silentFor = [], held } = check;
-  const silent = `no response at ${silentFor.join(" and ")}`;
+  const silentMembers = silentFor.toSorted().join(", ");
+  const silent = `no response at ${silentMembers}`;
   if (held === true) return `silent, kept by mass-expiry protection: ${output}`;
   const age = timeInWords(Math.max(0, nowMs - Date.parse(since)));
   const unconfirmed = silentFor.length > 0 && status !== "critical" ? `; ${silent}` : "";
   if (member === undefined) return `no result yet${silentFor.length === 0 ? "" : `; ${silent}`}`;
-  const seenBy = status === "critical" && silentFor.includes(member) ? silentFor.join(" and ") : member;
+  const seenBy = status === "critical" && silentFor.includes(member) ? silentMembers : member;
   const word = status === "critical" ? "failing" : status;
   return `${word} for ${age}, seen by ${seenBy}${output === "" ? "" : `: ${output}`}${unconfirmed}`;
 }
