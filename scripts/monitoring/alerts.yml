@@ -6,8 +6,13 @@
 groups:
   - name: rollcall
     rules:
+      # The Prometheus Operator gives each target the labels namespace and service. Ours then arrive as exported_*.
+      - record: service:rollcall_service_problem:max
+        expr: >
+          max by (job, namespace, service, code) (label_replace(label_replace(rollcall_service_problem{job="rollcall"},
+          "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)"))
       - alert: RollcallServiceEmpty
-        expr: max by (job, namespace, service) (rollcall_service_problem{job="rollcall", code="service_empty"}) > 0
+        expr: max by (job, namespace, service) (service:rollcall_service_problem:max{code="service_empty"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -16,29 +21,50 @@ groups:
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/service_empty"
       - alert: RollcallServiceNotUp
         # Long enough for a service whose instances all start at the same time.
-        expr: max by (job, namespace, service) (rollcall_service_problem{job="rollcall", code="service_not_up"}) > 0
+        expr: max by (job, namespace, service) (service:rollcall_service_problem:max{code="service_not_up"}) > 0
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.service }} (namespace {{ $labels.namespace }}) has instances, but none is up."
           action: "See why: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/service_not_up"
+      - alert: RollcallServiceFailing
+        # With service_not_up, so that a service whose last instance comes and goes is reported too.
+        expr: >
+          max by (job, namespace, service) (service:rollcall_service_problem:max{code=~"service_failing|service_not_up"}) > 0
+          and on (job, namespace, service) max_over_time(service:rollcall_service_problem:max{code="service_failing"}[5m])
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.service }} (namespace {{ $labels.namespace }}) has at least as many failing instances as are up."
+          action: "See why: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/service_failing"
+      - alert: RollcallServiceDegraded
+        # With service_failing, so that the time does not start again whenever the service changes between the two.
+        expr: >
+          max by (job, namespace, service) (service:rollcall_service_problem:max{code=~"service_degraded|service_failing"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.service }} (namespace {{ $labels.namespace }}) has failing instances."
+          action: "See why: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/service_degraded"
       - alert: RollcallLinkStopped
-        expr: max by (job, service) (rollcall_service_problem{job="rollcall", code="link_stopped"}) > 0
+        expr: max by (job, service) (service:rollcall_service_problem:max{code="link_stopped"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "The link {{ $labels.service }} has no running process, so its copies are not updated and will expire."
           action: "Start it again, or remove it: rollcall link remove {{ $labels.service }}"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/link_stopped"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/link_stopped"
       - alert: RollcallLinkStale
-        expr: max by (job, service) (rollcall_service_problem{job="rollcall", code="link_stale"}) > 0
+        expr: max by (job, service) (service:rollcall_service_problem:max{code="link_stale"}) > 0
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "The link {{ $labels.service }} cannot read or write one of its sides, so its copies may be out of date."
           action: "See why: rollcall link status {{ $labels.service }}"
-          runbook_url: "{{ $externalLabels.rollcall_url }}/#/manual/troubleshooting/link_stale"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/link_stale"
       - alert: RollcallMassExpiry
         expr: max by (job) (rollcall_problems{job="rollcall", code="service_protected"}) > 0
         for: 1m

@@ -124,6 +124,25 @@ test.for<[string, Record<string, string>, readonly string[]]>([
     ["RollcallServiceNotUp"],
   ],
   [
+    "one instance of many fails",
+    { [ofService("n1", "service_degraded")]: steady(1) },
+    ["RollcallServiceDegraded"],
+  ],
+  ["an instance fails for ten minutes", { [ofService("n1", "service_degraded")]: "1+0x40 stale" }, []],
+  [
+    "most instances fail",
+    { [ofService("n1", "service_failing")]: steady(1) },
+    ["RollcallServiceDegraded", "RollcallServiceFailing"],
+  ],
+  [
+    "the last instance that works comes and goes",
+    {
+      [ofService("n1", "service_failing")]: "1+0x6 stale _x8 ".repeat(10).trim(),
+      [ofService("n1", "service_not_up")]: "_x7 1+0x8 stale _x6 1+0x8 stale _x6 1+0x8 stale",
+    },
+    ["RollcallServiceFailing"],
+  ],
+  [
     "a service starts, and its first instance is up after two minutes",
     { [ofService("n1", "service_not_up")]: "1+0x8 stale" },
     [],
@@ -140,20 +159,43 @@ test.for<[string, Record<string, string>, readonly string[]]>([
   ],
 ])("%s", ([, changes, alerts], context) => {
   needs(context, "promtool");
-  const series = Object.entries({ ...healthy, ...changes }).map(([name, values]) => {
-    const [metric, member, ...labels] = name.split(" ");
-    const identity = [`job="rollcall"`, `instance="${member}:7401"`, `member="${member}"`, ...labels];
-    return { series: `${metric}{${identity.join()}}`, values };
-  });
   const fired = {
     expr: 'count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[90m])) > bool 0',
     eval_time: "90m",
     exp_samples: alerts.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
   };
+  expect(complaintsOf(changes, fired)).toBeNull();
+});
+
+test.for([
+  ["no labels", 'namespace="shop" service="cart"'],
+  ["a PodMonitor's labels", 'namespace="infra" exported_namespace="shop" service="cart"'],
+  [
+    "a ServiceMonitor's labels",
+    'namespace="infra" exported_namespace="shop" service="members" exported_service="cart"',
+  ],
+])("an alert names the service at a target with %s", ([, labels], context) => {
+  needs(context, "promtool");
+  const named = {
+    expr: "count by (namespace, service) (ALERTS)",
+    eval_time: "10m",
+    exp_samples: [{ labels: '{namespace="shop", service="cart"}', value: 1 }],
+  };
+  const series = { [`rollcall_service_problem n1 code="service_not_up" ${labels}`]: steady(1) };
+  expect(complaintsOf(series, named)).toBeNull();
+});
+
+/** Null if promtool agrees. `expected`: a query and its result, as promtool's `promql_expr_test` takes them. */
+function complaintsOf(changes: Record<string, string>, expected: object): string | null {
+  const series = Object.entries({ ...healthy, ...changes }).map(([name, values]) => {
+    const [metric, member, ...labels] = name.split(" ");
+    const identity = [`job="rollcall"`, `instance="${member}:7401"`, `member="${member}"`, ...labels];
+    return { series: `${metric}{${identity.join()}}`, values };
+  });
   const folder = mkdtempSync(join(tmpdir(), "rollcall-alerts-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   // JSON is YAML.
-  const tests = [{ interval: "15s", input_series: series, promql_expr_test: [fired] }];
+  const tests = [{ interval: "15s", input_series: series, promql_expr_test: [expected] }];
   writeFileSync(
     join(folder, "test.yml"),
     JSON.stringify({ rule_files: [rules], evaluation_interval: "15s", tests }),
@@ -161,5 +203,5 @@ test.for<[string, Record<string, string>, readonly string[]]>([
   const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", join(folder, "test.yml")], {
     encoding: "utf8",
   });
-  expect(status, stdout + stderr).toBe(0);
-});
+  return status === 0 ? null : stdout + stderr;
+}
