@@ -219,6 +219,10 @@ const counts = z.strictObject({
   draining: z.int(),
   down: z.int(),
   suspect: z.int(),
+  outOfService: z
+    .int()
+    .optional()
+    .describe("Those of `down` whose status an operator has overridden. Earlier releases leave it out."),
 });
 
 export const services = z

@@ -51,6 +51,9 @@ export function stateOfService({ health, counts, isProtected }: Service): State 
   switch (health) {
     case "none":
       return { sign: "gone", word: total === 0 ? "all expired" : word };
+    case "failing":
+      return { sign: "gone", word };
+    case "degraded":
     case "suspect":
       return { sign: "suspect", word: isProtected ? "protected" : word };
     case "partial":

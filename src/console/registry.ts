@@ -75,15 +75,23 @@ export class Service {
 }
 
 export type Counts = ServiceJson["instances"] & {
-  /** Instances that are down because an operator has taken them out of service. */
-  readonly paused: number;
+  readonly outOfService: number;
   readonly overridden: number;
   readonly versions: readonly string[];
   readonly zones: readonly string[];
 };
 
 function count(instances: Iterable<InstanceJson>): Counts {
-  const counts = { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0, paused: 0, overridden: 0 };
+  const counts = {
+    total: 0,
+    up: 0,
+    starting: 0,
+    draining: 0,
+    down: 0,
+    suspect: 0,
+    outOfService: 0,
+    overridden: 0,
+  };
   const versions = new Set<string>();
   const zones = new Set<string>();
   for (const { status, suspect, override, version, zone } of instances) {
@@ -91,7 +99,7 @@ function count(instances: Iterable<InstanceJson>): Counts {
     counts[status] += 1;
     if (suspect === true) counts.suspect += 1;
     if (override !== undefined) counts.overridden += 1;
-    if (override?.status === "down") counts.paused += 1;
+    if (override?.status === "down") counts.outOfService += 1;
     if (version != null) versions.add(version);
     if (zone != null) zones.add(zone);
   }

@@ -23,6 +23,21 @@ test("the registry follows the events of a watch", () => {
   expect(registry.revision).toBe(8);
 });
 
+test("a service with a failing instance needs attention, and one with an overridden instance does not", () => {
+  const registry = new WatchedRegistry("default");
+  const down = { status: "down" } as const;
+  const services = {
+    web: [instance("web", "a1"), instance("web", "a2", down)],
+    mail: [
+      instance("mail", "b1"),
+      instance("mail", "b2", { ...down, override: { ...down, reason: "disk" } }),
+    ],
+  };
+  registry.apply({ type: "snapshot", revision: 1, services }, 0);
+  expect(registry.service("web")).toMatchObject({ health: "failing", needsAttention: true });
+  expect(registry.service("mail")).toMatchObject({ health: "partial", needsAttention: false });
+});
+
 test("a snapshot takes the place of all instances", () => {
   const registry = new WatchedRegistry("default");
   registry.apply({ type: "snapshot", revision: 1, services: { web: [instance("web", "a1")] } }, 0);

@@ -22,6 +22,19 @@ const left = (reason: "expired" | "deregistered"): Partial<ServiceJson> => ({
 test.each<[string, ServiceJson, string, readonly string[]]>([
   ["all are up", service({ total: 2, up: 2 }), "up", []],
   ["one is being replaced", service({ total: 2, up: 1, draining: 1 }), "partial", []],
+  ["one is out of service", service({ total: 2, up: 1, down: 1, outOfService: 1 }), "partial", []],
+  [
+    "one of three fails",
+    service({ total: 4, up: 2, down: 2, outOfService: 1 }),
+    "degraded",
+    ["warning service_degraded payments has 1 failing instance, and 2 of 4 up."],
+  ],
+  [
+    "as many fail as are up",
+    service({ total: 5, up: 2, draining: 1, down: 2 }),
+    "failing",
+    ["critical service_failing payments has 2 failing instances, and 2 of 5 up."],
+  ],
   ["the last one deregistered, so it was stopped on purpose", service({}, left("deregistered")), "empty", []],
   ["there never was one, or an older member does not tell", service({}), "empty", []],
   [

@@ -15,7 +15,7 @@ test("services are listed by name, with counts by status", async () => {
     namespace: "default",
     name: "web",
     revision: 2,
-    instances: { total: 2, up: 1, starting: 0, draining: 1, down: 0, suspect: 0 },
+    instances: { total: 2, up: 1, starting: 0, draining: 1, down: 0, suspect: 0, outOfService: 0 },
     protected: false,
   });
 });

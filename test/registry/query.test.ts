@@ -71,7 +71,7 @@ test("an unknown service is empty, and not an error", () => {
     namespace: "default",
     name: "nope",
     revision: 0,
-    instances: { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0 },
+    instances: { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0, outOfService: 0 },
     protected: false,
   });
 });
@@ -135,6 +135,6 @@ test("namespaces are counted and sorted", () => {
 test("a service's summary counts instances with their overrides applied", () => {
   expect(shop().registry.service("default", "web")).toMatchObject({
     revision: 4,
-    instances: { total: 4, up: 2, starting: 1, draining: 1, down: 0, suspect: 0 },
+    instances: { total: 4, up: 2, starting: 1, draining: 1, down: 0, suspect: 0, outOfService: 0 },
   });
 });

@@ -4,26 +4,33 @@ import { permanentMark } from "../../base/lib/reserved.ts";
 import type { InstanceJson, ServiceJson } from "../types.ts";
 import { remarksOnChecks } from "./checks.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
-import { timeInWords } from "../../base/lib/in-words.ts";
+import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { linksNamespace } from "../../base/lib/link-marks.ts";
 import { writeInstance, writeName } from "../../base/lib/written-names.ts";
 import { problemsOfLink } from "./links.ts";
 import { verdict, type Verdict } from "./verdict.ts";
 
 /**
- * From bad to good: no instance can be called; some have stopped renewing; some are out of use; all are up. `empty`: it
- * was stopped on purpose, because its last instance deregistered.
+ * From bad to good: no instance can be called; at least as many fail as are up; some fail; some have stopped renewing;
+ * some are out of use on purpose; all are up. `empty`: it was stopped on purpose, because its last instance deregistered.
  */
-export const healths = ["none", "suspect", "partial", "up", "empty"] as const;
+export const healths = ["none", "failing", "degraded", "suspect", "partial", "up", "empty"] as const;
 export type Health = (typeof healths)[number];
 
-export function healthOf({
-  instances: { total, up, suspect },
-  protected: isProtected,
-  lastInstance,
-}: ServiceJson): Health {
+/**
+ * The instances that are down without an operator's wish: a check fails, the heartbeats have stopped, or the instance
+ * reports it itself. One that starts or drains is not down.
+ */
+export function failingOf({ down, outOfService = 0 }: ServiceJson["instances"]): number {
+  return down - outOfService;
+}
+
+export function healthOf({ instances, protected: isProtected, lastInstance }: ServiceJson): Health {
+  const { total, up, suspect } = instances;
+  const failing = failingOf(instances);
   if (total === 0) return lastInstance?.reason === "expired" ? "none" : "empty";
   if (up === 0) return "none";
+  if (failing > 0) return failing >= up ? "failing" : "degraded";
   if (isProtected || suspect > 0) return "suspect";
   return up < total ? "partial" : "up";
 }
@@ -40,14 +47,15 @@ export function isStopped({
 export function problemsOfService(service: ServiceJson, nowMs: number): readonly Verdict[] {
   if (service.namespace === linksNamespace) return problemsOfLink(service);
   const { namespace, name, protected: isProtected, instances, lastInstance } = service;
-  const { total, starting, draining, down, suspect } = instances;
+  const { total, up, starting, draining, down, suspect } = instances;
   const flag = flagFor(namespace);
   const title = titleOf(service);
   // In a command that will be pasted, no part of a name may be a command of its own.
   const written = writeName(name);
   const place = { namespace, service: name };
   const problems: Verdict[] = [];
-  if (healthOf(service) === "none") {
+  const health = healthOf(service);
+  if (health === "none") {
     const left =
       lastInstance === undefined
         ? ""
@@ -64,6 +72,15 @@ export function problemsOfService(service: ServiceJson, nowMs: number): readonly
             problem: `${title} has no instance that is up: ${starting} starting, ${draining} draining, ${down} down.`,
             advice: `See why: ${rollcall} explain ${written}${flag}`,
           }),
+    );
+  }
+  if (health === "failing" || health === "degraded") {
+    problems.push(
+      verdict(`service_${health}`, {
+        ...place,
+        problem: `${title} has ${counted(failingOf(instances), "failing instance")}, and ${up} of ${total} up.`,
+        advice: `See why: ${rollcall} explain ${written}${flag}`,
+      }),
     );
   }
   if (isProtected) {

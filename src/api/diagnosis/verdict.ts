@@ -51,6 +51,8 @@ export const codes = {
   // a service
   service_empty: "critical",
   service_not_up: "critical",
+  service_failing: "critical",
+  service_degraded: "warning",
   service_protected: "warning",
   version_left_out: "warning",
   instance_overridden: "info",

@@ -1,5 +1,5 @@
 import type { ServiceJson } from "../../api/types.ts";
-import { isStopped, problemsOfService } from "../../api/diagnosis/service.ts";
+import { failingOf, isStopped, problemsOfService } from "../../api/diagnosis/service.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { writeName } from "../../base/lib/written-names.ts";
@@ -49,6 +49,12 @@ function hasProblem(service: ServiceJson): boolean {
   return problemsOfService(service, Date.now()).length > 0;
 }
 
+function remarkOn(service: ServiceJson): string {
+  const failing = failingOf(service.instances);
+  if (failing > 0) return `${failing} failing`;
+  return isStopped(service) ? "" : lastInstanceInWords(service);
+}
+
 const columns: readonly Column<ServiceJson>[] = [
   { title: "SERVICE", of: ({ name }) => writeName(name) },
   { title: "INSTANCES", of: ({ instances }) => instances.total },
@@ -58,7 +64,7 @@ const columns: readonly Column<ServiceJson>[] = [
   { title: "DOWN", of: ({ instances }) => instances.down },
   { title: "SUSPECT", of: ({ instances }) => instances.suspect },
   { title: "PROTECTED", of: (service) => service.protected },
-  { title: "REMARK", of: (service) => (isStopped(service) ? "" : lastInstanceInWords(service)) },
+  { title: "REMARK", of: remarkOn },
   { title: "REVISION", of: ({ revision }) => revision, isWide: true },
 ];
 

@@ -1,7 +1,7 @@
 /** All services of a namespace, the worst first, and who has left lately. */
 
 import { useState } from "preact/hooks";
-import { healths } from "../../api/diagnosis/service.ts";
+import { failingOf, healths } from "../../api/diagnosis/service.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
 import { Mark, stateOfService } from "../marks.tsx";
@@ -71,7 +71,9 @@ export function ServicesPage({ app }: { readonly app: App }) {
 }
 
 function worstFirst(left: Service, right: Service): number {
-  const order = healths.indexOf(left.health) - healths.indexOf(right.health);
+  const failingShare = ({ counts }: Service): number => failingOf(counts) / Math.max(1, counts.total);
+  const order =
+    healths.indexOf(left.health) - healths.indexOf(right.health) || failingShare(right) - failingShare(left);
   return order !== 0 ? order : left.name < right.name ? -1 : 1;
 }
 
@@ -106,16 +108,17 @@ function list(names: readonly string[]): string {
   return names.length > 2 ? `${names.slice(0, 2).join(", ")} +${names.length - 2}` : names.join(", ");
 }
 
-function remarksOn({ counts: { suspect, starting, draining, down, paused } }: Service): string {
-  const numbers = { suspect, starting, draining, down: down - paused, "out of service": paused };
+function remarksOn({ counts }: Service): string {
+  const { suspect, starting, draining, outOfService } = counts;
+  const numbers = { suspect, starting, draining, down: failingOf(counts), "out of service": outOfService };
   const remarks = Object.entries(numbers).filter(([, number]) => number > 0);
   return remarks.map(([word, number]) => `${number} ${word}`).join(", ");
 }
 
 /** The share of each state. The words beside it say the same. */
 function Bar({ service: { counts } }: { readonly service: Service }) {
-  const { up, suspect, starting, draining, down, paused } = counts;
-  const parts = { up: up - suspect, suspect, starting, draining, down: down - paused, paused };
+  const { up, suspect, starting, draining, outOfService: paused } = counts;
+  const parts = { up: up - suspect, suspect, starting, draining, down: failingOf(counts), paused };
   return (
     <span class="bar" aria-hidden="true">
       {Object.entries(parts).map(([state, number]) =>

@@ -350,7 +350,7 @@ export class Machine implements MachineView {
   }
 
   #unknownService(namespace: string, name: string): ServiceSummary {
-    const instances = { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0 };
+    const instances = { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0, outOfService: 0 };
     const revision = this.#state.registry.counters.forgottenRevision;
     return { namespace, name, revision, instances, protected: false };
   }

@@ -12,6 +12,8 @@ export interface InstanceCounts {
   readonly draining: number;
   readonly down: number;
   readonly suspect: number;
+  /** Those of `down` whose status an operator has overridden. */
+  readonly outOfService: number;
 }
 
 export interface ServiceSummary {

@@ -343,7 +343,7 @@ export const examples: Readonly<Record<string, Example>> = {
           namespace: "default",
           name: "web",
           revision: 42,
-          instances: { total: 1, up: 1, starting: 0, draining: 0, down: 0, suspect: 0 },
+          instances: { total: 1, up: 1, starting: 0, draining: 0, down: 0, suspect: 0, outOfService: 0 },
           protected: false,
         },
       ],

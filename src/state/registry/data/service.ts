@@ -61,7 +61,15 @@ export class Service extends Recorded {
   aliveCount = 0;
   /** Instances with a check that mass-expiry protection holds. */
   #heldCount = 0;
-  readonly #counts: MutableCounts = { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0 };
+  readonly #counts: MutableCounts = {
+    total: 0,
+    up: 0,
+    starting: 0,
+    draining: 0,
+    down: 0,
+    suspect: 0,
+    outOfService: 0,
+  };
   /** The size of its instances, as `bytesOfInstance` counts them. */
   bytes = 0;
   readonly #usage: Usage;
@@ -183,6 +191,7 @@ export class Service extends Recorded {
     this.#counts.total += difference;
     this.#counts[status] += difference;
     if (isSuspect(instance)) this.#counts.suspect += difference;
+    if (instance.override?.status === "down") this.#counts.outOfService += difference;
     if (isHeld(instance.checks)) this.#heldCount += difference;
     if (hasChecks(instance)) this.checkedCount += difference;
     if (!instance.lapsed && !hasCriticalCheck(instance)) this.aliveCount += difference;
