@@ -131,14 +131,48 @@ export const changedInstance = z
 export const singleInstance = z.strictObject({ instance, revision }).meta({ id: "SingleInstance" });
 export const deregistered = z.strictObject({ revision }).meta({ id: "Deregistered" });
 
+export const polling = z
+  .strictObject({
+    allKnow: z
+      .boolean()
+      .describe("Whether the instance is out of use, and every recent consumer that polls has read that."),
+    isInUse: z.boolean().describe("Whether the instance is `up`: it is not drained, or an override wins."),
+    remainingMs: ms.describe(
+      "For how long a consumer may still be expected to read. At 0, waiting does not help.",
+    ),
+    behind: z.int().describe("How many recent consumers have not read the change."),
+    awaited: z.int().describe("How many of them are expected to read again. The others do not seem to poll."),
+    consumers: z
+      .array(
+        z.strictObject({
+          protocol: z.string(),
+          address: z.string(),
+          token: z.string().nullable(),
+          lastSeenAt: time,
+        }),
+      )
+      .describe(
+        "At most 100 of those behind, the awaited ones first. Empty for a token that may not read the service.",
+      ),
+    unknownAt: z
+      .array(memberId)
+      .describe("Members that could not be asked, or may have forgotten consumers."),
+  })
+  .meta({ id: "Polling" });
+
 export const drained = z
   .strictObject({
     revision,
-    propagated: z.boolean(),
+    propagated: z
+      .boolean()
+      .describe("Whether every open watch has the change. It does not cover consumers that poll."),
     waitingFor: z
       .array(memberId)
       .optional()
       .describe("Members that still have watches without the change, or that could not be asked."),
+    polling: polling
+      .optional()
+      .describe("Absent if the instance has left meanwhile, and in earlier releases."),
   })
   .meta({ id: "Drained" });
 

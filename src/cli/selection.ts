@@ -45,7 +45,7 @@ export interface Change<Result extends object> {
   readonly takesOut: boolean;
   /** Rejects with a CommandFailure. */
   readonly make: (target: Target) => Promise<Result>;
-  /** What is still missing once they are changed, in sentences. Such a command has not worked. */
+  /** What is still missing once they are changed, in sentences. Such a command has not worked. It may update `results`. */
   readonly missing?: (results: readonly Result[]) => Promise<readonly string[]>;
 }
 
@@ -101,6 +101,7 @@ export async function changeSelected<Result extends object>(
 
   const outcomes = await changeEach(targets, change.make);
   const successes = outcomes.flatMap(({ result }) => result ?? []);
+  const missing = await change.missing?.(successes);
   const results = outcomes.map(({ item: { namespace, service, id }, result, failure }) => {
     const name = { namespace, service, id };
     return failure === undefined ? { ...name, ok: true, ...result } : { ...name, ok: false, detail: failure };
@@ -108,7 +109,7 @@ export async function changeSelected<Result extends object>(
   const count = `${successes.length} of ${counted(targets.length, "instance")}`;
   const names = outcomes.flatMap(({ item, failure }) => (failure === undefined ? [writeInstance(item)] : []));
   context.printDone(`${count} ${inWords(options)} ${change.done}.`, { results }, names);
-  mustHaveWorked(outcomes, await change.missing?.(successes));
+  mustHaveWorked(outcomes, missing);
 }
 
 /** `filter`: as for discovery; all instances if it is not given. */

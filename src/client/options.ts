@@ -41,7 +41,10 @@ export interface RegistryOptions {
   readonly watchIdleMs?: number | undefined;
   /** Leave the registry on SIGTERM and SIGINT, finish requests, and end. Default true. */
   readonly deregisterOnExit?: boolean | undefined;
-  /** How long open requests may still take once the process is asked to stop, milliseconds. Default 25,000. */
+  /**
+   * How long open requests may still take once the process is asked to stop, milliseconds. For up to four fifths of it,
+   * the server also takes new calls from consumers that poll and have not read the drain. Default 25,000.
+   */
   readonly shutdownMs?: number | undefined;
   /** The function that sends requests to instances. Default: the global `fetch`. */
   readonly fetch?: typeof fetch | undefined;

@@ -13,6 +13,8 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { awaitPolls } from "./await-polls.ts";
+import { counted } from "../base/lib/in-words.ts";
 import { EventEmitter, once } from "node:events";
 import { fullJitter } from "./backoff.ts";
 import { sleep } from "./clock.ts";
@@ -81,6 +83,15 @@ const regainBounds = { firstMs: 200, maxMs: 10_000 };
 const checkEveryMs = 5_000;
 /** A process that is asked to stop does not wait longer than this for a registry that does not respond. */
 const leaveWithinMs = 3_000;
+/** The share of `shutdownMs` that the wait for consumers that poll may take. The rest is for the last requests. */
+const pollsShare = 0.8;
+
+/** What the client reads of the API's `Polling`. */
+interface Polling {
+  readonly remainingMs: number;
+  readonly awaited: number;
+  readonly consumers: readonly { readonly protocol: string; readonly address: string }[];
+}
 
 export class Registration extends EventEmitter<RegistrationEvents> {
   readonly #parts: RegistrationParts;
@@ -225,8 +236,14 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     const { server, cluster, shutdownMs } = this.#parts;
     if (server !== undefined && this.#closing === undefined) {
       endKeepAlive(server);
-      await this.#drain();
-      await finishRequests(server, cluster.clock, shutdownMs);
+      const polling = await this.#drain();
+      const startedMs = cluster.clock.now();
+      if (polling !== undefined) await this.#awaitPolls(polling, startedMs + shutdownMs * pollsShare);
+      await finishRequests(
+        server,
+        cluster.clock,
+        Math.max(0, shutdownMs - (cluster.clock.now() - startedMs)),
+      );
     }
     const enough = new AbortController();
     const tooLong = sleep(cluster.clock, leaveWithinMs, enough.signal).catch(() => {});
@@ -398,11 +415,11 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   }
 
   /** Resolves when all watching clients have been notified that they should call other instances. Never rejects. */
-  async #drain(): Promise<void> {
-    if (this.#state !== "registered") return;
+  async #drain(): Promise<Polling | undefined> {
+    if (this.#state !== "registered") return undefined;
     const waitMs = leaveWithinMs - 1_000;
-    await this.#parts.cluster
-      .call({
+    const response = await this.#parts.cluster
+      .call<{ readonly polling?: Polling }>({
         method: "POST",
         path: `${instancePath(this.#name)}/drain`,
         query: queryString({ incarnation: this.incarnation }),
@@ -410,7 +427,35 @@ export class Registration extends EventEmitter<RegistrationEvents> {
         timeoutMs: leaveWithinMs,
         attemptTimeoutMs: leaveWithinMs,
       })
-      .catch(() => {});
+      .catch(() => null);
+    return response?.body.polling;
+  }
+
+  /** The server still takes calls meanwhile. Warns of the consumers that are left at `untilMs`. Never rejects. */
+  async #awaitPolls(first: Polling, untilMs: number): Promise<void> {
+    const { cluster } = this.#parts;
+    const call = {
+      method: "GET",
+      path: `${instancePath(this.#name)}/drain`,
+      timeoutMs: leaveWithinMs,
+      attemptTimeoutMs: leaveWithinMs,
+    } as const;
+    let last = first;
+    await awaitPolls(first, {
+      untilMs,
+      now: () => cluster.clock.now(),
+      sleep: (ms) => sleep(cluster.clock, ms, this.#stop.signal),
+      ask: async () => (last = (await cluster.call<Polling>(call)).body),
+    }).catch(() => {});
+    if (last.awaited === 0) return;
+    const names = last.consumers
+      .slice(0, Math.min(last.awaited, 10))
+      .map((one) => `${one.protocol} at ${one.address}`);
+    const which = names.length === 0 ? "" : ` (${names.join(", ")})`;
+    process.emitWarning(
+      `${this.#text} stops before ${counted(last.awaited, "consumer")} that poll${last.awaited === 1 ? "s has" : " have"} read its drain${which}. To wait longer, raise shutdownMs`,
+      { code: "ROLLCALL_CONSUMERS_BEHIND" },
+    );
   }
 
   async #close(options: CallOptions): Promise<boolean> {

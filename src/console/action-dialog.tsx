@@ -3,6 +3,8 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Json } from "../api/types.ts";
+import { isUnfinished, pollingGaps, pollingProgress } from "../api/diagnosis/polling.ts";
+import { awaitPolls } from "../client/await-polls.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
 import { asCommand, asCurl, type Action, type Input } from "./actions.ts";
 import { ApiError, ask, memberUrl, token } from "./api.ts";
@@ -34,12 +36,19 @@ export function ActionDialog(props: {
   const [action, setAction] = useState<Action | undefined>(actions[0]);
   const [input, setInput] = useState<Input>({ reason: "", forMs: null, weight, shares });
   const [progress, setProgress] = useState<Progress | null>(null);
+  /** Ends the wait of the action that was run last. */
+  const running = useRef<AbortController | null>(null);
+  useEffect(() => () => running.current?.abort(), []);
 
   const run = async (event: Event): Promise<void> => {
     event.preventDefault();
     if (action === undefined || progress?.kind === "waiting") return;
     setProgress({ kind: "waiting", text: "Waiting until it is in effect …" });
-    const ended = await runAction(app, action, input);
+    const { signal } = (running.current = new AbortController());
+    const ended = await runAction(app, action, input, signal, (text) =>
+      setProgress({ kind: "waiting", text }),
+    );
+    if (signal.aborted) return;
     setProgress(ended);
     // The button that had the focus is gone then.
     if (ended.kind === "done") closing.current?.focus();
@@ -62,7 +71,7 @@ export function ActionDialog(props: {
             <Choices
               actions={actions}
               chosen={action}
-              onChoose={(one) => (setAction(one), setProgress(null))}
+              onChoose={(one) => (running.current?.abort(), setAction(one), setProgress(null))}
             />
             <p>{action.meaning}</p>
             <Fields action={action} input={input} onInput={(change) => setInput({ ...input, ...change })} />
@@ -91,7 +100,16 @@ export function ActionDialog(props: {
   );
 }
 
-async function runAction({ live }: App, action: Action, input: Input): Promise<Progress> {
+/** How long a drain waits for consumers that poll, milliseconds. */
+const pollsMs = 60_000;
+
+async function runAction(
+  { live }: App,
+  action: Action,
+  input: Input,
+  signal: AbortSignal,
+  show: (text: string) => void,
+): Promise<Progress> {
   const startedMs = performance.now();
   const { method, path, body } = action.call(input);
   try {
@@ -99,16 +117,32 @@ async function runAction({ live }: App, action: Action, input: Input): Promise<P
       revision,
       propagated,
       waitingFor = [],
+      polling: first,
     } = await ask<Partial<Json<"drained">>>(path, { method, body });
     if (revision !== undefined) await live.reached(revision);
     if (propagated === false) {
       const text = `It is draining, but not every client knows yet: ${waitingFor.join(", ")} could not notify all its subscribers. Repeat it to wait longer.`;
       return { kind: "failed", text };
     }
+    let polling = first;
+    if (first !== undefined)
+      await awaitPolls(first, {
+        untilMs: startedMs + pollsMs,
+        now: () => performance.now(),
+        sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+        ask: async () => (signal.throwIfAborted(), (polling = await ask<Json<"polling">>(path))),
+        progress: (latest) => signal.aborted || show(pollingProgress(latest, "the service")),
+      }).catch((error: unknown) => {
+        // The drain has taken effect, so the last known state is the result.
+        if (!(error instanceof ApiError) && !signal.aborted) throw error;
+      });
+    const gaps = propagated === undefined ? "" : pollingGaps(polling, "the service").join(" ");
+    if (isUnfinished(polling))
+      return { kind: "failed", text: `Not all consumers know yet. ${gaps} Repeat it to wait longer.` };
     const tookMs = Math.max(1, performance.now() - startedMs);
     const place = revision === undefined ? "" : `, as revision ${revision}`;
-    const clients = propagated === true ? " Every client that watches the service knows." : "";
-    return { kind: "done", text: `Done after ${timeInWords(tookMs)}${place}.${clients}` };
+    const clients = polling?.allKnow === true ? "All consumers know." : gaps;
+    return { kind: "done", text: `Done after ${timeInWords(tookMs)}${place}. ${clients}`.trimEnd() };
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     return { kind: "failed", text: `${outcomes[error.outcome]} ${error.message}` };

@@ -60,7 +60,7 @@ function drain(instance: InstanceJson): Action {
   return {
     title: "Drain",
     meaning:
-      "Clients send it no new requests, and finish the open ones. When this is done, all subscribers know, and you can stop its process.",
+      "Clients send it no new requests, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop the process.",
     fields: ["reason"],
     right: "write",
     call: ({ reason }) => ({

@@ -167,8 +167,8 @@ export class AdmittedCaller implements Caller {
     return (this.#view ??= new View(member, this, this.#policy));
   }
 
-  discovers(consumed: Consumed): void {
-    this.core.clients.reads(this, consumed);
+  discovers(consumed: Consumed, revision = this.#host.running().member.registry.revision): void {
+    this.core.clients.reads(this, consumed, revision);
   }
 
   read({

@@ -5,13 +5,14 @@
 import { AgedMap } from "../base/lib/aged-map.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
 import { joinNames, serviceNameChars } from "../base/lib/names.ts";
-import type { ClientsQuery, SeenClient, ClientsReport } from "../cluster/replica/ports.ts";
+import type { ClientsQuery, SeenClient, SeenPoller, ClientsReport } from "../cluster/replica/ports.ts";
+import { pollTimes } from "./polling.ts";
 import type { IncomingRequest } from "./request.ts";
 import { serviceResource, type Rights } from "./rights.ts";
 
 /** A `Caller`, or what a protocol without tokens knows of its client. */
 export interface Requester {
-  readonly request: Pick<IncomingRequest, "protocol" | "address" | "isEncrypted" | "isConsole">;
+  readonly request: Pick<IncomingRequest, "protocol" | "address" | "isEncrypted" | "isConsole" | "userAgent">;
   /** The name of the token. */
   readonly name: string | null;
   readonly rights: Rights;
@@ -30,7 +31,7 @@ export const clientLimits = {
   servicesPerClient: 1_000,
 } as const;
 
-const overheadBytes = { client: 500, use: 150 } as const;
+const overheadBytes = { client: 500, use: 170, poll: 100 } as const;
 
 /** Reordering the clients at each request would cost more than recording it. */
 const reorderEveryMs = 10_000;
@@ -38,13 +39,37 @@ const reorderEveryMs = 10_000;
 /** How many subscribed clients are passed over before one of them is forgotten. */
 const sparedMax = 8;
 
-interface Use {
+/** Reads within this time are one poll, such as the queries for A and AAAA records. */
+const burstMs = 500;
+
+/** The `rollcall` command only shows what it reads. */
+const ownCommand = "rollcall-client (rollcall command)";
+/** People run these by hand. Java's and Go's clients, for example, are programs. */
+const tools = /^(?:curl|Wget|HTTPie|xh|PostmanRuntime|Mozilla)\//;
+
+interface Activity {
   /** Monotonic clock. */
   atMs: number;
   subscriptions: number;
 }
 
-interface Client extends Use, Pick<SeenClient, "protocol" | "address" | "token" | "isEncrypted"> {
+/** The fields of `SeenPoller`. Times are of the monotonic clock. */
+interface Poll {
+  atMs: number;
+  /** The first read of the last burst. */
+  beganAtMs: number;
+  revision: number | null;
+  gapMs: number | null;
+  isRegular: boolean;
+}
+
+interface Use extends Activity {
+  /** Apart, so that an operator's curl does not pass for the next read of a program on the same machine. */
+  byProgram: Poll | null;
+  byTool: Poll | null;
+}
+
+interface Client extends Activity, Pick<SeenClient, "protocol" | "address" | "token" | "isEncrypted"> {
   readonly key: string;
   orderedAtMs: number;
   bytes: number;
@@ -82,15 +107,36 @@ export class Clients {
     return held([this.#clientOf(requester)]);
   }
 
-  /** A client discovers a service, or lists the instances of many. */
-  reads(requester: Requester, consumed: Consumed): void {
-    this.#usesOf(this.#clientOf(requester), requester.rights, consumed);
+  /** A client discovers a service, or lists the instances of many. It gets the state of `revision`, or a newer one. */
+  reads(requester: Requester, consumed: Consumed, revision: number): void {
+    const client = this.#clientOf(requester);
+    const uses = this.#usesOf(client, requester.rights, consumed);
+    const { isConsole, userAgent = "" } = requester.request;
+    if (isConsole === true || userAgent === ownCommand) return;
+    const by = tools.test(userAgent) ? "byTool" : "byProgram";
+    const { atMs } = client;
+    // The record of a whole namespace cannot tell which of its services was read.
+    const isExact =
+      !("service" in consumed) ||
+      (client.services?.size ?? 0) < clientLimits.servicesPerClient ||
+      client.services!.has(joinNames(consumed.namespace, consumed.service));
+    for (const use of uses) {
+      if (use[by] === null) this.#grow(client, overheadBytes.poll);
+      const poll = (use[by] ??= { atMs, beganAtMs: atMs, revision, gapMs: null, isRegular: false });
+      notePoll(poll, atMs, isExact ? revision : null);
+    }
   }
 
-  /** `reads` for a subscription. Returns how to end it. `follow` and feeds call it, so protocols do not. */
+  /** `reads` for a subscription. Returns how to end it. `follow` and feeds call it, except for keys. */
   subscribes(requester: Requester, consumed: Consumed): () => void {
     const client = this.#clientOf(requester);
-    return held([client, ...this.#usesOf(client, requester.rights, consumed)]);
+    const uses = [...this.#usesOf(client, requester.rights, consumed)];
+    const end = held([client, ...uses]);
+    return () => {
+      end();
+      // A long poll may have waited for minutes. Its client is recent until it has sent the next one.
+      for (const { byProgram, atMs } of uses.splice(0)) if (byProgram !== null) byProgram.atMs = atMs;
+    };
   }
 
   /** Call it regularly with the ids of all members. A member that leaves takes its list of clients along. */
@@ -105,7 +151,7 @@ export class Clients {
       tlsOptional: this.#tlsOptional,
       hasTokens,
     };
-    return { clients: this.list(query), security };
+    return { clients: this.list(query), security, ...(query !== null && { pollers: this.#pollers(query) }) };
   }
 
   /** All clients, or the consumers of one service. */
@@ -122,6 +168,42 @@ export class Clients {
       const isSubscribed = uses.some(({ subscriptions }) => subscriptions > 0);
       return [{ protocol, address, token, isEncrypted, idleMs, isSubscribed, isByName: named !== undefined }];
     });
+  }
+
+  #pollers({ namespace, service }: NonNullable<ClientsQuery>): readonly SeenPoller[] {
+    const nowMs = performance.now();
+    const key = joinNames(namespace, service);
+    const found: SeenPoller[] = [];
+    for (const client of this.#clients.values()) {
+      const { protocol, address, token } = client;
+      const named = client.services?.get(key);
+      const wide = [...(client.prefixes ?? [])].flatMap(([prefix, use]) =>
+        key.startsWith(prefix) ? use : [],
+      );
+      // go-micro lists one service and watches all. In our own API, such a watch may be the console's.
+      const watchesAll = protocol !== "native" && wide.some(({ subscriptions }) => subscriptions > 0);
+      for (const use of named === undefined ? wide : [named, ...wide]) {
+        const [isByName, isWatching] = [use === named, watchesAll || use.subscriptions > 0];
+        for (const poll of [use.byProgram, use.byTool]) {
+          if (poll === null || nowMs - poll.atMs > pollTimes.intervalMsMax + pollTimes.lateMs) continue;
+          const { revision, gapMs, isRegular } = poll;
+          const [idleMs, isTool] = [nowMs - poll.atMs, poll === use.byTool];
+          found.push({
+            protocol,
+            address,
+            token,
+            idleMs,
+            isByName,
+            isTool,
+            revision,
+            gapMs,
+            isRegular,
+            isWatching,
+          });
+        }
+      }
+    }
+    return found;
   }
 
   #clientOf({ request, name }: Omit<Requester, "rights">): Client {
@@ -167,8 +249,11 @@ export class Clients {
     const uses = (client[kind] ??= new Map());
     const key = joinNames(namespace, name);
     const known = uses.get(key);
-    if (known === undefined && uses.size >= clientLimits.servicesPerClient) return null;
-    const use = known ?? { atMs: 0, subscriptions: 0 };
+    if (known === undefined && uses.size >= clientLimits.servicesPerClient) {
+      if (kind === "prefixes") this.#completeSinceMs = client.atMs;
+      return null;
+    }
+    const use = known ?? { atMs: 0, subscriptions: 0, byProgram: null, byTool: null };
     use.atMs = client.atMs;
     if (known !== undefined) return use;
     uses.set(key, use);
@@ -201,8 +286,18 @@ export class Clients {
   }
 }
 
+function notePoll(poll: Poll, atMs: number, revision: number | null): void {
+  poll.atMs = atMs;
+  poll.revision = revision;
+  const gapMs = atMs - poll.beganAtMs;
+  if (gapMs < burstMs) return;
+  poll.beganAtMs = atMs;
+  poll.isRegular = poll.gapMs !== null && Math.abs(gapMs - poll.gapMs) < gapMs / 10 + burstMs;
+  poll.gapMs = gapMs > pollTimes.intervalMsMax ? null : gapMs;
+}
+
 /** Counts a subscription in each use. Returns how to end it, which may be called again. */
-function held(uses: Use[]): () => void {
+function held(uses: Activity[]): () => void {
   for (const use of uses) use.subscriptions += 1;
   return () => {
     const atMs = performance.now();

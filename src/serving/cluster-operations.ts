@@ -5,6 +5,7 @@ import { RollcallError } from "../base/lib/errors.ts";
 import type { MembershipRequest, RegistryMember } from "../cluster/replica/registry-member.ts";
 import type { Caller } from "./contract.ts";
 import type { ClusterOperations } from "./member.ts";
+import { pollingOf } from "./polling.ts";
 import { clusterResource, serviceResource } from "./rights.ts";
 import type { Slot } from "./slot.ts";
 
@@ -61,6 +62,17 @@ export function clusterOperations(
     awaitSubscribers: (revision, budgetMs) => {
       slot?.release();
       return member.awaitWatches(revision, budgetMs);
+    },
+    polling: (key) => {
+      caller.must("write", serviceResource(key));
+      const instance = member.registry.instance(key);
+      if (instance !== null)
+        return pollingOf(member, instance, caller.rights.may("read", serviceResource(key)));
+      caller.requireCaughtUp();
+      throw new RollcallError(
+        "not_registered",
+        `No instance "${key.id}" of service "${key.service}" is registered.`,
+      );
     },
   };
 }

@@ -106,8 +106,11 @@ export interface Caller extends Identity {
   read(options?: Partial<ReadOptions>): Promise<void>;
   /** `view`'s check of an absence, for a list that the protocol has filtered to nothing, or has taken from an index. */
   requireCaughtUp(): void;
-  /** `view`'s record of a consumer, for a list of many services, and for one that comes from keys or an index. */
-  discovers(consumed: Consumed): void;
+  /**
+   * `view`'s record of a consumer, for a list of many services, and for one that comes from keys or an index. Give
+   * `revision` if the list may be older than the present state: a drain relies on it.
+   */
+  discovers(consumed: Consumed, revision?: number): void;
 
   // ------------------------------------------------------------------ update
 

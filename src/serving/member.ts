@@ -1,5 +1,7 @@
 /** The parts of a running member that protocols may use. They import these types from here, and not from `replica/`. */
 
+import type { Json } from "../api/types.ts";
+import type { InstanceKey } from "../state/registry/model.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { ClientsByMember } from "../cluster/replica/members/clients.ts";
 import type { ClientsQuery } from "../cluster/replica/ports.ts";
@@ -37,4 +39,9 @@ export type ClusterOperations = Pick<
   clients(query: ClientsQuery): Promise<ClientsByMember>;
   /** Resolves with the members where some subscriber was not sent `revision` within `budgetMs`. */
   awaitSubscribers(revision: number, budgetMs: number): Promise<readonly string[]>;
+  /**
+   * Asks every member which consumers have not polled since the instance last changed. Needs the right to write the
+   * service, and to read it for their names. Throws `not_registered`.
+   */
+  polling(key: InstanceKey): Promise<Json<"polling">>;
 };

@@ -49,6 +49,7 @@ export const policies = {
   listServices: { right: "read", scope: "services", priority: "list", shows: "data" },
   writeInstance: { right: "write", scope: "services", priority: "registration", shows: "nothing" },
   keepInstance: { right: "write", scope: "services", priority: "high", shows: "nothing" },
+  followDrain: { right: "write", scope: "services", priority: "list", shows: "nothing" },
   operateService: { right: "operate", scope: "services", priority: "registration", shows: "nothing" },
   readKeys: { right: "read", scope: "keys", priority: "read", shows: "data" },
   writeKeys: { right: "write", scope: "keys", priority: "registration", shows: "nothing" },

@@ -27,6 +27,8 @@ export interface IncomingRequest {
   readonly isEncrypted?: boolean;
   /** Whether it says that it comes from the console. This gives no rights. */
   readonly isConsole?: boolean;
+  /** What the client calls its program, in a protocol that has this. */
+  readonly userAgent?: string | undefined;
   readonly output: Output;
   /** Called only if a token is needed. Null for a protocol without tokens, whose clients may read everything. */
   credentials(): Credentials | null;

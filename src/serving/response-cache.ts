@@ -91,7 +91,7 @@ export class ResponseCache {
     revision: number,
     { encoded, consumed }: { readonly encoded: Uint8Array; readonly consumed: Consumed | null },
   ): Uint8Array {
-    if (consumed !== null) caller.discovers(consumed);
+    if (consumed !== null) caller.discovers(consumed, revision);
     if (revision !== caller.view.revision) return encoded;
     if (revision !== this.#ofKeys.revision) {
       for (const key of this.#ofKeys.keys) this.#entries.delete(key);

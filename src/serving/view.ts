@@ -36,8 +36,9 @@ export class View implements MachineView {
   readonly #member: { readonly registry: MachineView };
   readonly #caller: Caller;
   readonly #shows: Policy["shows"];
-  /** A request asks for its service several times. */
-  #discovered: { readonly namespace: string; readonly service: string } | null = null;
+  /** A request asks for its service several times. A long poll does so at several revisions. */
+  #discovered: { readonly namespace: string; readonly service: string; readonly revision: number } | null =
+    null;
 
   constructor(member: { readonly registry: MachineView }, caller: Caller, { shows }: Policy) {
     this.#member = member;
@@ -74,9 +75,11 @@ export class View implements MachineView {
   /** `#forService` for the queries that discovery makes. */
   #discover(namespace: string, service: string): MachineView {
     const all = this.#forService(namespace, service);
-    const isKnown = this.#discovered?.namespace === namespace && this.#discovered.service === service;
-    if (this.#shows === "instances" && !isKnown)
-      this.#caller.discovers((this.#discovered = { namespace, service }));
+    const [last, { revision }] = [this.#discovered, all];
+    const isKnown = last?.namespace === namespace && last.service === service && last.revision === revision;
+    if (this.#shows !== "instances" || isKnown) return all;
+    this.#discovered = { namespace, service, revision };
+    this.#caller.discovers({ namespace, service });
     return all;
   }
 

@@ -68,11 +68,23 @@ test("an instance is drained, and the page reports it when it is in effect", asy
   await expectAccessible(page);
   await page.getByRole("button", { name: "Drain" }).click();
   // On a busy machine a client may learn it too late for the first answer.
-  await expectShown(page.getByText(/^Done after .* Every client .* knows\.$|not every client knows yet/));
+  await expectShown(page.getByText(/^Done after .* All consumers know\.$|not every client knows yet/));
   await page.getByRole("button", { name: "Close" }).press("Enter");
   await expectShown(page.getByRole("button", { name: /^b1 draining/ }));
   await expectShown(page.locator(":focus").filter({ hasText: "b1" }));
   await expectShown(page.getByText("changed its status, up -> draining: deploy"));
+});
+
+test("a drain shows which consumer it waits for, until that one has polled again", async (context) => {
+  const { page, follower } = await openConsole(context, "#/services/default/polled");
+  await register(follower, "polled/instances/c1");
+  const poll = async (): Promise<string> => (await fetch(`${follower.clientUrl}/text/polled`)).text();
+  await poll();
+  await page.getByRole("button", { name: /^c1/ }).click();
+  await page.getByRole("button", { name: "Drain" }).click();
+  await expectShown(page.getByText(/^Waiting up to .* for 1 consumer to poll the service again: text at/));
+  await poll();
+  await expectShown(page.getByText(/^Done after .* All consumers know\.$/));
 });
 
 test("a character that changes the writing direction is shown, and does not reverse its row", async (context) => {

@@ -335,7 +335,7 @@ test("drain fails when a member that runs has not told its watchers, and names i
   const { url } = await fakeApi(drainWaitingFor(member("n3", { clientUrl: slow.url })));
   const { status, noted } = await rollcall("drain", "web", "a1", "-s", url);
   expect(status).toBe(1);
-  expect(noted).toContain("web/a1 is draining, but not all subscribers know yet. n3 could not notify all");
+  expect(noted).toContain("web/a1 is draining, but not all consumers know yet. n3 could not notify all");
 });
 
 function drainWaitingFor(late: object): (question: string) => FakeAnswer {

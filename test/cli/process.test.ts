@@ -135,6 +135,24 @@ test("run registers a program once it answers, and deregisters it before it ends
   expect(statusOf(member)).toBeUndefined();
 });
 
+test("run stops its program only when a consumer that polls has read the drain", async () => {
+  const { url, member } = await servedMember();
+  const port = (await freePorts(1))[0] ?? 0;
+  const child = runProgram(url, port);
+  await waitFor(() => statusOf(member) === "up", { what: "it is registered" });
+  const poll = async (): Promise<string> => (await fetch(`${url}/v1/services/web/instances`)).text();
+  await poll();
+  let noted = "";
+  child.stderr.on("data", (text) => (noted += String(text)));
+  child.kill("SIGTERM");
+  await waitFor(() => noted.includes("for 1 consumer to poll web again"), { what: "it waits" });
+  expect(statusOf(member)).toBe("draining");
+  expect(await (await fetch(`http://127.0.0.1:${port}`)).text()).toBe("ok");
+  const exited = once(child, "exit");
+  await poll();
+  expect(await exited).toEqual([7, null]);
+});
+
 test("run --restart starts a program again that was killed, and registers it again", async (context) => {
   needs(context, "pkill");
   const { url, member } = await servedMember();

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Shutdown } from "../../src/client/shutdown.ts";
 import { startClient } from "../support/client-registry.ts";
 import { HandClock, settle } from "../support/hand-clock.ts";
@@ -160,4 +160,46 @@ test("an instance with its server tells its callers first, finishes their reques
   await call;
   await expect.poll(() => signals.ended).toEqual(["42 SIGTERM, 0 listeners"]);
   expect(fake.get("echo", "e1")).toBeUndefined();
+});
+
+/** An instance with its server, whose registry reports a Eureka consumer until `consumer.hasRead` is set. */
+async function polledInstance(shutdownMs: number) {
+  const signals = new FakeProcess();
+  const { fake, registry } = await startClient(1, { deregisterOnExit: true, shutdownMs }, { signals });
+  const server = createServer((_request, response) => response.end("ok"));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  await registry.register({ service: "echo", id: "e1", server });
+  const consumer = { hasRead: false, asked: 0 };
+  const behind = {
+    remainingMs: 30_000,
+    awaited: 1,
+    consumers: [{ protocol: "eureka", address: "10.0.0.9" }],
+  };
+  fake.misbehave = ({ method, path }) => {
+    if (!path.endsWith("/drain")) return undefined;
+    consumer.asked += 1;
+    const polling = consumer.hasRead ? { remainingMs: 0, awaited: 0, consumers: [] } : behind;
+    return { status: 200, body: method === "GET" ? polling : { revision: 2, propagated: true, polling } };
+  };
+  return { signals, server, consumer };
+}
+
+test("an instance takes calls until a consumer that polls has read its drain", async () => {
+  const { signals, server, consumer } = await polledInstance(600_000);
+  signals.emit("SIGTERM");
+  await expect.poll(() => consumer.asked).toBeGreaterThan(2);
+  expect(server.listening).toBe(true);
+  consumer.hasRead = true;
+  await expect.poll(() => signals.ended).toHaveLength(1);
+});
+
+test("an instance stops within shutdownMs, and names the consumer that has not read its drain", async () => {
+  const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warned.mockRestore());
+  const { signals } = await polledInstance(100);
+  signals.emit("SIGTERM");
+  await expect.poll(() => signals.ended).toHaveLength(1);
+  expect(warned.mock.calls).toEqual([
+    [expect.stringContaining("eureka at 10.0.0.9"), { code: "ROLLCALL_CONSUMERS_BEHIND" }],
+  ]);
 });

@@ -149,11 +149,20 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     caughtBy: "etcd gRPC",
     error: /still counted: expected 1 to/,
   },
+  drainPolls: {
+    name: "any read counts as a read of the drain",
+    file: "serving/polling.ts",
+    find: "(poller.revision ?? -1) < drain.revision",
+    replace: "poller.revision === null",
+    caughtBy: "Eureka",
+    error: /before its next read/,
+  },
   consumers: {
     name: "a client that only reads is no consumer",
     file: "serving/clients.ts",
-    find: "reads(requester: Requester, consumed: Consumed): void {",
-    replace: "reads(requester: Requester, consumed: Consumed): void { if (consumed) return;",
+    find: "reads(requester: Requester, consumed: Consumed, revision: number): void {",
+    replace:
+      "reads(requester: Requester, consumed: Consumed, revision: number): void { if (consumed) return;",
     caughtBy: "Prometheus",
     error: /consumers: expected \{ clients: \[\]/,
   },

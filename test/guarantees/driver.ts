@@ -61,6 +61,7 @@ export type Guarantee =
   | "namespaces"
   | "tokenNamespace"
   | "drainWaits"
+  | "drainPolls"
   | "drainSurvives"
   | "requestMetrics"
   | "subscriptionMetrics"

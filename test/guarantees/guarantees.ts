@@ -426,6 +426,28 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       await untilRead();
       expect(subscriber.notices(), "notices at the end of the drain").toBeGreaterThan(before);
       await expect.poll(() => subscriber.ports()).toEqual([2]);
+      await expect
+        .poll(() => drain(leader, instancesOf(leader.member)[0]!), { message: "a subscriber need not poll" })
+        .toMatchObject({ polling: { allKnow: true } });
+    },
+  },
+
+  drainPolls: {
+    sentence: "a drain knows whether a consumer that polls has read it",
+    needs: ["list"],
+    check: async (driver, protocol) => {
+      const { leader } = await worldOf(driver, protocol);
+      commit(leader.member, 1);
+      commit(leader.member, 2);
+      await driver.list(leader.at(protocol), "web");
+      const instance = instancesOf(leader.member)[0]!;
+      const polling = async (): Promise<unknown> =>
+        ((await drain(leader, instance)) as { polling: unknown }).polling;
+      await expect
+        .poll(polling, { message: "before its next read" })
+        .toMatchObject({ allKnow: false, consumers: [{ protocol }] });
+      await driver.list(leader.at(protocol), "web");
+      expect(await polling(), "after its next read").toMatchObject({ allKnow: true });
     },
   },
 

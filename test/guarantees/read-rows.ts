@@ -66,6 +66,7 @@ export const showNoSample: readonly string[] = [
   "nacos /nacos/v2/console/namespace",
   "nacos /nacos/v2/cs/history/configs",
   "nacos ConfigBatchListenRequest",
+  "native /v1/services/{service}/instances/{id}/drain",
   "native /v1/services/{service}/leases",
   "native /v1/services/{service}/settings",
   "nacos POST /nacos/v1/cs/configs/listener",

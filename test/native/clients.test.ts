@@ -33,3 +33,18 @@ test("a team sees the consumers of the services that it may read, and not all cl
     total: 2,
   });
 });
+
+test("a token that may only write a service learns how many consumers a drain awaits, and not which", async () => {
+  const tokens = [
+    aToken("admin"),
+    { ...aToken("web"), rights: ["write"] as const },
+    aToken("shop", { write: ["services:shop"] }),
+  ];
+  const { ask, get } = await serve({ tokens });
+  const path = "/v1/services/web/instances/a1";
+  await ask("PUT", path, { body: { host: "10.0.0.1", port: 80 }, headers: as("web") });
+  await get("/v1/services/web/instances", as("admin"));
+  await ask("POST", `${path}/drain`, { headers: as("web") });
+  expect((await get(`${path}/drain`, as("web"))).json).toMatchObject({ awaited: 1, consumers: [] });
+  expect((await get(`${path}/drain`, as("shop"))).status).toBe(403);
+});

@@ -214,10 +214,27 @@ test("a drain waits until all watches have the change, and names the members tha
   const { ask, register, member } = await serve();
   await register("a1");
   const done = await ask("POST", `${path}/drain`);
-  expect(done.json).toEqual({ revision: 2, propagated: true });
+  expect(done.json).toMatchObject({ revision: 2, propagated: true, polling: { allKnow: true } });
   member.unreachable = ["n3"];
   const partly = await ask("POST", `${path}/drain`, { body: { reason: "deploy", waitMs: 100 } });
-  expect(partly.json).toEqual({ revision: 2, propagated: false, waitingFor: ["n3"] });
+  expect(partly.json).toMatchObject({
+    revision: 2,
+    propagated: false,
+    waitingFor: ["n3"],
+    polling: { allKnow: false, unknownAt: ["n3"] },
+  });
+});
+
+test("a drain reports the consumers that poll, and waits for them only on request", async () => {
+  const { ask, get, register } = await serve();
+  await register("a1");
+  await get("/v1/services/web/instances");
+  const first = await ask("POST", `${path}/drain`, { body: { waitMs: 60_000 } });
+  expect(first.json).toMatchObject({ propagated: true, polling: { allKnow: false, awaited: 1 } });
+  const waited = ask("POST", `${path}/drain`, { body: { waitMs: 60_000, waitForPolls: true } });
+  expect((await get(`${path}/drain`)).json.consumers).toMatchObject([{ protocol: "native" }]);
+  await get("/v1/services/web/instances");
+  expect((await waited).json.polling).toMatchObject({ allKnow: true });
 });
 
 test("an error of the member reaches the client with its outcome", async () => {

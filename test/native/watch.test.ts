@@ -411,7 +411,7 @@ test("a drain ends when the watches have been sent the change, and not before", 
   const watching = await watch(served);
   await watching.next(1);
   const { json } = await served.ask("POST", "/v1/services/web/instances/a/drain");
-  expect(json).toEqual({ revision: 2, propagated: true });
+  expect(json).toMatchObject({ revision: 2, propagated: true, polling: { allKnow: true } });
   const [, event] = await watching.next(2);
   expect(event).toMatchObject({ type: "put", revision: 2, instance: { status: "draining" } });
 });

@@ -24,8 +24,8 @@ test("a client is subscribed until its last subscription ends", () => {
 test("a client that lists all services consumes only those that its token covers", () => {
   const clients = new Clients();
   const limited = requester("a", new Rights(parseGrants({ read: ["services:we"] })!));
-  clients.reads(limited, { namespace, prefix: "" });
-  clients.reads(limited, { namespace, service: "pay" });
+  clients.reads(limited, { namespace, prefix: "" }, 1);
+  clients.reads(limited, { namespace, service: "pay" }, 1);
   expect(clients.list(web)).toMatchObject([{ isByName: false }]);
   expect(clients.list({ namespace, service: "pay" })).toEqual([]);
 });
@@ -33,17 +33,17 @@ test("a client that lists all services consumes only those that its token covers
 test("a client that reads too many services counts as a consumer of the whole namespace", () => {
   const clients = new Clients();
   for (let i = 0; i < clientLimits.servicesPerClient; i += 1)
-    clients.reads(requester("a"), { namespace, service: `s${i}` });
+    clients.reads(requester("a"), { namespace, service: `s${i}` }, 1);
   expect(clients.list(web)).toEqual([]);
-  clients.reads(requester("a"), web);
+  clients.reads(requester("a"), web, 1);
   expect(clients.list(web)).toMatchObject([{ isByName: false }]);
 });
 
 test("a flood of addresses displaces the oldest clients, but no subscriber", () => {
   const clients = new Clients();
-  clients.reads(requester("early"), web);
+  clients.reads(requester("early"), web, 1);
   clients.subscribes(requester("subscriber"), web);
-  for (let i = 0; i < 120_000; i += 1) clients.reads(requester(String(i)), web);
+  for (let i = 0; i < 120_000; i += 1) clients.reads(requester(String(i)), web, 1);
   const addresses = new Set(clients.list(null).map(({ address }) => address));
   expect(addresses.size).toBeLessThan(clientLimits.bytes / 500);
   expect(["early", "subscriber", "119999"].map((address) => addresses.has(address))).toEqual([

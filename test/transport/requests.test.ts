@@ -67,6 +67,25 @@ const replies: readonly PeerResponse[] = [
     security: { completeMs: 2.5, tlsOptional: ["etcd"], hasTokens: true },
   },
   {
+    kind: "clients",
+    clients: [],
+    security: { completeMs: 2.5, tlsOptional: [], hasTokens: false },
+    pollers: [
+      {
+        protocol: "eureka",
+        address: "10.0.0.7",
+        token: null,
+        idleMs: 1.5,
+        isByName: false,
+        isTool: false,
+        revision: 7,
+        gapMs: 30_000.5,
+        isRegular: true,
+        isWatching: false,
+      },
+    ],
+  },
+  {
     kind: "clusterStatus",
     members: [
       {

@@ -1,16 +1,18 @@
 import type { Json } from "../../api/types.ts";
 import { problemsOf, type Survey } from "../../api/diagnosis/cluster.ts";
+import { isUnfinished, pollingGaps } from "../../api/diagnosis/polling.ts";
 import { connectionRefused } from "../../base/lib/connection-failure.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
-import { Option, type Command } from "commander";
+import type { Command } from "commander";
 import { instancePath, type InstanceName } from "../../client/paths.ts";
 import { duration } from "../arguments.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { addInstanceArguments, namedInstance } from "../instance-arguments.ts";
 import { note } from "../output.ts";
+import { PollWaiter, serviceTitle } from "../polls.ts";
 import { existingInstance, overrideWins } from "../registry.ts";
 import { addSelectionOptions, changeSelected, selects, type SelectionOptions } from "../selection.ts";
 import { survey } from "../survey.ts";
@@ -18,23 +20,41 @@ import { survey } from "../survey.ts";
 /** How long the members have to say how they are, milliseconds. */
 const surveyMs = 500;
 
+/** Without `--wait`, milliseconds. A subscriber is notified at once, or something is wrong. */
+const defaultWaitMs = { subscribers: 5_000, polls: 60_000 } as const;
+/** The longest `waitMs` that a member takes. */
+const subscribersMsMax = 60_000;
+
 interface Options extends SelectionOptions {
   readonly reason?: string;
-  readonly wait: number;
+  readonly wait?: number;
 }
+
+/** The wait brings `polling` up to date. */
+type Drained = Omit<Json<"drained">, "polling"> & { polling?: Json<"drained">["polling"] };
 
 export function define(command: Command): void {
   addInstanceArguments(command)
     .option("--reason <text>", "recorded in the history")
-    .addOption(
-      new Option("--wait <time>", "how long to wait until all subscribers of the service know")
-        .argParser(duration)
-        .default(5_000, "5s"),
+    .option(
+      "--wait <time>",
+      "how long to wait until all consumers of the service know (default: 5s for subscribers, 1m for consumers that poll)",
+      duration,
     );
   addSelectionOptions(command)
     .addHelpText("after", help)
     .action(async (first: string | undefined, second: string | undefined, options: Options) => {
       const context = contextOf(command);
+      const drains = new Map<InstanceName, Drained>();
+      const make = async (name: InstanceName): Promise<Drained> => {
+        const drained = await drain(context, name, options);
+        drains.set(name, drained);
+        return drained;
+      };
+      const missing = async (): Promise<readonly string[]> => {
+        const late = await lateMembers(context, [...drains.values()], options);
+        return late.length > 0 ? late : latePollers(context, drains, options);
+      };
       if (selects(options))
         return changeSelected(context, [first, second], options, {
           done: "drained",
@@ -42,34 +62,60 @@ export function define(command: Command): void {
           // One that is down by its checks may come back at any time.
           concerns: ({ status, statusReason }) =>
             status === "up" || status === "starting" || (status === "down" && statusReason !== undefined),
-          make: (target) => drain(context, target, options),
-          missing: (responses) => lateMembers(context, responses, options),
+          make,
+          missing,
         });
       const name = { namespace: context.namespace, ...namedInstance(command, first, second) };
-      const drained = await drain(context, name, options);
+      const drained = await make(name);
       const written = writeInstance(name);
-      const late = await lateMembers(context, [drained], options);
+      const late = await missing();
       if (late.length > 0) {
         if (context.isJson) context.printDone("", drained);
         throw new CommandFailure(
           exitCodes.failed,
-          `${written} is draining, but not all subscribers know yet. ${late.join(" ")}`,
+          `${written} is draining, but not all consumers know yet. ${late.join(" ")}`,
         );
       }
-      const known = drained.propagated ? ", and all subscribers know" : "";
+      const known = drained.propagated && drained.polling?.allKnow === true ? ", and all consumers know" : "";
       context.printDone(`${written} is draining${known} (revision ${drained.revision}).`, drained, [written]);
     });
 }
 
-async function drain(
-  { api }: Context,
-  name: InstanceName,
-  { reason, wait: waitMs }: Options,
-): Promise<Json<"drained">> {
+async function drain({ api }: Context, name: InstanceName, options: Options): Promise<Drained> {
   const instance = await existingInstance(api, name);
   // Clients would go on calling it, so the command must not report that its process can be stopped.
   if (instance.override?.status === "up") throw overrideWins(name.service, instance);
-  return api.write<Json<"drained">>("POST", `${instancePath(name)}/drain`, { reason, waitMs }, waitMs);
+  const waitMs = subscribersMs(options);
+  return api.write<Drained>(
+    "POST",
+    `${instancePath(name)}/drain`,
+    { reason: options.reason, waitMs },
+    waitMs,
+  );
+}
+
+function subscribersMs({ wait = defaultWaitMs.subscribers }: Options): number {
+  return Math.min(wait, subscribersMsMax);
+}
+
+/** Waits for the consumers that poll. Returns those that are still awaited, in sentences, and notes any other doubt. */
+async function latePollers(
+  { api }: Context,
+  drains: ReadonlyMap<InstanceName, Drained>,
+  { wait = defaultWaitMs.polls }: Options,
+): Promise<readonly string[]> {
+  const waiter = new PollWaiter(api, wait);
+  const [late, doubts] = [new Set<string>(), new Set<string>()];
+  for (const [name, drained] of drains) {
+    if (drained.polling !== undefined) drained.polling = await waiter.wait(name, drained.polling);
+    const { polling } = drained;
+    for (const gap of pollingGaps(polling, serviceTitle(name)))
+      (isUnfinished(polling) ? late : doubts).add(gap);
+  }
+  for (const doubt of doubts) if (!late.has(doubt)) note(doubt);
+  return late.size === 0
+    ? []
+    : [...late, `To try again, and wait longer: ${rollcall} drain SERVICE/ID --wait 10m`];
 }
 
 /**
@@ -79,8 +125,9 @@ async function drain(
 async function lateMembers(
   { connection }: Context,
   responses: readonly Json<"drained">[],
-  { wait: waitMs }: Options,
+  options: Options,
 ): Promise<readonly string[]> {
+  const waitMs = subscribersMs(options);
   const waitingFor = new Set(responses.flatMap(({ waitingFor: ids = [] }) => ids));
   if (waitingFor.size === 0) return [];
   const seen = await survey(connection, surveyMs);
@@ -102,7 +149,9 @@ function refusesConnections({ views, cluster }: Survey, id: string): boolean {
 }
 
 const help = `
-When the command returns, no subscriber sends new calls to the instance, so you can stop its process.
+The command waits until all subscribers know, and until each consumer that polls has read again. If it says that all
+consumers know, you can stop the process. Otherwise it names those that may not know. The exit status is 1 if the time
+ran out while one of them was still expected to read.
 The drain outlasts reconnects. It ends with undrain, or when the process deregisters.
   ${rollcall} drain web/a1 --reason "deploy 7"
   ${rollcall} drain --host 10.0.0.7`;

@@ -1,6 +1,6 @@
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -8,6 +8,12 @@ import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Declaration, Registry } from "../../client/registry.ts";
 import { onStopSignals } from "../../cluster/runtime/stop-signals.ts";
+import { pollingGaps } from "../../api/diagnosis/polling.ts";
+import type { Json } from "../../api/types.ts";
+import { instancePath, queryString } from "../../client/paths.ts";
+import type { Api } from "../api.ts";
+import { duration } from "../arguments.ts";
+import { PollWaiter, serviceTitle } from "../polls.ts";
 import { contextOf } from "../context.ts";
 import { addDeclarationOptions, declarationOf, type DeclarationOptions } from "../declaration.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
@@ -19,6 +25,7 @@ interface Options extends DeclarationOptions {
   readonly service: string;
   readonly id?: string;
   readonly restart?: true;
+  readonly wait: number;
 }
 
 export function define(command: Command): void {
@@ -28,6 +35,11 @@ export function define(command: Command): void {
     .requiredOption("--service <name>", "the service name")
     .option("--id <name>", "the instance id (default: HOST:PORT)")
     .option("--restart", "restarts the program when it exits")
+    .addOption(
+      new Option("--wait <time>", "how long to wait for consumers before the program is stopped")
+        .argParser(duration)
+        .default(20_000, "20s"),
+    )
     .addHelpText("after", help)
     .action(async ([program = "", ...args]: readonly string[], options: Options) => {
       const context = contextOf(command);
@@ -42,14 +54,15 @@ export function define(command: Command): void {
         port,
       };
       const registry = openRegistry(context);
-      const status = await new Supervisor(registry, declaration).run(program, args, restart === true);
+      const supervisor = new Supervisor(context.api, registry, declaration, options.wait);
+      const status = await supervisor.run(program, args, restart === true);
       throw new CommandFailure(status, "");
     });
 }
 
 const help = `
-The program is registered as soon as its port accepts connections, and deregistered when it exits. SIGTERM and Ctrl-C deregister it first and
-then stop it. The exit status is the program's.
+The program is registered as soon as its port accepts connections, and deregistered when it exits. SIGTERM drains it,
+waits for its consumers as drain does, deregisters it and then stops it. A second signal stops it at once. The exit status is the program's.
   ${rollcall} run --service web --port 8080 --restart -- node server.js`;
 
 /**
@@ -61,15 +74,23 @@ const portPollMs = 100;
 /** After this time with a closed port a message says so, milliseconds. */
 const portPatienceMs = 10_000;
 const registerRetryMs = 1_000;
+/** Subscribers are notified at once, or something is wrong. */
+const subscribersMs = 2_000;
 
 /** Runs one program and keeps it registered. */
 class Supervisor {
+  readonly #api: Api;
+  readonly #waitMs: number;
+  /** Ends the wait for consumers. */
+  readonly #hurry = new AbortController();
   readonly #registry: Registry;
   readonly #declaration: Declaration;
   readonly #stop = new AbortController();
   #child: ChildProcess | null = null;
 
-  constructor(registry: Registry, declaration: Declaration) {
+  constructor(api: Api, registry: Registry, declaration: Declaration, waitMs: number) {
+    this.#api = api;
+    this.#waitMs = waitMs;
     this.#registry = registry;
     this.#declaration = declaration;
     onStopSignals((signal) => void this.#end(signal));
@@ -103,6 +124,7 @@ class Supervisor {
       );
     } finally {
       ended.abort();
+      if (this.#stop.signal.aborted) this.#hurry.abort();
       await registered;
       await this.#deregister();
     }
@@ -142,16 +164,41 @@ class Supervisor {
     await Promise.all(this.#registry.registrations.map((registration) => registration.close()));
   }
 
+  /** Never rejects with a failure of the registry, which must not keep the program from stopping. */
+  async #drain(): Promise<void> {
+    const [registration] = this.#registry.registrations;
+    if (registration?.state !== "registered" || this.#waitMs === 0) return;
+    const { namespace, service, id, incarnation } = registration;
+    const name = { namespace, service, id };
+    const waiter = new PollWaiter(this.#api, this.#waitMs, this.#hurry.signal);
+    const body = { reason: "the process is ending", waitMs: Math.min(this.#waitMs, subscribersMs) };
+    try {
+      const path = `${instancePath(name)}/drain${queryString({ incarnation })}`;
+      const { polling } = await this.#api.write<Json<"drained">>("POST", path, body, body.waitMs);
+      for (const gap of pollingGaps(polling && (await waiter.wait(name, polling)), serviceTitle(name)))
+        note(gap);
+    } catch (error) {
+      if (!(error instanceof CommandFailure)) throw error;
+      note(`Not drained: ${error.message}`);
+    }
+  }
+
   /**
-   * Deregisters the program before it gets the signal, so that no new calls arrive. A second signal is passed
+   * Drains and deregisters the program before it gets the signal, so that no new calls arrive. A second signal is passed
    * on at once.
    */
   async #end(signal: NodeJS.Signals): Promise<void> {
     const isFirst = !this.#stop.signal.aborted;
     this.#stop.abort();
-    if (isFirst) await this.#deregister();
     // The terminal has already sent Ctrl-C to the program too.
-    if (signal !== "SIGINT" || !process.stdin.isTTY) this.#child?.kill(signal);
+    const hasSignal = signal === "SIGINT" && process.stdin.isTTY;
+    if (!isFirst) this.#hurry.abort();
+    else {
+      if (!hasSignal) await this.#drain();
+      if (this.#hurry.signal.aborted) return;
+      await this.#deregister();
+    }
+    if (!hasSignal) this.#child?.kill(signal);
   }
 }
 

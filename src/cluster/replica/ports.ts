@@ -204,6 +204,25 @@ export interface ClientsReport {
     /** False at a member that asks for no tokens, and so knows no names. */
     readonly hasTokens: boolean;
   } | null;
+  /** Only for a service, and only with `security`. */
+  readonly pollers?: readonly SeenPoller[];
+}
+
+/** The reads of one service by one client, at one member. */
+export interface SeenPoller extends Pick<
+  SeenClient,
+  "protocol" | "address" | "token" | "idleMs" | "isByName"
+> {
+  /** Whether they come from a tool that people run by hand, such as curl. */
+  readonly isTool: boolean;
+  /** Of the state that it read last. Null if it reads too many services to tell. */
+  readonly revision: number | null;
+  /** The time between its last two reads, milliseconds. Null after a single read. */
+  readonly gapMs: number | null;
+  /** Whether the gap before was as long. */
+  readonly isRegular: boolean;
+  /** Whether it also has a subscription that gets the changes. */
+  readonly isWatching: boolean;
 }
 
 /** A client as one member has seen it. In a list of consumers, the last three fields are about that service. */

@@ -534,9 +534,12 @@ export class Replica implements RegistryMember, PeerHandler {
       case "report":
         return respond({ kind: "report", report: this.#health.report() });
       case "clients": {
-        const { clients, security } = this.#clients.local(request.query);
+        const report = this.#clients.local(request.query);
         const isKnown = isInForce("clientSecurity", this.registry);
-        return respond({ kind: "clients", clients, security: isKnown ? security : null });
+        return respond({
+          kind: "clients",
+          ...(isKnown ? report : { clients: report.clients, security: null }),
+        });
       }
       case "awaitWatches":
         return this.#watches.local(request.revision, request.budgetMs, (reached) =>

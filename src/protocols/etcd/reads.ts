@@ -38,7 +38,7 @@ export async function range(
   const response = { header, ...(await inTurns(readRange(caller, request, new ReadBudget()), caller)) };
   if (!(response.kvs instanceof Iterator))
     return cache.keep(caller, name, header.revision, { consumed, encoded: rangeResponse.encode(response) });
-  if (consumed !== null) caller.discovers(consumed);
+  if (consumed !== null) caller.discovers(consumed, header.revision);
   return new LongResponse<RangeResponse>(response);
 }
 

@@ -6,7 +6,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import type { Caller } from "../../serving/contract.ts";
 import type { Following, Sink } from "../../serving/follow/selection.ts";
 import type { TrackedStream } from "../../serving/propagation.ts";
-import { readKeys } from "../common/keys/consumer-keys.ts";
+import { consumedBy, readKeys } from "../common/keys/consumer-keys.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
 import { drained, isBlocked } from "../../base/net/slow-reader.ts";
 import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
@@ -68,6 +68,8 @@ interface Watch {
   readonly id: number;
   readonly range: KeyRange;
   readonly request: WatchCreateRequest;
+  /** Ends the client's record as a subscriber of the services in the range. Null if there are none. */
+  readonly leave: (() => void) | null;
   /** Null while the client reads too slowly. */
   source: Following | null;
   /** The first revision that the client has not received. Used while there is no source. */
@@ -138,7 +140,9 @@ class Watches implements TrackedStream {
     while (this.#open.has(this.#nextId)) this.#nextId += 1;
     const id = request.watchId === 0 ? this.#nextId : request.watchId;
     const next = request.startRevision > 0 ? request.startRevision : this.#caller.view.revision + 1;
-    const opened: Watch = { id, range, request, source: null, next, past: null };
+    const consumed = consumedBy(this.#caller, range);
+    const leave = consumed && this.#caller.core.clients.subscribes(this.#caller, consumed);
+    const opened: Watch = { id, range, request, leave, source: null, next, past: null };
     this.#open.set(id, opened);
     this.#send({ watchId: id, created: true });
     if (request.startRevision < 0 || isFarAhead(this.#caller, request))
@@ -222,6 +226,7 @@ class Watches implements TrackedStream {
 
   #forget(watch: Watch): void {
     if (this.#open.delete(watch.id)) this.#names.giveBack(this.#holder, [nameOf(watch.range)]);
+    watch.leave?.();
     watch.source?.close();
   }
 

@@ -124,12 +124,13 @@ export function bySecureVip(call: HttpCall): Promise<HttpResponse> {
 async function withAddress(call: HttpCall, lookup: Lookup): Promise<HttpResponse> {
   const { caller, names } = call;
   const format = formatFor(call);
+  const indexed = caller.view.revision;
   await caller.core.shared(ApplicationsFeed).catchUp(caller.namespace);
   function* list(): LongText {
     const { revision } = caller.view;
     const instances = yield* find(caller, lookup, names["vip"]);
     for (const service of new Set(instances.map((one) => one.service)))
-      caller.discovers({ namespace: caller.namespace, service });
+      caller.discovers({ namespace: caller.namespace, service }, indexed);
     if (instances.length === 0) caller.requireCaughtUp();
     const byName = yield* groupInSteps(instances, ({ service }) => service.toUpperCase());
     const applications = byName

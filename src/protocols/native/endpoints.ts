@@ -22,7 +22,7 @@ import { documentation, documentationStyle, errorPage, openapi } from "./routes/
 import { live, ready, readyAtRoot } from "./routes/health.ts";
 import { metrics } from "./routes/metrics.ts";
 import { listHistory, listRecentEvents } from "./routes/history.ts";
-import { deregister, drain, get, patch, register } from "./routes/instances.ts";
+import { deregister, drain, drainProgress, get, patch, register } from "./routes/instances.ts";
 import { attachPresence } from "./routes/presence.ts";
 import { getLeases } from "./routes/leases.ts";
 import { renewMany, renewOne } from "./routes/renewals.ts";
@@ -42,6 +42,7 @@ export const endpoints: readonly Endpoint[] = [
   deregister,
   get,
   drain,
+  drainProgress,
   renewMany,
   applyBatch,
   attachPresence,

@@ -97,7 +97,7 @@ export const ruleVersions = {
   exactGrants: 8,
   /** A stored token has a default namespace, which outlasts a change of its grants. */
   defaultNamespaces: 8,
-  /** Members report which of their clients use TLS, and for how long their list is complete. */
+  /** Members report which of their clients use TLS, what they last polled, and for how long their list is complete. */
   clientSecurity: 8,
   /** The audit trail folds repeats, is bounded for each token, records more, and can be granted by itself. */
   auditByToken: 8,

@@ -20,6 +20,6 @@ export const drivers: readonly Driver[] = [
     store: noKeys,
     members: noMembers,
     refusalOf: httpRefusal,
-    exceptions: {},
+    exceptions: { drainPolls: "it scrapes instances of every status, so a drain does not wait for it" },
   },
 ];

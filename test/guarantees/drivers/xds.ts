@@ -62,6 +62,6 @@ export const drivers: readonly Driver[] = [
     store: noKeys,
     members: noMembers,
     refusalOf: grpcRefusal,
-    exceptions: {},
+    exceptions: { drainPolls: "its clients only subscribe" },
   },
 ];

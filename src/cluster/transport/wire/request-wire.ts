@@ -12,6 +12,7 @@ import type {
   PeerRequest,
   PeerView,
   SeenClient,
+  SeenPoller,
   ClientsReport,
 } from "../../replica/ports.ts";
 import { decodeFrames, encodeFrame } from "./frames.ts";
@@ -180,14 +181,35 @@ const rejectReasons = Object.keys({
   malformed: true,
 } satisfies Record<PeerRejectReason, true>) as PeerRejectReason[];
 
-function clientsFields({ clients, security }: ClientsReport): readonly unknown[] {
+function clientsFields({ clients, security, pollers }: ClientsReport): readonly unknown[] {
   const listed = clients.map(({ protocol, address, token, idleMs, isSubscribed, isByName, isEncrypted }) => {
     const fields = [protocol, address, token, idleMs, isSubscribed, isByName];
     return security === null || isEncrypted === null ? fields : [...fields, isEncrypted];
   });
-  return security === null
-    ? [listed]
-    : [listed, security.completeMs, security.tlsOptional, security.hasTokens];
+  if (security === null) return [listed];
+  const fields = [listed, security.completeMs, security.tlsOptional, security.hasTokens];
+  return pollers === undefined ? fields : [...fields, pollers.map(pollerFields)];
+}
+
+function pollerFields(poller: SeenPoller): readonly unknown[] {
+  const { protocol, address, token, idleMs, isByName, isTool, revision, gapMs, isRegular, isWatching } =
+    poller;
+  return [protocol, address, token, idleMs, isByName, isTool, revision, gapMs, isRegular, isWatching];
+}
+
+function readPoller(fields: FieldReader): SeenPoller {
+  return {
+    protocol: fields.text(),
+    address: fields.text(),
+    token: fields.textOrNull(),
+    idleMs: fields.number(0),
+    isByName: fields.boolean(),
+    isTool: fields.boolean(),
+    revision: fields.integerOrNull(),
+    gapMs: fields.numberOrNull(0),
+    isRegular: fields.boolean(),
+    isWatching: fields.boolean(),
+  };
 }
 
 function readClients(fields: FieldReader): ClientsReport {
@@ -195,7 +217,9 @@ function readClients(fields: FieldReader): ClientsReport {
   if (!fields.hasMore()) return { clients, security: null };
   const completeMs = fields.number(0);
   const tlsOptional = fields.list("protocols", (item) => item.text());
-  return { clients, security: { completeMs, tlsOptional, hasTokens: fields.boolean() } };
+  const security = { completeMs, tlsOptional, hasTokens: fields.boolean() };
+  if (!fields.hasMore()) return { clients, security };
+  return { clients, security, pollers: fields.list("pollers", (item) => item.nested("poller", readPoller)) };
 }
 
 function readClient(fields: FieldReader): SeenClient {

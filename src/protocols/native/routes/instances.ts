@@ -1,8 +1,13 @@
 /** One instance: register, read, change, drain, deregister. */
 
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Json } from "../../../api/types.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { keyInPath, read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
+import type { Caller } from "../../../serving/contract.ts";
+import { notAsked } from "../../../serving/polling.ts";
+import type { InstanceKey } from "../../../state/registry/model.ts";
 import { policies } from "../../../serving/policy.ts";
 import * as schemas from "../../../api/schemas.ts";
 import { body, noBody, optionalBody } from "../../../serving/listeners/http/body.ts";
@@ -137,16 +142,14 @@ export const drain: Endpoint = write({
   method: "POST",
   path: `${path}/drain`,
   summary:
-    "Set the status to `draining`, and wait until every open watch on every member has been sent the change. Without `incarnation` the drain outlasts reconnects and repeated registrations: it ends when a patch sets another status, when the instance deregisters, or when another `session` registers the id.",
+    "Set the status to `draining`, and wait until every open watch on every member has been sent the change. Consumers that poll learn it later: see `polling` in the response. Without `incarnation` the drain outlasts reconnects and repeated registrations: it ends when a patch sets another status, when the instance deregisters, or when another `session` registers the id.",
   params,
   query: { incarnation },
   body: optionalBody(drainRequest),
-  responses: [
-    { status: 200, description: "Whether all watches have been sent the change.", schema: schemas.drained },
-  ],
+  responses: [{ status: 200, description: "Which consumers have the change.", schema: schemas.drained }],
   errors: ["not_registered", "superseded", "storage_full"],
   handle: async (call) => {
-    const { reason, waitMs } = call.body;
+    const { reason, waitMs, waitForPolls } = call.body;
     const { revision } = await call.write(
       drainPatch(call.caller, {
         kind: "patch",
@@ -156,8 +159,50 @@ export const drain: Endpoint = write({
         ...(reason === undefined ? {} : { reason }),
       }),
     );
+    const untilMs = performance.now() + waitMs;
     const waitingFor = await call.caller.cluster.awaitSubscribers(revision, waitMs);
-    if (waitingFor.length === 0) return json(200, { revision, propagated: true });
-    return json(200, { revision, propagated: false, waitingFor });
+    // A member that has used up the time may hang, and asking it again would delay the response.
+    const polling =
+      waitingFor.length > 0 && performance.now() >= untilMs - timerSlackMs
+        ? notAsked(waitingFor)
+        : await pollingAfterDrain(call.caller, keyInPath(call), waitForPolls ? untilMs : 0);
+    if (waitingFor.length === 0) return json(200, { revision, propagated: true, polling });
+    return json(200, { revision, propagated: false, waitingFor, polling });
   },
+});
+
+/** A timer may fire this much early. */
+const timerSlackMs = 10;
+const askEveryMs = 500;
+
+/** Waits until `untilMs` at most. Undefined if the instance has left meanwhile. */
+async function pollingAfterDrain(
+  { cluster, signal }: Caller,
+  key: InstanceKey,
+  untilMs: number,
+): Promise<Json<"polling"> | undefined> {
+  try {
+    for (;;) {
+      const polling = await cluster.polling(key);
+      const leftMs = untilMs - performance.now();
+      if (polling.remainingMs === 0 || leftMs <= 0 || signal.aborted) return polling;
+      await sleep(Math.min(leftMs, askEveryMs));
+    }
+  } catch (error) {
+    // The drain has taken effect, so the response must not be an error.
+    if (error instanceof RollcallError) return undefined;
+    throw error;
+  }
+}
+
+export const drainProgress: Endpoint = read({
+  id: "getDrainProgress",
+  policy: policies.followDrain,
+  path: `${path}/drain`,
+  summary:
+    "Which consumers have not polled the service since the instance last changed. After a drain, repeat it until `remainingMs` is 0.",
+  params,
+  responses: [{ status: 200, description: "The consumers of all members.", schema: schemas.polling }],
+  errors: ["not_registered"],
+  handle: async (call) => json(200, await call.caller.cluster.polling(keyInPath(call))),
 });

@@ -115,6 +115,10 @@ export const override = strict({
 export const drainRequest = strict({
   reason: text(registryLimits.reasonChars).optional(),
   waitMs: integer(0, timeouts.writeMsMax, "milliseconds").default(timeouts.writeMsDefault),
+  waitForPolls: z
+    .boolean()
+    .default(false)
+    .describe("Within `waitMs`, also wait for the consumers that poll."),
 }).meta({ id: "DrainRequest" });
 
 export const presence = strict({

@@ -131,6 +131,10 @@ class ServedExchange implements Exchange, ServedRequest {
     return this.request.headers[consoleHeader] !== undefined;
   }
 
+  get userAgent(): string | undefined {
+    return this.request.headers["user-agent"];
+  }
+
   credentials(): Credentials {
     const { socket, headers } = this.request;
     const shown = credentialsOf(socket, headers.authorization, this.target?.tokenOf?.(this.request));

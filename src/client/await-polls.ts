@@ -1,0 +1,31 @@
+/** The wait for consumers that poll, after a drain. The command line and the console use it too. */
+
+/** A consumer of a long poll is back at once. Milliseconds. */
+const pauseMs = { first: 100, later: 1_000 } as const;
+
+export interface PollWait<Polling> {
+  /** When to give up, on the clock of `now`. Milliseconds. */
+  readonly untilMs: number;
+  now(): number;
+  sleep(ms: number): Promise<unknown>;
+  /** Asks for the present state. */
+  ask(): Promise<Polling>;
+  /** Called with each new state that is still awaited. */
+  progress?(polling: Polling): void;
+}
+
+/** Resolves with the last state, when nothing is awaited or the time is up. Rejects if `ask` or `sleep` does. */
+export async function awaitPolls<Polling extends { readonly remainingMs: number }>(
+  first: Polling,
+  wait: PollWait<Polling>,
+): Promise<Polling> {
+  let polling = first;
+  while (polling.remainingMs > 0) {
+    const leftMs = wait.untilMs - wait.now();
+    if (polling !== first && leftMs <= 0) break;
+    if (polling !== first) wait.progress?.(polling);
+    await wait.sleep(Math.max(0, Math.min(leftMs, polling === first ? pauseMs.first : pauseMs.later)));
+    polling = await wait.ask();
+  }
+  return polling;
+}
