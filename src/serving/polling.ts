@@ -56,7 +56,9 @@ export async function pollingOf(
     isInUse: statusOf(instance) === "up",
     ageMs: nowMs - registry.timeOf(revision),
     registryAgeMs: registry.compactedRevision === 0 ? nowMs - registry.timeOf(1) : Infinity,
-    longGone: peers.filter((peer) => (peer.lastContactMs ?? 0) > pollTimes.usualMs).map(({ id }) => id),
+    longGone: peers
+      .filter((peer) => (peer.lastContactMs ?? 0) > pollTimes.usualMs + pollTimes.lateMs)
+      .map(({ id }) => id),
   });
   return mayName ? polling : { ...polling, consumers: [] };
 }

@@ -14,10 +14,10 @@ export function isUnfinished(polling: Polling | undefined): boolean {
 
 /** While `remainingMs` is not 0. `service`: its name in a sentence. */
 export function pollingProgress(polling: Polling, service: string): string {
-  const { awaited, consumers, remainingMs } = polling;
+  const { awaited, consumers, remainingMs, unknownAt } = polling;
   const waiting = `Waiting up to ${timeInWords(remainingMs)}`;
   return awaited === 0
-    ? `${waiting} for consumers that poll. ${notKnownAt(polling)}`
+    ? `${waiting} for unknown consumers that may poll at ${unknownAt.join(", ")}.`
     : `${waiting} for ${counted(awaited, "consumer")} to poll ${service} again${named(consumers, awaited)}.`;
 }
 

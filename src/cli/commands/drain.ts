@@ -55,8 +55,8 @@ export function define(command: Command): void {
         const late = await lateMembers(context, [...drains.values()], options);
         return late.length > 0 ? late : latePollers(context, drains, options);
       };
-      if (selects(options))
-        return changeSelected(context, [first, second], options, {
+      if (selects(options)) {
+        await changeSelected(context, [first, second], options, {
           done: "drained",
           takesOut: true,
           // One that is down by its checks may come back at any time.
@@ -65,6 +65,9 @@ export function define(command: Command): void {
           make,
           missing,
         });
+        if (drains.values().every(isKnownToAll)) note("All consumers know.");
+        return;
+      }
       const name = { namespace: context.namespace, ...namedInstance(command, first, second) };
       const drained = await make(name);
       const written = writeInstance(name);
@@ -76,7 +79,7 @@ export function define(command: Command): void {
           `${written} is draining, but not all consumers know yet. ${late.join(" ")}`,
         );
       }
-      const known = drained.propagated && drained.polling?.allKnow === true ? ", and all consumers know" : "";
+      const known = isKnownToAll(drained) ? ", and all consumers know" : "";
       context.printDone(`${written} is draining${known} (revision ${drained.revision}).`, drained, [written]);
     });
 }
@@ -92,6 +95,10 @@ async function drain({ api }: Context, name: InstanceName, options: Options): Pr
     { reason: options.reason, waitMs },
     waitMs,
   );
+}
+
+function isKnownToAll({ propagated, polling }: Drained): boolean {
+  return propagated && polling?.allKnow === true;
 }
 
 function subscribersMs({ wait = defaultWaitMs.subscribers }: Options): number {
