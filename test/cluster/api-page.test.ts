@@ -32,6 +32,7 @@ const one = "/v1/services/{service}/instances/{id}";
 /** What is done before an example, after `web-1` was registered. */
 const before: Readonly<Record<string, string>> = {
   [`DELETE ${one}/override`]: `PUT ${one}/override`,
+  [`GET ${one}/drain`]: `POST ${one}/drain`,
   "POST /v1/tokens/{name}/rotate": "POST /v1/tokens",
   "GET /v1/anonymous": "PUT /v1/anonymous",
   "GET /v1/quotas": "PUT /v1/quotas/{scope}/{name}",

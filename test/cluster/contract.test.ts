@@ -134,6 +134,8 @@ function rows(s: string, peerUrl: string): readonly Step[] {
     drop(`${a}/override`),
     post(`${a}/drain`, { reason: "deploy 7", waitMs: 10_000 }, 200, { holds: { propagated: true } }),
     post(`/v1/services/${s}/instances/none/drain`, {}, [404, "not_registered"]),
+    get(`${a}/drain`, 200, { holds: { unknownAt: [] } }),
+    get(`/v1/services/${s}/instances/none/drain`, [404, "not_registered"]),
     // Discovery
     get(`/v1/services/${s}/instances?status=any`, 200, {
       holds: { service: s, instances: [{ id: "a", status: "draining" }] },

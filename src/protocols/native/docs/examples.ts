@@ -125,6 +125,16 @@ const client = {
   subscribed: false,
 };
 
+const polling = {
+  allKnow: true,
+  isInUse: false,
+  remainingMs: 0,
+  behind: 0,
+  awaited: 0,
+  consumers: [],
+  unknownAt: [],
+};
+
 export const examples: Readonly<Record<string, Example>> = {
   registerInstance: {
     body: { ...declared, session: "4f8a" },
@@ -144,33 +154,9 @@ export const examples: Readonly<Record<string, Example>> = {
   getInstance: { response: { instance: single, revision: 42 } },
   drainInstance: {
     body: { reason: "deploy 7", waitMs: 5_000 },
-    response: {
-      revision: 43,
-      propagated: true,
-      polling: {
-        allKnow: false,
-        isInUse: false,
-        remainingMs: 21_500,
-        behind: 1,
-        awaited: 1,
-        consumers: [
-          { protocol: "eureka", address: "10.0.0.9", token: null, lastSeenAt: "2026-01-15T09:30:00.000Z" },
-        ],
-        unknownAt: [],
-      },
-    },
+    response: { revision: 43, propagated: true, polling },
   },
-  getDrainProgress: {
-    response: {
-      allKnow: true,
-      isInUse: false,
-      remainingMs: 0,
-      behind: 0,
-      awaited: 0,
-      consumers: [],
-      unknownAt: [],
-    },
-  },
+  getDrainProgress: { response: polling },
   renewInstances: {
     body: {
       renewals: [
