@@ -130,13 +130,7 @@ export class Clients {
   /** `reads` for a subscription. Returns how to end it. `follow` and feeds call it, except for keys. */
   subscribes(requester: Requester, consumed: Consumed): () => void {
     const client = this.#clientOf(requester);
-    const uses = [...this.#usesOf(client, requester.rights, consumed)];
-    const end = held([client, ...uses]);
-    return () => {
-      end();
-      // A long poll may have waited for minutes. Its client is recent until it has sent the next one.
-      for (const { byProgram, atMs } of uses.splice(0)) if (byProgram !== null) byProgram.atMs = atMs;
-    };
+    return held([client, ...this.#usesOf(client, requester.rights, consumed)]);
   }
 
   /** Call it regularly with the ids of all members. A member that leaves takes its list of clients along. */

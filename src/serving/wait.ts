@@ -54,6 +54,9 @@ export async function waitFor(caller: Caller, wait: Wait, isMet?: () => boolean)
     const end = await promise;
     // Behind a load balancer, only a new connection can reach another member.
     if (end === "sentAway") caller.request.output.shouldKeepAlive = false;
+    // The client reads now, however long it has waited. A drain must await it until it has sent its next request.
+    if (end !== "clientGone")
+      for (const one of awaited) if ("service" in one && one.service !== "") caller.discovers(one);
     return end;
   } finally {
     for (const following of followed) following.close();

@@ -48,3 +48,13 @@ test("a token that may only write a service learns how many consumers a drain aw
   expect((await get(`${path}/drain`, as("web"))).json).toMatchObject({ awaited: 1, consumers: [] });
   expect((await get(`${path}/drain`, as("shop"))).status).toBe(403);
 });
+
+test("a drain awaits a client between two long polls, however long the first one took", async () => {
+  const { ask, get, register } = await serve();
+  await register("a1");
+  await get("/v1/services/web/instances?afterRevision=1&waitMs=600");
+  const respondedMs = Date.now();
+  const { polling } = (await ask("POST", "/v1/services/web/instances/a1/drain")).json;
+  expect(polling.awaited).toBe(1);
+  expect(Date.parse(polling.consumers[0].lastSeenAt)).toBeGreaterThan(respondedMs - 500);
+});

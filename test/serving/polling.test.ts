@@ -98,12 +98,12 @@ test("a subscriber's first read is no poll, but regular reads beside a subscript
   expect(judged()).toMatchObject({ consumers: [{ protocol: "etcd" }] });
 });
 
-test("a client is awaited between two long polls, however long the first one took", () => {
+test("a subscriber that has left is not awaited", () => {
   polls(client());
   const end = n1.subscribes(client(), web);
   pass(300);
   end();
-  expect(judged()).toMatchObject({ awaited: 1 });
+  expect(judged()).toMatchObject({ allKnow: true });
 });
 
 test("a client that reads too many services to tell is awaited for one interval, and never known to know", () => {
