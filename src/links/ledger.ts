@@ -22,15 +22,16 @@ const digestsPerTag = 1_000;
 const digestChars = 11;
 /** A digest stays this long after both sides have lost it: the echo of a write may still be on its way. */
 const graceMs = 120_000;
+/** Until all members are upgraded, they may refuse the secret. The digests have no key meanwhile. */
+const secretRetryMs = 30_000;
 
 export function secretOf(link: string): InstanceName & { readonly namespace: string } {
   return { namespace: linkSecretsNamespace, service: ledgerService(link), id: "secret" };
 }
 
 /** Throws the error, unless it says that the secret does not exist, or that the members cannot store one yet. */
-export function unlessNoSecret(error: unknown): RegistryError {
-  if (error instanceof RegistryError && (error.status === 404 || error.status === 403)) return error;
-  throw error;
+export function unlessNoSecret(error: unknown): void {
+  if (!(error instanceof RegistryError && (error.status === 404 || error.status === 403))) throw error;
 }
 
 export class Ledger {
@@ -42,8 +43,7 @@ export class Ledger {
   #neededAt = new Map<string, number>();
   /** The stored form of the digests that were needed last. Every plan asks for them again. */
   #storedForms = new Map<string, string>();
-  /** Until all members are upgraded, they may refuse the secret. The digests then have no key. */
-  #isSecretRefused = false;
+  #secretRetryAt = -Infinity;
 
   constructor(registry: Registry, link: string) {
     this.#registry = registry;
@@ -72,12 +72,8 @@ export class Ledger {
       });
       this.#secret = tags[0] ?? null;
     } catch (error) {
-      this.#noteNoSecret(error);
+      unlessNoSecret(error);
     }
-  }
-
-  #noteNoSecret(error: unknown): void {
-    this.#isSecretRefused = unlessNoSecret(error).status === 403;
   }
 
   async load(now: number, signal: AbortSignal): Promise<void> {
@@ -95,12 +91,13 @@ export class Ledger {
 
   /** Adds these digests, and drops those that have not been needed for a while. */
   async keep(digests: readonly string[], now: number, signal: AbortSignal): Promise<void> {
-    if (this.#secret === null && !this.#isSecretRefused) {
+    if (this.#secret === null && now >= this.#secretRetryAt) {
       const tags = [randomBytes(32).toString("base64url")];
       await createPermanently(this.#registry, secretOf(this.#link), { tags }, signal).then(
         () => this.#loadSecret(signal),
-        (error) => this.#noteNoSecret(error),
+        unlessNoSecret,
       );
+      this.#secretRetryAt = now + secretRetryMs;
     }
     this.#storedForms = new Map(digests.map((digest) => [digest, this.#storedForm(digest)]));
     const needed = [...this.#storedForms.values()];

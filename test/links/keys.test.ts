@@ -9,6 +9,7 @@ import { defaultSettings } from "../../src/links/settings.ts";
 import { digestOf } from "../../src/links/side.ts";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
+import { versionBefore } from "../../src/state/common/versions.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/serve-consul.ts";
 import { serve, type Served } from "../native/harness.ts";
@@ -235,4 +236,23 @@ test("a link that a team has created with a grant on a prefix keeps working, and
   await expect(createRecord(context.registry, "shop-consul", record, signal)).rejects.toMatchObject({
     status: 403,
   });
+});
+
+test("a link that was refused its secret during an upgrade keys its digests afterwards, without a restart", async () => {
+  const { url, member } = await serve();
+  member.commandVersion = versionBefore("linkSecrets");
+  const ledger = new Ledger(linkContext(url, "old").registry, "old");
+  const { signal } = new AbortController();
+  const digest = plainDigest("winter");
+  const storedAt = async (now: number): Promise<readonly string[]> => {
+    await ledger.keep([digest], now, signal);
+    return member.registry.instances("rollcall.links", "old:ledger").flatMap((page) => page.declared.tags);
+  };
+  await ledger.load(0, signal);
+  expect(await storedAt(0)).toEqual([digest]);
+  member.commandVersion += 1;
+  member.commit({ kind: "expire" });
+  await storedAt(30_000);
+  expect(await storedAt(150_000)).toEqual([expect.not.stringContaining(digest)]);
+  expect(ledger.has(digest)).toBe(true);
 });
