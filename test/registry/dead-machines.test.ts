@@ -158,7 +158,13 @@ const elsewhere = { origin: { protocol: "http", address: "10.6.6.6" } };
 const payments = { ...register("p", { host, port: 80 }), service: "payments" };
 
 test.for<[string, number, Register, Partial<Envelope>, string[]]>([
-  ["goes for a Consul service of another team", minute, onMachine("p", [], "payments"), { by: "pay" }, []],
+  [
+    "stays if another team only names its node",
+    minute,
+    onMachine("p", [], "payments"),
+    { by: "pay", ...elsewhere },
+    ["a"],
+  ],
   ["goes for another team's program on that machine", minute, payments, { by: "pay", ...fromTheMachine }, []],
   ["goes for a registration with its own token", minute, payments, { by: "shop", ...elsewhere }, []],
   ["stays if another team only names its address", minute, payments, { by: "pay", ...elsewhere }, ["a"]],

@@ -62,11 +62,9 @@ function isReplaced({ state, envelope }: Context, dead: Registration, command: R
   // A service that was there before is a neighbour in the same process.
   const present = state.catalog.find(command);
   if (present !== null && addressOf(present.instance.declared) === addressOf(command.declared)) return false;
-  // Another token must show that it is on that machine, or it could remove whatever is down.
-  const from = [command.monitoring?.node, envelope.origin?.address];
-  const isThere = from.some(
-    (address) => address === instance.declared.host || address === (instance.node ?? ""),
-  );
+  // Another token must send its request from that machine, or it could remove whatever is down.
+  const from = envelope.origin?.address;
+  const isThere = from === instance.declared.host || from === instance.node;
   if (owner !== null && owner !== state.ownerFor(envelope) && !isThere) return false;
   return silentChecks(dead, state.now, registryLimits.deadAfterMs).some(({ definition }) =>
     isProbe(definition),
