@@ -1,6 +1,7 @@
 /** Two teams with services on one node. Both have the grant on nodes. */
 
 import { expect, test } from "vitest";
+import { endFailedSessions } from "../../src/protocols/consul/keys/session-data.ts";
 import { nodesPlace, statusOf } from "../../src/state/registry/model.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "./serve-consul.ts";
@@ -11,7 +12,7 @@ const record = `/v1/namespaces/rollcall.consul/services/nodes/instances/${node}`
 async function sharedNode() {
   const tokens = ["shop", "pay"].map((team) => {
     const own = [`services:${team}-`, "rollcall.consul/services:nodes"];
-    return aToken(team, { read: ["services"], write: own, operate: own });
+    return aToken(team, { read: ["services"], write: [...own, `keys:${team}/`], operate: own });
   });
   const consul = await serveConsul({ tokens: [...tokens, aToken("admin")] });
   const as = (team: string) => (path: string, body?: object) =>
@@ -29,6 +30,7 @@ async function sharedNode() {
     admin,
     health,
     member: consul.member,
+    core: consul.core,
     native: async (method: string, path: string, body?: object) => {
       const init = {
         method,
@@ -167,4 +169,21 @@ test("a team that registers a node first does not choose the address of another 
   const Service = { Service: "pay-db" };
   await pay("/catalog/register", { Node: "db", Address: "10.0.0.2", SkipNodeUpdate: true, Service });
   expect((await health("pay-db"))[0].Service.Address).toBe("10.0.0.2");
+});
+
+test("another team's checks with the id of a service's check take neither its heartbeats nor its session", async () => {
+  const { shop, pay, member, core } = await sharedNode();
+  endFailedSessions(core);
+  const Check = { CheckID: "health", TTL: "1h", Status: "passing" };
+  await pay("/agent/service/register", { Name: "pay-api", Port: 3, Check });
+  await shop("/agent/service/register", { Name: "shop-api", Port: 4, Check });
+  await shop("/agent/check/register", { ...heartbeat, Name: "health" });
+  expect(await pay("/agent/check/pass/health")).toBe(200);
+  for (const team of [pay, shop]) expect(await team("/session/create", { Checks: ["health"] })).toBe(200);
+  const owners = () => member.registry.leases("consul/").map(({ owner }) => owner);
+  await shop("/catalog/register", { Node: node, SkipNodeUpdate: true, Check: { Name: "health" } });
+  await shop("/agent/check/fail/health");
+  await expect.poll(owners).toEqual(["pay"]);
+  await pay("/agent/check/fail/health");
+  await expect.poll(owners).toEqual([]);
 });

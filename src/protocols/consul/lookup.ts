@@ -20,9 +20,13 @@ export function findOn(call: ConsulCall, kind: Kind, node: string, id: string): 
 
 /** The one that a client means, of several that have this id on one node. */
 export function bestOf({ caller }: ConsulCall, id: string, found: readonly Instance[]): Instance | null {
+  // The grant on nodes does not make a node's check the team's own.
+  const isShared = (instance: Instance): boolean =>
+    isNode(instance) && !caller.rights.may("write", allServices);
   // Clients choose the ids of checks, so one may be `service:ID` of another service.
   const rank = (instance: Instance): number =>
-    2 * Number(caller.rights.may("write", serviceResource(instance))) +
+    4 * Number(caller.rights.may("write", serviceResource(instance))) +
+    2 * Number(!isShared(instance)) +
     Number(id.startsWith(`service:${factsOf(instance).id}`));
   const [best = null] = found.toSorted((a, b) => rank(b) - rank(a) || b.incarnation - a.incarnation);
   return best;

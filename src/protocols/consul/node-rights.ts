@@ -38,7 +38,7 @@ export function mustOwnCheck(call: ConsulCall, node: string, { id, reach }: Chec
   if (reach.length > 0 && !overlap(reach, reachOf(caller) ?? []))
     throw new RollcallError(
       "forbidden",
-      `The check ${preview(id)} of the node ${preview(node)} is for services that this token may not write. Give yours another id.`,
+      `The check ${preview(id)} of the node ${preview(node)} is for services that this token may not write. To add a check of your own, use another id.`,
     );
   for (const instance of othersOn(call, node))
     if (reaches(reach, instance)) caller.must("write", serviceResource(instance));

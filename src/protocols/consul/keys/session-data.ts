@@ -3,10 +3,11 @@
 import { z } from "zod";
 import { checksOf } from "../../../serving/legacy/any-version.ts";
 import { keyRoots, type Lease } from "../../../state/keyspace/model.ts";
-import { nodesPlace } from "../../../state/registry/model.ts";
+import { isNode, nodesPlace, type Instance } from "../../../state/registry/model.ts";
 import type { Caller, ServingCore } from "../../../serving/contract.ts";
 import { serviceResource } from "../../../serving/rights.ts";
 import { Directory } from "../directory.ts";
+import { factsOf } from "../facts.ts";
 import { parseStored } from "../../../serving/input/json.ts";
 import { aliveCheckId } from "../instances.ts";
 
@@ -20,6 +21,8 @@ const storedData = z.object({
   serviceChecks: z.array(z.string()).optional(),
   /** Where the services of its checks are. Absent unless it has a check that can fail. */
   namespace: z.string().optional(),
+  /** For each check, its id and `holderOf` it. Teams may use the same id. Earlier releases kept none. */
+  holders: z.array(z.tuple([z.string(), z.string()])).optional(),
 });
 export type SessionData = z.output<typeof storedData>;
 
@@ -32,6 +35,11 @@ export function sessionDataOf({ data }: Lease): SessionData {
   return found;
 }
 
+/** The id of the service that has a check; empty for a node. */
+export function holderOf(instance: Instance): string {
+  return isNode(instance) ? "" : factsOf(instance).id;
+}
+
 /** Consul's words for the first check of the session that is missing or critical; null if there is none. */
 export function failingCheck(caller: Caller, session: SessionData): string | null {
   const { node, namespace, nodeChecks = [], serviceChecks = [] } = session;
@@ -39,12 +47,15 @@ export function failingCheck(caller: Caller, session: SessionData): string | nul
   const directory = caller.core.shared(Directory);
   for (const id of [...nodeChecks, ...serviceChecks]) {
     if (id === aliveCheckId) continue;
+    const [, holder] = session.holders?.find(([check]) => check === id) ?? [];
     const results = [
       ...directory.find("check", nodesPlace.namespace, node, id),
       ...directory
         .find("check", namespace, node, id)
         .filter((one) => caller.rights.sees(serviceResource(one))),
-    ].flatMap((owner) => checksOf(owner).filter(({ definition }) => definition.id === id));
+    ]
+      .filter((one) => holder === undefined || holder === holderOf(one))
+      .flatMap((owner) => checksOf(owner).filter(({ definition }) => definition.id === id));
     if (results.length === 0) return `Missing check '${id}' registration`;
     if (results.some(({ result }) => result.status === "critical"))
       return `Check '${id}' is in critical state`;

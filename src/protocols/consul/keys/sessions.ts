@@ -20,11 +20,11 @@ import type { ConsulCall } from "../call.ts";
 import { durationField, fields, lenientBody, textField } from "../fields.ts";
 import { durationMs } from "../go-values.ts";
 import { aliveCheckId } from "../instances.ts";
-import { nodeNamed } from "../lookup.ts";
+import { findOn, nodeNamed } from "../lookup.ts";
 import { isSameName } from "../machine.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { lockDelayMsMax } from "./lock-delay.ts";
-import { failingCheck, sessionDataOf, type SessionData } from "./session-data.ts";
+import { failingCheck, holderOf, sessionDataOf, type SessionData } from "./session-data.ts";
 
 const lockDelayMsDefault = 15_000;
 
@@ -48,7 +48,8 @@ export async function createSession(call: ConsulCall): Promise<HttpResponse> {
   const { LockDelay: delay, Checks, NodeChecks, ServiceChecks } = given;
   const nodeChecks = Checks || NodeChecks ? [...(NodeChecks ?? []), ...(Checks ?? [])] : undefined;
   const serviceChecks = ServiceChecks?.map(({ ID }) => ID);
-  const hasChecks = [...(nodeChecks ?? []), ...(serviceChecks ?? [])].some((id) => id !== aliveCheckId);
+  const checkIds = [...(nodeChecks ?? []), ...(serviceChecks ?? [])].filter((id) => id !== aliveCheckId);
+  const hasChecks = checkIds.length > 0;
   // The node or the checks may have been registered at another member a moment ago.
   if (hasChecks || given.Node !== "") await call.caller.read({ consistency: "linearizable" });
   const node = nodeNamed(call, given.Node || call.machine);
@@ -60,6 +61,10 @@ export async function createSession(call: ConsulCall): Promise<HttpResponse> {
   // As in Consul, a small number means seconds, and a large one nanoseconds.
   const isSeconds = typeof delay === "number" && delay < 1_000;
   const lockDelayMs = isSeconds ? Math.round(delay * 1_000) : durationMs(delay, "/LockDelay");
+  const holders = checkIds.flatMap((id): [string, string][] => {
+    const holder = findOn(call, "check", node, id);
+    return holder === null ? [] : [[id, holderOf(holder)]];
+  });
   const data: SessionData = {
     name: given.Name,
     ttl: String(given.TTL),
@@ -67,7 +72,7 @@ export async function createSession(call: ConsulCall): Promise<HttpResponse> {
     node,
     nodeChecks,
     serviceChecks,
-    ...(hasChecks && { namespace: call.namespace }),
+    ...(hasChecks && { namespace: call.namespace, holders }),
   };
   const failing = failingCheck(call.caller, data);
   if (failing !== null) throw new RollcallError("unavailable", failing);
