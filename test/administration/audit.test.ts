@@ -202,3 +202,27 @@ test("until all members are upgraded, repeats are entries of their own", () => {
   for (const value of ["1", "2"]) as("a", transaction([put("etcd/busy", value)]));
   expect(trail()).toHaveLength(2);
 });
+
+test("a repeat shows the last address and the time of the first change, and moves its entry to the top", () => {
+  const changes = [
+    ["busy", "10.0.0.1", 1_000],
+    ["other", "10.0.0.1", 2_000],
+    ["busy", "10.0.0.2", 3_000],
+  ] as const;
+  for (const [key, address, at] of changes)
+    harness.entry(
+      anEnvelope(transaction([put(`etcd/${key}`, "")]), { by: "a", at, origin: { ...origin, address } }),
+    );
+  expect(harness.registry.administration.audit({ limit: 9 })).toMatchObject([
+    { subject: "etcd:busy", address: "10.0.0.2", firstAt: 1_000, at: 3_000 },
+    { subject: "etcd:other" },
+  ]);
+});
+
+test("deleted configurations and namespaces are recorded", () => {
+  for (const name of ["nacos/default/G/app", "nacos/.namespaces/blue"]) {
+    as("a", transaction([put(name, "")]));
+    as("b", remove(name));
+  }
+  expect(trail({ by: "b" })).toEqual(["b configuration.delete default/G/app", "b namespace.delete blue"]);
+});

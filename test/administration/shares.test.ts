@@ -144,3 +144,15 @@ test("a token that fills a pool loses its own oldest items, and none of another 
     ...Array.from({ length: 19 }, (_, i) => `s${32 + i}`),
   ]);
 });
+
+test("the leases of a token may take its quota or 16 KiB, and count for no namespace", () => {
+  const bytesEach = 768 + "etcd/shop0".length;
+  harness.ok({ kind: "setQuota", scope: "namespace", name: "default", instances: null, bytes: 1 });
+  limit(1);
+  harness.ok(lease("shop0"), shop);
+  expect(harness.registry.usage.of("token", "shop").bytes).toBe(bytesEach);
+  expect(1 + repeat(30, "shop", (id) => [lease(`a${id}`)])).toBe(Math.floor(16_384 / bytesEach));
+  limit(16_384 + 1_000);
+  harness.ok(lease("more"), shop);
+  expect(harness.fails(lease("most"), shop).code).toBe("storage_full");
+});

@@ -3,6 +3,11 @@ import { runPage } from "../support/manual-page.ts";
 
 test("the audit trail is as the manual says, and a backup has it and the hashes of stored tokens", async () => {
   const page = await runPage("audit.md");
+  const actions = async (filter: string): Promise<readonly string[]> =>
+    (await page.run(`rollcall audit ${filter}`)).match(/\b(?:key|token)\.\w+/g) ?? [];
+  expect(await actions("--kind tokens")).toEqual(["token.add"]);
+  expect(await actions("--by shop --since 7d")).toEqual(["key.delete", "key.write"]);
+  expect(await actions("--since 2999-01-01")).toEqual([]);
   await page.run("rollcall backup saved && rollcall restore saved --data restored --id m1");
   // The restore has added an entry.
   expect(await page.run("rollcall inspect restored")).toMatch(/token: 1\n +trail: 4\n/);

@@ -1,5 +1,6 @@
 // Upgrades from the last release with what only it can store, and from the state in which one of its bugs left a cluster.
 
+import { writeFileSync } from "node:fs";
 import { afterAll, beforeEach, expect, test } from "vitest";
 import { linksNamespace } from "../../src/base/lib/link-marks.ts";
 import { startRollcall } from "../links/move.ts";
@@ -102,6 +103,16 @@ test("checks, tokens, quotas, audit entries and a link are there after a rolling
   await expect.poll(statusOfChecked).toMatchObject({ status: "down" });
   await west.cluster.request(west.cluster.members[0]!, "PUT", "/v1/services/remote/instances/b", instance);
   await expect.poll(copies, { message: link.command }).toHaveLength(2);
+});
+
+test("a member of the last release refuses a token file with an exact name", async () => {
+  const cluster = await TestCluster.prepare({ size: 1 });
+  const [member, flags] = [cluster.member("n1"), cluster.useTokens()];
+  const token = { name: "a", sha256: "0".repeat(64), grants: { read: ["services=db"] } };
+  writeFileSync(String(flags["auth-tokens-file"]), JSON.stringify({ tokens: [token] }));
+  run(member, last!.program, flags);
+  expect((await member.ended()).code).toBeGreaterThan(0);
+  expect(member.log).toContain("grants must be lists by right");
 });
 
 test("a cluster that the last release has stopped with a port of 20 digits starts on today's, with all its data", async () => {

@@ -66,5 +66,7 @@ test("the audit trail and its log line have the address that a trusted proxy nam
   expect((await cluster.request(member, "GET", "/v1/audit")).body).toMatchObject({
     entries: [{ action: "quota.set", address: "10.0.0.7" }],
   });
-  await expect.poll(() => member.log).toMatch(/quota\.set.*namespace:blue.*10\.0\.0\.7/);
+  await expect
+    .poll(() => member.log)
+    .toMatch(/quota\.set.*namespace:blue.*detail.*by.*protocol.*10\.0\.0\.7.*sequence/);
 });

@@ -2,15 +2,18 @@
 
 import { hash } from "node:crypto";
 import { afterEach, expect, test, vi } from "vitest";
+import type { Json } from "../../src/api/types.ts";
 import { accessRights, type AccessRight, type AccessToken } from "../../src/base/lib/access-token.ts";
 import { RollcallError } from "../../src/base/lib/errors.ts";
-import { silentLogger, type LogFields } from "../../src/base/observability/logger.ts";
+import { silentLogger, type LogFields, type Logger } from "../../src/base/observability/logger.ts";
 import { unknownStaleMs } from "../../src/serving/member.ts";
 import { policies } from "../../src/serving/policy.ts";
+import { RefusalLog } from "../../src/serving/refusals.ts";
 import { noOutput } from "../../src/serving/request.ts";
 import { rollcall, type Ended } from "../cli/commands.ts";
 import { servedMember } from "../cli/served-member.ts";
 import { aWorld } from "../guarantees/world.ts";
+import { put, transaction } from "../keyspace/keys.ts";
 import { aRequest } from "../support/local-core.ts";
 import { serve, type Reply, type Served } from "./harness.ts";
 import { failureLimits } from "../../src/serving/tokens.ts";
@@ -265,4 +268,79 @@ test("a member that is cut off accepts a removed token until it is back", async 
   expect(await status()).toBe(200);
   follower.member.catchUp(leader.member);
   expect(await status()).toBe(401);
+});
+
+test("the trail has overrides, removed services and changes of members, and no registration, drain or read", async () => {
+  const { as } = await secured();
+  const instance = "/v1/services/web/instances/a";
+  const requests = [
+    ["PUT", instance, { host: "h", port: 1 }],
+    ["PUT", `${instance}/override`, { weight: 0, reason: "test" }],
+    ["DELETE", `${instance}/override`],
+    ["PATCH", instance, { status: "draining" }],
+    ["GET", instance],
+    ["DELETE", instance],
+    ["DELETE", "/v1/services/web"],
+    ["DELETE", "/v1/anonymous"],
+    [
+      "POST",
+      "/v1/cluster/members",
+      { id: "n4", peerUrl: "http://127.0.0.1:7504", clientUrl: "http://127.0.0.1:7404" },
+    ],
+    ["POST", "/v1/cluster/members/n4/promote"],
+    ["POST", "/v1/cluster/leader", { to: "n2" }],
+  ] as const;
+  for (const [method, path, body] of requests)
+    expect((await as("admin", method, path, body)).status, path).toBeLessThan(300);
+  const { entries } = (await as("admin", "GET", "/v1/audit")).json as Json<"auditPage">;
+  expect(entries.map(({ action, subject }) => `${action} ${subject}`).toReversed()).toEqual([
+    "override.set default/web/a",
+    "override.remove default/web/a",
+    "service.remove default/web",
+    "token.remove @anonymous",
+    "member.add n4",
+    "member.promote n4",
+    "leader.transfer n2",
+  ]);
+});
+
+test("a rotated token keeps its leases and its quota and gets a new lifetime, and a removed one leaves its data", async () => {
+  const { as, add, works, core, member } = await secured();
+  const first = await add({ lifetimeMs: 10 * dayMs, grants: { write: ["services", "keys"] } });
+  const callerOf = (secret: string) => core.identify(aRequest(noOutput, secret), policies.writeKeys);
+  const register = async (secret: string, id: string): Promise<number> =>
+    (await as(secret, "PUT", `/v1/services/web/instances/${id}`, { host: "h", port: 1 })).status;
+  const lease = { id: "etcd/1", ttlMs: 60_000, atEnd: "delete", data: new Uint8Array() } as const;
+  await callerOf(first).write({ kind: "grantLease", ...lease });
+  await as("admin", "PUT", "/v1/quotas/token/shop", { instances: 1 });
+  await register(first, "a");
+
+  vi.setSystemTime(Date.now() + 1_000);
+  member.advance(1_000);
+  const { token, expiresAt } = (await as("admin", "POST", "/v1/tokens/shop/rotate")).json;
+  expect(Date.parse(expiresAt) - Date.now()).toBe(10 * dayMs);
+  expect(await register(token, "b")).toBe(507);
+  await callerOf(token).write({ kind: "revokeLease", id: lease.id });
+  expect(await works(first)).toBe(true);
+  await as("admin", "PATCH", "/v1/tokens/shop", { endPrevious: true });
+  expect([await works(first), await works(token)]).toEqual([false, true]);
+
+  await callerOf(token).write(transaction([put("etcd/kept", "1")]));
+  await as("admin", "DELETE", "/v1/tokens/shop");
+  expect([member.registry.instanceCount, member.registry.key("etcd/kept")?.name]).toEqual([1, "etcd/kept"]);
+});
+
+test("a member logs at most 100 refusals in 10 seconds", () => {
+  vi.useFakeTimers({ toFake: ["performance"] });
+  const info = vi.fn<Logger["info"]>();
+  const log = new RefusalLog({ ...silentLogger, info });
+  const refuse = (client: number) =>
+    log.add({ protocol: "etcd", address: `10.0.0.${client}` }, null, "forbidden", "");
+  for (let client = 0; client < 110; client += 1) refuse(client);
+  vi.advanceTimersByTime(9_999);
+  refuse(0);
+  expect(info).toHaveBeenCalledTimes(100);
+  vi.advanceTimersByTime(1);
+  refuse(0);
+  expect(info).toHaveBeenLastCalledWith(expect.objectContaining({ omitted: 11 }), "audit: refused");
 });

@@ -48,6 +48,7 @@ test("a quota and the audit trail apply to requests without a token", async () =
   const { ask, get, register } = await opened();
   await ask("PUT", "/v1/quotas/token/@anonymous", { body: { instances: 1 }, headers: asAdmin });
   expect([(await register("a")).status, (await register("b")).status]).toEqual([201, 507]);
+  expect((await get("/v1/services/web/history")).json.events).toMatchObject([{ by: "@anonymous" }]);
   const { leader } = await aWorld(["consul"]);
   await leader.ask("PUT", "/v1/anonymous", { grants: writing, networks: ["127.0.0.0/8"] });
   await fetch(`http://127.0.0.1:${leader.at("consul").ports[0]}/v1/kv/a`, { method: "PUT", body: "1" });

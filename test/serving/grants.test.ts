@@ -1,10 +1,15 @@
 /** What grants mean for requests. rights.test.ts has the rules, and test/guarantees what holds in every protocol. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { typedGrants, type GrantsJson } from "../../src/base/lib/access-token.ts";
+import { policies } from "../../src/serving/policy.ts";
+import { noOutput } from "../../src/serving/request.ts";
 import { ruleVersions } from "../../src/state/common/versions.ts";
 import { versionOf } from "../../src/state/machine/versions.ts";
-import { aWorld } from "../guarantees/world.ts";
+import { allDrivers } from "../guarantees/all-drivers.ts";
+import { admin, aToken, aWorld } from "../guarantees/world.ts";
+import { aRequest } from "../support/local-core.ts";
+import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 
 /** A member, and a stored token `team`. */
 async function aTeam(grants: GrantsJson) {
@@ -106,4 +111,69 @@ test("a list of Eureka's virtual addresses may have spaces after its commas", as
     return (await ask("PUT", "/v1/services/shop-a/instances/i", { ...address, metadata })).status;
   };
   expect([await register("shop-a, shop-b"), await register("shop-a, pay")]).toEqual([201, 403]);
+});
+
+test("a team overrides and configures only its own services, and a refusal names its grants", async () => {
+  const { leader, ask } = await aTeam({ operate: ["services:shop-"], write: ["configurations=app"] });
+  const statuses = [];
+  for (const path of ["/v1/services/shop-web", "/v1/services/pay"]) {
+    await leader.ask("PUT", `${path}/instances/i`, address);
+    statuses.push(
+      (await ask("PUT", `${path}/instances/i/override`, { weight: 0, reason: "test" })).status,
+      (await ask("PUT", `${path}/settings`, { trafficSplit: { v1: 95 } })).status,
+    );
+  }
+  expect(statuses).toEqual([200, 200, 403, 403]);
+  expect(await (await ask("GET", "/v1/audit")).json()).toMatchObject({
+    entries: [{ subject: "default/shop-web" }, { subject: "default/shop-web/i" }, { subject: "team" }],
+  });
+  expect((await ask("PUT", "/v1/configurations/G/app", { content: "a" })).ok).toBe(true);
+  expect(await (await ask("GET", "/v1/configurations/G/app2")).text()).toContain("write configurations=app");
+});
+
+test("a watch of all services ends when its token may read more, so that its client reads again", async () => {
+  const { ask, change } = await aTeam({ read: ["services:a-"] });
+  const watch = await ask("GET", "/v1/watch");
+  await change({ read: ["services:a-", "services:b-"] });
+  await watch.text();
+  expect(watch.status).toBe(200);
+});
+
+test("a Nacos provider's connection ends with its grant or its secret, and its instance stays for its lease", async () => {
+  const app = aToken("app", { write: ["services:web"] });
+  const { provide } = allDrivers.find(({ driver }) => driver.title === "Nacos gRPC")!.driver;
+  if ("lacks" in provide) throw new Error(provide.lacks);
+  for (const changed of [
+    aToken("app", { write: ["services:other"] }),
+    { ...app, sha256: aToken("new").sha256 },
+  ]) {
+    const { leader } = await aWorld(["nacos"], [app]);
+    const provider = await provide(leader.at("nacos", "app"), "web", 1);
+    leader.core.setTokens([admin, changed]);
+    expect(provider.ended).toBeInstanceOf(Promise);
+    await provider.ended;
+    await leader.ask("PUT", "/v1/services/later/instances/i", address);
+    expect(leader.member.registry.instances("default", "web")).toMatchObject([{ suspect: false }]);
+  }
+});
+
+test("a ZooKeeper session stays when a grant is taken away", async () => {
+  const { leader } = await aWorld(["zookeeper"], [aToken("app", { write: ["keys:a/", "keys:b/"] })]);
+  const client = new ZooKeeperClient(leader.at("zookeeper").ports[0]!);
+  onTestFinished(() => client.disconnect());
+  await (await client.start(60_000)).authenticate("any:app");
+  await client.create("/a");
+  await client.create("/a/lock", "", flags.ephemeral);
+  leader.core.setTokens([admin, aToken("app", { write: ["keys:a/"] })]);
+  await expect(client.create("/b")).rejects.toThrow("noAuth");
+  expect(await client.children("/a")).toEqual(["lock"]);
+});
+
+test("a token in the file gets another default namespace with a grant on a second one", async () => {
+  const { leader } = await aWorld([]);
+  const defaultOf = (write: string[]): string => {
+    leader.core.setTokens([admin, aToken("app", { write })]);
+    return leader.core.identify(aRequest(noOutput, "app"), policies.listServices).rights.defaultNamespace;
+  };
+  expect([defaultOf(["a/services"]), defaultOf(["a/services", "b/services"])]).toEqual(["a", "default"]);
 });
