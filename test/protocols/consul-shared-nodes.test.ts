@@ -14,7 +14,9 @@ async function sharedNode() {
     const own = [`services:${team}-`, "rollcall.consul/services:nodes"];
     return aToken(team, { read: ["services"], write: [...own, `keys:${team}/`], operate: own });
   });
-  const consul = await serveConsul({ tokens: [...tokens, aToken("admin")] });
+  const consul = await serveConsul({
+    tokens: [...tokens, aToken("admin"), aToken("monitor", { write: ["rollcall.consul/services:nodes"] })],
+  });
   const as = (team: string) => (path: string, body?: object) =>
     consul.put(path, body, { "X-Consul-Token": team });
   const [shop, pay, admin] = [as("shop"), as("pay"), as("admin")];
@@ -28,6 +30,7 @@ async function sharedNode() {
     shop,
     pay,
     admin,
+    monitor: as("monitor"),
     health,
     member: consul.member,
     core: consul.core,
@@ -186,4 +189,33 @@ test("another team's checks with the id of a service's check take neither its he
   await expect.poll(owners).toEqual(["pay"]);
   await pay("/agent/check/fail/health");
   await expect.poll(owners).toEqual([]);
+});
+
+test("the checks of a token that writes only nodes apply to all teams, and it cannot touch a team's check", async () => {
+  const { shop, monitor, statuses } = await sharedNode();
+  await shop("/agent/check/register", { ...heartbeat, Name: "shop-beat" });
+  expect([
+    await monitor("/agent/check/register", heartbeat),
+    await monitor("/agent/check/fail/beat"),
+    await shop("/agent/check/pass/beat"),
+    await monitor("/agent/check/deregister/shop-beat"),
+  ]).toEqual([200, 200, 403, 403]);
+  expect(statuses()).toEqual(["pay-web down", "shop-web down"]);
+});
+
+test("a service on another team's node neither keeps that team from moving the node, nor moves with it", async () => {
+  const { shop, pay, health } = await sharedNode();
+  const db = { Node: "db", Address: "10.0.0.2", NodeMeta: { role: "primary" } };
+  await pay("/catalog/register", { ...db, Service: { Service: "pay-db" } });
+  expect([
+    await shop("/catalog/register", { Node: "db", SkipNodeUpdate: true, Service: { Service: "shop-a" } }),
+    await shop("/catalog/register", { ...db, NodeMeta: { rack: "7" }, Service: { Service: "shop-b" } }),
+    await pay("/catalog/register", { ...db, Address: "10.0.0.3", NodeMeta: { role: "replica" } }),
+  ]).toEqual([200, 200, 200]);
+  const addresses = [];
+  for (const name of ["pay-db", "shop-a", "shop-b"]) {
+    const [{ Node, Service }] = await health(name);
+    addresses.push(Service.Address || Node.Address);
+  }
+  expect(addresses).toEqual(["10.0.0.3", "10.0.0.2", "10.0.0.2"]);
 });

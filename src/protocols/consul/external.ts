@@ -31,7 +31,7 @@ import {
   unsupported,
 } from "./fields.ts";
 import { allOn, findOn, nodeRecord } from "./lookup.ts";
-import { mustDescribeNode, mustOwnCheck, reachOf, withLabelsOfOthers } from "./node-rights.ts";
+import { mustDescribeNode, mustOwnCheck, withLabelsOfOthers, reachOfNode } from "./node-rights.ts";
 import { isSameName } from "./machine.ts";
 import {
   changeChecks,
@@ -40,6 +40,7 @@ import {
   removeAll,
   updateNode,
   moveServices,
+  describedOf,
   type CheckChanges,
 } from "./registration.ts";
 import {
@@ -120,16 +121,21 @@ async function registerAll(
   const labels = withLabelsOfOthers(call, name, given);
   const node = isSkipped
     ? undefined
-    : describeNode(name, { ...given, ...labels, Meta: labels.NodeMeta }, reachOf(call.caller));
+    : describeNode(name, { ...given, ...labels, Meta: labels.NodeMeta }, reachOfNode(call, name));
   const nodeHost = (node ?? before)?.declared.host ?? hostOfNode(name);
+  const isNodeWritten = checks.has("") || (node !== undefined && !isSameNode(before, node));
   const service =
     Service &&
     describeService(
-      isSkipped && before !== null ? withoutForeignAddress(call, Service, before, given.Address) : Service,
+      withoutForeignAddress(
+        call,
+        Service,
+        isNodeWritten && node ? node : before && describedOf(before),
+        given.Address,
+      ),
       { id, node: name, isExternal: true },
       nodeHost,
     );
-  const isNodeWritten = checks.has("") || (node !== undefined && !isSameNode(before, node));
 
   // Before the service is written, so that a refusal changes nothing.
   if (isNodeWritten) call.caller.must("write", serviceResource(nodesPlace));
@@ -176,22 +182,18 @@ function isSameNode(present: Instance | null, wanted: Described): boolean {
     Object.fromEntries(givenMetadata(declared)),
     nodeAddressesOf({ declared }),
   ];
-  return (
-    present !== null &&
-    isDeepStrictEqual(shown({ declared: present.declared, facts: factsOf(present) }), shown(wanted))
-  );
+  return present !== null && isDeepStrictEqual(shown(describedOf(present)), shown(wanted));
 }
 
-/** A service does not follow a node that another team has registered at another address than the request states. */
+/** A service does not follow another team's node. It keeps the address that the request states, or else the present one. */
 function withoutForeignAddress(
   { namespace }: ConsulCall,
   service: NonNullable<Registration["Service"]>,
-  node: Instance,
+  node: Described | null,
   stated: string,
 ): NonNullable<Registration["Service"]> {
-  const { reach, address = node.declared.host } = factsOf(node);
-  const isForeign = address !== stated && !reaches(reach, { namespace, service: service.Service });
-  return isForeign ? { ...service, Address: service.Address || stated } : service;
+  if (node === null || reaches(node.facts.reach, { namespace, service: service.Service })) return service;
+  return { ...service, Address: service.Address || stated || (node.facts.address ?? node.declared.host) };
 }
 
 /** The program that runs these checks registers them again with each result. */

@@ -11,7 +11,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { givenMetadata, isReserved } from "../../base/lib/reserved.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { preview } from "../../serving/input/invalid.ts";
-import { allServices, serviceResource } from "../../serving/rights.ts";
+import { allServices, serviceResource, type Rights } from "../../serving/rights.ts";
 import { isInForce } from "../../state/common/versions.ts";
 
 import { isProbe, reaches, type CheckDefinition, type Reach } from "../../state/registry/checks.ts";
@@ -25,10 +25,19 @@ import { hostOfNode } from "./service-definitions.ts";
 export function reachOf({ name, rights, view }: Caller): Reach | undefined {
   const isNobody = (name ?? anonymousName) === anonymousName && rights.may("write", allServices);
   if (isNobody || !isInForce("checksWithReach", view)) return undefined;
+  if (isMonitor(rights)) return [{ namespace: null, prefix: "" }];
   return rights.grants
-    .filter(({ right, on }) => right === "write" && on === "services")
-    .filter(({ namespace, prefix }) => !isReserved(namespace ?? "") && prefix !== nodesPlace.service)
+    .filter((grant) => grant.right === "write" && grant.on === "services" && !isOnOwnRecords(grant))
     .map(({ namespace, prefix, isExact }) => ({ namespace, prefix, ...(isExact && { isExact }) }));
+}
+
+function isOnOwnRecords({ on, namespace, prefix }: Grant): boolean {
+  return on === "services" && (isReserved(namespace ?? "") || prefix === nodesPlace.service);
+}
+
+/** A token that writes nothing but nodes belongs to no team. Its one purpose is to report on whole machines. */
+function isMonitor(rights: Rights): boolean {
+  return rights.grants.every((grant) => grant.right !== "write" || isOnOwnRecords(grant));
 }
 
 /** Throws `forbidden` unless the token may replace, report or remove this check of the node. */
@@ -40,15 +49,25 @@ export function mustOwnCheck(call: ConsulCall, node: string, { id, reach }: Chec
       "forbidden",
       `The check ${preview(id)} of the node ${preview(node)} is for services that this token may not write. To add a check of your own, use another id.`,
     );
-  for (const instance of othersOn(call, node))
+  for (const instance of isMonitor(caller.rights) && reaches(reach, anyService) ? [] : othersOn(call, node))
     if (reaches(reach, instance)) caller.must("write", serviceResource(instance));
 }
+
+const anyService = { namespace: "", service: "" };
 
 function overlap(left: Reach, right: Reach): boolean {
   const asGrant = (names: Reach[number]): Grant => ({ right: "write", on: "services", ...names });
   return left
     .map(asGrant)
     .some((one) => right.map(asGrant).some((other) => includes(one, other) || includes(other, one)));
+}
+
+/** The services that an external node is for: those of the team that has described it, while it has any there. */
+export function reachOfNode(call: ConsulCall, name: string): Reach | undefined {
+  const present = nodeRecord(call, name);
+  const { reach } = present === null ? {} : factsOf(present);
+  const isInUse = present !== null && othersOn(call, name).some((one) => reaches(reach, one));
+  return isInUse ? reach : reachOf(call.caller);
 }
 
 /** The part of a catalog registration that consumers see of its node. */
@@ -81,8 +100,10 @@ export function mustDescribeNode(call: ConsulCall, name: string, host: string, g
 
   // Any team may start a service on this machine later, and would get the new address.
   if (hasNewAddress && isIP(name) !== 0) caller.must("write", allServices);
+  // A service on another team's node must not keep that team from changing it.
+  const { reach } = present === null ? {} : factsOf(present);
   for (const instance of othersOn(call, name))
-    if (changesMeta || (hasNewAddress && factsOf(instance).isAtNode))
+    if ((changesMeta && reaches(reach, instance)) || (hasNewAddress && factsOf(instance).isAtNode))
       caller.must("write", serviceResource(instance));
   // Probes follow the address of their node.
   for (const { definition } of host === hostBefore ? [] : (present?.checks ?? []))

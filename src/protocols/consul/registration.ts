@@ -127,7 +127,7 @@ export async function reporterOn(
   return call.caller.unrestricted;
 }
 
-function describedOf(instance: Instance): Described {
+export function describedOf(instance: Instance): Described {
   return { declared: instance.declared, facts: factsOf(instance) };
 }
 
