@@ -328,3 +328,70 @@ export const entry: fc.Arbitrary<RandomEntry> = fc.record({
     { maxLength: 4 },
   ),
 });
+
+const onMachine = fc.constantFrom<InstanceKey>(
+  { ...nodesPlace, id: "h" },
+  { namespace: "default", service: "web", id: "a" },
+  { namespace: "default", service: "web", id: "b" },
+  { namespace: "default", service: "api", id: "a" },
+);
+const unconditional = { incarnation: null, ifRevision: null };
+
+/** Checks without a time of their own end with their machine. */
+const lastingChecks = fc.subarray<CheckDefinition>([
+  { ...tcpCheck, deregisterAfterMs: null },
+  { kind: "ttl", ...unnamed, id: "u", ttlMs: 2_000 },
+]);
+
+const arrival = fc.tuple(onMachine, lastingChecks).map(([name, checks]): Command => {
+  const node = name.id === "h" ? null : "h";
+  const monitoring = { checks: checks.map((definition) => ({ definition })), hasLease: false, node };
+  const fields = { declared: plain(1_000), session: null, ifAbsent: false, ifRevision: null };
+  return { kind: "register", ...name, ...fields, monitoring };
+});
+
+const result = fc
+  .tuple(
+    onMachine,
+    fc.constantFrom("p", "p", "u"),
+    fc.constantFrom("silent", "refused", "critical", "passing"),
+  )
+  .map(([name, check, outcome]): Command => {
+    const reports = [{ ...name, incarnation: null, check, outcome, output: "" }];
+    return { kind: "reportChecks", reports, voters: ["n1"] };
+  });
+
+const departure = onMachine.map((name): Command => ({ kind: "deregister", ...name, incarnation: null }));
+
+const maintenance = fc.boolean().map((drained): Command => ({
+  kind: "patch",
+  ...nodesPlace,
+  id: "h",
+  changes: { drained },
+  ...unconditional,
+}));
+
+/** The services of one machine that dies and returns, over days. `entry` rarely gets that far. */
+export const machineEntry: fc.Arbitrary<RandomEntry> = fc.record({
+  passMs: fc.constantFrom(0, 0, 0, 2_000, 60_000, 3_600_000, 259_200_000),
+  envelopes: fc.array(
+    fc.record({
+      command: fc.oneof(
+        arrival,
+        arrival,
+        result,
+        result,
+        result,
+        departure,
+        maintenance,
+        byKind.expire,
+        command,
+      ),
+      member: fc.constant("n1"),
+      at: fc.nat(1_000),
+      idempotencyKey: fc.constant(null),
+      by: fc.constant("somebody"),
+    }),
+    { minLength: 1, maxLength: 3 },
+  ),
+});

@@ -9,15 +9,19 @@ import { fieldsOf, totalsOf } from "../../src/state/common/record-format.ts";
 import { keyRoots } from "../../src/state/keyspace/model.ts";
 import type { Machine } from "../../src/state/machine/machine.ts";
 import type { HistoryEvent } from "../../src/state/registry/view.ts";
-import { effective } from "../../src/state/registry/model.ts";
+import { effective, nodesPlace } from "../../src/state/registry/model.ts";
 import { isSuspect } from "../../src/state/registry/status.ts";
 import { checkProperty } from "../support/property.ts";
 import { everything, Harness } from "./harness.ts";
-import { entry, type RandomEntry } from "./random-commands.ts";
+import { entry, machineEntry, type RandomEntry } from "./random-commands.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
 
 /** Long enough for things to run out; a failure is shrunk to a short one. */
-const log = fc.array(entry, { minLength: 40, maxLength: 60 });
+const length = { minLength: 40, maxLength: 60 };
+const log = fc.oneof(
+  { weight: 3, arbitrary: fc.array(entry, length) },
+  { weight: 1, arbitrary: fc.array(machineEntry, length) },
+);
 
 function apply(harness: Harness, one: RandomEntry): unknown {
   harness.now += one.passMs;
@@ -237,6 +241,10 @@ test("the random logs reach every kind of change", { timeout }, () => {
     "expired: its connection broke and did not return within its linger time",
     "replaced: registered by another session",
     "replaced: registered with another declaration",
+    "expired: its address went to api/a",
+    'expired: its machine was reaped: TCP check "p" got no response for N hours',
+    'check: TTL check "u" got no response for long, and no longer applies to new instances',
+    "status: its maintenance has ended: nothing has run on the node for an hour",
   ];
   expect(wanted.filter((what) => (seen.get(what) ?? 0) < 3)).toEqual([]);
 });
@@ -247,8 +255,8 @@ function serviceRecords(harness: Harness): number {
 
 function newHistory(harness: Harness, after: number): readonly HistoryEvent[] {
   const query = { id: null, beforeRevision: null, limit: 999 };
-  return ["web", "api"]
-    .flatMap((service) => harness.registry.history("default", service, query))
+  return [{ namespace: "default", service: "web" }, { namespace: "default", service: "api" }, nodesPlace]
+    .flatMap(({ namespace, service }) => harness.registry.history(namespace, service, query))
     .filter(({ revision }) => revision > after);
 }
 
@@ -271,6 +279,7 @@ function checkCounts(registry: Machine, mirror: ReadonlyMap<string, unknown>): v
         draining: count("draining"),
         down: count("down"),
         suspect: instances.filter(isSuspect).length,
+        outOfService: instances.filter(({ override }) => override?.status === "down").length,
       });
       expect(summary.revision).toBeGreaterThanOrEqual(
         Math.max(0, ...instances.map(({ revision }) => revision)),
