@@ -42,8 +42,13 @@ export interface RegistryOptions {
   /** Leave the registry on SIGTERM and SIGINT, finish requests, and end. Default true. */
   readonly deregisterOnExit?: boolean | undefined;
   /**
-   * How long open requests may still take once the process is asked to stop, milliseconds. For up to four fifths of it,
-   * the server also takes new calls from consumers that poll and have not read the drain. Default 25,000.
+   * How long the server still takes new calls once the process is asked to stop, while a consumer that polls has not read
+   * the drain. Milliseconds. Default: a fifth of `shutdownMs`, or 5,000, because Docker kills a process after 10 s.
+   */
+  readonly drainMs?: number | undefined;
+  /**
+   * How long open requests may still take once the process is asked to stop, milliseconds. It includes `drainMs`.
+   * Default: 20,000 more than `drainMs`, which is 25,000.
    */
   readonly shutdownMs?: number | undefined;
   /** The function that sends requests to instances. Default: the global `fetch`. */
@@ -90,6 +95,7 @@ const optionsOf: { readonly [Call in keyof OptionsOf]: Readonly<Record<keyof Opt
     attemptTimeoutMs: true,
     watchIdleMs: true,
     deregisterOnExit: true,
+    drainMs: true,
     shutdownMs: true,
     fetch: true,
   },
@@ -131,6 +137,14 @@ const optionsOf: { readonly [Call in keyof OptionsOf]: Readonly<Record<keyof Opt
   },
   elect: { namespace: true, ttlMs: true, signal: true },
 };
+
+export function shutdownTimes({ drainMs, shutdownMs }: RegistryOptions): {
+  drainMs: number;
+  shutdownMs: number;
+} {
+  shutdownMs ??= (drainMs ?? 5_000) + 20_000;
+  return { drainMs: Math.min(drainMs ?? shutdownMs / 5, shutdownMs), shutdownMs };
+}
 
 /** Throws a RegistryError for the first option that `call` does not have. */
 export function checkOptions<Call extends keyof OptionsOf>(call: Call, given: OptionsOf[Call]): void {

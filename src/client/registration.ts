@@ -72,6 +72,7 @@ export interface RegistrationParts {
   /** Looks up the machine's address. Undefined where the application named one. */
   readonly ownHost: (() => Promise<string>) | undefined;
   /** How long open requests may still take once the process is asked to stop. */
+  readonly drainMs: number;
   readonly shutdownMs: number;
   /** Called with every revision that this registration has written. */
   readonly wrote: (cluster: string, revision: number) => void;
@@ -83,8 +84,6 @@ const regainBounds = { firstMs: 200, maxMs: 10_000 };
 const checkEveryMs = 5_000;
 /** A process that is asked to stop does not wait longer than this for a registry that does not respond. */
 const leaveWithinMs = 3_000;
-/** The share of `shutdownMs` that the wait for consumers that poll may take. The rest is for the last requests. */
-const pollsShare = 0.8;
 
 /** What the client reads of the API's `Polling`. */
 interface Polling {
@@ -233,12 +232,12 @@ export class Registration extends EventEmitter<RegistrationEvents> {
 
   /** Not for users: the process is asked to stop. First callers go elsewhere, then their open requests are finished. */
   async shutDown(): Promise<void> {
-    const { server, cluster, shutdownMs } = this.#parts;
+    const { server, cluster, drainMs, shutdownMs } = this.#parts;
     if (server !== undefined && this.#closing === undefined) {
       endKeepAlive(server);
       const polling = await this.#drain();
       const startedMs = cluster.clock.now();
-      if (polling !== undefined) await this.#awaitPolls(polling, startedMs + shutdownMs * pollsShare);
+      if (polling !== undefined) await this.#awaitPolls(polling, startedMs + drainMs);
       await finishRequests(
         server,
         cluster.clock,
@@ -447,13 +446,14 @@ export class Registration extends EventEmitter<RegistrationEvents> {
       sleep: (ms) => sleep(cluster.clock, ms, this.#stop.signal),
       ask: async () => (last = (await cluster.call<Polling>(call)).body),
     }).catch(() => {});
-    if (last.awaited === 0) return;
+    // An application that has closed the registration does not want to wait.
+    if (last.awaited === 0 || this.#closing !== undefined) return;
     const names = last.consumers
       .slice(0, Math.min(last.awaited, 10))
       .map((one) => `${one.protocol} at ${one.address}`);
     const which = names.length === 0 ? "" : ` (${names.join(", ")})`;
     process.emitWarning(
-      `${this.#text} stops before ${counted(last.awaited, "consumer")} that poll${last.awaited === 1 ? "s has" : " have"} read its drain${which}. To wait longer, raise shutdownMs`,
+      `${this.#text} stops before ${counted(last.awaited, "consumer")} that poll${last.awaited === 1 ? "s has" : " have"} read its drain${which}. To wait longer, raise drainMs`,
       { code: "ROLLCALL_CONSUMERS_BEHIND" },
     );
   }

@@ -14,7 +14,7 @@ import { RegistryError } from "./errors.ts";
 import { addressOf } from "./listening-server.ts";
 import { Members } from "./members.ts";
 import { MemoryRegistry } from "./memory-registry.ts";
-import { checkOptions, type Declaration, type RegistryOptions } from "./options.ts";
+import { checkOptions, shutdownTimes, type Declaration, type RegistryOptions } from "./options.ts";
 import { ownAddress } from "./own-address.ts";
 import { discoverParameters, instancePath, instancesPath, queryString, revisionOf } from "./paths.ts";
 import { Registration } from "./registration.ts";
@@ -176,7 +176,7 @@ export class Registry extends EventEmitter<RegistryEvents> {
         checks,
         load,
         ownHost: namedHost === undefined ? () => this.#ownHost() : undefined,
-        shutdownMs: this.#options.shutdownMs ?? 25_000,
+        ...shutdownTimes(this.#options),
         wrote: (cluster, revision) => this.#wrote(cluster, revision),
         ended: (ended) => this.#ended(this.#registrations, ended),
       },

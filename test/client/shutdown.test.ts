@@ -2,6 +2,7 @@ import { EventEmitter } from "node:events";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { shutdownTimes, type RegistryOptions } from "../../src/client/options.ts";
 import { Shutdown } from "../../src/client/shutdown.ts";
 import { startClient } from "../support/client-registry.ts";
 import { HandClock, settle } from "../support/hand-clock.ts";
@@ -163,9 +164,9 @@ test("an instance with its server tells its callers first, finishes their reques
 });
 
 /** An instance with its server, whose registry reports a Eureka consumer until `consumer.hasRead` is set. */
-async function polledInstance(shutdownMs: number) {
+async function polledInstance(options: RegistryOptions) {
   const signals = new FakeProcess();
-  const { fake, registry } = await startClient(1, { deregisterOnExit: true, shutdownMs }, { signals });
+  const { fake, registry } = await startClient(1, { deregisterOnExit: true, ...options }, { signals });
   const server = createServer((_request, response) => response.end("ok"));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   await registry.register({ service: "echo", id: "e1", server });
@@ -181,11 +182,11 @@ async function polledInstance(shutdownMs: number) {
     const polling = consumer.hasRead ? { remainingMs: 0, awaited: 0, consumers: [] } : behind;
     return { status: 200, body: method === "GET" ? polling : { revision: 2, propagated: true, polling } };
   };
-  return { signals, server, consumer };
+  return { signals, registry, server, consumer };
 }
 
 test("an instance takes calls until a consumer that polls has read its drain", async () => {
-  const { signals, server, consumer } = await polledInstance(600_000);
+  const { signals, server, consumer } = await polledInstance({ drainMs: 600_000 });
   signals.emit("SIGTERM");
   await expect.poll(() => consumer.asked).toBeGreaterThan(2);
   expect(server.listening).toBe(true);
@@ -196,10 +197,33 @@ test("an instance takes calls until a consumer that polls has read its drain", a
 test("an instance stops within shutdownMs, and names the consumer that has not read its drain", async () => {
   const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => warned.mockRestore());
-  const { signals } = await polledInstance(100);
+  const { signals } = await polledInstance({ shutdownMs: 100 });
   signals.emit("SIGTERM");
   await expect.poll(() => signals.ended).toHaveLength(1);
   expect(warned.mock.calls).toEqual([
     [expect.stringContaining("eureka at 10.0.0.9"), { code: "ROLLCALL_CONSUMERS_BEHIND" }],
   ]);
+});
+
+test("an application that closes the registry ends the wait for consumers, and gets no warning", async () => {
+  const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warned.mockRestore());
+  const { signals, registry, consumer } = await polledInstance({ drainMs: 600_000 });
+  signals.emit("SIGTERM");
+  await expect.poll(() => consumer.asked).toBeGreaterThan(1);
+  await registry.close();
+  await expect.poll(() => signals.ended).toHaveLength(1);
+  expect(warned.mock.calls).toEqual([]);
+});
+
+test.for([
+  [{}, { drainMs: 5_000, shutdownMs: 25_000 }],
+  [{ shutdownMs: 8_000 }, { drainMs: 1_600, shutdownMs: 8_000 }],
+  [{ drainMs: 35_000 }, { drainMs: 35_000, shutdownMs: 55_000 }],
+  [
+    { drainMs: 35_000, shutdownMs: 8_000 },
+    { drainMs: 8_000, shutdownMs: 8_000 },
+  ],
+] as const)("with the options %j, a process stops within %j", ([options, times]) => {
+  expect(shutdownTimes(options)).toEqual(times);
 });

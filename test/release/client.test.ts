@@ -62,7 +62,7 @@ const server: ListeningServer = createServer((_, response) => response.end("hell
 const token: Token = async () => "secret";
 const tls: TlsOptions = { ca: "", cert: Buffer.from(""), key: "" };
 const addresses: Addresses = { web: ["http://127.0.0.1:1"], mail: "smtp://127.0.0.1:25" };
-const options: Required<RegistryOptions> = {
+const options: Required<Omit<RegistryOptions, "drainMs">> = {
   servers: ["http://127.0.0.1:7401"],
   addresses,
   savedListsFolder: "lists",

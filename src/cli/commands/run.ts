@@ -28,6 +28,9 @@ interface Options extends DeclarationOptions {
   readonly wait: number;
 }
 
+/** Docker kills a container 10 s after SIGTERM, and the program needs time to stop too. */
+const waitMsDefault = 5_000;
+
 export function define(command: Command): void {
   addDeclarationOptions(
     command.argument("<program...>").usage("--service NAME --port PORT [options] -- PROGRAM [ARGUMENTS]"),
@@ -38,7 +41,7 @@ export function define(command: Command): void {
     .addOption(
       new Option("--wait <time>", "how long to wait for consumers before the program is stopped")
         .argParser(duration)
-        .default(20_000, "20s"),
+        .default(waitMsDefault, "5s"),
     )
     .addHelpText("after", help)
     .action(async ([program = "", ...args]: readonly string[], options: Options) => {
