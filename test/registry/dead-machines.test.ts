@@ -149,6 +149,7 @@ test("the maintenance of a node ends an hour after its last service has left, an
   harness.pass(hour - 1);
   expect(statusOf(harness.find(node))).toBe("draining");
   harness.pass(1);
+  expect(harness.registry.instance(node)).toBeNull();
   harness.ok(onMachine("next"));
   expect(statuses(harness)).toEqual(["next up"]);
 });
@@ -193,5 +194,15 @@ test("a dead service stays when its neighbour at the same port registers again",
   tell(harness, aKey("a"), "tcp", "silent");
   harness.pass(hour);
   harness.ok(onMachine("m", [], "management"));
+  expect(harness.ids()).toEqual(["a"]);
+});
+
+test("a dead service without a port stays when another one without a port registers on its machine", () => {
+  const harness = new Harness();
+  const { declared } = register("", { host, port: 0 });
+  harness.ok({ ...onMachine("a", [tcpCheck({ port: 9_000 })]), declared });
+  tell(harness, aKey("a"), "tcp", "silent");
+  harness.pass(hour);
+  harness.ok({ ...onMachine("w", [], "worker"), declared });
   expect(harness.ids()).toEqual(["a"]);
 });

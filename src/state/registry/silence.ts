@@ -40,7 +40,8 @@ export function addressOf({ host, port }: Pick<Declaration, "host" | "port">): s
 
 /** The address of an instance that only a probe keeps down, so that it would return with any program there. */
 export function deadAddressOf(instance: Instance): string | null {
-  return !instance.hasLease && !isNode(instance) && instance.checks.some(isUnreachable)
-    ? addressOf(instance.declared)
-    : null;
+  const { hasLease, declared, checks } = instance;
+  // Any number of services on one machine may have no port.
+  if (hasLease || isNode(instance) || declared.port === 0) return null;
+  return checks.some(isUnreachable) ? addressOf(declared) : null;
 }

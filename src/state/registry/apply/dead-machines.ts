@@ -136,21 +136,27 @@ function showsLife({ hasLease, lapsed, checks }: Instance): boolean {
   );
 }
 
-/** The lease of a node in maintenance is due. The maintenance ends if nothing on the node has responded meanwhile. */
+/**
+ * The lease of a node in maintenance is due. The maintenance ends if nothing on the node has responded meanwhile. Returns
+ * whether the node is gone.
+ */
 export function reviewMaintenance(context: Context, record: Registration): boolean {
   const { state } = context;
   const { instance } = record;
+  const onIt = state.byNode.on(instance.id);
   const isIdle =
     !showsLife(instance) &&
-    state.byNode
-      .on(instance.id)
-      .every(
-        (one) =>
-          !showsLife(one.instance) &&
-          silentChecks(one, state.now, registryLimits.idleMaintenanceMs).length > 0,
-      );
+    onIt.every(
+      (one) =>
+        !showsLife(one.instance) && silentChecks(one, state.now, registryLimits.idleMaintenanceMs).length > 0,
+    );
   if (instance.drain !== null && isIdle) {
     const reason = "its maintenance has ended: nothing has run on the node for an hour";
+    // Nothing else would ever remove a retired machine that has no checks.
+    if (onIt.length === 0 && instance.checks.length === 0) {
+      removeInstance(context, record, "expired", { type: "expired", reason, mayReturn: false });
+      return true;
+    }
     changeInstance(context, record, { drain: null }, { type: "status", reason });
   }
   state.leases.move(record, state.leaseEnd(record), record.via);
