@@ -19,8 +19,18 @@ const left = (reason: "expired" | "deregistered"): Partial<ServiceJson> => ({
   lastInstance: { id: "a1", reason, at: "2026-12-23T02:48:00Z" },
 });
 
+const nodes = { namespace: "rollcall.consul", name: "nodes" };
+
 test.each<[string, ServiceJson, string, readonly string[]]>([
   ["all are up", service({ total: 2, up: 2 }), "up", []],
+  ["the only Consul node is in maintenance", service({ total: 1, draining: 1 }, nodes), "partial", []],
+  ["the last Consul node was reaped", service({}, { ...nodes, ...left("expired") }), "empty", []],
+  [
+    "the only Consul node fails",
+    service({ total: 1, down: 1 }, nodes),
+    "degraded",
+    ["warning service_degraded Checks fail on 1 Consul node."],
+  ],
   ["one is being replaced", service({ total: 2, up: 1, draining: 1 }), "partial", []],
   ["one is out of service", service({ total: 2, up: 1, down: 1, outOfService: 1 }), "partial", []],
   [

@@ -1,6 +1,6 @@
 /** What is wrong with a service, and what is unusual about its instances. */
 
-import { permanentMark } from "../../base/lib/reserved.ts";
+import { nodesPlace, permanentMark } from "../../base/lib/reserved.ts";
 import type { InstanceJson, ServiceJson } from "../types.ts";
 import { remarksOnChecks } from "./checks.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
@@ -25,12 +25,18 @@ export function failingOf({ down, outOfService = 0 }: ServiceJson["instances"]):
   return down - outOfService;
 }
 
-export function healthOf({ instances, protected: isProtected, lastInstance }: ServiceJson): Health {
+/** Consul's nodes get no calls, and most machines are not among them. The services on a node report what callers lose. */
+function isCalled({ namespace, name }: ServiceJson): boolean {
+  return namespace !== nodesPlace.namespace || name !== nodesPlace.service;
+}
+
+export function healthOf(service: ServiceJson): Health {
+  const { instances, protected: isProtected, lastInstance } = service;
   const { total, up, suspect } = instances;
   const failing = failingOf(instances);
-  if (total === 0) return lastInstance?.reason === "expired" ? "none" : "empty";
-  if (up === 0) return "none";
-  if (failing > 0) return failing >= up ? "failing" : "degraded";
+  if (total === 0) return isCalled(service) && lastInstance?.reason === "expired" ? "none" : "empty";
+  if (isCalled(service) && up === 0) return "none";
+  if (failing > 0) return isCalled(service) && failing >= up ? "failing" : "degraded";
   if (isProtected || suspect > 0) return "suspect";
   return up < total ? "partial" : "up";
 }
@@ -75,13 +81,17 @@ export function problemsOfService(service: ServiceJson, nowMs: number): readonly
     );
   }
   if (health === "failing" || health === "degraded") {
-    problems.push(
-      verdict(`service_${health}`, {
-        ...place,
-        problem: `${title} has ${counted(failingOf(instances), "failing instance")}, and ${up} of ${total} up.`,
-        advice: `See why: ${rollcall} explain ${written}${flag}`,
-      }),
-    );
+    const seeWhy = `See why: ${rollcall} explain ${written}${flag}`;
+    const words = isCalled(service)
+      ? {
+          problem: `${title} has ${counted(failingOf(instances), "failing instance")}, and ${up} of ${total} up.`,
+          advice: seeWhy,
+        }
+      : {
+          problem: `Checks fail on ${counted(failingOf(instances), "Consul node")}.`,
+          advice: `A machine that is gone is removed after 72 hours, or at once by Consul's catalog/deregister. ${seeWhy}`,
+        };
+    problems.push(verdict(`service_${health}`, { ...place, ...words }));
   }
   if (isProtected) {
     problems.push(

@@ -25,3 +25,6 @@ export function givenMetadata({ metadata }: { readonly metadata: Pairs }): Pairs
 export function shownMetadata(metadata: Readonly<Record<string, string>>): Pairs {
   return Object.entries(metadata).filter(([key]) => !isReserved(key) || key === permanentMark[0]);
 }
+
+/** The service whose instances stand for nodes. Their ids are the names of the nodes. */
+export const nodesPlace = { namespace: "rollcall.consul", service: "nodes" } as const;

@@ -3,6 +3,7 @@
  * lease. Limits are in limits.ts.
  */
 
+import { nodesPlace } from "../../base/lib/reserved.ts";
 import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
 import { isFailing, isPending, type Check, type ProbeCheck } from "./checks.ts";
 
@@ -122,8 +123,7 @@ export const plainHealth = {
   inherited: null,
 } as const satisfies Partial<Instance>;
 
-/** The service whose instances stand for nodes. Their ids are the names of the nodes. */
-export const nodesPlace = { namespace: "rollcall.consul", service: "nodes" } as const;
+export { nodesPlace };
 
 export function isNode({ namespace, service }: Omit<InstanceKey, "id">): boolean {
   return namespace === nodesPlace.namespace && service === nodesPlace.service;
