@@ -69,3 +69,17 @@ function hostOf(text: string, usualPort: number): HostAndPort {
 export function httpUrls({ isTls, hosts }: Address): readonly string[] {
   return hosts.map((host) => `${isTls ? "https" : "http"}://${hostAndPort(host)}`);
 }
+
+/** Whether two URLs share a host and port. Any text may be in the first. A registry under two names goes unnoticed. */
+export function isSameRegistry(text: string, url: string): boolean {
+  const own = parseAddress(url);
+  try {
+    const { kind, hosts } = parseAddress(text);
+    return (
+      kind === own.kind && hosts.map(hostAndPort).some((host) => own.hosts.map(hostAndPort).includes(host))
+    );
+  } catch (error) {
+    if (error instanceof LinkError) return false;
+    throw error;
+  }
+}

@@ -28,6 +28,8 @@ export interface LinkedInstance {
   readonly isSuspect?: boolean | undefined;
   /** See `linkMarks.failover`. */
   readonly failoverRank?: number | undefined;
+  /** For a copy in Rollcall: the URL of the registry that has its original. */
+  readonly source?: string | undefined;
 }
 
 export type InstanceEntry = Entry<LinkedInstance>;
@@ -75,7 +77,7 @@ export function foreignMarks(mark: string, digest: string): Metadata {
 export function foreignEntry(id: string, instance: LinkedInstance, mark: string): InstanceEntry {
   const { [linkMarks.origin]: origin, [digestMark]: digest = "", ...metadata } = instance.metadata;
   const value = { ...instance, metadata };
-  return { id, value, owner: ownerOf(origin, mark), digest, version: digestOf(instance) };
+  return { id, value, owner: ownerOf(origin, mark), mark: origin, digest, version: digestOf(instance) };
 }
 
 export function ownerOf(origin: string | undefined, mark: string): Owner {

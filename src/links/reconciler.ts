@@ -176,7 +176,9 @@ export class Reconciler<Value> {
         skipped.push({ id: original.id, why: copy.unsupported });
         continue;
       }
-      const rival = rivalOf(copy.value);
+      // Another link's copy may stand for that very registration, and must not hide its failure.
+      const rival =
+        original.owner === "another link" ? byPlace.get(rules.placeOf(copy.value)) : rivalOf(copy.value);
       const twin = wanted.get(copy.id);
       if (rival !== undefined) rivals.push(rival.id);
       else if (twin === undefined || (!isUp(twin.value) && isUp(copy.value))) wanted.set(copy.id, copy);

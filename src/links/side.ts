@@ -13,6 +13,8 @@ export interface Entry<Value> {
   readonly id: string;
   readonly value: Value;
   readonly owner: Owner;
+  /** For a copy of another link: its mark, where the side can tell. */
+  readonly mark?: string | undefined;
   /** For a copy: the `digest` of the `Copy` that was written. */
   readonly digest: string;
   /** Changes whenever anything else in the entry does. Conditional writes name it. */
@@ -62,6 +64,11 @@ export interface Source<Value> {
   readonly isHome?: boolean;
   /** Reports a list, then changes, until the signal aborts. Rejects when the side fails or stops responding. */
   follow(listener: Listener<Value>, signal: AbortSignal): Promise<void>;
+  /**
+   * The rights that the link lacks at this side, each as a sentence that names the right. For what would otherwise go
+   * unnoticed: a list that is filtered, or a write that is needed only later. It changes nothing.
+   */
+  missingRights?(signal: AbortSignal): Promise<readonly string[]>;
   close(): void;
 }
 

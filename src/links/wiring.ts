@@ -5,7 +5,7 @@ import { Registry } from "../client/registry.ts";
 import type { KeysDirection } from "../api/diagnosis/links.ts";
 import { regionNamespace } from "../base/lib/link-marks.ts";
 import type { Logger } from "../base/observability/logger.ts";
-import { httpUrls, parseAddress } from "./address.ts";
+import { httpUrls, isSameRegistry, parseAddress } from "./address.ts";
 import { Failover } from "./failover.ts";
 import { Flow, Followed, type FlowParts } from "./flow.ts";
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "./instances.ts";
@@ -121,15 +121,20 @@ export class Wiring {
   }
 
   #moveInstances(side: Target<LinkedInstance>): void {
-    const { direction, namespace } = this.#record.settings;
+    const { direction, namespace, url } = this.#record.settings;
     const [home, old] = [this.#home(namespace), this.#follow<LinkedInstance, typeof side>(side)];
     this.old.instances = old;
     // A flow that is switched off still removes the copies that it wrote before.
-    this.#copyInstances("instances in", old, home, (entry) =>
-      direction === "out" ? null : this.#original(entry),
-    );
+    this.#copyInstances("instances in", old, home, (entry) => {
+      const original = direction === "out" ? null : this.#original(entry);
+      return original && { ...original, source: url };
+    });
+    const isFromThere = ({ source }: LinkedInstance): boolean =>
+      source !== undefined && isSameRegistry(source, url);
     this.#copyInstances("instances out", home, old, ({ owner, value }) =>
-      direction !== "in" && owner !== "this link" && this.#isSelected(value.service) ? value : null,
+      direction !== "in" && owner !== "this link" && !isFromThere(value) && this.#isSelected(value.service)
+        ? value
+        : null,
     );
   }
 

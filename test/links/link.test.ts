@@ -229,3 +229,22 @@ test.for([
     await expect.poll(async () => (await statusOf(context))?.report?.failures[0]?.reason).toContain(reason);
   },
 );
+
+test.for([
+  ["the same URL", "127.0.0.1", "/agent/service/deregister/web"],
+  ["another name of the host", "localhost", "/agent/check/fail/service:web"],
+])("the copies of a renamed link never return to their registry, with %s", async ([, host, change]) => {
+  const { home, consul, url, context } = await linkToConsul();
+  await consul.put("/agent/service/register", {
+    Name: "web",
+    Port: 1,
+    Check: { TTL: "1h", Status: "passing" },
+  });
+  const trial = startLink(linkContext(home.url, "trial"), { url });
+  await expect.poll(() => listed(context, "web")).toHaveLength(1);
+  await trial.stop();
+  await consul.put(change!);
+  startLink(context, { url: `consul://${host}:${consul.port}` });
+  await expect.poll(async () => (await statusOf(context))?.state).toBe("in sync");
+  expect((await consul.read("/health/service/web?passing")).body).toEqual([]);
+});

@@ -9,6 +9,8 @@ export const linkMarks = {
   origin: "rollcall-origin",
   /** A digest of the copied fields. Only on copies that a link of this cluster keeps. */
   copy: "rollcall.copy",
+  /** The URL of the registry that has the original, so that no link copies it back there. */
+  source: "rollcall.source",
   /** On instances of another region that this one may fail over to: the rank of that region, from 1. */
   failover: "rollcall.failover",
 } as const;

@@ -94,6 +94,7 @@ export class RollcallSide implements Target<LinkedInstance> {
       [linkMarks.origin]: origin,
       [linkMarks.copy]: digest,
       [linkMarks.failover]: rank,
+      [linkMarks.source]: source,
     } = instance.metadata;
     const value = {
       service,
@@ -109,6 +110,7 @@ export class RollcallSide implements Target<LinkedInstance> {
       status,
       isSuspect: instance.suspect,
       failoverRank: rank === undefined ? undefined : Number(rank),
+      source,
     };
     return {
       id: joinNames(service, id),
@@ -128,7 +130,7 @@ export class RollcallSide implements Target<LinkedInstance> {
   put(puts: readonly Put<LinkedInstance>[], signal: AbortSignal): Promise<readonly Refusal[]> {
     const { namespace, link } = this.#settings;
     const operations = puts.map(({ copy: { value, digest }, present }) => {
-      const { isSuspect: _, failoverRank, tags, metadata, ...fields } = value;
+      const { isSuspect: _, failoverRank, source, tags, metadata, ...fields } = value;
       return {
         op: "register",
         namespace,
@@ -138,6 +140,7 @@ export class RollcallSide implements Target<LinkedInstance> {
           ...metadata,
           [linkMarks.origin]: link,
           [linkMarks.copy]: digest,
+          ...(source !== undefined && { [linkMarks.source]: source }),
           ...(failoverRank !== undefined && { [linkMarks.failover]: String(failoverRank) }),
         },
         ttlMs: copyTtlMs,
