@@ -140,7 +140,7 @@ export class Fleet {
       ...picture.peers[0]!,
       id,
       reachable: !this.dead.has(id),
-      appliedIndex: this.stale.has(id) ? 0 : this.state.registry.revision,
+      appliedIndex: this.stale.has(id) ? 1 : this.state.registry.revision,
     }));
     const raft = { ...picture.raft, membership: { ...picture.raft.membership, voters: this.voters } };
     return { ...picture, raft, peers, quorum: Math.floor(this.voters.length / 2) + 1 };

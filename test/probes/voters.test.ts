@@ -8,6 +8,8 @@ test.each([
   // Alone, n1 would need no confirmation of its timeouts.
   { applied: { n1: 9, n2: 1, n3: 1 }, forMs: 6_000, probing: ["n1", "n2", "n3"] },
   { applied: { n1: 9, n2: 1, n3: 1 }, forMs: 10_000, probing: ["n1"] },
+  // During an election, nobody knows how far the others are.
+  { applied: { n1: 9, n2: 0, n3: 0 }, forMs: 10_000, probing: ["n1", "n2", "n3"] },
 ])(
   "voters that stay behind lose their checks, and later if no quorum is left: $applied for $forMs ms",
   async ({ applied, forMs, probing }) => {

@@ -42,8 +42,11 @@ export class Voters {
     while (applied.length > 1 && nowMs - applied[1]!.atMs >= staleMsMax) applied.shift();
     const within = (behindMs: number): string[] => {
       const dueIndex = applied.findLast(({ atMs }) => nowMs - atMs >= behindMs)?.index ?? 0;
+      // 0 means unknown: the leader is new, or did not respond.
       return up.filter((voter) =>
-        peers.some(({ id, appliedIndex }) => id === voter && appliedIndex >= dueIndex),
+        peers.some(
+          ({ id, appliedIndex }) => id === voter && (appliedIndex === 0 || appliedIndex >= dueIndex),
+        ),
       );
     };
     const current = within(behindMsMax);
