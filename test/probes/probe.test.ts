@@ -102,6 +102,19 @@ test("a refused connection is an explicit failure for every kind", async () => {
     expect(await probe(check, port)).toBe("critical: connection refused");
 });
 
+test("a connection that is closed without a response counts as reset, so that other voters confirm it", async () => {
+  const port = await listen(
+    createServer((socket) =>
+      socket
+        .on("error", () => {})
+        .resume()
+        .end(),
+    ),
+  );
+  for (const check of [httpCheck(), grpcCheck("")])
+    expect(await probe(check, port)).toBe("critical: connection reset");
+});
+
 test("an HTTP check passes with 2xx, warns with 429, and never shows the body", async () => {
   const port = await listen(createHttpServer(byPath));
   const results = await Promise.all(["/204", "/429", "/503"].map((path) => probe(httpCheck({ path }), port)));

@@ -37,7 +37,9 @@ export function servingStatus(socket: Socket, endpoint: Endpoint, service: strin
       .then((bytes) => statuses[healthCheckResponse.decode(bytes).status] ?? "UNKNOWN")
       .catch(() => "UNKNOWN")
       .then((status) => {
-        resolve(code === 0 ? status : code === null ? "response without a status" : `error ${code}`);
+        // A proxy that cannot reach the target closes the connection in this way.
+        if (socket.bytesRead === 0) reject(Object.assign(new Error("no response"), { code: "ECONNRESET" }));
+        else resolve(code === 0 ? status : code === null ? "response without a status" : `error ${code}`);
         session.destroy();
       });
     stream.end(Buffer.concat(frameOf(healthCheckRequest.encode({ service }))));
