@@ -65,6 +65,14 @@ groups:
           summary: "The link {{ $labels.service }} cannot read or write one of its sides, so its copies may be out of date."
           action: "See why: rollcall link status {{ $labels.service }}"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/link_stale"
+      - alert: RollcallLinkIncomplete
+        expr: max by (job, service) (service:rollcall_service_problem:max{code="link_incomplete"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The link {{ $labels.service }} cannot copy everything as it is, so consumers on one side may miss something."
+          action: "See why: rollcall link status {{ $labels.service }}"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/link_incomplete"
       - alert: RollcallMassExpiry
         expr: max by (job) (rollcall_problems{job="rollcall", code="service_protected"}) > 0
         for: 1m

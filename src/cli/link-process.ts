@@ -1,17 +1,17 @@
-/** `rollcall link run`, `reverse` and `remove`: turns options into a link, and its failures into exit statuses. */
+/** `rollcall link run`, `reverse`, `clean` and `remove`: turns options into a link, and its failures into exit statuses. */
 
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { createSecureContext } from "node:tls";
 import { Registry, RegistryError } from "../client/registry.ts";
-import { troublesOf } from "../api/diagnosis/links.ts";
+import { troublesOf, type Link } from "../api/diagnosis/links.ts";
 import { hostAndPort, type HostAndPort } from "../base/lib/host-and-port.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 import { parseAddress } from "../links/address.ts";
 import { LinkError, reasonOf } from "../links/link-error.ts";
 import { LinkProcess } from "../links/link.ts";
-import { dryRun, removeLink } from "../links/operations.ts";
+import { dryRun, removeCopiesOf, removeLink } from "../links/operations.ts";
 import { readRecord, storeKeysDirection, type LinkRecord } from "../links/record.ts";
 import { checkSettings, type LinkSettings } from "../links/settings.ts";
 import type { LinkContext } from "../links/wiring.ts";
@@ -22,10 +22,10 @@ import type { Context } from "./context.ts";
 import { readFirstLine, readPem } from "../base/config/text-file.ts";
 import { cleanToken, tokenRule } from "../base/lib/access-token.ts";
 import { CommandFailure, exitCodeOf, exitCodes } from "./exit-codes.ts";
-import { existingLink } from "./link-status.ts";
+import { ask, existingLink } from "./link-status.ts";
 import { note } from "./output.ts";
 
-interface CredentialOptions {
+export interface CredentialOptions {
   readonly remoteUser?: string;
   readonly remoteSecretFile?: string;
   readonly remoteCaFile?: string;
@@ -118,22 +118,53 @@ export async function reverse(context: Context, name: string, { force = false })
     const { settings, keysDirection } = await storedRecord(registry, name, signal);
     if (settings.keys.length === 0)
       throw new LinkError(`The link ${name} copies no lasting keys: it runs without --keys.`);
-    const flow = link.report?.flows.find((one) => one.name === `keys ${keysDirection}`);
-    const isEqual =
-      flow?.pending === 0 && flow.held + flow.skipped === 0 && link.report?.failures.length === 0;
-    if (!isEqual && !force) {
-      const why = [...troublesOf(link, Date.now()), `See what differs: ${rollcall} link status ${name}`];
+    const doubt = force ? null : await doubtAboutKeys(context, link);
+    if (doubt !== null)
       throw new CommandFailure(
         exitCodes.conflict,
-        `The lasting keys of both sides are not known to be equal. ${why.join(" ")}`,
+        `The lasting keys of both sides are not known to be equal. ${doubt} See more: ${rollcall} link status ${name}`,
       );
-    }
     const reversed = keysDirection === "in" ? "out" : "in";
     await storeKeysDirection(registry, name, reversed, signal);
     const [from, to] = reversed === "out" ? ["this cluster", settings.url] : [settings.url, "this cluster"];
     context.printDone(`Lasting keys are now copied from ${from} to ${to}.`, {
       name,
       keysDirection: reversed,
+    });
+  });
+}
+
+/** Null if the link has just found them equal. */
+async function doubtAboutKeys({ api }: Context, link: Link): Promise<string | null> {
+  // Copying does not matter here: the comparison is newer than the report.
+  if (link.state === "stopped" || link.state === "stale" || link.report?.missingRights?.length)
+    return troublesOf(link, Date.now()).join(" ");
+  if (link.report?.missingRights === null) return "The link has not tested its rights yet.";
+  const answer = await ask(api, link, "comparison");
+  if (typeof answer === "string") return answer;
+  if ("failure" in answer) return `They could not be compared: ${answer.failure}.`;
+  return answer.differences === 0 ? null : `They have ${counted(answer.differences, "difference")}.`;
+}
+
+export async function clean(
+  context: Context,
+  name: string,
+  mark: string,
+  options: CredentialOptions,
+): Promise<void> {
+  const credentials = await credentialsOf(options, (await existingLink(context.api, name)).url);
+  await withLink(context, name, async (link, signal) => {
+    const record = await storedRecord(link.registry, name, signal);
+    const copies = await removeCopiesOf({ ...link, credentials }, record, mark, signal);
+    if (copies === 0)
+      throw new CommandFailure(
+        exitCodes.notFound,
+        `${record.settings.url} has no copies of ${mark}. To list the marks: ${rollcall} link status ${name}`,
+      );
+    context.printDone(`${copies} ${copies === 1 ? "copy" : "copies"} of ${mark} removed.`, {
+      name,
+      mark,
+      copies,
     });
   });
 }

@@ -1,11 +1,21 @@
-/** `rollcall link status`: reads what links have registered of themselves. */
+/** `rollcall link status`: reads what links have registered of themselves, and asks them questions. */
 
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { clock } from "../client/clock.ts";
+import { timeInWords } from "../base/lib/in-words.ts";
 import { parallelMax } from "./many.ts";
 import { inParallel } from "../links/tasks.ts";
-import { instancesPath } from "../client/paths.ts";
+import { instancePath, instancesPath } from "../client/paths.ts";
 import type { ServiceList } from "../client/types.ts";
 import {
+  answerIn,
   linkOf,
+  recordId,
+  remainsInSurvey,
+  type Answers,
+  type Question,
+  type Survey,
   nothingRemains,
   remainsOf,
   troublesOf,
@@ -20,9 +30,48 @@ import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { asText, type Column } from "./output.ts";
 import { allServices } from "./registry.ts";
 
+async function instancesOf(api: Api, name: string): Promise<ServiceList["instances"]> {
+  return (await api.get<ServiceList>(`${instancesPath(linksNamespace, name)}?status=any`)).instances;
+}
+
 async function readLink(api: Api, name: string): Promise<Link | null> {
-  const { instances } = await api.get<ServiceList>(`${instancesPath(linksNamespace, name)}?status=any`);
-  return linkOf(name, instances);
+  return linkOf(name, await instancesOf(api, name));
+}
+
+/** A large ZooKeeper takes a while. */
+const answerMs = 300_000;
+
+/** The answer of the working process, or the reason why there is none. `links/questions.ts` is the other end. */
+export async function ask<Asked extends Question>(
+  api: Api,
+  { name, report }: Link,
+  question: Asked,
+): Promise<NonNullable<Answers[Asked]> | string> {
+  if (report?.missingRights === undefined)
+    return "The link's process is of an earlier release, which cannot look. Restart it with this release.";
+  const path = instancePath({ namespace: linksNamespace, service: name, id: recordId });
+  let asked;
+  try {
+    asked = await api.write<{ revision: number }>("PATCH", path, { metadata: { [question]: randomUUID() } });
+  } catch (error) {
+    if (!(error instanceof CommandFailure) || error.exitCode !== exitCodes.unauthorized) throw error;
+    return `Only a token that may write the link's record can make it look: --write ${linksNamespace}/services=${name}`;
+  }
+  for (const giveUpAt = clock.now() + answerMs; clock.now() < giveUpAt; await sleep(200)) {
+    const instances = await instancesOf(api, name);
+    const answer = answerIn(instances, question);
+    if (answer !== undefined && answer.revision >= asked.revision) return answer;
+    if (!linkOf(name, instances)?.report) return "The link's process has stopped.";
+  }
+  return `The link has not finished looking within ${timeInWords(answerMs)}.`;
+}
+
+/** It reads the whole old registry, so it is asked only when the link knows of nothing else that is left. */
+async function surveyOf(api: Api, link: Link): Promise<Survey | null> {
+  const left = link.report?.left;
+  if (!left || troublesOf(link, Date.now()).length + remainsOf(link).length > 0) return null;
+  const answer = await ask(api, link, "survey");
+  return typeof answer === "string" ? { left, unknown: [answer] } : answer;
 }
 
 export async function existingLink(api: Api, name: string): Promise<Link> {
@@ -55,17 +104,22 @@ export async function showLinks({ api, printTable }: Context): Promise<void> {
   });
 }
 
+const none = { total: 0, items: [] };
+
 export async function showLink({ api, style, printDone }: Context, name: string): Promise<void> {
   const link = await existingLink(api, name);
   const { url, state, standbys, report } = link;
-  const open = [...troublesOf(link, Date.now()), ...remainsOf(link)];
+  const survey = await surveyOf(api, link);
+  const open =
+    survey === null ? [...troublesOf(link, Date.now()), ...remainsOf(link)] : remainsInSurvey(survey);
   const table = <Row>({ total, items: rows }: Sample<Row>, ...columns: Column<Row>[]): string => {
     const more = total > rows.length ? `\nAnd ${total - rows.length} more.` : "";
     return total === 0 ? "" : asText({ rows, columns, json: null }, { ...style, format: "table" }) + more;
   };
   const parts = [`${name}: ${url}, ${state}, ${standbys === 0 ? "no standby" : `${standbys} standing by`}.`];
   if (report !== null) {
-    const { flows, notes, left } = report;
+    const { flows, notes, foreign = none } = report;
+    const left = survey?.left ?? report.left;
     const counts = (["copies", "pending", "held", "skipped"] as const).map((field) => ({
       title: field.toUpperCase(),
       of: (flow: (typeof flows)[number]) => flow[field],
@@ -77,6 +131,14 @@ export async function showLink({ api, style, printDone }: Context, name: string)
         { title: "NOT COPIED AS IT IS", of: ({ id }) => id },
         { title: "WHY", of: ({ why }) => why },
       ),
+      table(
+        foreign,
+        { title: "COPIES OF ANOTHER LINK", of: ([mark]) => mark },
+        { title: "SERVICE", of: ([, service]) => service },
+      ),
+      foreign.total === 0
+        ? ""
+        : `If that link is gone, remove its copies: ${rollcall} link clean ${name} MARK`,
     );
     if (left !== null)
       parts.push(
@@ -85,12 +147,15 @@ export async function showLink({ api, style, printDone }: Context, name: string)
           { title: "SERVICE", of: ([service]) => service },
           { title: "PROVIDERS LEFT", of: ([, count]) => count },
         ),
+        table(left.readers ?? none, { title: "STILL READING", of: (key) => key }),
         table(left.leased, { title: "HELD BY A CLIENT", of: (key) => key }),
         table(left.uncopied, { title: "ONLY AT THE OLD REGISTRY", of: (key) => key }),
       );
   }
   if (open.length > 0) parts.push(open.map((sentence) => `! ${sentence}`).join("\n"));
-  else if (report?.left) parts.push(nothingRemains);
-  printDone(parts.filter((part) => part !== "").join("\n\n"), { ...link, open }, [name]);
+  if (report?.left && survey === null)
+    parts.push("The link looks at the rest of the old registry when these are settled.");
+  if (survey !== null && open.length === 0) parts.push(nothingRemains);
+  printDone(parts.filter((part) => part !== "").join("\n\n"), { ...link, survey, open }, [name]);
   if (open.length > 0) throw new CommandFailure(exitCodes.failed, "");
 }

@@ -7,11 +7,28 @@ import { randomUUID } from "node:crypto";
 import { clock, sleep } from "../client/clock.ts";
 import { RegistryError } from "../client/errors.ts";
 import type { Leadership, Registration } from "../client/registry.ts";
-import { staleMs, stateOf, type KeysDirection, type LinkReport } from "../api/diagnosis/links.ts";
+import { answerQuestions } from "./questions.ts";
+import { missingRights } from "./rights.ts";
+import {
+  isIncomplete,
+  questions,
+  type Answers,
+  staleMs,
+  stateOf,
+  type KeysDirection,
+  type LinkReport,
+} from "../api/diagnosis/links.ts";
 import { linksNamespace } from "../base/lib/link-marks.ts";
 import type { LinkSample } from "../base/observability/link-metrics.ts";
 import { LinkError, reasonOf } from "./link-error.ts";
-import { createRecord, readRecord, recordFor, storeSettings, type LinkRecord } from "./record.ts";
+import {
+  createRecord,
+  readRecord,
+  recordFor,
+  storeSettings,
+  type LinkRecord,
+  type StoredRecord,
+} from "./record.ts";
 import { reportOf } from "./report.ts";
 import type { LinkSettings } from "./settings.ts";
 import { untilFirstEnds } from "./tasks.ts";
@@ -21,6 +38,8 @@ import { Wiring, type LinkContext } from "./wiring.ts";
 export const takeoverMs = 5_000;
 const reportMs = 500;
 const progressMs = 2_000;
+const recordMs = 500;
+const rightsMs = { missing: 3_000, complete: 300_000 };
 
 export class LinkProcess {
   readonly #context: LinkContext;
@@ -28,6 +47,8 @@ export class LinkProcess {
   #wiring: Wiring | null = null;
   #leadership: Leadership | null = null;
   #keysDirection: KeysDirection = "in";
+  #missingRights: readonly string[] | null = null;
+  #answers: Answers = {};
   readonly #epochAtZero = Date.now() - clock.now();
 
   constructor(context: LinkContext, settings: LinkSettings) {
@@ -118,32 +139,60 @@ export class LinkProcess {
 
   async #work(wiring: Wiring, record: LinkRecord, signal: AbortSignal): Promise<void> {
     const { name, registry, logger } = this.#context;
-    const storedDirection = async (over: AbortSignal): Promise<KeysDirection> => {
+    const read = async (over: AbortSignal): Promise<StoredRecord> => {
       const stored = await this.#patiently(over, () => readRecord(registry, name, over));
       if (stored?.mark !== record.mark) throw new LinkError(`The link ${name} was removed.`);
-      return stored.keysDirection;
+      return { ...stored, settings: record.settings };
     };
+    let latest = await read(signal);
+    await this.#patiently(signal, () => storeSettings(registry, name, record, signal));
     const untilReversed = async (over: AbortSignal): Promise<void> => {
-      do await sleep(clock, 1_000, over);
-      while ((await storedDirection(over)) === this.#keysDirection);
+      do {
+        await sleep(clock, recordMs, over);
+        latest = await read(over);
+      } while (latest.keysDirection === this.#keysDirection);
       logger.info({}, "lasting keys were reversed");
     };
-    await storedDirection(signal);
-    await this.#patiently(signal, () => storeSettings(registry, name, record, signal));
-    for (;;) {
-      this.#keysDirection = await storedDirection(signal);
-      const flows = wiring.flows(this.#keysDirection);
-      await untilFirstEnds(signal, [
-        untilReversed,
-        ...flows.map((flow) => (over: AbortSignal) => flow.run(over)),
-      ]);
+    const answering = questions.map(
+      (question) => (over: AbortSignal) =>
+        answerQuestions(
+          question,
+          this.#context,
+          () => latest,
+          (answer) => (this.#answers = { ...this.#answers, ...answer }),
+          over,
+        ),
+    );
+    const copy = async (working: AbortSignal): Promise<void> => {
+      for (;;) {
+        this.#keysDirection = latest.keysDirection;
+        await untilFirstEnds(working, [
+          untilReversed,
+          (over) => this.#testRights(wiring, latest, over),
+          ...wiring.flows(this.#keysDirection).map((flow) => (over: AbortSignal) => flow.run(over)),
+        ]);
+      }
+    };
+    await untilFirstEnds(signal, [copy, ...answering]);
+  }
+
+  /** A right may be granted, or taken away, while the link runs. */
+  async #testRights(wiring: Wiring, record: LinkRecord, signal: AbortSignal): Promise<void> {
+    for (this.#missingRights = null; ;) {
+      const missing = await missingRights(this.#context, wiring, record, signal);
+      signal.throwIfAborted();
+      for (const reason of missing)
+        if (this.#missingRights?.includes(reason) !== true)
+          this.#context.logger.warn({ reason }, "a right is missing");
+      this.#missingRights = missing;
+      await sleep(clock, missing.length > 0 ? rightsMs.missing : rightsMs.complete, signal);
     }
   }
 
   async #report(wiring: Wiring, registration: Registration, signal: AbortSignal): Promise<void> {
     const { logger } = this.#context;
     let registered = "";
-    let [hasBeenInSync, loggedAt] = [false, clock.now()];
+    let [hasBeenInSync, hasBeenIncomplete, loggedAt] = [false, false, clock.now()];
     for (; ; await sleep(clock, reportMs, signal)) {
       const report = this.#leadership && this.#reportOf(wiring);
       const isStale =
@@ -151,16 +200,24 @@ export class LinkProcess {
       const metadata = {
         report: report ? JSON.stringify(report) : "",
         term: String(this.#leadership?.token ?? 0),
+        ...Object.fromEntries(
+          Object.entries(this.#answers).map(([question, answer]) => [question, JSON.stringify(answer)]),
+        ),
       };
-      const change = { status: isStale ? "down" : "up", metadata } as const;
+      const status = isStale ? "down" : report !== null && isIncomplete(report) ? "starting" : "up";
+      const change = { status, metadata } as const;
       if (JSON.stringify(change) === registered) continue;
       if (report !== null && !hasBeenInSync) {
         const sum = (field: "copies" | "pending" | "skipped"): number =>
           report.flows.reduce((all, flow) => all + (flow[field] ?? 0), 0);
         const counts = { copies: sum("copies"), pending: sum("pending"), skipped: sum("skipped") };
-        hasBeenInSync = stateOf(report) === "in sync";
+        const state = stateOf(report);
+        hasBeenInSync = state === "in sync";
         if (hasBeenInSync) logger.info(counts, "in sync");
-        else if (counts.pending > 0 && clock.now() - loggedAt >= progressMs) {
+        else if (state === "incomplete" && !hasBeenIncomplete) {
+          logger.warn(counts, "incomplete");
+          hasBeenIncomplete = true;
+        } else if (counts.pending > 0 && clock.now() - loggedAt >= progressMs) {
           logger.info(counts, "copying");
           loggedAt = clock.now();
         }
@@ -175,7 +232,11 @@ export class LinkProcess {
   }
 
   #reportOf(wiring: Wiring): LinkReport {
-    return reportOf(wiring, this.#keysDirection, (time) => Math.round(this.#epochAtZero + time));
+    return reportOf(
+      wiring,
+      { keysDirection: this.#keysDirection, missingRights: this.#missingRights },
+      (time) => Math.round(this.#epochAtZero + time),
+    );
   }
 
   /** Repeats a call to this cluster until it responds. */

@@ -1,6 +1,5 @@
-/** What is done to a link once: a dry run, and its removal. */
+/** What is done to a link once: a dry run, its removal, and the removal of the copies of another link. */
 
-import { clock, sleep } from "../client/clock.ts";
 import { instancePath, instancesPath, servicePath, type InstanceName } from "../client/paths.ts";
 import type { ServiceList } from "../client/types.ts";
 import { recordId } from "../api/diagnosis/links.ts";
@@ -8,9 +7,10 @@ import { ledgerService, linksNamespace, servicesOfLink } from "../base/lib/link-
 import { secretOf, unlessNoSecret } from "./ledger.ts";
 import { LinkError, reasonOf } from "./link-error.ts";
 import { takeoverMs } from "./link.ts";
-import { recordFor, type LinkRecord } from "./record.ts";
-import type { LinkSettings } from "./settings.ts";
-import { untilFirstEnds } from "./tasks.ts";
+import { whenListed } from "./list-once.ts";
+import { rollcall } from "../base/lib/own-command.ts";
+import { readRecord, recordFor, type LinkRecord } from "./record.ts";
+import { isLinkName, type LinkSettings } from "./settings.ts";
 import { Wiring, type LinkContext } from "./wiring.ts";
 
 export interface Step {
@@ -30,7 +30,7 @@ export async function dryRun(
   const record = await recordFor(context.registry, context.name, settings, signal);
   const wiring = new Wiring(context, record);
   const steps: Step[] = [];
-  await whenListed(wiring, wiring.sides, signal, async () => {
+  await whenListed(wiring.sides, signal, async () => {
     for (const one of wiring.flows(record.keysDirection)) {
       const [flow, plan] = [one.name, await one.preview(signal)];
       if (plan === null) throw new LinkError(`A side of "${flow}" failed while it was read.`);
@@ -44,7 +44,7 @@ export async function dryRun(
     for (const { id, owner, value } of wiring.old.keys?.listing.entries?.values() ?? [])
       if (owner === "original" && value.isLeased && value.provider === null)
         steps.push({ flow: "keys in", action: "skip", id, why: "a client holds it, perhaps as a lock" });
-  });
+  }).finally(() => wiring.close());
   return steps;
 }
 
@@ -58,20 +58,16 @@ export async function removeLink(
   { isHereOnly, signal }: { readonly isHereOnly: boolean; readonly signal: AbortSignal },
 ): Promise<number> {
   const { name, registry } = context;
-  let removed = 0;
+  let removed;
   // So that a process that starts now writes nothing.
   const leadership = await registry.elect(name, { namespace: linksNamespace, ttlMs: takeoverMs, signal });
   try {
     const over = AbortSignal.any([signal, leadership.signal]);
-    const wiring = new Wiring(context, record);
-    const flows = wiring.markedFlows(({ isHome }) => isHome === true || !isHereOnly);
-    const sides = wiring.sides.filter((side) => flows.some(({ target }) => target === side));
-    await whenListed(wiring, sides, over, async () => {
-      for (const flow of flows)
-        removed += await flow.removeCopies(over).catch((error: unknown) => {
-          throw new LinkError(`Not all copies were removed: ${reasonOf(error)}`);
-        });
-    });
+    removed = await removeCopies(
+      new Wiring(context, record),
+      ({ isHome }) => isHome === true || !isHereOnly,
+      over,
+    );
     const path = instancesPath(linksNamespace, ledgerService(name));
     const pages = (
       await registry.call<ServiceList>({ method: "GET", path, query: "?consistency=linearizable", signal })
@@ -91,29 +87,36 @@ export async function removeLink(
   return removed;
 }
 
-/** Follows these sides, and runs `work` once all are listed. Rejects if one fails before. Closes the wiring. */
-async function whenListed(
-  wiring: Wiring,
-  sides: Wiring["sides"],
+/** Removes the copies that another link has left at the other registry. Returns their number. */
+export async function removeCopiesOf(
+  context: LinkContext,
+  record: LinkRecord,
+  mark: string,
   signal: AbortSignal,
-  work: () => Promise<void>,
-): Promise<void> {
-  const workWhenListed = async (over: AbortSignal): Promise<void> => {
-    // The attempts go through the hosts of a URL.
-    const givenUpAt = clock.now() + 5_000;
-    for (; sides.some(({ listing }) => listing.outage !== null); await sleep(clock, 20, over)) {
-      const failed = sides.find(({ listing, wasTried }) => wasTried && listing.outage !== null);
-      if (failed !== undefined && clock.now() > givenUpAt)
-        throw new LinkError(`${failed.side.name} cannot be read: ${failed.listing.outage?.reason}`);
-    }
-    await work();
-  };
-  try {
-    await untilFirstEnds(signal, [
-      workWhenListed,
-      ...sides.map((side) => (over: AbortSignal) => side.follow(over)),
-    ]);
-  } finally {
-    wiring.close();
-  }
+): Promise<number> {
+  const [name = ""] = mark.split("@");
+  const { registry } = context;
+  const own = isLinkName(name) ? await readRecord(registry, name, signal) : null;
+  if (own?.mark === mark)
+    throw new LinkError(
+      `${mark} is the link ${name} of this cluster. Stop it, and run: ${rollcall} link remove ${name}`,
+    );
+  return removeCopies(new Wiring(context, { ...record, mark }), ({ isHome }) => isHome !== true, signal);
+}
+
+async function removeCopies(
+  wiring: Wiring,
+  isIncluded: Parameters<Wiring["markedFlows"]>[0],
+  signal: AbortSignal,
+): Promise<number> {
+  let removed = 0;
+  const flows = wiring.markedFlows(isIncluded);
+  const sides = wiring.sides.filter((side) => flows.some(({ target }) => target === side));
+  await whenListed(sides, signal, async () => {
+    for (const flow of flows)
+      removed += await flow.removeCopies(signal).catch((error: unknown) => {
+        throw new LinkError(`Not all copies were removed: ${reasonOf(error)}`);
+      });
+  }).finally(() => wiring.close());
+  return removed;
 }

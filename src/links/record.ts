@@ -8,7 +8,7 @@ import { RegistryError } from "../client/errors.ts";
 import { instancePath, servicesPath } from "../client/paths.ts";
 import type { Registry } from "../client/registry.ts";
 import type { DeclarationChange } from "../client/types.ts";
-import { recordId, type KeysDirection } from "../api/diagnosis/links.ts";
+import { recordId, type KeysDirection, type Question } from "../api/diagnosis/links.ts";
 import { linksNamespace } from "../base/lib/link-marks.ts";
 import { parseAddress } from "./address.ts";
 import { LinkError } from "./link-error.ts";
@@ -22,6 +22,12 @@ export interface LinkRecord {
   readonly keysDirection: KeysDirection;
   /** Whether it has ever exported to Kubernetes, so that there may be Services to remove. */
   readonly hasExported: boolean;
+}
+
+export interface StoredRecord extends LinkRecord {
+  readonly revision: number;
+  /** A text that changes whenever the question is asked. Empty if it never was. See `questions.ts`. */
+  readonly questions: Readonly<Record<Question, string>>;
 }
 
 const dayMs = 86_400_000;
@@ -71,15 +77,17 @@ export async function readRecord(
   registry: Registry,
   name: string,
   signal: AbortSignal,
-): Promise<LinkRecord | null> {
+): Promise<StoredRecord | null> {
   try {
     const place = { namespace: linksNamespace, service: name, id: recordId };
-    const { metadata } = await registry.instance(place, { consistency: "linearizable", signal });
+    const { metadata, revision } = await registry.instance(place, { consistency: "linearizable", signal });
     return {
       settings: { ...defaultSettings, ...(JSON.parse(metadata["settings"] ?? "") as LinkSettings) },
       mark: metadata["mark"] ?? "",
       keysDirection: metadata["keysDirection"] === "out" ? "out" : "in",
       hasExported: metadata["hasExported"] === "true",
+      revision,
+      questions: { survey: metadata["survey"] ?? "", comparison: metadata["comparison"] ?? "" },
     };
   } catch (error) {
     if (error instanceof RegistryError && error.status === 404) return null;

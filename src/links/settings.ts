@@ -53,6 +53,11 @@ export const defaultSettings = {
 
 /** The name is also that of a region in DNS. */
 const linkName = /^[a-z](?:[a-z0-9-]{0,30}[a-z0-9])?$/;
+
+export function isLinkName(text: string): boolean {
+  return linkName.test(text);
+}
+
 const kubernetesName = /^[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
 const withKeys: readonly Kind[] = ["consul", "nacos", "etcd", "zookeeper"];

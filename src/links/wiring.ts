@@ -141,7 +141,11 @@ export class Wiring {
   #moveKeys(open: (remote: Remote, isHome: boolean) => Target<Key>): void {
     const { settings } = this.#record;
     const { name, registry, token, logger } = this.#context;
-    if (settings.gateway === null) return;
+    if (settings.gateway === null) {
+      // Only a survey has keys without a gateway.
+      if (settings.keys.length > 0) this.old.keys = this.#follow<Key, Target<Key>>(open(this.#remote, false));
+      return;
+    }
     const { kind } = this.#remote.address;
     const given = parseAddress(settings.gateway);
     const address = kind === "nacos" ? { ...given, path: given.path || settings.namespace } : given;

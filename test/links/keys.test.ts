@@ -182,7 +182,7 @@ test("only the tokens that may write a link's records get its secret, and the se
   const [url, gateway] = [`consul://127.0.0.1:${old.port}`, `consul://127.0.0.1:${home.port}`];
   await old.ask("PUT", "/kv/shop/color", "blue");
   const context = linkContext(home.url, "old", { token: "link" });
-  const link = startLink(context, { url, gateway, keys: ["shop/"] });
+  const link = startLink(context, { url, gateway, keys: ["shop/"], services: ["shop-*"] });
   await expect.poll(async () => (await statusOf(context))?.state).toBe("in sync");
   const secret = home.member.registry.instance(secretOf("old"))!.declared.tags[0]!;
   const namespace = `${home.url}/v1/namespaces/rollcall.link-secrets`;

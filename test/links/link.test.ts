@@ -189,8 +189,8 @@ test("in a pattern, only the star is special", () => {
 });
 
 test("a link is diagnosed from the counts of its service, and its election is no empty service", () => {
-  const codes = (name: string, total: number, down = 0): readonly string[] => {
-    const instances = { total, up: total - down, down, starting: 0, draining: 0, suspect: 0 };
+  const codes = (name: string, total: number, down = 0, starting = 0): readonly string[] => {
+    const instances = { total, up: total - down - starting, down, starting, draining: 0, suspect: 0 };
     const lastInstance = { id: "leader", reason: "expired", at: new Date(0).toISOString() } as const;
     const service = {
       namespace: "rollcall.links",
@@ -202,12 +202,13 @@ test("a link is diagnosed from the counts of its service, and its election is no
     };
     return problemsOfService(service, 0).map(({ code }) => code);
   };
-  expect([codes("old", 3), codes("old", 3, 1), codes("old", 1), codes("old:leader", 0)]).toEqual([
-    [],
-    ["link_stale"],
-    ["link_stopped"],
-    [],
-  ]);
+  expect([
+    codes("old", 3),
+    codes("old", 3, 1),
+    codes("old", 3, 0, 1),
+    codes("old", 1),
+    codes("old:leader", 0),
+  ]).toEqual([[], ["link_stale"], ["link_incomplete"], ["link_stopped"], []]);
 });
 
 test.for([

@@ -9,7 +9,7 @@ export type KeysDirection = "in" | "out";
 
 /** The id of the instance that holds a link's settings. */
 export const recordId = "settings";
-/** A link that could not read or write for this long is stale, and registers itself as down. */
+/** A link that could not read or write for this long is stale, and registers itself as down. An incomplete one is starting. */
 export const staleMs = 30_000;
 
 /** A list that may be cut short. */
@@ -35,24 +35,52 @@ export interface LinkReport {
   readonly flows: readonly FlowReport[];
   /** What was skipped, held or copied in part. */
   readonly notes: Sample<{ readonly id: string; readonly why: string }>;
-  /** What is still at the old registry. Null for Kubernetes and regions. */
-  readonly left: {
-    readonly providers: number;
-    readonly services: Sample<readonly [name: string, providers: number]>;
-    /** Keys with a lease or session that announce no provider: locks, elections, consumers. */
-    readonly leased: Sample<string>;
-    /** Lasting keys that this cluster lacks, among those that the link sees. */
-    readonly uncopied: Sample<string>;
-    /** Null if lasting keys are not copied. */
-    readonly keysDirection: KeysDirection | null;
-  } | null;
+  /** What is still at the old registry, as far as the link follows it. Null for Kubernetes and regions. */
+  readonly left: (Remains & { readonly keysDirection: KeysDirection | null }) | null;
+  /** Sentences. Null until they are tested. An earlier release tests none, and answers no questions. */
+  readonly missingRights?: readonly string[] | null;
+  /** The services at the other registry that have copies of other links, with the marks of those links. */
+  readonly foreign?: Sample<readonly [mark: string, service: string]>;
 }
+
+export interface Remains {
+  readonly providers: number;
+  readonly services: Sample<readonly [name: string, providers: number]>;
+  /** Sessions, and keys with a lease or session that announce no provider: locks and elections. */
+  readonly leased: Sample<string>;
+  /** Consumers that announce themselves. */
+  readonly readers?: Sample<string>;
+  /** Lasting keys that this cluster lacks. */
+  readonly uncopied: Sample<string>;
+}
+
+/** The whole old registry. `unknown`: what could not be seen, in sentences. */
+export interface Survey {
+  readonly left: Remains;
+  readonly unknown: readonly string[];
+}
+
+/** The lasting keys of both sides. */
+export type Comparison = { readonly differences: number } | { readonly failure: string };
+
+/** The last answers of the working process. `revision`: of the record that had the question. */
+export interface Answers {
+  readonly survey?: Survey & { readonly revision: number };
+  readonly comparison?: Comparison & { readonly revision: number };
+}
+
+/** Each is a field in the metadata of the record, and its answer has the same name in that of the process. */
+export const questions = ["survey", "comparison"] as const;
+export type Question = (typeof questions)[number];
 
 export interface Link {
   readonly name: string;
   readonly url: string;
-  /** `copying`: it has differences to write. `stale`: it cannot read or write a side. */
-  readonly state: "in sync" | "copying" | "stale" | "stopped";
+  /**
+   * `copying`: it has differences to write. `incomplete`: it lacks a right, or something cannot be copied as it is.
+   * `stale`: it cannot read or write a side.
+   */
+  readonly state: "in sync" | "copying" | "incomplete" | "stale" | "stopped";
   readonly standbys: number;
   /** Null while no process works. */
   readonly report: LinkReport | null;
@@ -68,19 +96,29 @@ export function linkOf(name: string, instances: readonly Registered[]): Link | n
   const record = instances.find(({ id }) => id === recordId);
   if (record === undefined) return null;
   const processes = instances.filter((one) => one !== record);
-  // A killed process stays listed for a moment beside its successor.
-  const reporting = processes.filter(({ metadata }) => metadata["report"]);
-  const [working] = reporting.toSorted(
-    (left, right) => Number(right.metadata["term"]) - Number(left.metadata["term"]),
-  );
-  const report = parsed(working?.metadata["report"]);
+  const report = parsed(workingOf(processes)?.metadata["report"]);
   return {
     name,
     url: record.metadata["url"] ?? "",
     state: stateOf(report),
-    standbys: processes.length - reporting.length,
+    standbys: processes.filter(({ metadata }) => !metadata["report"]).length,
     report,
   };
+}
+
+/** A killed process stays listed for a moment beside its successor. */
+function workingOf(instances: readonly Registered[]): Registered | undefined {
+  return instances
+    .filter(({ metadata }) => metadata["report"])
+    .sort((left, right) => Number(right.metadata["term"]) - Number(left.metadata["term"]))[0];
+}
+
+export function answerIn<Asked extends Question>(
+  instances: readonly Registered[],
+  question: Asked,
+): Answers[Asked] | undefined {
+  const text = workingOf(instances)?.metadata[question];
+  return text ? (JSON.parse(text) as Answers[Asked]) : undefined;
 }
 
 function parsed(text: string | undefined): LinkReport | null {
@@ -95,7 +133,13 @@ function parsed(text: string | undefined): LinkReport | null {
 export function stateOf(report: LinkReport | null): Link["state"] {
   if (report === null) return "stopped";
   if (report.failures.length > 0) return "stale";
-  return report.flows.every(({ pending }) => pending === 0) ? "in sync" : "copying";
+  if (report.missingRights === null || report.flows.some(({ pending }) => pending !== 0)) return "copying";
+  return isIncomplete(report) ? "incomplete" : "in sync";
+}
+
+/** Copies that are held do not count: they go by themselves. */
+export function isIncomplete({ missingRights, notes, flows }: LinkReport): boolean {
+  return Boolean(missingRights?.length) || notes.total > flows.reduce((sum, { held }) => sum + held, 0);
 }
 
 /** Why the link does not do its work now, in sentences. */
@@ -105,33 +149,53 @@ export function troublesOf({ state, report }: Link, nowMs: number): readonly str
     ({ name, since, reason }) =>
       `${name} has failed for ${timeInWords(Math.max(0, nowMs - since))}: ${reason}`,
   );
-  return state === "copying" ? ["The link is still copying."] : failures;
+  if (state === "stale") return failures;
+  const { missingRights = [] } = report;
+  // After a move, it no longer matters what the copies at the old registry lack.
+  const isOpen = report.left === null && state === "incomplete" && missingRights?.length === 0;
+  return [
+    ...(missingRights ?? []),
+    ...(state === "copying" ? ["The link is still copying."] : []),
+    ...(isOpen ? ["Not everything is copied as it is."] : []),
+  ];
 }
 
-/** What still depends on the old registry, in sentences. It can be switched off when this and `troublesOf` are empty. */
+/** What still depends on the old registry, as far as the link follows it, in sentences. */
 export function remainsOf({ name, report }: Link): readonly string[] {
   if (report?.left == null) return [];
-  const { providers, services, leased, uncopied, keysDirection } = report.left;
   const sum = (field: "held" | "skipped", way: string): number =>
     report.flows.filter((flow) => flow.name.endsWith(way)).reduce((total, flow) => total + flow[field], 0);
   const [held, skipped] = [sum("held", " in"), sum("skipped", "keys in") + sum("skipped", "keys out")];
   return [
-    providers > 0 &&
-      `Still registered there: ${counted(providers, "provider")} of ${counted(services.total, "service")}.`,
+    ...remainsInWords(report.left),
     held > 0 && `Missing from a doubtful list, and perhaps still there: ${counted(held, "original")}.`,
-    leased.total > 0 &&
-      `Held by clients there, perhaps as locks: ${counted(leased.total, "key")}. Move their users together.`,
-    uncopied.total > 0 &&
-      `Only there: ${counted(uncopied.total, "lasting key")}. Copy them with --keys, or delete them.`,
     skipped > 0 && `Not equal on both sides: ${counted(skipped, "lasting key")}.`,
-    keysDirection === "in" &&
+    report.left.keysDirection === "in" &&
       `Lasting keys are still written there. Pause their writers, then run: ${rollcall} link reverse ${name}`,
   ].filter((sentence) => sentence !== false);
 }
 
-/** When nothing remains. No registry tells a link who reads from it. */
+function remainsInWords({ providers, services, leased, readers, uncopied }: Remains): readonly string[] {
+  const consumers = readers?.total ?? 0;
+  return [
+    providers > 0 &&
+      `Still registered there: ${counted(providers, "provider")} of ${counted(services.total, "service")}.`,
+    consumers > 0 && `Still reading there: ${counted(consumers, "consumer")}. They can move one by one.`,
+    leased.total > 0 &&
+      `Held by clients there, perhaps as locks: ${leased.total} ${leased.total === 1 ? "key or session" : "keys or sessions"}. Move their users together.`,
+    uncopied.total > 0 &&
+      `Only there: ${counted(uncopied.total, "lasting key")}. Copy them with --keys, or delete them.`,
+  ].filter((sentence) => sentence !== false);
+}
+
+/** The old registry can be switched off when this, `troublesOf` and `remainsOf` are empty. */
+export function remainsInSurvey({ left, unknown }: Survey): readonly string[] {
+  return [...remainsInWords(left), ...unknown.map((what) => `Not known: ${what}`)];
+}
+
+/** After a survey that has found nothing. No registry tells a link who reads from it. */
 export const nothingRemains =
-  "No provider is left at the old registry, so it can be switched off. The link cannot see its readers, or keys outside its prefixes: check these first.";
+  "No provider, lock or uncopied key is left at the old registry, so it can be switched off. The link cannot see its readers: check these first.";
 
 /** For a service in the namespace of links. Its counts are enough, so every member can judge. */
 export function problemsOfLink({
@@ -141,7 +205,7 @@ export function problemsOfLink({
 }: {
   readonly namespace: string;
   readonly name: string;
-  readonly instances: Readonly<Record<"total" | "down", number>>;
+  readonly instances: Readonly<Record<"total" | "down" | "starting", number>>;
 }): readonly Verdict[] {
   // The other services there hold a link's election and its ledger.
   if (service.includes(":") || instances.total === 0) return [];
@@ -158,7 +222,12 @@ export function problemsOfLink({
       }),
     ];
   }
-  if (instances.down === 0) return [];
-  const problem = `The link ${name} cannot read or write one of its sides, so its copies may be out of date.`;
-  return [verdict("link_stale", { ...place, problem, advice: `See why: ${rollcall} link status ${name}` })];
+  const advice = `See why: ${rollcall} link status ${name}`;
+  if (instances.down > 0) {
+    const problem = `The link ${name} cannot read or write one of its sides, so its copies may be out of date.`;
+    return [verdict("link_stale", { ...place, problem, advice })];
+  }
+  if (instances.starting === 0) return [];
+  const problem = `The link ${name} cannot copy everything as it is, so consumers on one side may miss something.`;
+  return [verdict("link_incomplete", { ...place, problem, advice })];
 }

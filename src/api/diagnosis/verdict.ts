@@ -59,6 +59,7 @@ export const codes = {
   // a link
   link_stopped: "critical",
   link_stale: "warning",
+  link_incomplete: "warning",
 } as const satisfies Record<string, Severity>;
 export type Code = keyof typeof codes;
 

@@ -4,7 +4,7 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { defaultSettings } from "../../links/settings.ts";
 import { collect, duration, numberBetween } from "../arguments.ts";
 import { contextOf } from "../context.ts";
-import type { RemoveOptions, RunOptions } from "../link-process.ts";
+import type { CredentialOptions, RemoveOptions, RunOptions } from "../link-process.ts";
 import { showLink, showLinks } from "../link-status.ts";
 
 /** Loads the adapters, which `link status` does not need. */
@@ -73,7 +73,7 @@ export function define(link: Command): void {
     .description("lists the links, or says what is left at the old registry of one")
     .addHelpText(
       "after",
-      "\nWith a name, the exit status is 0 if the link is in sync and nothing is left at the old registry.",
+      "\nWith a name, the exit status is 0 if the link is in sync, and has just found nothing left in the whole old registry.",
     )
     .action((name: string | undefined) =>
       name === undefined ? showLinks(contextOf(status)) : showLink(contextOf(status), name),
@@ -97,6 +97,16 @@ export function define(link: Command): void {
       (await processes()).remove(contextOf(remove), name, options),
     );
   addCredentials(remove);
+
+  const clean = link
+    .command("clean")
+    .argument("<name>")
+    .argument("<mark>", "of the other link, as link status shows it")
+    .description("removes the copies that a link of an earlier cluster has left at this link's registry")
+    .action(async (name: string, mark: string, options: CredentialOptions) =>
+      (await processes()).clean(contextOf(clean), name, mark, options),
+    );
+  addCredentials(clean);
 }
 
 function addCredentials(command: Command): void {

@@ -1,14 +1,7 @@
 /** The links to other registries and regions, and what is left at an old registry: `rollcall link status`. */
 
 import type { Json } from "../../api/types.ts";
-import {
-  linkOf,
-  nothingRemains,
-  remainsOf,
-  troublesOf,
-  type Link,
-  type Sample,
-} from "../../api/diagnosis/links.ts";
+import { linkOf, remainsOf, troublesOf, type Link, type Sample } from "../../api/diagnosis/links.ts";
 import { linksNamespace } from "../../base/lib/link-marks.ts";
 import type { App } from "../app.ts";
 import { Mark } from "../marks.tsx";
@@ -18,7 +11,13 @@ import { useResponse } from "../use-response.ts";
 const servicesPath = `/v1/namespaces/${linksNamespace}/services`;
 const askEveryMs = 2_000;
 
-const signs = { "in sync": "up", copying: "starting", stale: "suspect", stopped: "gone" } as const;
+const signs = {
+  "in sync": "up",
+  copying: "starting",
+  incomplete: "suspect",
+  stale: "suspect",
+  stopped: "gone",
+} as const;
 
 /** Null while unknown, and for a token that cannot read them. */
 export function useLinkNames(app: App, everyMs = askEveryMs): readonly string[] | null {
@@ -74,18 +73,31 @@ function LinkSection({ name }: { readonly name: string }) {
           <p>{sentence}</p>
         </div>
       ))}
-      {open.length === 0 && report?.left && <p>{nothingRemains}</p>}
+      {open.length === 0 && report?.left && (
+        <p>
+          Nothing that the link follows is left at the old registry. To look at the whole registry, run{" "}
+          <code>rollcall link status {name}</code>.
+        </p>
+      )}
       {report && <Details report={report} />}
     </section>
   );
 }
 
-function Details({ report: { flows, notes, left } }: { readonly report: NonNullable<Link["report"]> }) {
+function Details({
+  report: { flows, notes, left, foreign },
+}: {
+  readonly report: NonNullable<Link["report"]>;
+}) {
   return (
     <>
       {left && <Table titles={["Service", "Providers left"]} sample={left.services} cells={(row) => row} />}
       {left && <Table titles={["Held by a client"]} sample={left.leased} cells={(key) => [key]} />}
       {left && <Table titles={["Only at the old registry"]} sample={left.uncopied} cells={(key) => [key]} />}
+      {left?.readers && <Table titles={["Still reading"]} sample={left.readers} cells={(key) => [key]} />}
+      {foreign && (
+        <Table titles={["Copies of another link", "Service"]} sample={foreign} cells={(row) => row} />
+      )}
       <Table titles={["Not copied as it is", "Why"]} sample={notes} cells={({ id, why }) => [id, why]} />
       <Table
         titles={["Flow", "Copies", "Pending", "Held", "Skipped"]}

@@ -20,6 +20,10 @@ const metaPairsMax = 62;
 const metaValueBytesMax = 512;
 const metaKey = /^(?!consul-)[\w-]{1,128}$/;
 
+export function consulNodeOf(mark: string): string {
+  return `rollcall-${mark.replaceAll(/[^A-Za-z0-9-]/g, "-")}`;
+}
+
 export class ConsulSide implements Target<LinkedInstance> {
   readonly name = "consul";
   readonly #api: ConsulApi;
@@ -30,7 +34,7 @@ export class ConsulSide implements Target<LinkedInstance> {
   constructor(remote: Remote, mark: string) {
     this.#api = new ConsulApi(remote);
     this.#mark = mark;
-    this.#node = `rollcall-${mark.replaceAll(/[^A-Za-z0-9-]/g, "-")}`;
+    this.#node = consulNodeOf(mark);
   }
 
   follow(listener: Listener<LinkedInstance>, signal: AbortSignal): Promise<void> {

@@ -20,7 +20,7 @@ export class NacosApi {
     this.#http = new RemoteHttp(remote);
   }
 
-  /** `below`: the path below `/nacos/v1`. Parameters go into a form for POST, and into the query otherwise. */
+  /** `below`: the path below `/nacos/v1`, or a whole path. Parameters go into a form for POST, and into the query otherwise. */
   async ask(
     method: NonNullable<Request["method"]>,
     below: string,
@@ -28,7 +28,7 @@ export class NacosApi {
     { signal, headers }: Pick<Request, "signal" | "headers">,
   ): Promise<[Request, MemberResponse]> {
     const form = new URLSearchParams(parameters);
-    const path = `/nacos/v1/${below}`;
+    const path = below.startsWith("/") ? below : `/nacos/v1/${below}`;
     const request = {
       method,
       ...(method === "POST" ? { path, body: form } : { path: `${path}?${form.toString()}` }),

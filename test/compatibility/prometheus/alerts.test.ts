@@ -101,6 +101,7 @@ test.for<[string, Record<string, string>, readonly string[]]>([
   ["a token expires", { [problem("n1", "token_expires")]: steady(1) }, ["RollcallTokenExpires"]],
   ["a link has stopped", { [ofService("n1", "link_stopped")]: steady(1) }, ["RollcallLinkStopped"]],
   ["a link is stale", { [ofService("n1", "link_stale")]: steady(1) }, ["RollcallLinkStale"]],
+  ["a link is incomplete", { [ofService("n1", "link_incomplete")]: steady(1) }, ["RollcallLinkIncomplete"]],
   ["a disk is slow", { [problem("n1", "disk_slow", "n2")]: steady(1) }, ["RollcallDiskSlow"]],
   ["a member is busy", { [problem("n1", "member_slow", "n2")]: steady(1) }, ["RollcallMemberSlow"]],
   [

@@ -1,0 +1,166 @@
+/**
+ * Tests the rights of a link without changing anything. Consul and Rollcall leave out of their lists what a token may
+ * not read, so a link with too few rights would copy a part, and call it all.
+ */
+
+import { z } from "zod";
+import type { Json } from "../api/types.ts";
+import { coversName, parseGrants, selectorOf, type Grant } from "../base/lib/access-token.ts";
+import { linkSessionsPath, regionNamespace } from "../base/lib/link-marks.ts";
+import { parseAddress } from "./address.ts";
+import { reasonOf } from "./link-error.ts";
+import type { LinkRecord } from "./record.ts";
+import { bodyOf } from "./remote.ts";
+import type { LinkSettings } from "./settings.ts";
+import { ConsulApi } from "./sides/consul-api.ts";
+import { consulNodeOf } from "./sides/consul.ts";
+import type { LinkContext, Wiring } from "./wiring.ts";
+
+/** One sentence for each right that is missing, or that could not be tested. */
+export async function missingRights(
+  context: LinkContext,
+  wiring: Wiring,
+  record: LinkRecord,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const tests = [
+    { name: "this cluster", test: () => missingHere(context, record.settings, signal) },
+    { name: "Consul", test: () => missingAtConsul(context, record, signal) },
+    ...wiring.sides
+      .filter(({ side }) => side.isHome !== true)
+      .map(({ side }) => ({ name: side.name, test: async () => (await side.missingRights?.(signal)) ?? [] })),
+  ];
+  const results = tests.map(({ name, test }) =>
+    test().catch((error: unknown) => [
+      `The link's rights at ${name} could not be tested: ${reasonOf(error)}`,
+    ]),
+  );
+  return (await Promise.all(results)).flat();
+}
+
+/** The beginnings of the names of the services that a link copies. `isExact`: the whole name. */
+function selectedServices({ services }: LinkSettings): readonly { prefix: string; isExact?: true }[] {
+  if (services.length === 0) return [{ prefix: "" }];
+  return services.map((pattern) =>
+    pattern.includes("*")
+      ? { prefix: pattern.slice(0, pattern.indexOf("*")) }
+      : { prefix: pattern, isExact: true },
+  );
+}
+
+async function missingHere({ name, registry }: LinkContext, settings: LinkSettings, signal: AbortSignal) {
+  const { body } = await registry.call<Json<"caller">>({ method: "GET", path: "/v1/whoami", signal });
+  const grants = parseGrants(body.grants);
+  // Members of the first releases name no grants.
+  if (grants === null) return [];
+  const isGranted = (need: Grant): boolean =>
+    grants.some(
+      (grant) =>
+        grant.right === need.right &&
+        grant.on === need.on &&
+        (grant.namespace ?? need.namespace) === need.namespace &&
+        coversName(grant, { name: need.prefix, isPrefix: !need.isExact }),
+    );
+  return needsHere(name, settings)
+    .filter((need) => !isGranted(need))
+    .map((need) => `The link's token for this cluster lacks the grant: --${need.right} ${selectorOf(need)}`);
+}
+
+/** Refused writes of instances show at once, and only for the services that exist. So they are not among these. */
+function needsHere(name: string, settings: LinkSettings): readonly Grant[] {
+  const { kind } = parseAddress(settings.url);
+  const { namespace, direction, keys, prefixes, exports } = settings;
+  const reading = (names: Pick<Grant, "prefix" | "isExact">, of = namespace): Grant => ({
+    right: "read",
+    on: "services",
+    namespace: of,
+    ...names,
+  });
+  const onKeys = (right: Grant["right"], prefix: string): Grant => {
+    // A ZooKeeper prefix is a whole path. Grants have no first slash.
+    const whole = kind === "zookeeper" && prefix !== "/" ? `${prefix}/` : prefix;
+    return { right, on: "keys", namespace: null, prefix: whole.replace(/^\//, "") };
+  };
+  const lasting = keys.map((prefix) => onKeys("write", prefix));
+  const exported = direction === "in" ? [] : selectedServices(settings).map((names) => reading(names));
+  // The key of a provider can be read with the right on its service too.
+  const providers = prefixes.length === 0 ? exported : prefixes.map((prefix) => onKeys("read", prefix));
+  switch (kind) {
+    case "consul":
+      return [...exported, ...lasting];
+    case "eureka":
+    case "nacos":
+      return exported;
+    case "etcd":
+      return [...providers, ...lasting];
+    case "zookeeper":
+      return [...providers, ...lasting, onKeys("write", linkSessionsPath)];
+    case "kubernetes":
+      return Object.keys(exports).map((prefix) => reading({ prefix, isExact: true }));
+    case "rollcall":
+      return Object.keys(settings.failover).flatMap((prefix) =>
+        [namespace, regionNamespace(namespace, settings.region ?? name)].map((of) =>
+          reading({ prefix, isExact: true }, of),
+        ),
+      );
+  }
+}
+
+/** A rule of Consul's ACLs, for all names that begin with `Segment`. */
+export interface ConsulRule {
+  readonly Resource: "service" | "node" | "key" | "session";
+  readonly Segment: string;
+  readonly Access: "read" | "write";
+}
+
+async function missingAtConsul({ credentials }: LinkContext, record: LinkRecord, signal: AbortSignal) {
+  const address = parseAddress(record.settings.url);
+  if (address.kind !== "consul") return [];
+  const api = new ConsulApi({ ...credentials, address });
+  try {
+    return (await deniedAtConsul(api, consulRules(record), signal)) ?? [];
+  } finally {
+    api.http.close();
+  }
+}
+
+function consulRules({ settings, mark, keysDirection }: LinkRecord): readonly ConsulRule[] {
+  const Access = keysDirection === "out" ? "write" : "read";
+  const exporting: ConsulRule = { Resource: "node", Segment: consulNodeOf(mark), Access: "write" };
+  return [
+    ...selectedServices(settings).map(({ prefix }): ConsulRule => ({
+      Resource: "service",
+      Segment: prefix,
+      Access: "read",
+    })),
+    { Resource: "node", Segment: "", Access: "read" },
+    ...(settings.direction === "in" ? [] : [exporting]),
+    ...settings.keys.map((Segment): ConsulRule => ({ Resource: "key", Segment, Access })),
+  ];
+}
+
+const authorized = z.array(z.object({ Allow: z.boolean() }));
+
+/** A sentence for each rule that the token lacks. Null for a Consul before 1.7, which cannot be asked. */
+export async function deniedAtConsul(
+  api: ConsulApi,
+  rules: readonly ConsulRule[],
+  signal: AbortSignal,
+): Promise<readonly string[] | null> {
+  const self = await api.http.ask({ path: api.path("acl/token/self"), signal });
+  if (self.status === 401 && self.body.includes("ACL support disabled")) return [];
+  // Consul's own console asks this way. It takes at most 64 rules at once.
+  const denied: ConsulRule[] = [];
+  for (let start = 0; start < rules.length; start += 64) {
+    const body = rules.slice(start, start + 64);
+    const request = { method: "POST", path: api.path("internal/acl/authorize"), body, signal } as const;
+    const response = await api.http.ask(request);
+    if (response.status === 404) return null;
+    const answers = bodyOf(request, response, authorized);
+    denied.push(...body.filter((_, i) => answers[i]?.Allow !== true));
+  }
+  return denied.map(
+    ({ Resource, Segment, Access }) =>
+      `The link's token for Consul lacks the rule: ${Resource}_prefix ${JSON.stringify(Segment)} { policy = "${Access}" }`,
+  );
+}

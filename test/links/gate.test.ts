@@ -1,0 +1,204 @@
+/** `link status` and `link reverse` say yes only after the link has looked, and a link says which rights it lacks. */
+
+import { once } from "node:events";
+import { createServer, request as forward } from "node:http";
+import type { AddressInfo } from "node:net";
+import { json } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
+import { remainsInSurvey } from "../../src/api/diagnosis/links.ts";
+import { removeCopiesOf } from "../../src/links/operations.ts";
+import { readRecord } from "../../src/links/record.ts";
+import type { ConsulRule } from "../../src/links/rights.ts";
+import { defaultSettings, type LinkSettings } from "../../src/links/settings.ts";
+import { survey } from "../../src/links/survey.ts";
+import { etcdServer } from "../../src/protocols/etcd/server.ts";
+import { nacosRoutes } from "../../src/protocols/nacos/routes.ts";
+import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
+import { aToken } from "../guarantees/world.ts";
+import { serve } from "../native/harness.ts";
+import { serveConsul } from "../protocols/serve-consul.ts";
+import { rollcall } from "../support/command.ts";
+import { compileCache } from "../support/member-process.ts";
+import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { linkContext, startLink, statusOf } from "./in-process.ts";
+import { protocols } from "./protocols.ts";
+
+const { signal } = new AbortController();
+const anyPort = { host: "127.0.0.1", port: 0 };
+
+async function serveWith(kind: "etcd" | "zookeeper" | "nacos") {
+  const { member, server, url } = await serve();
+  member.commit({ kind: "expire" });
+  const port = await (kind === "nacos"
+    ? server.open(anyPort, nacosRoutes)
+    : server.openProtocol(anyPort, kind === "etcd" ? (shared) => etcdServer(shared, []) : zooKeeperServer));
+  return { url, port, at: `127.0.0.1:${port}` };
+}
+
+async function surveyed(home: string, given: Partial<LinkSettings> & Pick<LinkSettings, "url">) {
+  const settings = { ...defaultSettings, ...given };
+  const record = { settings, mark: "old@c-test", keysDirection: "out", hasExported: false } as const;
+  return survey(linkContext(home, "old"), record, signal);
+}
+
+const command = (server: string, ...args: string[]) =>
+  rollcall([...args, "--server", server], { NODE_COMPILE_CACHE: compileCache });
+
+test.for(["etcd", "zookeeper"] as const)(
+  "a survey of %s finds what is outside the link's prefixes",
+  async (kind) => {
+    const [home, old] = await Promise.all([serveWith(kind), serveWith(kind)]);
+    const { keys } = protocols[kind];
+    await protocols[kind].provide(old.at, 1);
+    await keys!.lock!(old.at, "lock");
+    for (const name of ["equal", "different", "missing"]) await keys!.write(old.at, name, "one");
+    await Promise.all([keys!.write(home.at, "equal", "one"), keys!.write(home.at, "different", "two")]);
+    const settings = { url: `${kind}://${old.at}`, gateway: `${kind}://${home.at}`, prefixes: ["/other"] };
+    expect(await surveyed(home.url, settings)).toMatchObject({
+      left: {
+        providers: 1,
+        leased: { items: ["/config/lock"] },
+        uncopied: { items: ["/config/different", "/config/missing"] },
+      },
+      unknown: [],
+    });
+  },
+);
+
+test("Dubbo's consumers are readers, and no locks", async () => {
+  const [home, old] = await Promise.all([serveWith("zookeeper"), serveWith("zookeeper")]);
+  const client = await new ZooKeeperClient(old.port).start();
+  onTestFinished(() => client.disconnect());
+  for (const path of ["/dubbo", "/dubbo/web", "/dubbo/web/consumers"]) await client.create(path);
+  await client.create("/dubbo/web/consumers/consumer%3A%2F%2F10.0.0.1", "", flags.ephemeral);
+  const found = await surveyed(home.url, { url: `zookeeper://${old.at}`, gateway: `zookeeper://${home.at}` });
+  expect(remainsInSurvey(found)).toEqual(["Still reading there: 1 consumer. They can move one by one."]);
+});
+
+test("a survey of Nacos finds the providers and configurations of every namespace, also without a gateway", async () => {
+  const [home, old] = await Promise.all([serve(), serveWith("nacos")]);
+  const post = (path: string) => fetch(`http://${old.at}/nacos/v1/${path}`, { method: "POST" });
+  await post("ns/instance?serviceName=cart&ip=10.0.0.1&port=1&namespaceId=prod");
+  await post("cs/configs?group=G&dataId=limit&content=1&tenant=test");
+  await post("cs/configs?group=G&dataId=color&content=1");
+  expect(await surveyed(home.url, { url: `nacos://${old.at}` })).toMatchObject({
+    left: {
+      services: { items: [["namespace prod: cart", 1]] },
+      uncopied: { items: ["G/color", "namespace test: G/limit"] },
+    },
+    unknown: [],
+  });
+});
+
+/** A Consul whose ACLs allow everything but these rules. */
+async function consulWithout(denied: readonly Partial<ConsulRule>[]) {
+  const consul = await serveConsul();
+  const isDenied = (rule: ConsulRule): boolean =>
+    denied.some(({ Resource, Segment }) => Resource === rule.Resource && Segment === rule.Segment);
+  const proxy = createServer((request, response) => {
+    const { url: path, method, headers } = request;
+    if (path === "/v1/acl/token/self") return void response.end("{}");
+    if (path === "/v1/internal/acl/authorize")
+      return void json(request).then((rules) =>
+        response.end(JSON.stringify((rules as ConsulRule[]).map((rule) => ({ Allow: !isDenied(rule) })))),
+      );
+    const passed = forward({ host: "127.0.0.1", port: consul.port, path, method, headers }, (reply) =>
+      reply.pipe(response.writeHead(reply.statusCode!, reply.headers)),
+    );
+    request.pipe(passed.on("error", () => response.destroy()));
+  });
+  await once(proxy.listen(anyPort), "listening");
+  onTestFinished(() => proxy.close().closeAllConnections());
+  return { consul, url: `consul://127.0.0.1:${(proxy.address() as AddressInfo).port}` };
+}
+
+test("a survey of Consul finds sessions, keys and proxies, and names what the token may not read", async () => {
+  const [home, { consul, url }] = await Promise.all([
+    serve(),
+    consulWithout([{ Resource: "session", Segment: "" }]),
+  ]);
+  await consul.ask("PUT", "/session/create", { Name: "billing" });
+  await consul.ask("PUT", "/kv/outside", "1");
+  await consul.put("/agent/service/register", { Name: "gateway", Kind: "mesh-gateway", Port: 1 });
+  expect(await surveyed(home.url, { url })).toMatchObject({
+    left: {
+      services: { items: [["gateway", 1]] },
+      leased: { items: [expect.stringContaining("(billing)")] },
+      uncopied: { items: ["outside"] },
+    },
+    unknown: [expect.stringContaining('session_prefix "" { policy = "read" }')],
+  });
+});
+
+test("a link names the rights that it lacks on both sides, is incomplete, and is not reversed", async () => {
+  const tokens = [aToken("link", { write: ["rollcall.links/services", "services:shop-", "keys:shop/"] })];
+  const [home, { url }] = await Promise.all([
+    serveConsul({ tokens }),
+    consulWithout([{ Resource: "key", Segment: "shop/" }]),
+  ]);
+  const context = linkContext(home.url, "old", { token: "link" });
+  startLink(context, { url, gateway: `consul://127.0.0.1:${home.port}`, keys: ["shop/", "pay/"] });
+  await expect.poll(async () => (await statusOf(context))?.state).toBe("incomplete");
+  expect((await statusOf(context))?.report?.missingRights).toEqual([
+    "The link's token for this cluster lacks the grant: --read default/services",
+    "The link's token for this cluster lacks the grant: --write keys:pay/",
+    `The link's token for Consul lacks the rule: key_prefix "shop/" { policy = "read" }`,
+  ]);
+  expect(home.member.registry.service("rollcall.links", "old").instances.starting).toBe(1);
+  expect(await command(home.url, "link", "reverse", "old", "--token", "link")).toMatchObject({
+    status: 4,
+    stderr: expect.stringContaining("key_prefix"),
+  });
+});
+
+test("`link status` exits with 0 only after a new look has found nothing, and not for a token that cannot ask", async () => {
+  const tokens = [aToken("link"), aToken("reader", { read: ["rollcall.links/services"] })];
+  const [home, old] = await Promise.all([serveConsul({ tokens }), serveConsul()]);
+  const context = linkContext(home.url, "old", { token: "link" });
+  startLink(context, { url: `consul://127.0.0.1:${old.port}` });
+  await expect.poll(async () => (await statusOf(context))?.state).toBe("in sync");
+  const status = (token: string) => command(home.url, "link", "status", "old", "--token", token);
+  expect(await status("link")).toMatchObject({
+    status: 0,
+    stdout: expect.stringContaining("can be switched off"),
+  });
+  expect(await status("reader")).toMatchObject({ status: 1, stdout: expect.stringContaining("Not known") });
+  await old.ask("PUT", "/kv/late", "1");
+  expect(await status("link")).toMatchObject({ status: 1, stdout: expect.stringContaining("Only there") });
+});
+
+test("`link reverse` sees a write that the link has not polled yet", async () => {
+  const [home, old] = await Promise.all([serveWith("nacos"), serveWith("nacos")]);
+  const { keys } = protocols.nacos;
+  const context = linkContext(home.url, "old");
+  await keys!.write(old.at, "limit", "first");
+  startLink(context, {
+    url: `nacos://${old.at}`,
+    gateway: `nacos://${home.at}`,
+    keys: [keys!.prefix],
+    pollMs: 600_000,
+  });
+  await expect.poll(() => keys!.read(home.at, "limit")).toBe("first");
+  await keys!.write(old.at, "new", "last");
+  const { status } = await command(home.url, "link", "reverse", "old");
+  expect([status, await keys!.read(home.at, "new")]).toEqual([4, null]);
+});
+
+test("the copies of an earlier cluster are reported and can be removed, and those of this cluster cannot", async () => {
+  const [earlier, home, old] = await Promise.all([serve(), serve(), serveConsul()]);
+  const url = `consul://127.0.0.1:${old.port}`;
+  const [before, context] = [linkContext(earlier.url, "trial"), linkContext(home.url, "old")];
+  const passing = async () => (await old.read("/health/service/web?passing")).body;
+  await earlier.register("a");
+  const first = startLink(before, { url });
+  await expect.poll(passing).toHaveLength(1);
+  await first.stop();
+  const { mark } = (await readRecord(before.registry, "trial", signal))!;
+
+  startLink(context, { url });
+  await expect.poll(async () => (await statusOf(context))?.report?.foreign?.items).toEqual([[mark, "web"]]);
+  const record = (await readRecord(context.registry, "old", signal))!;
+  await expect(removeCopiesOf(context, record, record.mark, signal)).rejects.toThrow("link remove old");
+  expect((await command(home.url, "link", "clean", "old", mark)).stdout).toContain("1 copy of");
+  expect(await passing()).toEqual([]);
+});
