@@ -29,7 +29,16 @@ export const layers: Readonly<Record<string, Layer>> = {
     imports: ["protocols", "serving", "cluster/runtime", "state", "api", "base"],
     outside: anything,
   },
-  protocols: { imports: ["serving", "cluster/runtime", "state", "api", "base"], outside: anything },
+  // Links use these translations too.
+  "protocols/nacos/instances.ts": {
+    imports: ["protocols", "serving", "state", "base/lib"],
+    outside: ["zod"],
+  },
+  "protocols/nacos/names.ts": { imports: ["serving", "state", "base/lib"], outside: "nothing" },
+  protocols: {
+    imports: ["protocols/nacos", "serving", "cluster/runtime", "state", "api", "base"],
+    outside: anything,
+  },
 
   "serving/listeners": { imports: ["serving", "state", "api", "base/net", "base/lib"], outside: anything },
   serving: {
@@ -114,7 +123,17 @@ export const layers: Readonly<Record<string, Layer>> = {
   "base/lib": { imports: [], outside: ["msgpackr"] },
 
   client: { imports: ["base/lib"], outside: "node only" },
-  links: { imports: ["client", ...apiWithoutSchemas, "base/observability", "base/lib"], outside: anything },
+  links: {
+    imports: [
+      "client",
+      "protocols/nacos/instances.ts",
+      "protocols/nacos/names.ts",
+      ...apiWithoutSchemas,
+      "base/observability",
+      "base/lib",
+    ],
+    outside: anything,
+  },
   cli: {
     imports: [
       "main.ts",

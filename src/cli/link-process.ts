@@ -13,7 +13,7 @@ import { LinkError, reasonOf } from "../links/link-error.ts";
 import { LinkProcess } from "../links/link.ts";
 import { dryRun, removeCopiesOf, removeLink } from "../links/operations.ts";
 import { readRecord, storeKeysDirection, type LinkRecord } from "../links/record.ts";
-import { checkSettings, type LinkSettings } from "../links/settings.ts";
+import { checkSettings, withDefaultNamespace, type LinkSettings } from "../links/settings.ts";
 import type { LinkContext } from "../links/wiring.ts";
 import { LinkMetrics } from "../base/observability/link-metrics.ts";
 import { createLogger, silentLogger } from "../base/observability/logger.ts";
@@ -34,6 +34,7 @@ export interface CredentialOptions {
 }
 
 export interface RunOptions extends CredentialOptions, Pick<LinkSettings, "direction" | "selector" | "rank"> {
+  readonly isNamespaceGiven: boolean;
   readonly dryRun?: true;
   readonly service?: readonly string[];
   readonly exclude?: readonly string[];
@@ -53,8 +54,9 @@ export interface RemoveOptions extends CredentialOptions {
 }
 
 export async function run(context: Context, name: string, url: string, options: RunOptions): Promise<void> {
-  const settings = settingsOf(url, context.namespace, options);
+  let settings = settingsOf(url, context.namespace, options);
   try {
+    if (!options.isNamespaceGiven) settings = withDefaultNamespace(settings);
     checkSettings(name, settings);
   } catch (error) {
     throw error instanceof LinkError ? new CommandFailure(exitCodes.usage, error.message) : error;

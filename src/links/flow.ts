@@ -207,7 +207,7 @@ export class Flow<Value> {
   async keepAlive(signal: AbortSignal, isNeeded = (): boolean => true): Promise<void> {
     const { side, listing } = this.target;
     for (;;) {
-      let pauseMs = listing.entries === null ? 100 : keepAliveMs;
+      let pauseMs = listing.entries === null ? 100 : (side.keepAliveMs ?? keepAliveMs);
       const copies = this.#reconciler.copies().filter(({ owner }) => owner === "this link");
       try {
         if (copies.length > 0 && isNeeded()) await side.keepAlive?.(copies, signal);

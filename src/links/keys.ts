@@ -16,6 +16,8 @@ export interface Key {
   readonly bytes: Buffer;
   /** What else the registry stores with the value: Consul's flags, the type of a Nacos configuration. */
   readonly facts: string;
+  /** The other fields of a Nacos configuration, such as its description. Undefined if all are empty. */
+  readonly details?: Readonly<Record<string, string>> | undefined;
   /** The provider that it announces. */
   readonly provider: Provider | null;
   /** Whether it ends with a lease or a session. If it announces no provider, it may be a lock. */
@@ -24,6 +26,8 @@ export interface Key {
   readonly isBareNode?: boolean | undefined;
   /** Why it cannot be copied. */
   readonly unsupported?: string | undefined;
+  /** What its copy lacks. */
+  readonly omitted?: string | undefined;
 }
 
 export type KeyEntry = Entry<Key>;
@@ -39,12 +43,12 @@ export function keyEntry(
 
 export function copyOfKey(key: Key): Copy<Key> | Unsupported {
   return key.unsupported === undefined
-    ? { id: key.name, value: key, digest: digestOfKey(key) }
+    ? { id: key.name, value: key, digest: digestOfKey(key), omitted: key.omitted }
     : { unsupported: key.unsupported };
 }
 
-function digestOfKey({ name, facts, bytes }: Key): string {
-  return digestOf(name, facts, hash("sha256", bytes));
+function digestOfKey({ name, facts, bytes, details }: Key): string {
+  return digestOf(name, facts, hash("sha256", bytes), ...(details === undefined ? [] : [details]));
 }
 
 /** Providers' keys are copied under the link's lease or session, which also marks them. */
@@ -77,10 +81,14 @@ export function lastingRules(
       isMine(value) &&
       (ledger.has(digest) || (value.isBareNode === true && source.entries?.has(id) === true)),
     placeOf: () => null,
-    onTaken: ({ digest }, present) =>
-      present.digest === digest
-        ? null
-        : { unsupported: "the two sides have different values, and the link wrote neither" },
+    onTaken: ({ value, digest }, present) => {
+      if (present.digest === digest) return null;
+      // Links of earlier releases copied no details. After a reversal, only the target has them, and it keeps them.
+      const { details } = present.value;
+      if (details !== undefined && ledger.has(digestOfKey({ ...present.value, details: undefined })))
+        return copyOfKey({ ...value, details: value.details ?? details });
+      return { unsupported: "the two sides have different values, and the link wrote neither" };
+    },
     keepsMassLoss: true,
   };
 }
@@ -92,8 +100,19 @@ export function lastingRules(
 const dubboMapping = /^(?:\/dubbo\/)?mapping\/[^/]+$/;
 const dubboMetadata = /^\/dubbo\/metadata\//;
 
+/** In Nacos: `GROUP/INTERFACE:VERSION:GROUP:SIDE:APPLICATION` for an interface, and `REVISION/APPLICATION`. */
+const dubboDefinition = /^[^/]+\/[^/:]+(?::[^/:]*){2}:(?:provider|consumer):[^/:]+$/;
+const dubboRevision = /^([\da-f]{32})\/[^/]+$/;
+
+/** Whether the value of this key is needed to tell. */
+export function mayBeShared(name: string): boolean {
+  return [dubboMapping, dubboMetadata, dubboDefinition, dubboRevision].some((pattern) => pattern.test(name));
+}
+
 export function isShared(key: Key): boolean {
-  return isLasting(key) && (dubboMapping.test(key.name) || dubboMetadata.test(key.name));
+  const revision = dubboRevision.exec(key.name)?.[1];
+  if (revision !== undefined && !key.bytes.includes(`"revision":"${revision}"`)) return false;
+  return isLasting(key) && mayBeShared(key.name);
 }
 
 /** Copies what is missing, unites the lists, and removes nothing. */

@@ -99,10 +99,11 @@ export async function readRecord(
 export async function recordFor(
   registry: Registry,
   name: string,
-  settings: LinkSettings,
+  { isNamespaceFromUrl, ...given }: LinkSettings,
   signal: AbortSignal,
 ): Promise<LinkRecord> {
   const stored = await readRecord(registry, name, signal);
+  const settings = isNamespaceFromUrl && stored ? { ...given, namespace: stored.settings.namespace } : given;
   const hasExported = stored?.hasExported === true || Object.keys(settings.exports).length > 0;
   if (stored === null) {
     const { source } = await registry.call({

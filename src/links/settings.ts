@@ -9,6 +9,8 @@ export interface LinkSettings {
   readonly url: string;
   /** The namespace of the instances in this cluster. */
   readonly namespace: string;
+  /** Nobody has chosen `namespace`, so a link that exists keeps its own. */
+  readonly isNamespaceFromUrl?: true;
   /** For instances and providers' keys. `in` is into this cluster. */
   readonly direction: "both" | "in" | "out";
   /** Names in which `*` stands for any text. Empty for all services. */
@@ -50,6 +52,13 @@ export const defaultSettings = {
   holdMs: 300_000,
   pollMs: 2_000,
 } as const satisfies Omit<LinkSettings, "url">;
+
+/** Nacos clients keep their namespace when they move, so the namespace here defaults to that of the URL. Throws a LinkError. */
+export function withDefaultNamespace(settings: LinkSettings): LinkSettings {
+  const { kind, path } = parseAddress(settings.url);
+  if (kind !== "nacos" || path === "" || path === "public") return settings;
+  return { ...settings, namespace: path, isNamespaceFromUrl: true };
+}
 
 /** The name is also that of a region in DNS. */
 const linkName = /^[a-z](?:[a-z0-9-]{0,30}[a-z0-9])?$/;

@@ -80,6 +80,8 @@ export interface Target<Value> extends Source<Value> {
   remove(copies: readonly Entry<Value>[], signal: AbortSignal): Promise<readonly Refusal[]>;
   /** Called every `keepAliveMs`, for sides whose copies expire. */
   keepAlive?(copies: readonly Entry<Value>[], signal: AbortSignal): Promise<void>;
+  /** For a side that must be called more often than that. */
+  readonly keepAliveMs?: number;
   /** For a side with a cached list: these originals keep a copy out, so their removal must be noticed early. */
   watchClosely?(ids: readonly string[]): void;
   /** After the last copy is gone for good: removes whatever held the copies. */

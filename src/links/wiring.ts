@@ -9,7 +9,7 @@ import { httpUrls, isSameRegistry, parseAddress } from "./address.ts";
 import { Failover } from "./failover.ts";
 import { Flow, Followed, type FlowParts } from "./flow.ts";
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "./instances.ts";
-import { isShared, lastingRules, providerRules, sharedRules, type Key } from "./keys.ts";
+import { isShared, lastingRules, mayBeShared, providerRules, sharedRules, type Key } from "./keys.ts";
 import { Ledger } from "./ledger.ts";
 import type { LinkRecord } from "./record.ts";
 import type { Remote } from "./remote.ts";
@@ -84,7 +84,10 @@ export class Wiring {
         break;
       case "nacos":
         this.#moveInstances(new NacosSide(remote, mark, pollMs));
-        this.#moveKeys((at, isHome) => new NacosConfigurationsSide(at, { pollMs, isHome }));
+        this.#moveKeys((at, isHome) => {
+          const isRead = (name: string): boolean => isUnder(kind, keys, name) || mayBeShared(name);
+          return new NacosConfigurationsSide(at, { pollMs, isHome, isRead });
+        });
         break;
       case "etcd":
         this.#moveKeys((at, isHome) => new EtcdSide(at, { prefixes, mark, isHome }));

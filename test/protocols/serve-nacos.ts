@@ -40,7 +40,7 @@ export async function serveHttp(options: ServeOptions = {}) {
     const json = (isJson ? JSON.parse(text) : undefined) as Fields;
     return { status: response.status, headers: response.headers, bytes, text, json };
   };
-  return { ...served, askNative, ask };
+  return { ...served, httpPort: port, askNative, ask };
 }
 
 type Body = Record<string, string> | Uint8Array | FormData;

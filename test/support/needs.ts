@@ -29,6 +29,11 @@ export function needs(context: TestContext, ...programs: readonly string[]): voi
   if (missing !== undefined) lacksInstallable(context, `${missing} is not on the PATH`);
 }
 
+/** For a server that no package registry has. Returns its `HOST:PORT`. */
+export function needsAddressIn({ skip }: TestContext, variable: string): string {
+  return process.env[variable] || skip(`${variable} does not name a server`);
+}
+
 /** Power failures are simulated by a C library that Linux loads into the process. */
 export function needsPowerShim(context: TestContext): void {
   if (process.platform !== "linux") context.skip("power failures are simulated only on Linux");

@@ -63,7 +63,10 @@ export function define(link: Command): void {
     .option("--metrics-listen <host:port>", "serves /metrics for Prometheus there", listenAddress)
     .addHelpText("after", runHelp)
     .action(async (name: string, url: string, options: RunOptions) =>
-      (await processes()).run(contextOf(run), name, url, options),
+      (await processes()).run(contextOf(run), name, url, {
+        ...options,
+        isNamespaceGiven: run.getOptionValueSourceWithGlobals("namespace") !== "default",
+      }),
     );
   addCredentials(run);
 

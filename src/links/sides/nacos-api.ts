@@ -25,7 +25,7 @@ export class NacosApi {
     method: NonNullable<Request["method"]>,
     below: string,
     parameters: Readonly<Record<string, string>>,
-    { signal, headers }: Pick<Request, "signal" | "headers">,
+    { signal, headers, waitMs = 0 }: Pick<Request, "signal" | "headers" | "waitMs">,
   ): Promise<[Request, MemberResponse]> {
     const form = new URLSearchParams(parameters);
     const path = below.startsWith("/") ? below : `/nacos/v1/${below}`;
@@ -33,6 +33,7 @@ export class NacosApi {
       method,
       ...(method === "POST" ? { path, body: form } : { path: `${path}?${form.toString()}` }),
       headers: { ...headers, ...(await this.#authorization(signal)) },
+      waitMs,
       signal,
     };
     const response = await this.#http.ask(request);

@@ -1,81 +1,188 @@
-/** The configurations in one namespace of Nacos, as keys named `GROUP/DATA_ID`. */
+/**
+ * The configurations in one namespace of Nacos, as keys named `GROUP/DATA_ID`. Only those that the link may copy are read
+ * and listened to. The others are listed by name, without a value.
+ */
 
 import { hash } from "node:crypto";
 import { z } from "zod";
-import { inParallel } from "../tasks.ts";
+import { Bell, inParallel, untilFirstEnds } from "../tasks.ts";
 import { clock, sleep } from "../../client/clock.ts";
+import { sorted } from "../instances.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import { bodyOf, isSuccess, refusalOf, unexpected, type Remote } from "../remote.ts";
 import { digestOf, type Listener, type Put, type Refusal, type Target } from "../side.ts";
 import { NacosApi } from "./nacos-api.ts";
 
-const item = z.object({
-  dataId: z.string(),
-  group: z.string(),
-  content: z.string(),
-  type: z.string().nullish(),
+const text = z.string().nullish();
+const names = z.array(
+  z.object({ dataId: z.string(), group: z.string(), lastModified: z.number().nullish() }),
+);
+const searchPage = z.object({ totalCount: z.number() });
+const betaRelease = z.object({ data: z.object({}).nullish() });
+const details = z.object({
+  appName: text,
+  desc: text,
+  configTags: text,
+  use: text,
+  effect: text,
+  schema: text,
+  encryptedDataKey: text,
 });
-const page = z.object({ totalCount: z.number(), pageItems: z.array(item) });
+const configuration = details.extend({ content: z.string(), type: text });
 
-const pageSize = 200;
+/** Nacos stores any other type as `text`. */
+const nacosTypes = ["properties", "xml", "json", "text", "html", "yaml", "toml", "unset"];
+/** A listener hears only of contents, and the count misses a deletion beside an addition. The names show the rest. */
+const namesEveryMs = 30_000;
+const listenMs = 30_000;
+/** For one request, as in Nacos' own clients. */
+const listenedMax = 3_000;
+const [betweenFields, afterEach] = ["\u0002", "\u0001"];
+
+interface Settings {
+  readonly pollMs: number;
+  readonly isHome: boolean;
+  /** Whether the link may copy a configuration of this name. */
+  readonly isRead: (name: string) => boolean;
+}
 
 export class NacosConfigurationsSide implements Target<Key> {
   readonly name: string;
   readonly isHome: boolean;
   readonly fit = copyOfKey;
   readonly #api: NacosApi;
-  readonly #pollMs: number;
+  readonly #settings: Settings;
+  /** The names that must be read again. */
+  readonly #changed = new Set<string>();
+  readonly #hasWritten = new Bell();
 
-  constructor(remote: Remote, { pollMs, isHome }: { pollMs: number; isHome: boolean }) {
-    this.name = isHome ? "rollcall configurations" : "nacos configurations";
-    this.isHome = isHome;
+  constructor(remote: Remote, settings: Settings) {
+    this.name = settings.isHome ? "rollcall configurations" : "nacos configurations";
+    this.isHome = settings.isHome;
     this.#api = new NacosApi(remote);
-    this.#pollMs = pollMs;
+    this.#settings = settings;
   }
 
   async follow(listener: Listener<Key>, signal: AbortSignal): Promise<void> {
-    let known = new Map<string, KeyEntry>();
+    const { isRead, pollMs } = this.#settings;
+    const entries = new Map<string, KeyEntry>();
+    let modifiedAt = new Map<string, number>();
+    let [knownCount, namesDueAt] = [0, -Infinity];
     for (;;) {
-      const listed = await this.#list(signal);
-      // Pages are offsets, so a removal on one page hides a configuration on the next.
-      const missing = [...known.values()].filter(({ id }) => !listed.has(id));
-      const contents = await inParallel(missing, ({ id }) => this.#contentOf(id, signal));
-      for (const [i, entry] of missing.entries()) if (contents[i] !== null) listed.set(entry.id, entry);
-      known = listed;
-      listener.listed([...known.values()]);
-      await sleep(clock, this.#pollMs, signal);
+      const count = await this.#count(signal);
+      if (count !== knownCount || clock.now() >= namesDueAt) {
+        const before = modifiedAt;
+        modifiedAt = await this.#names(signal);
+        [knownCount, namesDueAt] = [count, clock.now() + namesEveryMs];
+        for (const id of entries.keys()) if (!modifiedAt.has(id)) entries.delete(id);
+        for (const [id, time] of modifiedAt) {
+          if (entries.has(id) && before.get(id) === time) continue;
+          if (isRead(id)) this.#changed.add(id);
+          else entries.set(id, entryOf(id, { content: "" }, { unsupported: "the link does not read it" }));
+        }
+      }
+      const changed = [...this.#changed];
+      this.#changed.clear();
+      await inParallel(changed, async (id) => {
+        const entry = await this.#read(id, signal);
+        if (entry !== null) entries.set(id, entry);
+        else if (entries.delete(id)) namesDueAt = -Infinity;
+      });
+      listener.listed([...entries.values()]);
+
+      // Nacos' listener may lag behind its database, and then reports the same change at once.
+      await sleep(clock, pollMs, signal);
+      const poll = async (over: AbortSignal): Promise<void> => {
+        while (
+          this.#changed.size === 0 &&
+          clock.now() < namesDueAt &&
+          (await this.#count(over)) === knownCount
+        )
+          await this.#hasWritten.wait(pollMs, over);
+      };
+      const read = [...entries.values()].filter(({ id }) => isRead(id));
+      const batches = Map.groupBy(read, (_, i) => Math.floor(i / listenedMax)).values();
+      const listeners = batches.map((batch) => (over: AbortSignal) => this.#listen(batch, over));
+      await untilFirstEnds(signal, [poll, ...listeners]);
     }
   }
 
-  async #list(signal: AbortSignal): Promise<Map<string, KeyEntry>> {
-    const entries = new Map<string, KeyEntry>();
-    for (let pageNo = 1; ; pageNo += 1) {
-      const search = { search: "blur", dataId: "", group: "", tenant: this.#api.namespace };
-      const parameters = { ...search, pageNo: String(pageNo), pageSize: String(pageSize) };
-      const { totalCount, pageItems } = bodyOf(
-        ...(await this.#api.ask("GET", "cs/configs", parameters, { signal })),
-        page,
-      );
-      for (const entry of pageItems.map(entryOf)) entries.set(entry.id, entry);
-      if (pageItems.length === 0 || pageNo * pageSize >= totalCount) return entries;
+  /** Nacos has no listener for new names. A page beyond the last one has only the count. */
+  async #count(signal: AbortSignal): Promise<number> {
+    const search = { search: "accurate", dataId: "", group: "", tenant: this.#api.namespace };
+    const parameters = { ...search, pageNo: "1000000", pageSize: "1" };
+    return bodyOf(...(await this.#api.ask("GET", "cs/configs", parameters, { signal })), searchPage)
+      .totalCount;
+  }
+
+  /** With the time of each one's last change. */
+  async #names(signal: AbortSignal): Promise<Map<string, number>> {
+    const asked = await this.#api.ask(
+      "GET",
+      "cs/history/configs",
+      { tenant: this.#api.namespace },
+      { signal },
+    );
+    return new Map(
+      bodyOf(...asked, names).map((one) => [`${one.group}/${one.dataId}`, one.lastModified ?? 0]),
+    );
+  }
+
+  /** Resolves when the content of one of these has changed, or after `listenMs`. */
+  async #listen(entries: readonly KeyEntry[], signal: AbortSignal): Promise<void> {
+    const lines = entries.map(({ id, value }) => {
+      const { dataId, group, tenant } = this.#nameOf(id);
+      const fields = [dataId, group, hash("md5", value.bytes), ...(tenant === "" ? [] : [tenant])];
+      return fields.join(betweenFields) + afterEach;
+    });
+    const [request, response] = await this.#api.ask(
+      "POST",
+      "cs/configs/listener",
+      { "Listening-Configs": lines.join("") },
+      { signal, headers: { "long-pulling-timeout": String(listenMs) }, waitMs: listenMs },
+    );
+    if (!isSuccess(response)) throw unexpected(request, response);
+    for (const line of decodeURIComponent(response.body.trim()).split(afterEach)) {
+      const [dataId, group] = line.split(betweenFields);
+      if (group !== undefined) this.#changed.add(`${group}/${dataId}`);
     }
+  }
+
+  async #read(id: string, signal: AbortSignal): Promise<KeyEntry | null> {
+    const found = await this.#stored(id, signal);
+    if (found === null) return null;
+    if (this.#nameOf(id).dataId.startsWith("cipher-"))
+      return entryOf(id, found, { unsupported: "Nacos encrypts it with a key of its own" });
+    if (this.isHome) return entryOf(id, found);
+    const asked = await this.#api.ask("GET", "cs/configs", { ...this.#nameOf(id), beta: "true" }, { signal });
+    const hasBeta = Boolean(bodyOf(...asked, betaRelease).data);
+    return entryOf(id, found, hasBeta ? { omitted: "its beta release is not copied" } : {});
+  }
+
+  /** From Nacos' database. The read for clients uses a cache, and may return a beta release. */
+  async #stored(id: string, signal: AbortSignal): Promise<z.output<typeof configuration> | null> {
+    const asked = await this.#api.ask("GET", "cs/configs", { ...this.#nameOf(id), show: "all" }, { signal });
+    return isSuccess(asked[1]) && asked[1].body === "" ? null : bodyOf(...asked, configuration);
   }
 
   put(puts: readonly Put<Key>[], signal: AbortSignal): Promise<readonly Refusal[]> {
-    return inParallel(puts, async ({ copy: { id, value }, present }) => {
-      // Nacos compares only when it replaces a configuration.
-      if (!(await this.#isUnchanged(id, present, signal))) return null;
-      const headers = present === undefined ? {} : { casMd5: hash("md5", present.value.bytes) };
-      const fields = { ...this.#nameOf(id), content: value.bytes.toString(), type: value.facts };
-      return refusalOf(...(await this.#api.ask("POST", "cs/configs", fields, { signal, headers })));
-    });
+    return inParallel(puts, ({ copy: { id, value }, present }) =>
+      this.#ifUnchanged(id, present, signal, () => {
+        const headers = present === undefined ? {} : { casMd5: hash("md5", present.value.bytes) };
+        // A field that is left out may keep its value.
+        const empty = Object.fromEntries(Object.keys(details.shape).map((field) => [field, ""]));
+        const { configTags: tags = "", ...others } = { ...empty, ...value.details };
+        const fields = { ...others, config_tags: tags, content: value.bytes.toString(), type: value.facts };
+        return this.#api.ask("POST", "cs/configs", { ...this.#nameOf(id), ...fields }, { signal, headers });
+      }),
+    );
   }
 
   remove(copies: readonly KeyEntry[], signal: AbortSignal): Promise<readonly Refusal[]> {
-    return inParallel(copies, async (copy) =>
-      (await this.#isUnchanged(copy.id, copy, signal))
-        ? refusalOf(...(await this.#api.ask("DELETE", "cs/configs", this.#nameOf(copy.id), { signal })))
-        : null,
+    return inParallel(copies, (copy) =>
+      this.#ifUnchanged(copy.id, copy, signal, () =>
+        this.#api.ask("DELETE", "cs/configs", this.#nameOf(copy.id), { signal }),
+      ),
     );
   }
 
@@ -83,31 +190,47 @@ export class NacosConfigurationsSide implements Target<Key> {
     this.#api.close();
   }
 
-  async #isUnchanged(id: string, known: KeyEntry | undefined, signal: AbortSignal): Promise<boolean> {
-    return (await this.#contentOf(id, signal)) === (known?.value.bytes.toString() ?? null);
+  /** Nacos compares only the content, and only when it replaces a configuration. So this looks just before it writes. */
+  async #ifUnchanged(
+    id: string,
+    known: KeyEntry | undefined,
+    signal: AbortSignal,
+    write: () => ReturnType<NacosApi["ask"]>,
+  ): Promise<Refusal> {
+    const found = await this.#stored(id, signal);
+    const isUnchanged = (found === null ? undefined : entryOf(id, found).digest) === known?.digest;
+    const refusal = isUnchanged ? refusalOf(...(await write())) : null;
+    this.#changed.add(id);
+    this.#hasWritten.ring();
+    return refusal;
   }
 
-  async #contentOf(id: string, signal: AbortSignal): Promise<string | null> {
-    const [request, response] = await this.#api.ask("GET", "cs/configs", this.#nameOf(id), { signal });
-    if (response.status === 404) return null;
-    if (isSuccess(response)) return response.body;
-    throw unexpected(request, response);
-  }
-
-  #nameOf(id: string): Record<string, string> {
+  #nameOf(id: string) {
     const slash = id.indexOf("/");
     return { tenant: this.#api.namespace, group: id.slice(0, slash), dataId: id.slice(slash + 1) };
   }
 }
 
-function entryOf({ group, dataId, content, type }: z.output<typeof item>): KeyEntry {
-  const unsupported = dataId.startsWith("cipher-") ? "Nacos encrypts it with a key of its own" : undefined;
+/** Has only what both sides store alike, so that a copy has the digest of its original. */
+function entryOf(
+  name: string,
+  { content, type, ...others }: z.output<typeof configuration>,
+  remarks: Pick<Key, "unsupported" | "omitted"> = {},
+): KeyEntry {
+  // Tags are a set in Nacos.
+  const configTags = [...new Set(others.configTags?.split(",").filter(Boolean))].sort().join(",");
+  const given = Object.entries({ ...others, configTags }).flatMap(([field, value]) =>
+    value ? [[field, value] as const] : [],
+  );
+  const isKnownType = nacosTypes.includes(type || "text");
   const key = {
-    name: `${group}/${dataId}`,
+    name,
     bytes: Buffer.from(content),
-    facts: type || "text",
+    facts: (isKnownType && type) || "text",
+    details: given.length === 0 ? undefined : sorted(given),
     isLeased: false,
-    unsupported,
+    ...(!isKnownType && { omitted: `Nacos does not know the type ${type}` }),
+    ...remarks,
   };
-  return keyEntry(key, { version: digestOf(content, key.facts), mayAnnounce: false });
+  return keyEntry(key, { version: digestOf(content, { ...key, bytes: null }), mayAnnounce: false });
 }

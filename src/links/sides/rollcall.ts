@@ -10,6 +10,7 @@ import type { Registry } from "../../client/registry.ts";
 import type { Instance } from "../../client/types.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import { joinNames } from "../../base/lib/names.ts";
+import { persistenceOf, providerFacts } from "../../protocols/nacos/instances.ts";
 import { ownerOf, sorted, type InstanceEntry, type LinkedInstance } from "../instances.ts";
 import { reasonOf } from "../link-error.ts";
 import {
@@ -106,7 +107,7 @@ export class RollcallSide implements Target<LinkedInstance> {
       zone: instance.zone ?? undefined,
       weight,
       tags,
-      metadata: travelling(instance),
+      metadata: travelling({ metadata: { ...instance.metadata, ...persistenceOf(instance) } }),
       status,
       isSuspect: instance.suspect,
       failoverRank: rank === undefined ? undefined : Number(rank),
@@ -203,10 +204,12 @@ export class RollcallSide implements Target<LinkedInstance> {
   }
 }
 
-/** Rollcall's own keys describe one registration in one cluster. Only Eureka's fields say something about the provider. */
+/** Rollcall's own keys describe one registration in one cluster. Only Eureka's and Nacos' fields say something about the provider. */
 function travelling({ metadata }: Pick<LinkedInstance, "metadata">): LinkedInstance["metadata"] {
   const isLocal = (key: string): boolean =>
-    (isReserved(key) || key.startsWith("rollcall-")) && !key.startsWith("rollcall.eureka.");
+    (isReserved(key) || key.startsWith("rollcall-")) &&
+    !key.startsWith("rollcall.eureka.") &&
+    !providerFacts.includes(key);
   return sorted(Object.entries(metadata).filter(([key]) => !isLocal(key)));
 }
 

@@ -2,8 +2,7 @@
 
 import { z } from "zod";
 import { givenMetadata } from "../../base/lib/reserved.ts";
-import { hostAndPort, withoutBrackets } from "../../base/lib/host-and-port.ts";
-import { isFailing } from "../../state/registry/checks.ts";
+import { hostAndPort, withoutBrackets, type HostAndPort } from "../../base/lib/host-and-port.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import {
   effective,
@@ -29,9 +28,22 @@ export const facts = {
   instanceId: `${factPrefix}instanceId`,
   /** `enabled=false`. The status alone would lose it when the instance becomes unhealthy. */
   disabled: `${factPrefix}disabled`,
+  /** A link's copy of a persistent instance. The copy itself has a lease. */
+  persistent: `${factPrefix}persistent`,
   /** Connections at several members may provide the address: see `provided-address.ts`. */
   shared: `${factPrefix}shared`,
 } as const;
+
+/** The facts about the provider rather than its registration here. A link's copy has them too. */
+export const providerFacts: readonly string[] = Object.values(facts).filter((key) => key !== facts.shared);
+
+/** The fact that a copy of this instance needs. Other protocols have instances without a lease too, under other ids. */
+export function persistenceOf(
+  instance: HostAndPort & { readonly id: string; readonly heartbeats?: boolean },
+): Metadata {
+  const isOfNacos = instance.id === hostAndPort(instance);
+  return isOfNacos && instance.heartbeats === false ? { [facts.persistent]: "true" } : {};
+}
 
 export function factOf({ metadata }: Pick<Declaration, "metadata">, key: string): string | undefined {
   return metadata.find(([name]) => name === key)?.[1];
@@ -74,31 +86,36 @@ export function idOf({ ip, port }: { readonly ip: string; readonly port: number 
   return hostAndPort({ host: withoutBrackets(ip), port });
 }
 
-/** Throws `invalid_argument`. */
-export function declarationOf(given: GivenInstance, ttlMs: number): Declaration {
+/** The fields of a registration, not validated yet. */
+export function registrationOf(given: GivenInstance) {
   const { ip, port, instanceId, clusterName } = given;
   const [weight, enabled] = [given.weight ?? 1, given.enabled ?? true];
   const { version, metadata } = splitVersion(given.metadata ?? {});
-  return toDeclaration(
-    parseWith(registration, {
-      host: ip,
-      port,
-      // Rounded up, because 0 means that clients never choose the instance.
-      weight: Math.ceil(weight),
-      ...(clusterName && clusterName !== defaultCluster && { zone: clusterName }),
-      ...(version !== null && { version }),
-      metadata: {
-        ...metadata,
-        ...(!Number.isInteger(weight) && { [facts.weight]: String(weight) }),
-        ...(ip.startsWith("[") && { [facts.brackets]: "true" }),
-        ...(instanceId && { [facts.instanceId]: instanceId }),
-        ...(!enabled && { [facts.disabled]: "true" }),
-      },
-      status: statusOf(enabled, given.healthy ?? true),
-      ttlMs,
-    }),
-  );
+  return {
+    host: withoutBrackets(ip),
+    port,
+    // Rounded up, because 0 means that clients never choose the instance.
+    weight: Math.ceil(weight),
+    ...(clusterName && clusterName !== defaultCluster && { zone: clusterName }),
+    ...(version !== null && { version }),
+    metadata: {
+      ...metadata,
+      ...(!Number.isInteger(weight) && { [facts.weight]: String(weight) }),
+      ...(ip.startsWith("[") && { [facts.brackets]: "true" }),
+      ...(instanceId && { [facts.instanceId]: instanceId }),
+      ...(!enabled && { [facts.disabled]: "true" }),
+    },
+    status: statusOf(enabled, given.healthy ?? true),
+  };
 }
+
+/** Throws `invalid_argument`. */
+export function declarationOf(given: GivenInstance, ttlMs: number): Declaration {
+  return toDeclaration(parseWith(registration, { ...registrationOf(given), host: given.ip, ttlMs }));
+}
+
+/** The part of a declaration that clients see. */
+type Shown = Pick<Declaration, "host" | "port" | "zone" | "version" | "weight" | "metadata" | "status">;
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -113,7 +130,7 @@ export function splitVersion(all: Metadata): {
 }
 
 /** The metadata that clients see. */
-export function metadataOf(declared: Declaration): Record<string, string> {
+export function metadataOf(declared: Shown): Record<string, string> {
   const { version } = declared;
   return { ...(version !== null && { version }), ...Object.fromEntries(givenMetadata(declared)) };
 }
@@ -123,7 +140,7 @@ export function statusOf(enabled: boolean, healthy: boolean): InstanceStatus {
   return enabled ? "up" : "draining";
 }
 
-export function isEnabled(declared: Declaration): boolean {
+export function isEnabled(declared: Shown): boolean {
   if (declared.status === "down") return factOf(declared, facts.disabled) === undefined;
   return declared.status !== "draining";
 }
@@ -131,18 +148,19 @@ export function isEnabled(declared: Declaration): boolean {
 /** The status `draining` hides whether the instance is healthy, and Nacos shows both. */
 function isHealthy(instance: Instance, { status }: Declaration): boolean {
   if (status !== "draining") return status === "up";
-  return !instance.lapsed && instance.declared.status !== "down" && !instance.checks.some(isFailing);
+  const isCritical = instance.checks.some(({ result }) => result.status === "critical");
+  return !instance.lapsed && instance.declared.status !== "down" && !isCritical;
 }
 
 /** The fraction is ignored once another protocol has changed the weight. */
-export function weightOf(declared: Declaration): number {
+export function weightOf(declared: Shown): number {
   const exact = Number(factOf(declared, facts.weight));
   return exact > 0 && Math.ceil(exact) === declared.weight ? exact : declared.weight;
 }
 
 /** A persistent instance has no client that keeps it alive. Before `typedChecks`, its probes renewed a lease. */
-export function isPersistent({ hasLease, health }: Instance): boolean {
-  return !hasLease || Boolean(health?.checks);
+export function isPersistent({ hasLease, health, declared }: Instance): boolean {
+  return !hasLease || Boolean(health?.checks) || factOf(declared, facts.persistent) !== undefined;
 }
 
 /** How often an instance sends heartbeats, and after how long without one it is unhealthy and gone. Milliseconds. */
@@ -161,24 +179,40 @@ export function heartbeatTimes(metadata: Metadata) {
   };
 }
 
+/** The id that Nacos gives an instance whose client has chosen none. */
+export function generatedId(ip: string, port: number, clusterName: string, service: NacosService): string {
+  return `${ip}#${port}#${clusterName}#${groupedName(service)}`;
+}
+
 /** An instance as clients read it. */
 export function hostOf(instance: Instance, service: NacosService) {
   const shown = effective(instance);
+  return hostFrom(shown, service, {
+    healthy: isHealthy(instance, shown),
+    ephemeral: !isPersistent(instance),
+  });
+}
+
+/** The reverse of `registrationOf`. */
+export function hostFrom(
+  shown: Shown,
+  service: NacosService,
+  { healthy, ephemeral }: { readonly healthy: boolean; readonly ephemeral: boolean },
+) {
   const { host, port, zone } = shown;
   const ip = factOf(shown, facts.brackets) !== undefined && host.includes(":") ? `[${host}]` : host;
   const clusterName = zone ?? defaultCluster;
-  const serviceName = groupedName(service);
   const metadata = metadataOf(shown);
   return {
-    instanceId: factOf(shown, facts.instanceId) ?? `${ip}#${port}#${clusterName}#${serviceName}`,
+    instanceId: factOf(shown, facts.instanceId) ?? generatedId(ip, port, clusterName, service),
     ip,
     port,
     weight: weightOf(shown),
-    healthy: isHealthy(instance, shown),
+    healthy,
     enabled: isEnabled(shown),
-    ephemeral: !isPersistent(instance),
+    ephemeral,
     clusterName,
-    serviceName,
+    serviceName: groupedName(service),
     metadata,
     ...heartbeatTimes(metadata),
   };

@@ -1,4 +1,4 @@
-/** A move from each real registry. Nacos' server is in no package registry, so only its gateway here is tested. */
+/** A move from each real registry. Nacos is in `nacos.test.ts`. */
 
 import { test } from "vitest";
 import { move } from "../../links/move.ts";
