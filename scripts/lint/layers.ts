@@ -30,6 +30,8 @@ export const layers: Readonly<Record<string, Layer>> = {
     outside: anything,
   },
   // Links use these translations too.
+  "protocols/consul/copies.ts": { imports: ["protocols", "serving", "state"], outside: ["zod"] },
+  "protocols/eureka/copies.ts": { imports: ["protocols", "state"], outside: "nothing" },
   "protocols/nacos/instances.ts": {
     imports: ["protocols", "serving", "state", "base/lib"],
     outside: ["zod"],
@@ -128,6 +130,8 @@ export const layers: Readonly<Record<string, Layer>> = {
       "client",
       "protocols/nacos/instances.ts",
       "protocols/nacos/names.ts",
+      "protocols/consul/copies.ts",
+      "protocols/eureka/copies.ts",
       ...apiWithoutSchemas,
       "base/observability",
       "base/lib",

@@ -134,7 +134,8 @@ export class Flow<Value> {
   /** Removes the marked copies that the target lists, and returns their number. Rejects if one stays. */
   async removeCopies(signal: AbortSignal): Promise<number> {
     const { side } = this.target;
-    const copies = this.#reconciler.copies().filter(({ owner }) => owner === "this link");
+    const listed = this.#reconciler.copies().filter(({ owner }) => owner === "this link");
+    const copies = (await side.allCopies?.(signal)) ?? listed;
     for (let start = 0; start < copies.length; start += writesMax) {
       const refusals = await side.remove(copies.slice(start, start + writesMax), signal);
       const index = refusals.findIndex((refusal) => refusal !== null);

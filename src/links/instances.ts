@@ -1,6 +1,5 @@
 /** An instance between two registries, and the rules by which instances are copied. */
 
-import { isReserved } from "../base/lib/reserved.ts";
 import { hostAndPort } from "../base/lib/host-and-port.ts";
 import { linkMarks } from "../base/lib/link-marks.ts";
 import { compareText } from "../base/lib/names.ts";
@@ -30,6 +29,8 @@ export interface LinkedInstance {
   readonly failoverRank?: number | undefined;
   /** For a copy in Rollcall: the URL of the registry that has its original. */
   readonly source?: string | undefined;
+  /** Why it cannot be copied. The other fields then only say which provider it is. */
+  readonly unsupported?: string | undefined;
 }
 
 export type InstanceEntry = Entry<LinkedInstance>;
@@ -42,6 +43,7 @@ export function instanceRules(
   return {
     copyOf: remembered((entry) => {
       const selected = select(entry);
+      if (selected?.unsupported !== undefined) return { unsupported: selected.unsupported };
       return selected === null ? null : target.fit(selected);
     }),
     owns: ({ owner }) => owner === "this link",
@@ -54,11 +56,6 @@ export function instanceRules(
 /** For registries in which a weight of 0 cannot be written. */
 export function takesCalls({ status, weight }: LinkedInstance): boolean {
   return status === "up" && weight > 0;
-}
-
-/** What the provider has written, sorted. Without the facts that Rollcall's gateways keep for themselves. */
-export function givenMetadata({ metadata }: LinkedInstance): Metadata {
-  return sorted(Object.entries(metadata).filter(([key]) => !isReserved(key)));
 }
 
 export function sorted(pairs: readonly (readonly [string, string])[]): Metadata {

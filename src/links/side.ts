@@ -84,6 +84,8 @@ export interface Target<Value> extends Source<Value> {
   readonly keepAliveMs?: number;
   /** For a side with a cached list: these originals keep a copy out, so their removal must be noticed early. */
   watchClosely?(ids: readonly string[]): void;
+  /** For a side with a cached list: all copies of this link, also the newest. It may take as long as the cache lasts. */
+  allCopies?(signal: AbortSignal): Promise<readonly Entry<Value>[]>;
   /** After the last copy is gone for good: removes whatever held the copies. */
   cleanUp?(signal: AbortSignal): Promise<void>;
 }

@@ -209,8 +209,6 @@ export async function move(
 
   // The last provider moves.
   await stopFirst();
-  // `link remove` finds the copies in Eureka's cached list, which must not show the old registration any more.
-  await expect.poll(() => protocol.consume(old.at)).toEqual([2]);
   await protocol.provide(asProvider, 1);
   await bothList(1, 2);
   await expect

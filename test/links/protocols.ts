@@ -25,12 +25,12 @@ export interface Protocol {
 }
 
 // oxlint-disable-next-line typescript/no-explicit-any -- a test looks into it freely
-type Json = any;
+export type Json = any;
 
 const host = "10.0.0.1";
 
 /** Null for 404. */
-async function ask(method: string, url: string, body?: object | string): Promise<string | null> {
+export async function ask(method: string, url: string, body?: object | string): Promise<string | null> {
   const isJson = typeof body === "object" && !(body instanceof URLSearchParams);
   const { username: token, origin, pathname, search } = new URL(`http://${url}`);
   const response = await fetch(origin + pathname + search, {
@@ -48,7 +48,7 @@ async function ask(method: string, url: string, body?: object | string): Promise
   return response.ok ? text : null;
 }
 
-const json = async (method: string, url: string, body?: object): Promise<Json> =>
+export const json = async (method: string, url: string, body?: object): Promise<Json> =>
   JSON.parse((await ask(method, url, body)) ?? "null");
 const sorted = (ports: readonly number[]): number[] =>
   [...new Set(ports)].sort((left, right) => left - right);

@@ -7,6 +7,8 @@ import type { MemberResponse } from "../../client/transport.ts";
 import { bodyOf, RemoteHttp, type Remote, type Request } from "../remote.ts";
 
 const waitMs = 20_000;
+/** A server that has not heard from its leader for this long may lack changes. */
+const lastContactMsMax = 2_000;
 
 export class ConsulApi {
   readonly http: RemoteHttp;
@@ -36,21 +38,31 @@ export class ConsulApi {
     );
   }
 
-  /** https://developer.hashicorp.com/consul/api-docs/features/blocking */
+  /**
+   * https://developer.hashicorp.com/consul/api-docs/features/blocking. The leader gives the first result, so that it has
+   * the writes of the link that worked before. Then any server may respond, unless it is behind.
+   */
   async watchResponses(
     below: string,
     query: Readonly<Record<string, string>>,
     signal: AbortSignal,
     heard: (request: Request, response: MemberResponse) => void,
   ): Promise<void> {
-    for (let index = 0; ;) {
-      const blocking = index === 0 ? {} : { index: String(index), wait: `${waitMs / 1_000}s` };
+    for (let index = 0, isForLeader = true; ;) {
+      const blocking = isForLeader ? {} : { index: String(index), wait: `${waitMs / 1_000}s`, stale: "" };
       // Consul adds up to a sixteenth to the wait.
       const request = { path: this.path(below, { ...query, ...blocking }), waitMs: waitMs * 1.1, signal };
       const response = await this.http.ask(request);
       const startedAt = clock.now();
       const next = Math.max(1, Number(response.headers["x-consul-index"]) || 0);
       const isResult = [200, 404].includes(response.status);
+      const { "x-consul-knownleader": hasLeader, "x-consul-lastcontact": lastContactMs } = response.headers;
+      const isBehind = next < index || hasLeader === "false" || Number(lastContactMs) > lastContactMsMax;
+      isForLeader = !isForLeader && isResult && isBehind;
+      if (isForLeader) {
+        await sleep(clock, 1_000, signal);
+        continue;
+      }
       if (isResult && next < index) throw new Error("Consul's index has fallen, so it has lost data");
       if (!isResult || next !== index) heard(request, response);
       index = next;

@@ -1,7 +1,10 @@
 /**
- * Follows Consul's catalog. Two blocking queries report every change. The query for checks names the service, and the
- * query for the catalog covers instances without checks. One query for each service would exceed Consul's limit of
- * connections.
+ * Follows Consul's catalog with one blocking query: for the list of nodes with their services and checks, which Consul's
+ * own UI reads. No documented query says which service has changed, and one query for each service would exceed Consul's
+ * limit of connections.
+ *
+ * Where that list is not served, two documented queries report every change. The query for checks names the service.
+ * After a change of the catalog all services are read again, because an instance may have no checks.
  */
 
 import { hash } from "node:crypto";
@@ -9,7 +12,7 @@ import { z } from "zod";
 import { clock, sleep } from "../../client/clock.ts";
 import { joinNames, splitNames } from "../../base/lib/names.ts";
 import type { InstanceEntry, LinkedInstance } from "../instances.ts";
-import { bodyOf } from "../remote.ts";
+import { bodyOf, isSuccess } from "../remote.ts";
 import type { Listener } from "../side.ts";
 import { Bell, inParallel, untilFirstEnds } from "../tasks.ts";
 import type { ConsulApi } from "./consul-api.ts";
@@ -19,24 +22,40 @@ const check = z.object({
   Node: z.string(),
   CheckID: z.string(),
   Status: z.string(),
+  ServiceID: z.string().default(""),
   ServiceName: z.string().default(""),
 });
 const checks = z.array(check);
-const health = z.array(
-  z.object({
-    Node: z.object({ Node: z.string(), Address: z.string() }),
-    Service: z.object({
-      ID: z.string(),
-      Service: z.string(),
-      Kind: z.string().nullish(),
-      Address: z.string().nullish(),
-      Port: z.number().nullish(),
-      Tags: z.array(z.string()).nullish(),
-      Meta: z.record(z.string(), z.string()).nullish(),
-      Weights: z.object({ Passing: z.number(), Warning: z.number() }).nullish(),
-      Locality: z.object({ Zone: z.string().nullish() }).nullish(),
-    }),
-    Checks: checks,
+const texts = z
+  .record(z.string(), z.string())
+  .nullish()
+  .transform((given) => given ?? {});
+const node = z.object({
+  ID: z.string().default(""),
+  Node: z.string(),
+  Address: z.string(),
+  TaggedAddresses: texts,
+  Meta: texts,
+  Locality: z
+    .object({ Region: z.string().default(""), Zone: z.string().default("") })
+    .nullish()
+    .transform((given) => given ?? undefined),
+});
+/** The gateway's translation reads the other fields. */
+const service = z.looseObject({
+  ID: z.string(),
+  Service: z.string(),
+  Kind: z.string().nullish(),
+  Address: z.string().nullish(),
+  Port: z.number().nullish(),
+  Meta: texts,
+});
+const health = z.array(z.object({ Node: node, Service: service, Checks: checks }));
+const wholeNodes = z.array(
+  node.extend({
+    PeerName: z.string().nullish(),
+    Services: z.array(service).nullish(),
+    Checks: checks.nullish(),
   }),
 );
 
@@ -44,13 +63,15 @@ export type Health = z.output<typeof health>;
 
 type Check = z.output<typeof check>;
 /** The id of each entry begins with its node. */
-type Translate = (service: string, found: Health) => readonly InstanceEntry[];
+type Translate = (name: string, found: Health) => readonly InstanceEntry[];
 
 interface Service {
   /** A digest of Consul's response. */
   readonly digest: string;
   readonly entries: readonly InstanceEntry[];
 }
+
+const noService: Service = { digest: "", entries: [] };
 
 /** Changes of checks are read between such parts of the catalog. */
 const servicesPerPart = 25;
@@ -75,13 +96,38 @@ export class ConsulCatalog {
     this.#listener = listener;
   }
 
-  follow(signal: AbortSignal): Promise<void> {
-    return untilFirstEnds(signal, [
+  async follow(signal: AbortSignal): Promise<void> {
+    await this.#followNodes(signal);
+    await untilFirstEnds(signal, [
       (over) => this.#api.watch("catalog/services", catalog, over, (all) => this.#catalogChanged(all)),
       (over) => this.#api.watch("health/state/any", checks, over, (all) => this.#checksChanged(all)),
       (over) => this.#readAll(over),
       (over) => this.#readChanged(over),
     ]);
+  }
+
+  /** Resolves if the list is not served, or has no service. The other queries then find out what is wrong. */
+  async #followNodes(signal: AbortSignal): Promise<void> {
+    const unusable = new Error("Consul no longer lists its nodes with their services");
+    try {
+      await this.#api.watchResponses("internal/ui/nodes", {}, signal, (request, response) => {
+        if (!isSuccess(response) && response.status < 500 && response.status !== 429) throw unusable;
+        const byService = servicesOn(bodyOf(request, response, wholeNodes));
+        // Consul's servers are on every list, unless the token may not read them.
+        if (!byService.delete("consul")) throw unusable;
+        const names = new Set([...byService.keys(), ...this.#known.keys()]);
+        this.#report([...names].map((name) => [name, this.#serviceOf(name, byService.get(name))]));
+        this.#endRound();
+      });
+    } catch (error) {
+      if (error !== unusable || this.#isListed) throw error;
+    }
+  }
+
+  #serviceOf(name: string, found: Health | undefined): Service {
+    if (found === undefined) return noService;
+    const [known, digest] = [this.#known.get(name), hash("sha256", JSON.stringify(found))];
+    return known?.digest === digest ? known : { digest, entries: this.#translate(name, found) };
   }
 
   #catalogChanged(services: z.output<typeof catalog>): void {
@@ -118,9 +164,7 @@ export class ConsulCatalog {
       // All services that are gone at once, so that a mass loss is recognized.
       await this.#read([...listed.symmetricDifference(known)], signal);
       while (staying.length > 0) await this.#read(staying.splice(0, servicesPerPart), signal);
-      for (const [service, { digest }] of this.#known) if (digest === "") this.#known.delete(service);
-      if (!this.#isListed) this.#list();
-      this.#isListed = true;
+      this.#endRound();
       // So that these reads do not keep Consul busy.
       await sleep(clock, Math.min(2 * (clock.now() - startedAt), 5_000), signal);
     }
@@ -138,24 +182,34 @@ export class ConsulCatalog {
   /** One read at a time, so that an older response never follows a newer one. */
   #read(services: readonly string[], signal: AbortSignal): Promise<void> {
     this.#lastRead = this.#lastRead.then(async () => {
-      const read = await inParallel(services, async (name) => ({
-        name,
-        before: this.#known.get(name),
-        now: await this.#service(name, signal),
-      }));
-      const changed = read.filter(({ before, now }) => now !== before);
-      for (const { name, now } of changed) this.#known.set(name, now);
-      if (!this.#isListed) return;
-      // A token may have lost its rights for some services. Several seldom empty at once for another reason.
-      const emptied = changed.filter(({ before, now }) => now.entries.length === 0 && before?.entries.length);
-      if (emptied.length > 1) return this.#list();
-      const entries = changed.flatMap(({ now }) => now.entries);
-      const ids = new Set(entries.map(({ id }) => id));
-      const idsBefore = changed.flatMap(({ before }) => before?.entries.map(({ id }) => id) ?? []);
-      const lost = idsBefore.filter((id) => !ids.has(id));
-      this.#listener.changed(entries, lost);
+      this.#report(
+        await inParallel(services, async (name) => [name, await this.#service(name, signal)] as const),
+      );
     });
     return this.#lastRead;
+  }
+
+  #report(read: readonly (readonly [string, Service])[]): void {
+    const changed = read
+      .map(([name, now]) => ({ name, now, before: this.#known.get(name) }))
+      .filter(({ before, now }) => now !== before);
+    for (const { name, now } of changed) this.#known.set(name, now);
+    if (!this.#isListed) return;
+    // A token may have lost its rights for some services. Several seldom empty at once for another reason.
+    const emptied = changed.filter(({ before, now }) => now.entries.length === 0 && before?.entries.length);
+    if (emptied.length > 1) return this.#list();
+    const entries = changed.flatMap(({ now }) => now.entries);
+    const ids = new Set(entries.map(({ id }) => id));
+    const idsBefore = changed.flatMap(({ before }) => before?.entries.map(({ id }) => id) ?? []);
+    const lost = idsBefore.filter((id) => !ids.has(id));
+    this.#listener.changed(entries, lost);
+  }
+
+  /** After all services were read. */
+  #endRound(): void {
+    for (const [name, known] of this.#known) if (known === noService) this.#known.delete(name);
+    if (!this.#isListed) this.#list();
+    this.#isListed = true;
   }
 
   #list(): void {
@@ -175,12 +229,26 @@ export class ConsulCatalog {
       const found = bodyOf(request, response, health);
       if (found.length > 0) return { digest, entries: this.#translate(name, found) };
       const listed = await http.read({ path: this.#api.path("catalog/services"), signal }, catalog);
-      if (!namesIn(listed.body).includes(name)) return { digest: "", entries: [] };
+      if (!namesIn(listed.body).includes(name)) return noService;
     }
     throw new Error(
       `Consul lists the service ${name} without instances. The token may lack the right to read nodes`,
     );
   }
+}
+
+/** The instances of each service, as the health API has them. Without the nodes of peers. */
+function servicesOn(nodes: z.output<typeof wholeNodes>): Map<string, Health> {
+  const instances = nodes.flatMap(({ PeerName, Services, Checks, ...Node }) => {
+    const byService = Map.groupBy(Checks ?? [], ({ ServiceID }) => ServiceID);
+    const checksOf = (id: string) => [...(byService.get("") ?? []), ...(byService.get(id) ?? [])];
+    return ((!PeerName && Services) || []).map((Service) => ({
+      Node,
+      Service,
+      Checks: checksOf(Service.ID),
+    }));
+  });
+  return Map.groupBy(instances, ({ Service }) => Service.Service);
 }
 
 /** Consul always lists its own servers, except to a token without rights. */

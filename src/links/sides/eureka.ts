@@ -1,20 +1,22 @@
 /** The instances in Eureka: https://github.com/Netflix/eureka/wiki/Eureka-REST-operations */
 
+import { randomUUID } from "node:crypto";
 import { z } from "zod";
 import { inParallel } from "../tasks.ts";
 import { clock, sleep } from "../../client/clock.ts";
-import type { InstanceStatus } from "../../client/types.ts";
-import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { joinNames, splitNames } from "../../base/lib/names.ts";
+import { fromEureka, hashcodeOfCounts, idInEureka, toEureka } from "../../protocols/eureka/copies.ts";
 import {
   foreignEntry,
   foreignMarks,
-  givenMetadata,
+  sorted,
   takesCalls,
   type InstanceEntry,
   type LinkedInstance,
+  type Metadata,
 } from "../instances.ts";
-import { bodyOf, refusalOf, RemoteHttp, unexpected, type Remote } from "../remote.ts";
+import { reasonOf } from "../link-error.ts";
+import { bodyOf, isSuccess, refusalOf, RemoteHttp, unexpected, type Remote } from "../remote.ts";
 import {
   copyTtlMs,
   digestOf,
@@ -29,40 +31,35 @@ import {
 /** Older servers write a list of one as that one. */
 const listOf = <Item extends z.ZodType>(item: Item) =>
   z.preprocess((value) => (Array.isArray(value) ? value : value ? [value] : []), z.array(item));
-const text = z.string().nullish();
-const port = z.object({ $: z.coerce.number(), "@enabled": z.coerce.string() }).nullish();
+const texts = z.record(z.string(), z.coerce.string()).nullish();
 
-/** The fields that only Eureka's clients read. Rollcall keeps them as metadata with this prefix. */
-const fieldPrefix = "rollcall.eureka.";
-const ownFields = {
-  ipAddr: text,
-  homePageUrl: text,
-  statusPageUrl: text,
-  healthCheckUrl: text,
-  vipAddress: text,
-  secureVipAddress: text,
-};
-const ownFieldNames = Object.keys(ownFields) as (keyof typeof ownFields)[];
-
-const instance = z.object({
-  instanceId: text,
+/** The gateway's translation reads the other fields. */
+const instance = z.looseObject({
+  instanceId: z.string().nullish(),
   app: z.string(),
   hostName: z.string(),
   status: z.string(),
-  port,
-  securePort: port,
-  metadata: z.record(z.string(), z.coerce.string()).nullish(),
-  ...ownFields,
+  actionType: z.string().nullish(),
+  dataCenterInfo: z.looseObject({ name: z.string(), metadata: texts }).nullish(),
+  metadata: texts,
 });
 const applications = z.object({
-  applications: z.object({ application: listOf(z.object({ instance: listOf(instance) })) }),
+  applications: z.object({
+    apps__hashcode: z.string().nullish(),
+    application: listOf(z.object({ instance: listOf(instance) })),
+  }),
 });
 
-const statuses: Readonly<Record<string, InstanceStatus>> = {
-  UP: "up",
-  STARTING: "starting",
-  OUT_OF_SERVICE: "draining",
-};
+type Instance = z.output<typeof instance>;
+
+/** Eureka's cached list by the ids of its entries. */
+type List = Map<string, { readonly entry: InstanceEntry; readonly status: string }>;
+
+/** Eureka keeps changes for three minutes, and caches them for 30 s. */
+const changesKeptMs = 120_000;
+const markerService = "rollcall-link-removal";
+/** How long `allCopies` waits for Eureka's cache. */
+const cachedMsMax = 120_000;
 
 /** Instances that one poll reads singly. The others wait for the next poll. */
 const confirmedMax = 500;
@@ -96,8 +93,12 @@ export class EurekaSide implements Target<LinkedInstance> {
    * where to look: every difference is confirmed before it counts.
    */
   async follow(listener: Listener<LinkedInstance>, signal: AbortSignal): Promise<void> {
-    for (let asked = 0; ;) {
-      const listed = await this.#list(signal);
+    const list: List = new Map();
+    for (let asked = 0, polledAt = Number.NEGATIVE_INFINITY; ;) {
+      const startedAt = clock.now();
+      await this.#update(list, startedAt - polledAt < changesKeptMs, signal);
+      polledAt = startedAt;
+      const listed = new Map(list.entries().map(([id, { entry }]) => [id, entry]));
       const known = (this.#known ??= new Map(listed));
       const ids = new Set([...known.keys(), ...listed.keys()]);
       const differing = [...ids].filter((id) => known.get(id)?.version !== listed.get(id)?.version);
@@ -125,12 +126,55 @@ export class EurekaSide implements Target<LinkedInstance> {
     this.#rivals = ids;
   }
 
-  async #list(signal: AbortSignal): Promise<Map<string, InstanceEntry>> {
+  /**
+   * The list may be too old to have all copies. So this registers one more, of a service that nobody calls, and waits
+   * until the list has it.
+   */
+  async allCopies(signal: AbortSignal): Promise<readonly InstanceEntry[]> {
+    const place = { service: markerService, id: randomUUID(), host: "invalid", port: 0 };
+    const marker = this.#copyOf({ ...place, weight: 1, tags: [], metadata: {}, status: "down" });
+    const [refusal] = await this.put([{ copy: marker, present: undefined }], signal);
+    if (refusal) throw new Error(`${marker.id} at eureka: ${refusal}`);
+    const list: List = new Map();
+    const givenUpAt = clock.now() + cachedMsMax;
+    await this.#update(list, false, signal);
+    while (!list.has(marker.id) && clock.now() < givenUpAt) {
+      await sleep(clock, Math.min(this.#pollMs, 5_000), signal);
+      await this.#update(list, false, signal);
+    }
+    await this.#delete(marker.id, signal);
+    if (!list.has(marker.id)) throw new Error(`Eureka's list is over ${cachedMsMax / 1_000} s old`);
+    const entries = [...list.values()].map(({ entry }) => entry);
+    return entries.filter(({ owner, value }) => owner === "this link" && value.service !== markerService);
+  }
+
+  /** As Eureka's own client: it applies the recent changes, and reads everything if the hash code then differs. */
+  async #update(list: List, hasRecentList: boolean, signal: AbortSignal): Promise<void> {
+    if (hasRecentList) {
+      const request = { path: `${this.#root}/delta`, signal };
+      // A server may have switched them off.
+      const response = await this.#http.ask(request);
+      const changes = isSuccess(response) ? bodyOf(request, response, applications) : null;
+      if (changes !== null && this.#apply(list, changes) === changes.applications.apps__hashcode) return;
+    }
     const { body } = await this.#http.read({ path: this.#root, signal }, applications);
-    const entries = body.applications.application.flatMap((app) =>
-      app.instance.map((one) => this.#entryOf(one)),
-    );
-    return new Map(entries.map((entry) => [entry.id, entry]));
+    list.clear();
+    for (const one of instancesIn(body)) this.#add(list, one);
+  }
+
+  /** Returns the hash code of the result. */
+  #apply(list: List, changes: z.output<typeof applications>): string {
+    for (const one of instancesIn(changes)) {
+      if (one.actionType === "DELETED") list.delete(entryIdOf(one));
+      else this.#add(list, one);
+    }
+    const counts = new Map<string, number>();
+    for (const { status } of list.values()) counts.set(status, (counts.get(status) ?? 0) + 1);
+    return hashcodeOfCounts(counts);
+  }
+
+  #add(list: List, one: Instance): void {
+    list.set(entryIdOf(one), { entry: this.#entryOf(one), status: one.status });
   }
 
   async #read(id: string, signal: AbortSignal): Promise<InstanceEntry | null> {
@@ -141,103 +185,45 @@ export class EurekaSide implements Target<LinkedInstance> {
       : this.#entryOf(bodyOf(request, response, z.object({ instance })).instance);
   }
 
-  #entryOf(given: z.output<typeof instance>): InstanceEntry {
-    const isSecure = given.port?.["@enabled"] !== "true" && given.securePort?.["@enabled"] === "true";
-    const { "@class": _, zone, version, ...metadata } = given.metadata ?? {};
-    const fields = ownFieldNames.flatMap((name) =>
-      given[name] ? [[fieldPrefix + name, given[name]] as const] : [],
-    );
-    const value: LinkedInstance = {
-      service: given.app.toLowerCase(),
-      id: given.instanceId || given.hostName,
-      host: given.hostName,
-      port: (isSecure ? given.securePort : given.port)?.$ ?? 0,
-      scheme: isSecure ? "https" : undefined,
-      zone: zone || undefined,
-      version: version || undefined,
-      weight: 1,
-      tags: [],
-      metadata: { ...metadata, ...Object.fromEntries(fields) },
-      status: Object.hasOwn(statuses, given.status) ? statuses[given.status]! : "down",
-    };
-    return foreignEntry(joinNames(value.service, value.id), value, this.#mark);
+  #entryOf(given: Instance): InstanceEntry {
+    return foreignEntry(entryIdOf(given), translated(given), this.#mark);
   }
 
   fit(original: LinkedInstance): Copy<LinkedInstance> | Unsupported {
-    const { service, id, host, port, zone, version } = original;
-    if (!isAddressable(joinNames(service, id)))
-      return { unsupported: "Eureka cannot address a name with / \\ ; or %" };
-    const scheme = original.scheme === "https" ? "https" : undefined;
-    const pairs = Object.entries({
-      ...givenMetadata(original),
-      ...(zone && { zone }),
-      ...(version && { version }),
-    });
-    // Eureka also writes its lists as XML, with each key as the name of an element.
-    const lost = pairs.map(([key]) => key).filter((key) => !/^[A-Za-z_][\w.-]*$/.test(key));
-    const usual = {
-      ipAddr: host,
-      homePageUrl: `${scheme ?? "http"}://${hostAndPort(original)}/`,
-      vipAddress: service,
-      secureVipAddress: service,
-    } as Partial<Record<string, string>>;
-    const fields = ownFieldNames.flatMap((name) => {
-      const field = original.metadata[fieldPrefix + name] ?? usual[name];
-      return field === undefined ? [] : [[fieldPrefix + name, field] as const];
-    });
-    const metadata = Object.fromEntries([...pairs.filter(([key]) => !lost.includes(key)), ...fields]);
+    return isAddressable(joinNames(original.service, original.id))
+      ? this.#copyOf(original)
+      : { unsupported: "Eureka cannot address a name with / \\ ; or %" };
+  }
+
+  #copyOf(original: LinkedInstance): Copy<LinkedInstance> {
     // A registration cannot change UP to OUT_OF_SERVICE or back. It can change UP to DOWN and back.
-    const status = takesCalls(original) ? "up" : "down";
-    const value = {
-      service: service.toLowerCase(),
-      id,
-      host,
-      port,
-      scheme,
-      weight: 1,
-      tags: [],
-      metadata,
-      status,
-    } as const;
+    const value = { ...original, status: takesCalls(original) ? "up" : "down" } as const;
+    const { body, lost } = registrationOf(value);
     const omitted = lost.length === 0 ? undefined : `Eureka cannot hold the metadata ${lost.join(", ")}`;
-    return { id: joinNames(value.service, id), value, digest: digestOf(value), omitted };
+    return { id: joinNames(value.service.toLowerCase(), value.id), value, digest: digestOf(body), omitted };
   }
 
   put(puts: readonly Put<LinkedInstance>[], signal: AbortSignal): Promise<readonly Refusal[]> {
     return inParallel(puts, ({ copy: { id, value, digest } }) =>
       this.#unlessTaken(id, signal, () => {
-        const isSecure = value.scheme === "https";
-        const body = {
-          instanceId: value.id,
-          app: value.service.toUpperCase(),
-          hostName: value.host,
-          ...Object.fromEntries(ownFieldNames.map((name) => [name, value.metadata[fieldPrefix + name]])),
-          status: value.status.toUpperCase(),
-          port: { $: isSecure ? 80 : value.port, "@enabled": String(!isSecure) },
-          securePort: { $: isSecure ? value.port : 443, "@enabled": String(isSecure) },
-          dataCenterInfo: {
-            "@class": "com.netflix.appinfo.InstanceInfo$DefaultDataCenterInfo",
-            name: "MyOwn",
-          },
-          leaseInfo: { durationInSecs: copyTtlMs / 1_000 },
-          metadata: { ...givenMetadata(value), ...foreignMarks(this.#mark, digest) },
-          // If two registrations have one id, Eureka keeps the one where this time is later. So an original always wins.
-          lastDirtyTimestamp: "1",
-        };
+        const { body } = registrationOf(value);
+        const marked = { ...body, metadata: { ...body.metadata, ...foreignMarks(this.#mark, digest) } };
         const path = `${this.#root}/${encodeURIComponent(body.app)}`;
-        return this.#http.write({ method: "POST", path, body: { instance: body }, signal });
+        return this.#http.write({ method: "POST", path, body: { instance: marked }, signal });
       }),
     );
   }
 
   remove(copies: readonly InstanceEntry[], signal: AbortSignal): Promise<readonly Refusal[]> {
-    return inParallel(copies, ({ id }) =>
-      this.#unlessTaken(id, signal, async () => {
-        const request = { method: "DELETE", path: this.#pathOf(id), signal } as const;
-        const response = await this.#http.ask(request);
-        return response.status === 404 ? null : refusalOf(request, response);
-      }),
-    );
+    return inParallel(copies, ({ id }) => this.#delete(id, signal));
+  }
+
+  #delete(id: string, signal: AbortSignal): Promise<Refusal> {
+    return this.#unlessTaken(id, signal, async () => {
+      const request = { method: "DELETE", path: this.#pathOf(id), signal } as const;
+      const response = await this.#http.ask(request);
+      return response.status === 404 ? null : refusalOf(request, response);
+    });
   }
 
   async keepAlive(copies: readonly InstanceEntry[], signal: AbortSignal): Promise<void> {
@@ -265,6 +251,51 @@ export class EurekaSide implements Target<LinkedInstance> {
     const [service = "", id = ""] = splitNames(entryId);
     return `${this.#root}/${encodeURIComponent(service.toUpperCase())}/${encodeURIComponent(id)}`;
   }
+}
+
+function instancesIn(list: z.output<typeof applications>): readonly Instance[] {
+  return list.applications.application.flatMap((app) => app.instance);
+}
+
+function entryIdOf(given: Instance): string {
+  return joinNames(given.app.toLowerCase(), idInEureka(given));
+}
+
+/** The instance that the gateway would store. */
+function translated(given: Instance): LinkedInstance {
+  const service = given.app.toLowerCase();
+  try {
+    return fromEureka(given, service);
+  } catch (error) {
+    const place = { service, id: idInEureka(given), host: given.hostName, port: 0 };
+    const unsupported = `Rollcall cannot hold it: ${reasonOf(error)}`;
+    return { ...place, weight: 1, tags: [], metadata: given.metadata ?? {}, status: "down", unsupported };
+  }
+}
+
+/** What to post for a copy, and the keys of the metadata that it lacks. */
+function registrationOf(copy: LinkedInstance) {
+  const lost: string[] = [];
+  const valid = (metadata: Metadata): Metadata => {
+    // Eureka also writes its lists as XML, with each key as the name of an element.
+    const isValid = (key: string): boolean => /^[A-Za-z_][\w.-]*$/.test(key);
+    lost.push(...Object.keys(metadata).filter((key) => !isValid(key)));
+    return sorted(Object.entries(metadata).filter(([key]) => isValid(key)));
+  };
+  const { dataCenterInfo, metadata, ...fields } = toEureka(copy, copyTtlMs);
+  const body = {
+    ...fields,
+    dataCenterInfo: {
+      ...dataCenterInfo,
+      metadata: dataCenterInfo.metadata && valid(dataCenterInfo.metadata),
+    },
+    metadata: valid(metadata),
+    leaseInfo: { durationInSecs: copyTtlMs / 1_000 },
+    lastUpdatedTimestamp: undefined,
+    // If two registrations have one id, Eureka keeps the one where this time is later. So an original always wins.
+    lastDirtyTimestamp: "1",
+  };
+  return { body, lost };
 }
 
 /** Servlet containers refuse some characters in a path, or end the name at them. An entry's id has % for / too. */

@@ -10,6 +10,7 @@ import type { Registry } from "../../client/registry.ts";
 import type { Instance } from "../../client/types.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import { joinNames } from "../../base/lib/names.ts";
+import { copyMark, copyMarkOf } from "../../protocols/consul/copies.ts";
 import { persistenceOf, providerFacts } from "../../protocols/nacos/instances.ts";
 import { ownerOf, sorted, type InstanceEntry, type LinkedInstance } from "../instances.ts";
 import { reasonOf } from "../link-error.ts";
@@ -97,6 +98,7 @@ export class RollcallSide implements Target<LinkedInstance> {
       [linkMarks.failover]: rank,
       [linkMarks.source]: source,
     } = instance.metadata;
+    const isWarning = instance.checks?.some((check) => check.status === "warning") === true;
     const value = {
       service,
       id,
@@ -107,7 +109,9 @@ export class RollcallSide implements Target<LinkedInstance> {
       zone: instance.zone ?? undefined,
       weight,
       tags,
-      metadata: travelling({ metadata: { ...instance.metadata, ...persistenceOf(instance) } }),
+      metadata: travelling({
+        metadata: { ...instance.metadata, ...persistenceOf(instance), ...copyMarkOf(instance, isWarning) },
+      }),
       status,
       isSuspect: instance.suspect,
       failoverRank: rank === undefined ? undefined : Number(rank),
@@ -204,11 +208,12 @@ export class RollcallSide implements Target<LinkedInstance> {
   }
 }
 
-/** Rollcall's own keys describe one registration in one cluster. Only Eureka's and Nacos' fields say something about the provider. */
+/** Rollcall's own keys describe one registration in one cluster. Only the protocols' own fields describe the provider. */
 function travelling({ metadata }: Pick<LinkedInstance, "metadata">): LinkedInstance["metadata"] {
   const isLocal = (key: string): boolean =>
     (isReserved(key) || key.startsWith("rollcall-")) &&
     !key.startsWith("rollcall.eureka.") &&
+    key !== copyMark &&
     !providerFacts.includes(key);
   return sorted(Object.entries(metadata).filter(([key]) => !isLocal(key)));
 }

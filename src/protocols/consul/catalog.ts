@@ -27,7 +27,7 @@ import {
 } from "../../base/lib/steps.ts";
 import { respondForAll, respondForService, respondWithServers } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
-import { factsOf } from "./facts.ts";
+import { factsOf, originalOf } from "./facts.ts";
 import { shapes } from "./filter/selectors.ts";
 import { goFlag } from "./go-values.ts";
 import {
@@ -54,7 +54,7 @@ export async function healthService(call: ConsulCall): Promise<HttpResponse> {
     const { node } = factsOf(instance);
     const Checks = [...nodeChecksJson(now, node, instance), ...checksJson(instance)];
     if (!isListed(Checks)) return [];
-    return [{ Node: nodeJson(now, node), Service: serviceJson(instance), Checks }].filter(isKept);
+    return [{ Node: nodeJson(now, node, instance), Service: serviceJson(instance), Checks }].filter(isKept);
   };
   return respondForInstances(call, describe, (now) =>
     consulService(now).filter((server) => isListed(server.Checks) && isKept(server)),
@@ -107,7 +107,7 @@ function isOfServers(call: ConsulCall): boolean {
 }
 
 function onNodeJson(call: ConsulCall, instance: Instance) {
-  return catalogJson(nodeJson(call, factsOf(instance).node), serviceJson(instance));
+  return catalogJson(nodeJson(call, factsOf(instance).node, instance), serviceJson(instance));
 }
 
 export function healthChecks(call: ConsulCall): Promise<HttpResponse> {
@@ -124,13 +124,15 @@ export function healthState(call: ConsulCall): Promise<HttpResponse> {
   function* list(now: ConsulCall, piece: Piece): LongText {
     const services = listedServices(caller.view, namespace);
     const isMeant = isMeantNode(now);
-    const kept = (checks: readonly CheckJson[]): CheckJson[] =>
+    const kept = (checks: readonly CheckJson[], service?: Instance): CheckJson[] =>
       checks.filter(
-        (check) => (state === "any" || check.Status === state) && isMeant(check.Node) && isKept(check),
+        (check) =>
+          (state === "any" || check.Status === state) && isMeant(check.Node, service) && isKept(check),
       );
-    const ofNodes = itemsOf(yield* nodeNames(now, services), (node) => kept(machineChecksJson(now, node)));
+    const { names, copies } = yield* nodeNames(now, services);
+    const ofNodes = itemsOf(names, (node) => kept(machineChecksJson(now, node), copies.get(node)));
     const checksIn = ({ instances }: ListedService) =>
-      itemsOf(instances, (instance) => kept(checksJson(instance)));
+      itemsOf(instances, (instance) => kept(checksJson(instance), instance));
     if (query.has("near") || query.has("node-meta")) {
       const all = [ofNodes, ...services.map(checksIn)].values().flatMap((checks) => checks);
       const checks = yield* mapInSteps(all, (check) => check);
@@ -170,7 +172,7 @@ export function services(call: ConsulCall): Promise<HttpResponse> {
   return respondForAll(call, function* (now) {
     const isMeant = isMeantNode(now);
     const isKept = (instance: Instance): boolean =>
-      (!query.has("node-meta") || isMeant(factsOf(instance).node)) &&
+      (!query.has("node-meta") || isMeant(factsOf(instance).node, instance)) &&
       (!hasFilter || passes(onNodeJson(now, instance)));
     const tagsByService = new Map<string, Set<string>>(hasServers ? [["consul", new Set()]] : []);
     yield* forEachInSteps(instancesIn(caller.view, namespace), (instance) => {
@@ -186,9 +188,11 @@ export function services(call: ConsulCall): Promise<HttpResponse> {
 export function nodes(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.node);
   function* list(now: ConsulCall): LongText {
-    const all = yield* nodeNames(now, listedServices(now.caller.view, now.namespace));
-    const names = yield* nearFirst(now, yield* filterInSteps(all, isMeantNode(now)), (name) => name);
-    yield* jsonText(itemsOf(names, (name) => [nodeJson(now, name)].filter(isKept)));
+    const { names: all, copies } = yield* nodeNames(now, listedServices(now.caller.view, now.namespace));
+    const isMeant = isMeantNode(now);
+    const meant = yield* filterInSteps(all, (name) => isMeant(name, copies.get(name)));
+    const names = yield* nearFirst(now, meant, (name) => name);
+    yield* jsonText(itemsOf(names, (name) => [nodeJson(now, name, copies.get(name))].filter(isKept)));
   }
   return respondWithServers(call, list, call.machine);
 }
@@ -234,19 +238,28 @@ function respondForNode(
   return respondWithServers(call, describe, isSameName(given, call.machine) ? call.machine : "");
 }
 
-/** The machines of the caller and the members, the nodes of the services that it may read, and the registered nodes if it may read those. */
+/**
+ * The machines of the caller and the members, the nodes of the services that it may read, and the registered nodes if it
+ * may read those. `copies` has one instance for each node that only links' copies are on.
+ */
 function* nodeNames(
   { caller, machine, region, nodes = [], servers = [] }: ConsulCall,
   services: readonly ListedService[],
-): Steps<string[]> {
+): Steps<{ names: string[]; copies: ReadonlyMap<string, Instance> }> {
   const names = new Set(region === undefined ? [machine, ...servers.map(({ node }) => node)] : []);
   if (region === undefined && caller.rights.sees(serviceResource(nodesPlace)))
     yield* forEachInSteps(nodes, ({ id }) => names.add(id));
+  const copies = new Map<string, Instance>();
   yield* forEachInSteps(
     services.values().flatMap(({ instances }) => instances),
-    (instance) => names.add(factsOf(instance).node),
+    (instance) => {
+      const { node } = factsOf(instance);
+      if (originalOf(instance).node === undefined) copies.delete(node);
+      else if (!names.has(node)) copies.set(node, instance);
+      names.add(node);
+    },
   );
-  return yield* sortInSteps([...names], compareText);
+  return { names: yield* sortInSteps([...names], compareText), copies };
 }
 
 export function datacenters({ datacenter, namespace, caller }: ConsulCall): HttpResponse {
@@ -274,7 +287,7 @@ function* instancesFor(call: ConsulCall): Steps<readonly Instance[]> {
     named,
     (instance) =>
       tags.every((tag) => tagsOf(instance).some((own) => own.toLowerCase() === tag)) &&
-      isMeant(factsOf(instance).node),
+      isMeant(factsOf(instance).node, instance),
   );
   return yield* nearFirst(call, instances, (instance) => factsOf(instance).node);
 }
@@ -293,11 +306,11 @@ function* nearFirst<Item>(
 }
 
 /** Whether a node has all pairs of `node-meta`, such as `rack:7`. */
-function isMeantNode(call: ConsulCall): (node: string) => boolean {
+function isMeantNode(call: ConsulCall): (node: string, service?: Instance) => boolean {
   const pairs = call.query.getAll("node-meta").map((pair) => pair.split(/:(.*)/s));
   if (pairs.length === 0) return () => true;
-  return (node) => {
-    const { Meta } = nodeJson(call, node);
+  return (node, service) => {
+    const { Meta } = nodeJson(call, node, service);
     return pairs.every(([key = "", value = ""]) => Meta[key] === value);
   };
 }

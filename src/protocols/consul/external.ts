@@ -46,6 +46,7 @@ import {
 import {
   describeNode,
   describeService,
+  hasLabels,
   hostOfNode,
   localityField,
   serviceFields,
@@ -124,6 +125,14 @@ async function registerAll(
     : describeNode(name, { ...given, ...labels, Meta: labels.NodeMeta }, reachOfNode(call, name));
   const nodeHost = (node ?? before)?.declared.host ?? hostOfNode(name);
   const isNodeWritten = checks.has("") || (node !== undefined && !isSameNode(before, node));
+  const { declared } = node ?? before ?? {};
+  const hasNodeLabels =
+    declared !== undefined &&
+    hasLabels({
+      Address: nodeHost,
+      Meta: Object.fromEntries(givenMetadata(declared)),
+      TaggedAddresses: nodeAddressesOf({ declared }),
+    });
   const service =
     Service &&
     describeService(
@@ -133,7 +142,7 @@ async function registerAll(
         isNodeWritten && node ? node : before && describedOf(before),
         given.Address,
       ),
-      { id, node: name, isExternal: true },
+      { id, node: name, isExternal: true, ...(hasNodeLabels && { hasNodeLabels }) },
       nodeHost,
     );
 

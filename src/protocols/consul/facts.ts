@@ -6,7 +6,7 @@
 import { z } from "zod";
 import { markOf, marks, readUntyped } from "../../serving/legacy/untyped-checks.ts";
 import { cachedPerInstance } from "../../base/lib/instance-cache.ts";
-import type { Instance } from "../../state/registry/model.ts";
+import type { Declaration, Instance } from "../../state/registry/model.ts";
 import { parseStored } from "../../serving/input/json.ts";
 
 export const storedProxy = z.object({
@@ -38,6 +38,8 @@ const storedFacts = z.object({
   kind: z.string().optional(),
   proxy: storedProxy.optional(),
   isConnectNative: z.boolean().optional(),
+  /** When this external service was registered, its node had metadata or tagged addresses. Links cannot read nodes. */
+  hasNodeLabels: z.boolean().optional(),
   /** The `ID` of an external node. */
   nodeId: z.string().optional(),
   /** The services that the token which described an external node may write. */
@@ -61,6 +63,47 @@ export type Facts = Readonly<z.output<typeof storedFacts>>;
 const serviceAddresses = z.record(z.string(), z.object({ Address: z.string(), Port: z.int() }));
 const nodeAddresses = z.record(z.string(), z.string());
 
+/**
+ * A link's copy has all facts under this key. With the marks of a registration, members would take its lease for an
+ * untyped check, and convert it.
+ */
+export const copyMark = "rollcall.consul.copy";
+
+export const storedCopy = z.object({
+  facts: storedFacts.optional(),
+  addresses: serviceAddresses.optional(),
+  /** The node of the original. It is not registered here. */
+  node: z
+    .object({
+      ID: z.string(),
+      Address: z.string(),
+      TaggedAddresses: nodeAddresses,
+      Meta: z.record(z.string(), z.string()),
+      Locality: z.object({ Region: z.string(), Zone: z.string() }).optional(),
+    })
+    .optional(),
+  /** A check of the original warns. */
+  isWarning: z.boolean().optional(),
+});
+
+export type Copied = Readonly<z.output<typeof storedCopy>>;
+
+const notCopied: Copied = {};
+
+/** `mark`: the value of `copyMark`. */
+export function copiedOf(mark: string | undefined): Copied {
+  return (mark !== undefined && parseStored(mark, storedCopy)) || notCopied;
+}
+
+const readCopied = cachedPerInstance(({ declared }: Instance) => copiedOf(markOf(declared, copyMark)));
+
+/** What a link knows about the original of this instance. Empty for other instances. */
+export function originalOf(instance: Instance): Copied {
+  return markOf(instance.declared, copyMark) === undefined || isOfConsul(instance)
+    ? notCopied
+    : readCopied(instance);
+}
+
 /** Whether the instance was registered through Consul's API. */
 export function isOfConsul({ declared }: Instance): boolean {
   return markOf(declared, marks.consul) !== undefined;
@@ -71,8 +114,9 @@ export const factsOf = cachedPerInstance(readFacts);
 function readFacts(instance: Instance): Facts {
   const { id, service, declared } = instance;
   // Its id may be that of an instance of another service.
-  if (!isOfConsul(instance)) return { id: `${service}:${id}`, node: instance.node ?? declared.host };
-  const stored = readMark(instance, marks.service, storedFacts);
+  if (!isOfConsul(instance))
+    return originalOf(instance).facts ?? { id: `${service}:${id}`, node: instance.node ?? declared.host };
+  const stored = ownFactsOf(instance);
   if (stored !== undefined) return stored;
   // The first release stored no facts, and wrote the machine behind ambiguous ids.
   const plain = id.replace(/@[^@]+$/, "");
@@ -85,18 +129,22 @@ export function isAmbiguous(id: string, name: string, port: number): boolean {
   return [name, `${name}-${port}`, `${name}:${port}`].includes(id);
 }
 
-export function serviceAddressesOf(service: Instance): z.output<typeof serviceAddresses> {
+interface Marked {
+  readonly declared: Pick<Declaration, "metadata">;
+}
+
+export function ownFactsOf(instance: Marked): Facts | undefined {
+  return readMark(instance, marks.service, storedFacts);
+}
+
+export function serviceAddressesOf(service: Marked): z.output<typeof serviceAddresses> {
   return readMark(service, marks.consul, serviceAddresses) ?? {};
 }
 
-export function nodeAddressesOf(node: Pick<Instance, "declared">): z.output<typeof nodeAddresses> {
+export function nodeAddressesOf(node: Marked): z.output<typeof nodeAddresses> {
   return readMark(node, marks.consul, nodeAddresses) ?? {};
 }
 
-function readMark<Value>(
-  { declared }: Pick<Instance, "declared">,
-  mark: string,
-  schema: z.ZodType<Value>,
-): Value | undefined {
+function readMark<Value>({ declared }: Marked, mark: string, schema: z.ZodType<Value>): Value | undefined {
   return parseStored(markOf(declared, mark) ?? "null", schema);
 }

@@ -7,16 +7,26 @@ import { checksOf } from "../../serving/legacy/any-version.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
 import { memoize } from "../../base/lib/memoize.ts";
 import { isProbe, serviceCheckId, type Check, type CheckStatus } from "../../state/registry/checks.ts";
-import { effective, isNode, statusOf, type Instance } from "../../state/registry/model.ts";
+import { effective, isNode, statusOf, type Declaration, type Instance } from "../../state/registry/model.ts";
 import { nodeAsSeenBy } from "../../state/registry/data/nodes.ts";
 import { statusCause } from "../../state/registry/status.ts";
 import type { ConsulCall } from "./call.ts";
-import { factsOf, isOfConsul, nodeAddressesOf, serviceAddressesOf } from "./facts.ts";
+import { factsOf, isOfConsul, nodeAddressesOf, originalOf, serviceAddressesOf, type Facts } from "./facts.ts";
 import { durationText } from "./go-values.ts";
 import { nodeRecord } from "./lookup.ts";
 import { version } from "./servers.ts";
 
-export function nodeJson(call: ConsulCall, name: string) {
+/** With `service`, the node as that service has it: a link's copy shows the node of its original. */
+export function nodeJson(call: ConsulCall, name: string, service?: Instance) {
+  const copied = service && originalOf(service).node;
+  if (service && copied)
+    return {
+      ...copied,
+      Node: name,
+      Datacenter: call.datacenter,
+      CreateIndex: service.incarnation,
+      ModifyIndex: service.revision,
+    };
   const own = nodeRecord(call, name);
   const { isExternal = false, address = own?.declared.host ?? name, nodeId = "" } = own ? factsOf(own) : {};
   return {
@@ -30,9 +40,9 @@ export function nodeJson(call: ConsulCall, name: string) {
     },
     Meta: {
       ...(!isExternal && { "consul-network-segment": "", "consul-version": version }),
-      ...(own !== null && metaOf(own)),
+      ...(own !== null && metaOf(own.declared)),
     } as Readonly<Record<string, string>>,
-    ...(own === null ? {} : localityOf(own)),
+    ...(own === null ? {} : localityOf(own.declared, factsOf(own))),
     CreateIndex: own?.incarnation ?? 1,
     ModifyIndex: own?.revision ?? 1,
   };
@@ -52,30 +62,60 @@ function byFamily<Value>(address: string, value: Value): Readonly<Record<string,
   return family === 0 ? {} : { [`lan_ipv${family}`]: value, [`wan_ipv${family}`]: value };
 }
 
-function metaOf(instance: Instance): Readonly<Record<string, string>> {
-  return Object.fromEntries(givenMetadata(instance.declared));
+function metaOf(declared: Pick<Declaration, "metadata">): Readonly<Record<string, string>> {
+  return Object.fromEntries(givenMetadata(declared));
 }
 
-function localityOf(instance: Instance): { readonly Locality?: { Region: string; Zone: string } } {
-  const [Region, Zone] = [factsOf(instance).region ?? "", instance.declared.zone ?? ""];
+function localityOf(
+  { zone }: Pick<Declaration, "zone">,
+  { region }: Partial<Facts>,
+): { readonly Locality?: { Region: string; Zone: string } } {
+  const [Region, Zone] = [region ?? "", zone ?? ""];
   return Region === "" && Zone === "" ? {} : { Locality: { Region, Zone } };
 }
 
 /** With the repeated and the empty ones, unless the tags were changed through another protocol. */
 export function tagsOf(instance: Instance): readonly string[] {
   const { tags } = effective(instance);
-  const { tagPositions } = factsOf(instance);
-  const isCurrent =
-    tags === instance.declared.tags && Math.max(-1, ...(tagPositions ?? [])) === tags.length - 1;
-  return tagPositions !== undefined && isCurrent
-    ? tagPositions.map((position) => tags[position] ?? "")
-    : tags;
+  return tags === instance.declared.tags ? withRepeats(tags, factsOf(instance)) : tags;
+}
+
+export function withRepeats(
+  tags: readonly string[],
+  { tagPositions }: Partial<Facts> = {},
+): readonly string[] {
+  const isCurrent = tagPositions !== undefined && Math.max(-1, ...tagPositions) === tags.length - 1;
+  return isCurrent ? tagPositions.map((position) => tags[position] ?? "") : tags;
+}
+
+/** The fields of a service that its provider has chosen, without its name and id. The inverse of `describeService`. */
+export function definitionJson(
+  declared: Pick<Declaration, "host" | "port" | "weight" | "tags" | "zone" | "metadata">,
+  facts: Partial<Facts>,
+  addresses: ReturnType<typeof serviceAddressesOf>,
+  isOfAgent = false,
+) {
+  const { host, port, weight, tags } = declared;
+  const Address = facts.isAtNode ? "" : (facts.address ?? host);
+  return {
+    Tags: tags,
+    Address,
+    TaggedAddresses: { ...(isOfAgent && byFamily(Address, { Address, Port: port })), ...addresses },
+    Meta: metaOf(declared),
+    Port: port,
+    Weights: { Passing: weight, Warning: facts.warningWeight ?? 1 },
+    EnableTagOverride: facts.tagOverride ?? false,
+    ...localityOf(declared, facts),
+    ...(facts.socketPath !== undefined && { SocketPath: facts.socketPath }),
+    ...(facts.kind !== undefined && { Kind: facts.kind }),
+    ...(facts.proxy !== undefined && { Proxy: facts.proxy }),
+    ...(facts.isConnectNative && { Connect: { Native: true } }),
+  };
 }
 
 export function serviceJson(instance: Instance) {
-  const { host, port, weight } = effective(instance);
   const facts = factsOf(instance);
-  const Address = facts.isAtNode ? "" : (facts.address ?? host);
+  const addresses = originalOf(instance).addresses ?? serviceAddressesOf(instance);
   const isOfAgent = isOfConsul(instance) && !facts.isExternal;
   // The region of a copy is its data center.
   const namespace = isCopy(instance.declared.metadata)
@@ -84,21 +124,7 @@ export function serviceJson(instance: Instance) {
   return {
     ID: facts.id,
     Service: instance.service,
-    Tags: tagsOf(instance),
-    Address,
-    TaggedAddresses: {
-      ...(isOfAgent && byFamily(Address, { Address, Port: port })),
-      ...serviceAddressesOf(instance),
-    },
-    Meta: metaOf(instance),
-    Port: port,
-    Weights: { Passing: weight, Warning: facts.warningWeight ?? 1 },
-    EnableTagOverride: facts.tagOverride ?? false,
-    ...localityOf(instance),
-    ...(facts.socketPath !== undefined && { SocketPath: facts.socketPath }),
-    ...(facts.kind !== undefined && { Kind: facts.kind }),
-    ...(facts.proxy !== undefined && { Proxy: facts.proxy }),
-    ...(facts.isConnectNative && { Connect: { Native: true } }),
+    ...definitionJson({ ...effective(instance), tags: tagsOf(instance) }, facts, addresses, isOfAgent),
     ...(namespace !== "default" && { Namespace: namespace }),
     CreateIndex: instance.incarnation,
     ModifyIndex: instance.revision,
@@ -181,11 +207,14 @@ export function checksJson(instance: Instance): CheckJson[] {
     const Notes = (instance.drain ?? instance.override)?.reason ?? "";
     return [...shown, { ...common, ...names, Status: "critical", Notes, Type: "maintenance" }];
   }
-  if (status === "up" || shown.some(({ Status }) => Status === "critical")) return shown;
+  const isWarning = status === "up" && originalOf(instance).isWarning === true;
+  if ((status === "up" && !isWarning) || shown.some(({ Status }) => Status === "critical")) return shown;
   const CheckID = shown.length === 0 ? `service:${id}` : `_status:${id}`;
-  const why = { Notes: `It is ${status}.`, Output: statusCause(alone) ?? "" };
+  const why = isWarning
+    ? { Status: "warning" as const, Notes: "A check of its original warns." }
+    : { Status: "critical" as const, Notes: `It is ${status}.`, Output: statusCause(alone) ?? "" };
   const Name = `Service '${instance.service}' check`;
-  return [...shown, { ...common, CheckID, Name, Status: "critical", ...why, Type: "ttl" }];
+  return [...shown, { ...common, CheckID, Name, ...why, Type: "ttl" }];
 }
 
 function checkJson(instance: Instance, { definition, result }: Check) {

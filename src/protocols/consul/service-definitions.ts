@@ -80,7 +80,7 @@ export interface Described {
 /** `nodeHost` is where a service without an address is reached. Throws `invalid_argument`. */
 export function describeService(
   given: ServiceFields,
-  identity: Pick<Facts, "id" | "node" | "isExternal">,
+  identity: Pick<Facts, "id" | "node" | "isExternal" | "hasNodeLabels">,
   nodeHost: string,
 ): Described {
   const { Address, Tags, Weights, Locality, SocketPath: socketPath } = given;
@@ -117,6 +117,18 @@ interface Labels {
   readonly Meta: Readonly<Record<string, string>>;
   readonly TaggedAddresses?: object | null | undefined;
   readonly Locality?: z.output<typeof localityField>;
+}
+
+/** Whether consumers could choose a node by its metadata, or reach it at another address. consul-esm reads `external-`. */
+export function hasLabels(node: {
+  readonly Address: string;
+  readonly Meta: Labels["Meta"];
+  readonly TaggedAddresses: Labels["Meta"];
+}): boolean {
+  return (
+    Object.keys(node.Meta).some((key) => !/^(?:consul|external)-/.test(key)) ||
+    Object.values(node.TaggedAddresses).some((address) => address !== node.Address)
+  );
 }
 
 /** A node as the catalog registers it. */

@@ -1,13 +1,14 @@
 /** What Eureka's clients ask about a whole namespace, indexed: the hash code, an id, a virtual address. */
 
 import { MultiMap } from "../../base/lib/multi-map.ts";
-import { compareText, joinNames } from "../../base/lib/names.ts";
+import { joinNames } from "../../base/lib/names.ts";
 import type { PathNames } from "../../serving/listeners/http/endpoint.ts";
 import type { Instance, InstanceKey } from "../../state/registry/model.ts";
 import type { InstanceIndex } from "../common/instance-feed.ts";
 import { forEachInSteps, type Steps } from "../../base/lib/steps.ts";
 import { fieldsOf } from "./fields.ts";
 import { statusOf } from "./instances.ts";
+import { hashcodeOfCounts } from "./statuses.ts";
 
 export type Lookup = "id" | "vipAddress" | "secureVipAddress";
 
@@ -65,14 +66,6 @@ export function* hashcodeOf(instances: Iterable<Instance>): Steps<string> {
 function count(counts: Map<string, number>, instance: Instance, change: 1 | -1): void {
   const status = statusOf(instance);
   counts.set(status, (counts.get(status) ?? 0) + change);
-}
-
-function hashcodeOfCounts(counts: ReadonlyMap<string, number>): string {
-  return [...counts]
-    .filter(([, instances]) => instances > 0)
-    .toSorted(([left], [right]) => compareText(left, right))
-    .map(([status, instances]) => `${status}_${instances}_`)
-    .join("");
 }
 
 /** The service of the application in the path. Eureka writes names in upper case, and other protocols in lower case. */

@@ -4,7 +4,13 @@
  */
 
 import { givenMetadata } from "../../base/lib/reserved.ts";
-import { effective, type Declaration, type Instance } from "../../state/registry/model.ts";
+import {
+  effective,
+  plainHealth,
+  type Declaration,
+  type Instance,
+  type InstanceKey,
+} from "../../state/registry/model.ts";
 import { pairsUnder } from "../common/private-metadata.ts";
 import { dataCenterOf, fieldsOf, prefixes } from "./fields.ts";
 import { statusNames } from "./statuses.ts";
@@ -56,6 +62,24 @@ export function instanceJson(instance: Instance, action: Action = "ADDED") {
     lastDirtyTimestamp: fields.lastDirtyTimestamp ?? String(registeredAt),
     actionType: action,
     asgName: fields.asgName,
+  };
+}
+
+/** For `instanceJson`: an instance that is not in the registry. */
+export function plainInstance({ namespace, service, id }: InstanceKey, declared: Declaration): Instance {
+  return {
+    namespace,
+    service,
+    id,
+    incarnation: 0,
+    revision: 0,
+    session: null,
+    declared,
+    override: null,
+    registeredAt: 0,
+    suspect: false,
+    health: null,
+    ...plainHealth,
   };
 }
 

@@ -4,11 +4,11 @@
  */
 
 import { declarationDefaults } from "../../state/registry/declaration.ts";
-import { plainHealth, type Instance, type InstanceKey } from "../../state/registry/model.ts";
+import type { Instance, InstanceKey } from "../../state/registry/model.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { forEachInSteps, type Steps } from "../../base/lib/steps.ts";
-import type { Action } from "./instances.ts";
+import { plainInstance, type Action } from "./instances.ts";
 
 /** How long Eureka's server keeps changes, milliseconds. */
 const keptMs = 180_000;
@@ -52,24 +52,6 @@ export function* recentChanges(
 }
 
 /** Clients look only at the application and the id of an instance that is gone. */
-function removed({
-  namespace: of,
-  service,
-  id,
-  revision,
-}: InstanceKey & { readonly revision: number }): Instance {
-  return {
-    namespace: of,
-    service,
-    id,
-    incarnation: revision,
-    revision,
-    session: null,
-    declared: { host: "", port: 0, ...declarationDefaults, status: "down" },
-    override: null,
-    registeredAt: 0,
-    suspect: false,
-    health: null,
-    ...plainHealth,
-  };
+function removed(key: InstanceKey): Instance {
+  return plainInstance(key, { host: "", port: 0, ...declarationDefaults, status: "down" });
 }

@@ -82,7 +82,7 @@ function parse<Value>(schema: z.ZodType<Value>, text: string | undefined): Value
   return text === undefined || text === "" ? undefined : parseStored(text, schema);
 }
 
-export function markOf({ metadata }: Declaration, mark: string): string | undefined {
+export function markOf({ metadata }: Pick<Declaration, "metadata">, mark: string): string | undefined {
   return metadata.find(([key]) => key === mark)?.[1];
 }
 
