@@ -40,12 +40,18 @@ async function start(
 const responds = (port: number, path: string, text: string) => async (): Promise<boolean> =>
   (await (await fetch(`http://127.0.0.1:${port}${path}`)).text()).includes(text);
 
-export async function startConsul(context: TestContext): Promise<OldRegistry> {
+/** With `rootToken` it has ACLs, which deny by default. */
+export async function startConsul(context: TestContext, rootToken?: string): Promise<OldRegistry> {
   needs(context, "consul");
   const [http = 0, server, serf] = await freePorts(3);
   const ports = `ports { http = ${http}, server = ${server}, serf_lan = ${serf}, serf_wan = -1, dns = -1, grpc = -1 }`;
   const command = `consul agent -dev -node old -bind 127.0.0.1 -client 127.0.0.1 -log-level err -hcl '${ports}' -hcl disable_update_check=true`;
-  return start(http, () => command, responds(http, "/v1/catalog/services", '"consul"'));
+  if (rootToken === undefined)
+    return start(http, () => command, responds(http, "/v1/catalog/services", '"consul"'));
+  const acl = `acl { enabled = true, default_policy = "deny", tokens { master = "${rootToken}", agent = "${rootToken}" } }`;
+  // Consul starts with its legacy ACLs, which have no policies.
+  const isReady = responds(http, `/v1/acl/policies?token=${rootToken}`, "global-management");
+  return start(http, () => `${command} -hcl '${acl}'`, isReady);
 }
 
 export async function startEtcd(context: TestContext): Promise<OldRegistry> {
@@ -79,10 +85,9 @@ export async function startZooKeeper(context: TestContext): Promise<OldRegistry>
   });
 }
 
-/** With the cache of its lists, which the link has to see through, but renewed after 2 s instead of 30 s. */
-export async function startEureka(context: TestContext): Promise<OldRegistry> {
-  const cache =
-    "-Deureka.server.use-read-only-response-cache=true -Deureka.server.response-cache-update-interval-ms=2000";
+/** With the cache of its lists, which the link has to see through, but renewed sooner than after 30 s. */
+export async function startEureka(context: TestContext, cachedMs = 2_000): Promise<OldRegistry> {
+  const cache = `-Deureka.server.use-read-only-response-cache=true -Deureka.server.response-cache-update-interval-ms=${cachedMs}`;
   const command = build(context, "eureka/server").replace("java ", `java ${cache} `);
   const [port = 0] = await freePorts(1);
   return start(port, () => `${command} ${port}`, responds(port, "/eureka/apps", "apps__hashcode"));
