@@ -18,7 +18,7 @@ export interface FailoverSettings {
 
 /** Local instances must be sufficient for this long before the copies go, so that a flapping service keeps them. */
 export const recoveryMs = 30_000;
-/** After this long without a response from its region, a link lets the other regions go first. */
+/** After this long without a response, a region is used only while no other instance is up. */
 export const silenceMs = 60_000;
 /** The rank of a silent region. The links of other regions see it on the copies, and stop counting them. */
 export const lastRank = 1_000;
@@ -65,8 +65,10 @@ export class Failover {
       const preferred = entries.filter((entry) => this.#isPreferred(entry));
       // A link that takes over continues the failover of its predecessor.
       const isInherited = !this.#hasStarted && entries.some(({ owner }) => owner === "this link");
-      if (isSilent && preferred.some(({ value }) => value.failoverRank !== undefined))
-        this.#lackedAt.delete(service);
+      // A short outage ends no failover, but none begins during it.
+      const isInUse = isInherited || this.#lackedAt.has(service);
+      const mayBeDead = isSilent || (this.#region.outage !== null && !isInUse);
+      if (mayBeDead && preferred.length > 0) this.#lackedAt.delete(service);
       else if (preferred.length < minimum || isInherited) this.#lackedAt.set(service, now);
       else if (now - (this.#lackedAt.get(service) ?? now) >= recoveryMs) this.#lackedAt.delete(service);
     }

@@ -27,7 +27,8 @@ export class Followed<Value, Side extends Source<Value> = Source<Value>> {
 
   constructor(side: Side, holdMs: number, logger: Logger) {
     this.side = side;
-    this.listing = new Listing({ holdMs, isHome: side.isHome === true }, clock.now());
+    const { isHome = false, durability = "durable" } = side;
+    this.listing = new Listing({ holdMs, isHome, durability }, clock.now());
     this.#logger = logger.child({ side: side.name });
   }
 

@@ -14,7 +14,7 @@ import { digestOf, type Copy, type Entry, type Owner, type Unsupported } from ".
 export interface Key {
   readonly name: string;
   readonly bytes: Buffer;
-  /** What else the registry stores with the value: Consul's flags, the type of a Nacos configuration. */
+  /** What else the registry stores with the value: Consul's flags, the type of a Nacos configuration, a znode's `null`. */
   readonly facts: string;
   /** The other fields of a Nacos configuration, such as its description. Undefined if all are empty. */
   readonly details?: Readonly<Record<string, string>> | undefined;
@@ -100,6 +100,22 @@ export function lastingRules(
 const dubboMapping = /^(?:\/dubbo\/)?mapping\/[^/]+$/;
 const dubboMetadata = /^\/dubbo\/metadata\//;
 
+/**
+ * With a group or a chroot, these znodes have another root than `/dubbo`. Other programs may have such paths too, so
+ * the rest must be Dubbo's: the qualified name of an interface with a list of applications, `APPLICATION/REVISION`, or
+ * `INTERFACE/[VERSION/][GROUP/]SIDE/APPLICATION`.
+ */
+const interfaceName = String.raw`[\w.$]+[.$][A-Z][\w$]*`;
+const mappingInGroup = new RegExp(`^/.+/mapping/${interfaceName}$`);
+const applications = /^[\w.,-]*$/;
+const metadataInGroup = new RegExp(
+  String.raw`^/.+/metadata/(?:[^/]+/[\da-f]{32}|${interfaceName}/(?:[^/]+/){0,2}(?:provider|consumer)/[^/]+)$`,
+);
+
+function isMapping({ name, bytes }: Key): boolean {
+  return dubboMapping.test(name) || (mappingInGroup.test(name) && applications.test(bytes.toString()));
+}
+
 /** In Nacos: `GROUP/INTERFACE:VERSION:GROUP:SIDE:APPLICATION` for an interface, and `REVISION/APPLICATION`. */
 const dubboDefinition = /^[^/]+\/[^/:]+(?::[^/:]*){2}:(?:provider|consumer):[^/:]+$/;
 const dubboRevision = /^([\da-f]{32})\/[^/]+$/;
@@ -112,7 +128,7 @@ export function mayBeShared(name: string): boolean {
 export function isShared(key: Key): boolean {
   const revision = dubboRevision.exec(key.name)?.[1];
   if (revision !== undefined && !key.bytes.includes(`"revision":"${revision}"`)) return false;
-  return isLasting(key) && mayBeShared(key.name);
+  return isLasting(key) && (mayBeShared(key.name) || isMapping(key) || metadataInGroup.test(key.name));
 }
 
 /** Copies what is missing, unites the lists, and removes nothing. */
@@ -124,8 +140,8 @@ export function sharedRules(): Rules<Key> {
     ),
     owns: () => false,
     placeOf: () => null,
-    onTaken: ({ id, value }, present) => {
-      if (!dubboMapping.test(id) || !isShared(present.value)) return null;
+    onTaken: ({ value }, present) => {
+      if (!isMapping(value) || !isShared(present.value)) return null;
       const known = applicationsIn(present.value);
       const missing = applicationsIn(value).filter((application) => !known.includes(application));
       if (missing.length === 0) return null;

@@ -1,11 +1,12 @@
 /** What a link knows of one side: its last complete list, and how far that list can be trusted. No I/O. */
 
-import type { Entry } from "./side.ts";
+import type { Durability, Entry } from "./side.ts";
 
 export interface ListingRules {
   /** How long the absence of an entry proves nothing after a doubtful list. */
   readonly holdMs: number;
   readonly isHome: boolean;
+  readonly durability: Durability;
 }
 
 /** A witnessed removal is remembered this long, so that it applies even if the target is down for a while. */
@@ -28,21 +29,30 @@ export class Listing<Value> {
     this.outage = { since: now, reason: "not read yet" };
   }
 
-  /**
-   * A registry that has just restarted lists only the clients that have come back, and Consul lists nothing to a token
-   * without rights. So two lists are doubted: the first after an outage, and one that has lost over half.
-   */
   listed(entries: readonly Entry<Value>[], now: number): void {
     const before = this.#entries;
     this.#entries = new Map();
     for (const entry of entries) this.#add(entry, before.get(entry.id));
     const lost = [...before.values()].filter(({ id }) => !this.#entries.has(id));
-    const isMassLoss = lost.length > before.size / 2 && lost.some(({ owner }) => owner === "original");
-    const mayHaveRestarted = this.outage !== null && !this.#rules.isHome;
-    if (isMassLoss || mayHaveRestarted) this.#doubtedUntil = now + this.#rules.holdMs;
-    else for (const entry of lost) this.#removed(entry, now);
+    if (this.#mayHaveLostData([...before.values()], lost)) this.#doubtedUntil = now + this.#rules.holdMs;
+    // What went during an outage was not seen to go. Lasting keys depend on that: see `keepsMassLoss`.
+    else if (this.outage === null) for (const entry of lost) this.#removed(entry, now);
     this.entries = this.#entries;
     this.outage = null;
+  }
+
+  /** A registry that has lost its data lists only the providers that have come back. */
+  #mayHaveLostData(before: readonly Entry<Value>[], lost: readonly Entry<Value>[]): boolean {
+    const { durability, isHome } = this.#rules;
+    if (durability === "authoritative") return false;
+    const originalsIn = (all: readonly Entry<Value>[]): number =>
+      all.filter(({ owner }) => owner === "original").length;
+    const hasLostMost = lost.length > before.length / 2;
+    if (durability === "volatile") return this.outage !== null || (hasLostMost && originalsIn(lost) > 0);
+    // A link that has just started has no list to compare with, and can tell only by an empty one.
+    if (this.outage !== null && this.#entries.size === 0 && !isHome) return true;
+    // The copies alone prove nothing, because they expire during a long outage.
+    return hasLostMost && originalsIn(lost) > originalsIn(before) / 2;
   }
 
   changed(entries: readonly Entry<Value>[], removedIds: readonly string[], now: number): void {

@@ -57,12 +57,25 @@ export interface Listener<Value> {
   failed(reason: string): void;
 }
 
+/**
+ * How far a list proves that a missing entry has gone.
+ * - `volatile`: after each restart, the registry lists only the providers that have come back.
+ * - `durable`: it keeps its data, unless it is set up anew.
+ * - `authoritative`: it runs the providers itself, so its list is always right.
+ */
+export type Durability = "volatile" | "durable" | "authoritative";
+
 export interface Source<Value> {
   /** For logs and reports, such as `consul` or `consul keys`. */
   readonly name: string;
   /** True for the link's own cluster, whose list is never partial after a restart. */
   readonly isHome?: boolean;
-  /** Reports a list, then changes, until the signal aborts. Rejects when the side fails or stops responding. */
+  /** Default: `durable`. */
+  readonly durability?: Durability;
+  /**
+   * Reports a list, then changes, until the signal aborts. Rejects when the side fails or stops responding. The next
+   * call with the same listener may then report the missed changes instead of a list.
+   */
   follow(listener: Listener<Value>, signal: AbortSignal): Promise<void>;
   /**
    * The rights that the link lacks at this side, each as a sentence that names the right. For what would otherwise go

@@ -74,6 +74,7 @@ export class Wiring {
           ),
       );
     const prefixes = outermost([...providerPrefixes(kind, settings), ...keys]);
+    const written = settings.direction === "in" ? outermost(keys) : prefixes;
     switch (kind) {
       case "consul":
         this.#moveInstances(new ConsulSide(remote, mark));
@@ -90,13 +91,10 @@ export class Wiring {
         });
         break;
       case "etcd":
-        this.#moveKeys((at, isHome) => new EtcdSide(at, { prefixes, mark, isHome }));
+        this.#moveKeys((at, isHome) => new EtcdSide(at, { prefixes, written, mark, isHome }));
         break;
       case "zookeeper":
-        this.#moveKeys(
-          (at, isHome) =>
-            new ZooKeeperSide(at, { prefixes, mark, isHome, isCopied: (path) => isUnder(kind, keys, path) }),
-        );
+        this.#moveKeys((at, isHome) => new ZooKeeperSide(at, { prefixes, written, mark, isHome }));
         break;
       case "kubernetes":
         this.#kubernetes();
@@ -238,13 +236,16 @@ export class Wiring {
       clientName: `link ${name}`,
       deregisterOnExit: false,
     });
-    const side = new RollcallSide({ name, registry, namespace: address.path || namespace, link: null });
+    const followed = address.path || namespace;
+    const side = new RollcallSide({ name, registry, namespace: followed, link: null });
     const region = this.#follow<LinkedInstance, typeof side>(side);
     const copied = this.#home(regionNamespace(namespace, regionName));
     const minimums = new Map(Object.entries(failover));
-    this.#copyInstances("instances in", region, copied, (entry) => {
-      const original = this.#original(entry);
-      return original && { ...original, failoverRank: minimums.has(original.service) ? rank : undefined };
+    this.#copyInstances("instances in", region, copied, ({ owner, value }) => {
+      // The copies of its other links belong to the region. Those of regions would travel in a circle.
+      const isOfRegion = value.failoverRank !== undefined || (owner !== "original" && followed.includes("@"));
+      if (isOfRegion || !this.#isSelected(value.service)) return null;
+      return { ...value, failoverRank: minimums.has(value.service) ? rank : undefined };
     });
     const local = this.#home(namespace);
     const gate = new Failover(

@@ -7,29 +7,22 @@ import { removeLink } from "../../src/links/operations.ts";
 import { createRecord, readRecord, storePermanently } from "../../src/links/record.ts";
 import { defaultSettings } from "../../src/links/settings.ts";
 import { digestOf } from "../../src/links/side.ts";
-import { etcdServer } from "../../src/protocols/etcd/server.ts";
-import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
 import { versionBefore } from "../../src/state/common/versions.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/serve-consul.ts";
-import { serve, type Served } from "../native/harness.ts";
+import { serve } from "../native/harness.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";
+import { serveKeys } from "./key-copies.ts";
 import { protocols } from "./protocols.ts";
 
-async function serveBoth(server: Parameters<Served["server"]["openProtocol"]>[1]) {
-  const open = async () => {
-    const served = await serve();
-    served.member.commit({ kind: "expire" });
-    const port = await served.server.openProtocol({ host: "127.0.0.1", port: 0 }, server);
-    return { ...served, port, at: `127.0.0.1:${port}` };
-  };
-  const [home, old] = await Promise.all([open(), open()]);
+async function serveBoth(protocol: "etcd" | "zookeeper") {
+  const [home, old] = await Promise.all([serveKeys(protocol), serveKeys(protocol)]);
   return { home, old, context: linkContext(home.url, "old") };
 }
 
 test("a link that starts again moves the znodes to its own session before the former one ends", async () => {
-  const { home, old, context } = await serveBoth(zooKeeperServer);
+  const { home, old, context } = await serveBoth("zookeeper");
   const settings = { url: `zookeeper://${old.at}`, gateway: `zookeeper://${home.at}` };
   await protocols.zookeeper.provide(old.at, 1);
   const leases = () =>
@@ -50,7 +43,7 @@ test("a link that starts again moves the znodes to its own session before the fo
 });
 
 test("Dubbo's mappings end up united on both sides, and a protected znode is reported", async () => {
-  const { home, old, context } = await serveBoth(zooKeeperServer);
+  const { home, old, context } = await serveBoth("zookeeper");
   const [here, there] = await Promise.all(
     [home, old].map(({ port }) => new ZooKeeperClient(port).start(300_000)),
   );
@@ -79,7 +72,7 @@ test("Dubbo's mappings end up united on both sides, and a protected znode is rep
 });
 
 test("an instance that Rollcall only shows as a key is exported to etcd under a lease, and leaves again", async () => {
-  const { home, old, context } = await serveBoth((shared) => etcdServer(shared, []));
+  const { home, old, context } = await serveBoth("etcd");
   const prefix = "kitex/registry-etcd/";
   const exported = async (): Promise<unknown> => {
     const body = JSON.stringify({ key: btoa(`${prefix}web/10.0.0.1:80`) });

@@ -149,6 +149,26 @@ test("regions see each other, pass nothing on, and fail over while too few local
     .toEqual(["e1 10.0.0.1:1 down", "e2 10.0.0.1:3 starting"]);
 });
 
+test("a region shows what came through its other links, and nothing that came from regions", async () => {
+  const { home: west, consul, url, context: inWest } = await linkToConsul();
+  const [east, north] = await Promise.all([serve(), serve()]);
+  await north.register("n1", at(1));
+  await consul.put("/agent/service/register", { Name: "web", Address: "10.0.0.1", Port: 2 });
+  startLink(inWest, { url, direction: "in" });
+  startLink(linkContext(west.url, "north"), {
+    url: north.url.replace("http", "rollcall"),
+    failover: { web: 2 },
+  });
+  await expect.poll(() => listed(inWest, "web")).toHaveLength(2);
+
+  const [inEast, through] = [linkContext(east.url, "west"), linkContext(east.url, "through")];
+  startLink(inEast, { url: west.url.replace("http", "rollcall"), failover: { web: 1 } });
+  startLink(through, { url: `${west.url.replace("http", "rollcall")}/default@north` });
+  await expect.poll(() => listed(inEast, "web")).toEqual(["web@127.0.0.1@west 10.0.0.1:2 up"]);
+  await expect.poll(async () => (await statusOf(through))?.state).toBe("in sync");
+  expect(await listed(through, "web", "default@through")).toEqual([]);
+});
+
 test.each<[string, Partial<LinkSettings>, string]>([
   ["consul://user:secret@h", {}, "must not hold credentials"],
   ["http://h:1", {}, "is not a URL such as consul://HOST:PORT"],

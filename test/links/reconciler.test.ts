@@ -3,11 +3,11 @@
 import { expect, test } from "vitest";
 import { Failover, lastRank, recoveryMs, silenceMs } from "../../src/links/failover.ts";
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "../../src/links/instances.ts";
-import { keyEntry, lastingRules, sharedRules, type Key } from "../../src/links/keys.ts";
+import { isShared, keyEntry, lastingRules, sharedRules, type Key } from "../../src/links/keys.ts";
 import { Listing } from "../../src/links/listing.ts";
 import { providerOf } from "../../src/links/provider-keys.ts";
 import { Reconciler } from "../../src/links/reconciler.ts";
-import { digestOf, type Entry } from "../../src/links/side.ts";
+import { digestOf, type Durability, type Entry } from "../../src/links/side.ts";
 import { recordedKeys } from "../protocols/keys/recorded-keys.ts";
 
 const holdMs = 300_000;
@@ -33,14 +33,19 @@ function entry(
 }
 const copy = (port: number): InstanceEntry => entry(port, "this link");
 
-function listing<Value>(entries: readonly Entry<Value>[] | null, isHome = true): Listing<Value> {
-  const made = new Listing<Value>({ holdMs, isHome }, 0);
+/** Without a durability, it is the link's own cluster. */
+function listing<Value>(entries: readonly Entry<Value>[] | null, durability?: Durability): Listing<Value> {
+  const made = new Listing<Value>({ holdMs, isHome: !durability, durability: durability ?? "durable" }, 0);
   if (entries !== null) made.listed(entries, 0);
   return made;
 }
 
-function link(originals: readonly InstanceEntry[] | null, entries: readonly InstanceEntry[] | null) {
-  const [source, target] = [listing(originals, false), listing(entries)];
+function link(
+  originals: readonly InstanceEntry[] | null,
+  entries: readonly InstanceEntry[] | null,
+  durability: Durability = "volatile",
+) {
+  const [source, target] = [listing(originals, durability), listing(entries)];
   const reconciler = new Reconciler(
     source,
     target,
@@ -67,7 +72,7 @@ test("nothing is planned before both lists are complete, or while the target can
   expect(at(2)).toBeNull();
 });
 
-test("what the first list lacks is held, but a removal that the source reports applies at once", () => {
+test("what the first list of a volatile source lacks is held, but a removal that the source reports applies at once", () => {
   const { source, at } = link([entry(1), entry(2)], [copy(1), copy(2), copy(3)]);
   expect(at(1)).toEqual([]);
   source.changed([], ["a1"], 2);
@@ -83,6 +88,33 @@ test("a list that has lost over half is held, and a service can still become emp
   target.changed([], ["a1", "a2"], 2 * holdMs);
   source.listed([entry(1)], 2 * holdMs);
   expect(at(2 * holdMs)).toEqual(["put a1"]);
+});
+
+test.for([
+  ["volatile", [0, 0, 0, 0]],
+  ["durable", [1, 0, 1, 0]],
+  ["authoritative", [1, 3, 1, 3]],
+] as const)(
+  "a first list that lacks one or all of three originals, from a %s source",
+  ([durability, removals]) => {
+    const [all, copies] = [[1, 2, 3].map((port) => entry(port)), [1, 2, 3].map(copy)];
+    const lists = [all.slice(1), []];
+    const afterStart = lists.map((list) => link(list, copies, durability).at(1));
+    const afterOutage = lists.map((list) => {
+      const { source, at } = link(all, copies, durability);
+      source.failed("down", holdMs);
+      source.listed(list, holdMs);
+      return at(holdMs);
+    });
+    expect([...afterStart, ...afterOutage].map((steps) => steps?.length)).toEqual(removals);
+  },
+);
+
+test("copies that have expired at a durable source are no sign that it has lost its data", () => {
+  const source = listing([entry(1), entry(2), copy(3), copy(4)], "durable");
+  source.failed("down", 1);
+  source.listed([entry(1)], 2);
+  expect(source.isDoubted(2)).toBe(false);
 });
 
 test("a silent source removes nothing, however long, and creates nothing", () => {
@@ -140,7 +172,7 @@ function key(name: string, text: string): Entry<Key> {
 
 test("lasting keys: a foreign value is reported, and the loss of most keys is never copied", () => {
   const copies = ["a", "b", "c"].map((name) => key(name, "1"));
-  const source = listing([key("a", "2"), key("d", "1")], false);
+  const source = listing([key("a", "2"), key("d", "1")], "durable");
   const ledger = new Set(copies.map(({ digest }) => digest));
   const reconciler = new Reconciler(
     source,
@@ -152,6 +184,15 @@ test("lasting keys: a foreign value is reported, and the loss of most keys is ne
     held: [{ id: "b" }, { id: "c" }],
     skipped: [{ id: "d" }],
   });
+});
+
+test("lasting keys that vanish during an outage stay, even if the source has kept most of its other keys", () => {
+  const [copies, others] = [[key("a", "1")], [key("x", "1"), key("y", "1")]];
+  const source = listing([...copies, ...others], "durable");
+  const rules = lastingRules(({ name }) => name === "a", source, new Set([copies[0]!.digest]));
+  source.failed("down", 1);
+  source.listed(others, 2);
+  expect(new Reconciler(source, listing(copies), rules).plan(3)?.held).toEqual(copies);
 });
 
 test("Dubbo's mappings are united, and its metadata is only added", () => {
@@ -171,6 +212,18 @@ test("Dubbo's mappings are united, and its metadata is only added", () => {
     "/dubbo/metadata/y 1",
   ]);
   expect(removals).toEqual([]);
+});
+
+test.each([
+  ["/prod/mapping/com.example.Greeter", "a,b", true],
+  ["/chroot/dubbo/mapping/Main$Greeter", "a", true],
+  ["/prod/metadata/shop/0123456789abcdef0123456789abcdef", "{}", true],
+  ["/prod/metadata/com.example.Greeter/1.0/blue/provider/shop", "{}", true],
+  ["/search/mapping/users.json", "strict", false],
+  ["/orm/mapping/com.example.User", '{"table":"users"}', false],
+  ["/pulsar/metadata/topics/orders", "{}", false],
+])("under another root, %s with %s is Dubbo's: %s", (name, text, isDubbos) => {
+  expect(isShared(key(name, text).value)).toBe(isDubbos);
 });
 
 test.each(Object.entries(recordedKeys))(
@@ -223,6 +276,25 @@ test("a region waits for those with a better rank, and not for worse ones", () =
   const others = (failoverRank: number) =>
     [1, 2].map((port) => entry(port, "another link", { failoverRank }));
   expect([failover(others(1), 2).rankAt(0), failover(others(3), 2).rankAt(0)]).toEqual([undefined, 2]);
+});
+
+test("a silent region is used only while no local instance is up", () => {
+  const { region, local, rankAt } = failover([entry(1)]);
+  expect(rankAt(0)).toBe(1);
+  region.failed("down", 0);
+  expect([rankAt(silenceMs - 1), rankAt(silenceMs)]).toEqual([1, undefined]);
+  local.changed([], ["a1"], silenceMs);
+  expect(rankAt(silenceMs)).toBe(lastRank);
+  local.changed([entry(1)], [], silenceMs);
+  expect(rankAt(silenceMs)).toBeUndefined();
+});
+
+test("no failover begins beside a local instance while the region does not respond", () => {
+  const { region, rankAt } = failover([entry(1)]);
+  region.failed("down", 0);
+  expect(rankAt(1)).toBeUndefined();
+  region.changed([], [], 2);
+  expect(rankAt(2)).toBe(1);
 });
 
 test("a silent region stays in use until another region has stepped in", () => {

@@ -10,9 +10,13 @@ test("through outages, empty restarts and lost writes, a link harms nothing and 
 });
 
 test("the simulation finds a link that trusts every list", () => {
-  expect(() => seeds.map((seed) => simulate(seed, 0))).toThrow(
+  expect(() => seeds.map((seed) => simulate(seed, { holdMs: 0 }))).toThrow(
     /was removed from \w+ while its provider runs/,
   );
+});
+
+test("the simulation finds a link that doubts a registry which has lost nothing", () => {
+  expect(() => seeds.map((seed) => simulate(seed, { doubtsAll: true }))).toThrow("has lost nothing");
 });
 
 test("a seed always gives the same run", () => {

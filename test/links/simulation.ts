@@ -6,7 +6,7 @@
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "../../src/links/instances.ts";
 import { Listing } from "../../src/links/listing.ts";
 import { Reconciler } from "../../src/links/reconciler.ts";
-import { digestOf } from "../../src/links/side.ts";
+import { digestOf, type Durability } from "../../src/links/side.ts";
 import { seededRandom } from "../support/random.ts";
 
 const tickMs = 1_000;
@@ -27,7 +27,10 @@ class Registry {
   readonly name: string;
   /** It sends changes. Otherwise it is polled. */
   readonly pushes: boolean;
+  readonly durability: Durability;
   readonly entries = new Map<string, InstanceEntry>();
+  /** It has neither lost nor hidden its data so far. */
+  isIntact = true;
   downUntil = 0;
   /** It lists nothing, as Consul does for a token without rights. */
   blindUntil = 0;
@@ -35,8 +38,9 @@ class Registry {
   stream: ((listing: Listing<LinkedInstance>, now: number) => void)[] | null = null;
   #version = 0;
 
-  constructor(name: string, pushes: boolean) {
+  constructor(name: string, pushes: boolean, durability: Durability) {
     this.name = name;
+    this.durability = durability;
     this.pushes = pushes;
   }
 
@@ -63,7 +67,8 @@ export interface Outcome {
   readonly heldMax: number;
 }
 
-export function simulate(seed: number, holdMs = 300_000): Outcome {
+/** `doubtsAll`: the link takes every registry for volatile. */
+export function simulate(seed: number, { holdMs = 300_000, doubtsAll = false } = {}): Outcome {
   const random = seededRandom(seed);
   const happens = (chance: number): boolean => random() < chance;
   const pick = <Item>(items: readonly Item[]): Item => items[Math.floor(random() * items.length)]!;
@@ -72,7 +77,11 @@ export function simulate(seed: number, holdMs = 300_000): Outcome {
     throw new Error(`seed ${seed}, after ${now / 1_000} s: ${rule}`);
   };
 
-  const registries = [new Registry("old", happens(0.5)), new Registry("new", true)] as const;
+  const durabilities = ["volatile", "durable"] as const;
+  const registries = [
+    new Registry("old", happens(0.5), pick(durabilities)),
+    new Registry("new", true, pick(durabilities)),
+  ] as const;
   const providers: Provider[] = Array.from({ length: 2 + Math.floor(random() * 14) }, (_, i) => ({
     value: {
       service: `s${i % 3}`,
@@ -96,7 +105,13 @@ export function simulate(seed: number, holdMs = 300_000): Outcome {
   const prefix = pick(["", "copy of "]);
   const fit = (value: LinkedInstance) => ({ id: prefix + value.id, value, digest: digestOf(value) });
   const startLink = () => {
-    const listings = registries.map(() => new Listing<LinkedInstance>({ holdMs, isHome: false }, now));
+    const listings = registries.map(
+      ({ durability }) =>
+        new Listing<LinkedInstance>(
+          { holdMs, isHome: false, durability: doubtsAll ? "volatile" : durability },
+          now,
+        ),
+    );
     for (const registry of registries) registry.stream = null;
     const rules = () => instanceRules({ fit }, ({ owner, value }) => (owner === "original" ? value : null));
     return {
@@ -107,6 +122,11 @@ export function simulate(seed: number, holdMs = 300_000): Outcome {
   let link = startLink();
   let [writes, heldMax, lastWriteAt] = [0, 0, 0];
   const comebacks = new Map<Provider, number>();
+  /**
+   * A durable registry that has lost its data may look intact if some providers are back before the link is. The copies
+   * of the others may then go for a while, as their originals have.
+   */
+  const unprotectedUntil = new Map<Registry, number>();
 
   const disturb = (): void => {
     const provider = pick(providers);
@@ -123,9 +143,10 @@ export function simulate(seed: number, holdMs = 300_000): Outcome {
     const registry = pick(registries);
     if (happens(0.004)) registry.downUntil = now + random() * 400_000;
     if (happens(0.002) && !registry.pushes && now >= registry.blindUntil + holdMs)
-      registry.blindUntil = now + random() * comebackMs;
+      [registry.blindUntil, registry.isIntact] = [now + random() * comebackMs, false];
     if (happens(0.002)) {
       registry.entries.clear();
+      registry.isIntact = false;
       // Behind a load balancer, a poll may not notice the restart.
       if (registry.pushes || happens(0.5)) registry.downUntil = now + 1;
       else registry.sendList(now);
@@ -142,6 +163,9 @@ export function simulate(seed: number, holdMs = 300_000): Outcome {
     }
     if (registry.stream === null) {
       registry.stream = [];
+      const isRefilling = registry.entries.size > 0 && comebacks.keys().some(({ at }) => at === registry);
+      if (isRefilling && registry.durability === "durable")
+        unprotectedUntil.set(registry, now + comebackMs + 30_000);
       registry.sendList(now);
     } else if (!registry.pushes && happens(0.3)) registry.sendList(now);
     if (happens(0.7)) for (const deliver of registry.stream.splice(0)) deliver(listing, now);
@@ -151,6 +175,14 @@ export function simulate(seed: number, holdMs = 300_000): Outcome {
     const plan = reconciler.plan(now);
     if (plan === null || now < target.downUntil) return;
     heldMax = Math.max(heldMax, plan.held.length);
+    const from = 1 - registries.indexOf(target);
+    const source = registries[from]!;
+    const isReliable =
+      source.durability === "durable" && source.isIntact && link.listings[from]!.outage === null;
+    // With this many steady providers, no list of it can lose over half of its originals.
+    const steady = providers.filter(({ at, isSteady }) => at === source && isSteady).length;
+    if (isReliable && plan.held.length > 0 && steady >= providers.filter(({ isSteady }) => !isSteady).length)
+      fail(`the copy of ${plan.held[0]!.value.id} is held, although ${source.name} has lost nothing`);
     /** A conditional write. One that fails may have been applied. */
     const attempt = (
       id: string,
@@ -179,7 +211,8 @@ export function simulate(seed: number, holdMs = 300_000): Outcome {
       );
     }
     for (const copy of plan.removals) {
-      if (providers.some(({ value, isSteady }) => isSteady && value.id === copy.value.id))
+      const isProtected = now >= (unprotectedUntil.get(source) ?? 0);
+      if (isProtected && providers.some(({ value, isSteady }) => isSteady && value.id === copy.value.id))
         fail(`the copy of ${copy.value.id} was removed from ${target.name} while its provider runs`);
       attempt(
         copy.id,

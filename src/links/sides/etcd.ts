@@ -23,12 +23,15 @@ const range = z.object({
   header: z.object({ revision: number }),
   kvs: z.array(pair).default([]),
   more: z.boolean().default(false),
+  count: number,
 });
+const leasedKeys = z.object({ keys: z.array(z.string()).default([]) });
 const watchLine = z.object({
   result: z
     .object({
       canceled: z.boolean().default(false),
-      cancel_reason: z.string().default("its revision is compacted"),
+      cancel_reason: z.string().default("it gave no reason"),
+      compact_revision: number,
       events: z.array(z.object({ type: z.string().default("PUT"), kv: pair })).default([]),
     })
     .optional(),
@@ -36,8 +39,29 @@ const watchLine = z.object({
 });
 
 const pageSize = 5_000;
-/** A watch says nothing while nothing changes, so a read shows this often that the cluster is there. */
+/** A read shows this often that the cluster is there. */
 const probeMs = 2_000;
+/** A watch that a firewall has dropped looks like an idle one. So each watch is replaced after this time. */
+const watchMs = 15_000;
+
+export interface EtcdSettings {
+  /** The prefixes to follow. None is within another. */
+  readonly prefixes: readonly string[];
+  /** The prefixes under which the link may come to write. */
+  readonly written: readonly string[];
+  readonly mark: string;
+  readonly isHome: boolean;
+}
+
+/** What the listener was told of one prefix. */
+interface Prefix {
+  readonly prefix: string;
+  /** The watch continues after it. */
+  revision: bigint;
+  readonly entries: Map<string, KeyEntry>;
+  /** The copies that an operator has drained. Rollcall leaves them out of ranges and watches. */
+  readonly drained: Set<string>;
+}
 
 export class EtcdSide implements Target<Key> {
   readonly name: string;
@@ -45,104 +69,207 @@ export class EtcdSide implements Target<Key> {
   readonly fit = copyOfKey;
   readonly #remote: Remote;
   readonly #http: RemoteHttp;
-  readonly #prefixes: readonly string[];
-  readonly #mark: string;
+  readonly #settings: EtcdSettings;
+  /** By listener: how far it was told when `follow` failed. */
+  readonly #broken = new WeakMap<Listener<Key>, readonly Prefix[]>();
   #token: string | null = null;
 
-  constructor(
-    remote: Remote,
-    { prefixes, mark, isHome }: { prefixes: readonly string[]; mark: string; isHome: boolean },
-  ) {
-    this.name = isHome ? "rollcall keys" : "etcd";
-    this.isHome = isHome;
+  constructor(remote: Remote, settings: EtcdSettings) {
+    this.name = settings.isHome ? "rollcall keys" : "etcd";
+    this.isHome = settings.isHome;
     this.#remote = remote;
     this.#http = new RemoteHttp(remote);
-    this.#prefixes = prefixes;
-    this.#mark = mark;
+    this.#settings = settings;
   }
 
   async follow(listener: Listener<Key>, signal: AbortSignal): Promise<void> {
-    const lists = await inParallel(this.#prefixes, (prefix) => this.#list(prefix, signal));
-    listener.listed(lists.flatMap(({ entries }) => entries));
-    const watches = lists.map(({ prefix, revision, entries }) => {
-      const names = new Set(entries.map(({ id }) => id));
-      return (over: AbortSignal) => this.#watch({ prefix, revision, names }, listener, over);
-    });
-    const probe = async (over: AbortSignal): Promise<void> => {
-      for (;;) {
-        await sleep(clock, probeMs, over);
-        const { key } = rangeOf(this.#prefixes[0] ?? "");
-        bodyOf(...(await this.#ask("kv/range", { key, count_only: true }, over)), range);
-        listener.changed([], []);
+    const broken = this.#broken.get(listener);
+    this.#broken.delete(listener);
+    let followed = broken ?? [];
+    try {
+      const areIntact = await inParallel(followed, (one) => this.#isIntact(one, signal));
+      for (let mustList = broken === undefined || areIntact.includes(false); ; mustList = true) {
+        if (mustList) {
+          followed = [];
+          followed = await inParallel(this.#settings.prefixes, (prefix) => this.#list(prefix, signal));
+          listener.listed(followed.flatMap(({ entries }) => [...entries.values()]));
+        }
+        await untilFirstEnds(signal, [
+          ...followed.map((one) => (over: AbortSignal) => this.#untilCompacted(one, listener, over)),
+          (over) => this.#probe(followed, listener, over),
+        ]);
       }
+    } catch (error) {
+      if (!signal.aborted && followed.length > 0) this.#broken.set(listener, followed);
+      throw error;
+    }
+  }
+
+  async missingRights(signal: AbortSignal): Promise<readonly string[]> {
+    const isDenied = async (method: string, body: object): Promise<boolean> => {
+      const [request, response] = await this.#ask(method, body, signal);
+      if (/permission denied|user name is empty/.test(response.body)) return true;
+      if (response.status !== 200) throw unexpected(request, response);
+      return false;
     };
-    await untilFirstEnds(signal, [...watches, probe]);
+    const missing: string[] = [];
+    for (const prefix of this.#settings.prefixes)
+      if (await isDenied("kv/range", { ...rangeOf(prefix), count_only: true }))
+        missing.push(`The link's user in etcd needs the right to read the prefix "${prefix}".`);
+    // etcd checks the rights for both branches. Without comparisons, it never takes this one.
+    for (const prefix of this.#settings.written)
+      if (await isDenied("kv/txn", { failure: [{ request_put: { key: keyOf(`${prefix}rollcall`) } }] }))
+        missing.push(`The link's user in etcd needs the right to write the prefix "${prefix}".`);
+    return missing;
+  }
+
+  /** Whether etcd still has this revision, and the same keys at it. One that was set up anew reuses revisions. */
+  async #isIntact({ prefix, revision, entries }: Prefix, signal: AbortSignal): Promise<boolean> {
+    const body = { ...rangeOf(prefix), revision: String(revision), limit: 1 };
+    const [request, response] = await this.#ask("kv/range", body, signal);
+    if (/has been compacted|future revision/.test(response.body)) return false;
+    const { count, kvs } = bodyOf(request, response, range);
+    const isKnown = ({ id, version }: KeyEntry): boolean => entries.get(id)?.version === version;
+    return Number(count) === entries.size && kvs.every((one) => isKnown(this.#entryOf(one)));
   }
 
   /** All pages are read at the revision of the first. */
-  async #list(prefix: string, signal: AbortSignal) {
-    const entries: KeyEntry[] = [];
-    for (let keys = rangeOf(prefix), revision = "0"; ;) {
+  async #list(prefix: string, signal: AbortSignal): Promise<Prefix> {
+    const entries = new Map<string, KeyEntry>();
+    let revision = "0";
+    for (let keys = rangeOf(prefix); ;) {
       const page = bodyOf(
         ...(await this.#ask("kv/range", { ...keys, revision, limit: pageSize }, signal)),
         range,
       );
       if (revision === "0") revision = page.header.revision;
-      for (const one of page.kvs) entries.push(this.#entryOf(one));
+      for (const entry of page.kvs.map((one) => this.#entryOf(one))) entries.set(entry.id, entry);
       const last = page.kvs.at(-1);
-      if (!page.more || last === undefined) return { prefix, revision: BigInt(revision), entries };
+      if (!page.more || last === undefined) break;
       keys = {
         ...keys,
         key: Buffer.concat([Buffer.from(last.key, "base64"), Buffer.of(0)]).toString("base64"),
       };
     }
+    const leased = this.isHome ? await this.#leasedNames(signal) : [];
+    const unlisted = leased.filter((name) => name.startsWith(prefix) && !entries.has(name));
+    const found = await inParallel(unlisted, (name) => this.#readCopy(name, signal));
+    const drained = found.filter((entry) => entry !== null);
+    for (const entry of drained) entries.set(entry.id, entry);
+    return { prefix, revision: BigInt(revision), entries, drained: new Set(drained.map(({ id }) => id)) };
   }
 
-  async #watch(
-    { prefix, revision, names }: { prefix: string; revision: bigint; names: Set<string> },
-    listener: Listener<Key>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const body = { create_request: { ...rangeOf(prefix), start_revision: String(revision + 1n) } };
+  /** The names of the keys under this link's leases. */
+  async #leasedNames(signal: AbortSignal): Promise<readonly string[]> {
+    const ids = Array.from({ length: leasesOfLink }, (_, i) => firstLeaseOf(this.#settings.mark) + BigInt(i));
+    const leases = await inParallel(ids, async (id) =>
+      bodyOf(...(await this.#ask("lease/timetolive", { ID: String(id), keys: true }, signal)), leasedKeys),
+    );
+    return leases.flatMap(({ keys }) => keys.map(nameOf));
+  }
+
+  /** A read by name also finds a drained copy. */
+  async #readCopy(name: string, signal: AbortSignal): Promise<KeyEntry | null> {
+    const { kvs } = bodyOf(...(await this.#ask("kv/range", { key: keyOf(name) }, signal)), range);
+    const entry = kvs[0] && this.#entryOf(kvs[0]);
+    return entry?.owner === "this link" ? entry : null;
+  }
+
+  /** A watch says nothing while nothing changes, and no watch reports a write to a drained copy. */
+  async #probe(followed: readonly Prefix[], listener: Listener<Key>, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      await sleep(clock, probeMs, signal);
+      const { key } = rangeOf(followed[0]?.prefix ?? "");
+      bodyOf(...(await this.#ask("kv/range", { key, count_only: true }, signal)), range);
+      listener.changed([], []);
+      for (const { entries, drained } of followed)
+        await inParallel([...drained], async (name) => {
+          const known = entries.get(name);
+          const entry = await this.#readCopy(name, signal);
+          // The watch may have reported something newer meanwhile.
+          if (entry === null || entries.get(name) !== known || entry.version === known?.version) return;
+          entries.set(name, entry);
+          listener.changed([entry], []);
+        });
+    }
+  }
+
+  async #untilCompacted(followed: Prefix, listener: Listener<Key>, signal: AbortSignal): Promise<void> {
+    for (let isCompacted = false; !isCompacted;)
+      await untilFirstEnds(signal, [
+        (over) => sleep(clock, watchMs, over),
+        async (over) => {
+          await this.#watch(followed, listener, over);
+          isCompacted = true;
+        },
+      ]);
+  }
+
+  /** Resolves if etcd has compacted the revision at which it would continue. */
+  async #watch(followed: Prefix, listener: Listener<Key>, signal: AbortSignal): Promise<void> {
+    const start = String(followed.revision + 1n);
+    const body = { create_request: { ...rangeOf(followed.prefix), start_revision: start } };
     // A member that has lost its leader ends the watch.
     const headers = { ...(await this.#authorization(signal)), "grpc-metadata-hasleader": "true" };
     const request = { method: "POST", path: "/v3/watch", headers, body, signal } as const;
     for await (const { result, error } of this.#http.lines(request, watchLine, Number.POSITIVE_INFINITY)) {
+      if (result !== undefined && result.compact_revision !== "0") return;
       if (error !== undefined || result?.canceled === true)
         throw new Error(`etcd ended the watch: ${error?.message ?? result?.cancel_reason}`);
-      for (const { type, kv } of result?.events ?? []) {
+      const events = result?.events ?? [];
+      for (const { type, kv } of events) {
         const entry = this.#entryOf(kv);
-        if (type !== "DELETE") {
-          names.add(entry.id);
+        followed.drained.delete(entry.id);
+        if (type === "DELETE") await this.#deleted(followed, entry.id, listener, signal);
+        else {
+          followed.entries.set(entry.id, entry);
           listener.changed([entry], []);
-        } else if (names.delete(entry.id)) listener.changed([], [entry.id]);
-        else if (this.isHome) {
-          // Rollcall shows some instances as keys, and may report their removal under another name.
-          const listed = new Set((await this.#list(prefix, signal)).entries.map(({ id }) => id));
-          const gone = [...names].filter((name) => !listed.has(name));
-          for (const name of gone) names.delete(name);
-          listener.changed([], gone);
         }
       }
+      // Only now: one revision may have several events.
+      for (const { kv } of events)
+        if (BigInt(kv.mod_revision) > followed.revision) followed.revision = BigInt(kv.mod_revision);
     }
     throw new Error("etcd ended the watch");
   }
 
+  async #deleted(
+    followed: Prefix,
+    name: string,
+    listener: Listener<Key>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { prefix, entries, drained } = followed;
+    const known = entries.get(name);
+    let gone = known === undefined ? [] : [name];
+    if (this.isHome && known === undefined) {
+      // Rollcall shows some instances as keys, and may report their removal under another name.
+      const listed = await this.#list(prefix, signal);
+      gone = [...entries.keys()].filter((one) => !listed.entries.has(one));
+    } else if (this.isHome && known?.owner === "this link" && (await this.#readCopy(name, signal)) !== null) {
+      drained.add(name);
+      return;
+    }
+    for (const one of gone) {
+      entries.delete(one);
+      drained.delete(one);
+    }
+    listener.changed([], gone);
+  }
+
   #entryOf({ key, value, mod_revision: version, lease }: z.output<typeof pair>): KeyEntry {
-    const name = Buffer.from(key, "base64");
     const given = {
-      name: isUtf8(name) ? name.toString() : name.toString("latin1"),
+      name: nameOf(key),
       bytes: Buffer.from(value, "base64"),
       facts: "",
       isLeased: lease !== "0",
-      unsupported: isUtf8(name) ? undefined : "its name is not UTF-8",
     };
     return keyEntry(given, { version, owner: this.#ownerOf(BigInt(lease)), mayAnnounce: true });
   }
 
   #ownerOf(lease: bigint): Owner {
     if (!isLinkLease(lease)) return "original";
-    return isLeaseOfLink(lease, this.#mark) ? "this link" : "another link";
+    return isLeaseOfLink(lease, this.#settings.mark) ? "this link" : "another link";
   }
 
   async put(puts: readonly Put<Key>[], signal: AbortSignal): Promise<readonly Refusal[]> {
@@ -156,7 +283,7 @@ export class EtcdSide implements Target<Key> {
       await this.#renew(ID, signal);
     });
     return inParallel(puts, ({ copy: { value }, present }) => {
-      const key = Buffer.from(value.name).toString("base64");
+      const key = keyOf(value.name);
       const put = { key, value: value.bytes.toString("base64"), lease: this.#leaseOf(value) };
       return this.#ifUnchanged(key, present, { request_put: put }, signal);
     });
@@ -164,7 +291,7 @@ export class EtcdSide implements Target<Key> {
 
   remove(copies: readonly KeyEntry[], signal: AbortSignal): Promise<readonly Refusal[]> {
     return inParallel(copies, (copy) => {
-      const key = Buffer.from(copy.id).toString("base64");
+      const key = keyOf(copy.id);
       return this.#ifUnchanged(key, copy, { request_delete_range: { key } }, signal);
     });
   }
@@ -187,7 +314,9 @@ export class EtcdSide implements Target<Key> {
 
   #leaseOf({ name, provider }: Key): string {
     if (provider === null) return "0";
-    return String(firstLeaseOf(this.#mark) + BigInt(hash("sha256", name, "buffer")[0]! % leasesOfLink));
+    return String(
+      firstLeaseOf(this.#settings.mark) + BigInt(hash("sha256", name, "buffer")[0]! % leasesOfLink),
+    );
   }
 
   async #ifUnchanged(
@@ -196,7 +325,12 @@ export class EtcdSide implements Target<Key> {
     operation: object,
     signal: AbortSignal,
   ): Promise<Refusal> {
-    const compare = [{ key, target: "MOD", result: "EQUAL", mod_revision: known?.version ?? "0" }];
+    // The lease is the mark. After a drain, Rollcall's watch names a revision that the key does not have.
+    const condition =
+      known?.owner === "this link" && known.value.provider !== null
+        ? { target: "LEASE", lease: this.#leaseOf(known.value) }
+        : { target: "MOD", mod_revision: known?.version ?? "0" };
+    const compare = [{ key, result: "EQUAL", ...condition }];
     return refusalOf(...(await this.#ask("kv/txn", { compare, success: [operation] }, signal)));
   }
 
@@ -220,6 +354,17 @@ export class EtcdSide implements Target<Key> {
     this.#token = token;
     return { authorization: token };
   }
+}
+
+/** In a key that is not UTF-8, each high byte becomes a lone surrogate, as in PEP 383. So no two keys share a name. */
+function nameOf(key: string): string {
+  const bytes = Buffer.from(key, "base64");
+  if (isUtf8(bytes)) return bytes.toString();
+  return Array.from(bytes, (byte) => String.fromCharCode(byte < 0x80 ? byte : 0xdc_00 + byte)).join("");
+}
+
+function keyOf(name: string): string {
+  return Buffer.from(name, name.isWellFormed() ? "utf8" : "latin1").toString("base64");
 }
 
 /** No byte of UTF-8 is 0xff, so the last one can always be raised. */

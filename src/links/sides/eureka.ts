@@ -66,6 +66,7 @@ const confirmedMax = 500;
 
 export class EurekaSide implements Target<LinkedInstance> {
   readonly name = "eureka";
+  readonly durability = "volatile";
   readonly #http: RemoteHttp;
   readonly #root: string;
   readonly #mark: string;

@@ -12,6 +12,7 @@ const mainPortLabel = "rollcall-port";
 
 export class KubernetesImport implements Source<LinkedInstance> {
   readonly name = "kubernetes";
+  readonly durability = "authoritative";
   readonly #api: KubernetesApi;
   readonly #selector: string;
 

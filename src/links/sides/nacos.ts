@@ -91,6 +91,7 @@ const singleReadsMax = 8;
 
 export class NacosSide implements Target<LinkedInstance> {
   readonly name = "nacos";
+  readonly durability = "volatile";
   /** For copies that have no room for longer timeouts. Nacos' default is 15 s. */
   readonly keepAliveMs = 3_000;
   readonly #api: NacosApi;

@@ -2,7 +2,7 @@
 
 import type { JuteReader, JuteWriter } from "../../base/lib/jute.ts";
 import { linkSessionsPath } from "../../base/lib/link-marks.ts";
-import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
+import { copyOfKey, isLasting, isShared, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import type { Remote } from "../remote.ts";
 import type { Listener, Owner, Put, Refusal, Target } from "../side.ts";
 import { Bell, inParallel } from "../tasks.ts";
@@ -11,14 +11,14 @@ import { errors, operations, ZooKeeperSession, type Connection } from "./zookeep
 export interface ZooKeeperSettings {
   /** The subtrees to follow. None is within another. */
   readonly prefixes: readonly string[];
+  /** The subtrees in which the link may come to write. */
+  readonly written: readonly string[];
   readonly mark: string;
   readonly isHome: boolean;
-  /** Whether a lasting node is copied, so that its ACL matters. */
-  readonly isCopied: (path: string) => boolean;
 }
 
 interface Node {
-  readonly bytes: Buffer;
+  readonly data: Buffer | null;
   readonly stat: Stat;
   readonly isProtected: boolean;
   readonly children: readonly string[];
@@ -33,6 +33,8 @@ interface Stat {
 
 const notFollowed = ["/zookeeper", linkSessionsPath];
 const allRights = 31;
+/** The `facts` of a node without data. Java's clients tell that from empty data. */
+const withoutData = "null";
 
 export class ZooKeeperSide implements Target<Key> {
   readonly name: string;
@@ -44,6 +46,10 @@ export class ZooKeeperSide implements Target<Key> {
   readonly #owners = new Map<bigint, Owner>();
   /** The session that has its node below `linkSessionsPath`. */
   #markedSession = 0n;
+  /** This link's copies in Rollcall, by parent. Rollcall leaves a drained one out of the children of its parent. */
+  readonly #copies = new Map<string, Set<string>>();
+  /** Makes `follow` read a node again. */
+  #reread = (_path: string): void => {};
 
   constructor(remote: Remote, settings: ZooKeeperSettings) {
     this.name = settings.isHome ? "rollcall keys" : "zookeeper";
@@ -66,7 +72,7 @@ export class ZooKeeperSide implements Target<Key> {
       end = reason;
       bell.ring();
     });
-    connection.onEvent = (path) => {
+    connection.onEvent = this.#reread = (path) => {
       changed.add(path);
       bell.ring();
     };
@@ -81,11 +87,54 @@ export class ZooKeeperSide implements Target<Key> {
       const entries = [...found]
         .filter(([path]) => path !== "/")
         .map(([path, node]) => this.#entryOf(path, node));
+      for (const { id, owner } of entries) this.#noteCopy(id, owner === "this link");
       if (isListed) listener.changed(entries, gone);
       else listener.listed(entries);
       while (changed.size === 0 && end === null) await bell.wait(Number.POSITIVE_INFINITY, signal);
       if (end !== null) throw end as Error;
     }
+  }
+
+  async missingRights(): Promise<readonly string[]> {
+    const connection = await this.#session.connection();
+    const { prefixes, written } = this.#settings;
+    const missing = new Set<string>();
+    const needs = (right: string, path: string): void =>
+      void missing.add(`The link's user in ZooKeeper needs the right to ${right} ${path}.`);
+    for (const path of prefixes) {
+      const { error } = await connection.ask("getChildren", (request) => request.text(path).boolean(false));
+      if (error === errors.noAuth) needs("read", path);
+    }
+    for (const root of written.length === 0 ? [] : [linkSessionsPath, ...written]) {
+      // The link creates a missing root.
+      let [path, trial] = [root, await this.#tryChild(connection, root)];
+      while (trial[0] === errors.noNode && path !== "/")
+        trial = await this.#tryChild(connection, (path = parentOf(path)));
+      if (trial[0] === errors.noAuth) needs("create children of", path);
+      else if (trial[1] === errors.noAuth && path === root) needs("delete children of", path);
+    }
+    return [...missing];
+  }
+
+  /** The errors of creating and deleting a child. The second deletion fails, so the transaction changes nothing. */
+  #tryChild(connection: Connection, parent: string): Promise<readonly number[]> {
+    const path = `${parent === "/" ? "" : parent}/rollcall-trial`;
+    const remove = ["delete", (request: JuteWriter) => request.text(path).int(-1)] as const;
+    return transact(connection, [
+      ["create", (request) => writeCreate(request, path, null, false)],
+      remove,
+      remove,
+    ]);
+  }
+
+  #noteCopy(path: string, isCopy: boolean): void {
+    if (!this.isHome) return;
+    const parent = parentOf(path);
+    const siblings = this.#copies.get(parent) ?? new Set();
+    if (isCopy) this.#copies.set(parent, siblings.add(path));
+    // A drained node that is no copy must not stay listed.
+    else if (siblings.delete(path)) this.#reread(parent);
+    if (siblings.size === 0) this.#copies.delete(parent);
   }
 
   /** Reads these nodes and their new descendants, and leaves a watch on each. `children` is what is known so far. */
@@ -113,14 +162,15 @@ export class ZooKeeperSide implements Target<Key> {
       for (const [i, path] of paths.entries()) {
         const node = nodes[i];
         if (!node) {
+          this.#noteCopy(path, false);
           forget(path);
           continue;
         }
-        const kept = new Set(node.children);
+        const kept = new Set([...node.children, ...(this.#copies.get(path) ?? [])]);
         for (const child of children.get(path) ?? []) if (!kept.has(child)) forget(child);
-        children.set(path, node.children);
+        children.set(path, [...kept]);
         found.set(path, node);
-        for (const child of node.children) listed.push(child);
+        for (const child of kept) listed.push(child);
       }
       level = listed.filter((path) => !children.has(path));
     }
@@ -134,8 +184,9 @@ export class ZooKeeperSide implements Target<Key> {
       const { error, body } = await connection.ask(operation, (request) =>
         operation === "getAcl" ? request.text(path) : request.text(path).boolean(true),
       );
-      if (error === errors.noNode) return null;
       if (error === errors.none) return body;
+      // Rollcall shows a provider's node to a token that may read its service, but not its ACL.
+      if (error === errors.noNode || (error === errors.noAuth && operation === "getAcl")) return null;
       const hint =
         error === errors.noAuth
           ? "access is denied. Give credentials, or leave it out with --prefix"
@@ -144,19 +195,16 @@ export class ZooKeeperSide implements Target<Key> {
     };
     // Only this watch fires when a missing node is created.
     if (isRoot && (await ask("exists")) === null) return null;
-    const data = await ask("getData");
-    if (data === null) return null;
-    const [bytes, stat] = [Buffer.from(data.buffer()), readStat(data)];
-    if (stat.session !== 0n) return { bytes, stat, isProtected: false, children: [] };
-    const [names, acl] = await Promise.all([
-      ask("getChildren"),
-      this.#settings.isCopied(path) ? ask("getAcl") : null,
-    ]);
-    if (names === null) return null;
+    const content = await ask("getData");
+    if (content === null) return null;
+    const [data, stat] = [content.bufferOrNull(), readStat(content)];
+    const isLeaf = stat.session !== 0n;
+    const [names, acl] = await Promise.all([isLeaf ? null : ask("getChildren"), ask("getAcl")]);
+    if (names === null && !isLeaf) return null;
     const rights = acl?.list(() => `${acl.int()} ${acl.text()}:${acl.text()}`);
-    const children = names.list(() => `${path === "/" ? "" : path}/${names.text()}`);
+    const children = names?.list(() => `${path === "/" ? "" : path}/${names.text()}`) ?? [];
     return {
-      bytes,
+      data: data && Buffer.from(data),
       stat,
       isProtected: rights?.includes(`${allRights} world:anyone`) === false,
       children: children.filter((child) => !notFollowed.includes(child)),
@@ -178,34 +226,48 @@ export class ZooKeeperSide implements Target<Key> {
     }
   }
 
-  #entryOf(name: string, { bytes, stat, isProtected }: Node): KeyEntry {
+  #entryOf(name: string, { data, stat, isProtected }: Node): KeyEntry {
+    const [bytes, facts] = data === null ? [Buffer.alloc(0), withoutData] : [data, ""];
     const isLeased = stat.session !== 0n;
-    const unsupported = isProtected ? "it has an ACL, which a copy would not have" : undefined;
-    return keyEntry(
-      { name, bytes, facts: "", isLeased, isBareNode: !isLeased && bytes.length === 0, unsupported },
+    const entry = keyEntry(
+      { name, bytes, facts, isLeased, isBareNode: !isLeased && bytes.length === 0 },
       {
         version: `${stat.modifiedZxid} ${isProtected}`,
         owner: this.#owners.get(stat.session) ?? "original",
         mayAnnounce: true,
       },
     );
+    if (!isProtected) return entry;
+    // A protected value may be a secret. But consumers cannot do without the nodes that providers write.
+    const loss =
+      isLasting(entry.value) && !isShared(entry.value)
+        ? { unsupported: "it has an ACL, which a copy would not have" }
+        : { omitted: "it has an ACL, which its copy does not have" };
+    return { ...entry, value: { ...entry.value, ...loss } };
   }
 
   async put(puts: readonly Put<Key>[]): Promise<readonly Refusal[]> {
     const connection = await this.#session.connection();
     if (puts.some(({ copy }) => copy.value.provider !== null)) await this.#markSession(connection);
-    return inParallel(puts, async ({ copy: { value }, present }) => {
+    const refusals = await inParallel(puts, async ({ copy: { value }, present }) => {
       if (present === undefined)
-        return refusalFor(await this.#create(connection, value.name, value.bytes, value.provider !== null));
+        return refusalFor(await this.#create(connection, value.name, dataOf(value), value.provider !== null));
       const stat = await this.#statIfUnchanged(connection, present);
       if (stat === null) return null;
       if (stat.session !== 0n && stat.session !== connection.sessionId)
         return this.#takeOver(connection, value, stat);
       const set = await connection.ask("setData", (request) =>
-        request.text(value.name).buffer(value.bytes).int(stat.version),
+        request.text(value.name).buffer(dataOf(value)).int(stat.version),
       );
       return refusalFor(set.error);
     });
+    // No watch reports a write to a drained copy.
+    for (const { copy } of puts) {
+      if (!this.isHome || copy.value.provider === null) continue;
+      this.#noteCopy(copy.id, true);
+      for (const path of [parentOf(copy.id), copy.id]) this.#reread(path);
+    }
+    return refusals;
   }
 
   async remove(copies: readonly KeyEntry[]): Promise<readonly Refusal[]> {
@@ -257,27 +319,27 @@ export class ZooKeeperSide implements Target<Key> {
   }
 
   /** Creates missing parents too. Returns the error. */
-  async #create(connection: Connection, path: string, bytes: Buffer, isEphemeral: boolean): Promise<number> {
+  async #create(
+    connection: Connection,
+    path: string,
+    data: Buffer | null,
+    isEphemeral: boolean,
+  ): Promise<number> {
     const create = async (): Promise<number> =>
-      (await connection.ask("create", (request) => writeCreate(request, path, bytes, isEphemeral))).error;
-    const [error, parent] = [await create(), path.slice(0, path.lastIndexOf("/"))];
-    if (error !== errors.noNode || parent === "") return error;
+      (await connection.ask("create", (request) => writeCreate(request, path, data, isEphemeral))).error;
+    const [error, parent] = [await create(), parentOf(path)];
+    if (error !== errors.noNode || parent === "/") return error;
     const ofParent = await this.#create(connection, parent, Buffer.alloc(0), false);
     return ofParent === errors.none || ofParent === errors.nodeExists ? create() : ofParent;
   }
 
   /** One transaction, so that no reader finds the node missing. */
-  async #takeOver(connection: Connection, { name, bytes }: Key, { version }: Stat): Promise<Refusal> {
-    const next = (request: JuteWriter, operation: number): JuteWriter =>
-      request
-        .int(operation)
-        .boolean(operation < 0)
-        .int(-1);
-    const { error } = await connection.ask("multi", (request) => {
-      next(request, operations.delete).text(name).int(version);
-      return next(writeCreate(next(request, operations.create), name, bytes, true), -1);
-    });
-    return refusalFor(error);
+  async #takeOver(connection: Connection, key: Key, { version }: Stat): Promise<Refusal> {
+    const results = await transact(connection, [
+      ["delete", (request) => request.text(key.name).int(version)],
+      ["create", (request) => writeCreate(request, key.name, dataOf(key), true)],
+    ]);
+    return refusalFor(results.find((error) => error !== errors.none) ?? errors.none);
   }
 
   /** A node that was deleted and created again starts at the same version, so only its zxid identifies it. */
@@ -288,10 +350,39 @@ export class ZooKeeperSide implements Target<Key> {
   }
 }
 
-function writeCreate(request: JuteWriter, path: string, bytes: Buffer, isEphemeral: boolean): JuteWriter {
+/** Returns the error of each step, or nothing if all have succeeded. */
+async function transact(
+  connection: Connection,
+  steps: readonly (readonly ["create" | "delete", (request: JuteWriter) => JuteWriter])[],
+): Promise<readonly number[]> {
+  const { error, body } = await connection.ask("multi", (request) => {
+    for (const [operation, write] of steps) write(request.int(operations[operation]).boolean(false).int(-1));
+    return request.int(-1).boolean(true).int(-1);
+  });
+  if (error !== errors.none) return [error];
+  const results: number[] = [];
+  // After a failure, each step has a header of the type -1, and its error twice.
+  while (body.int() === -1 && !body.boolean()) results.push([body.int(), body.int()][1]!);
+  return results;
+}
+
+function parentOf(path: string): string {
+  return path.slice(0, path.lastIndexOf("/")) || "/";
+}
+
+function dataOf({ bytes, facts }: Key): Buffer | null {
+  return facts === withoutData && bytes.length === 0 ? null : bytes;
+}
+
+function writeCreate(
+  request: JuteWriter,
+  path: string,
+  data: Buffer | null,
+  isEphemeral: boolean,
+): JuteWriter {
   return request
     .text(path)
-    .buffer(bytes)
+    .buffer(data)
     .int(1)
     .int(allRights)
     .text("world")
