@@ -46,7 +46,9 @@ func provide(name, registry string) {
 	must(err)
 	listener.Close()
 	var config zrpc.RpcServerConf
-	text := fmt.Sprintf("Name: greeter.rpc\nListenOn: %s\n%s", listener.Addr(), registry)
+	// At SIGTERM it leaves etcd, and keeps serving for WrapUpTime.
+	const shutdown = "Shutdown:\n  WrapUpTime: 10m\n  WaitTime: 11m\n"
+	text := fmt.Sprintf("Name: greeter.rpc\nListenOn: %s\n%s%s", listener.Addr(), shutdown, registry)
 	must(conf.LoadFromYamlBytes([]byte(text), &config))
 	zrpc.MustNewServer(config, func(server *grpc.Server) {
 		server.RegisterService(&grpc.ServiceDesc{
@@ -64,7 +66,8 @@ func provide(name, registry string) {
 
 func consume(registry string) {
 	var config zrpc.RpcClientConf
-	must(conf.LoadFromYamlBytes([]byte(registry), &config))
+	// The default balancer gives a slower provider only one call a second.
+	must(conf.LoadFromYamlBytes([]byte("BalancerName: round_robin\n"+registry), &config))
 	client := zrpc.MustNewClient(config)
 	for ; ; time.Sleep(200 * time.Millisecond) {
 		names := map[string]bool{}

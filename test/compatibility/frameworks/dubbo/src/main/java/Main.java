@@ -7,6 +7,8 @@ import org.apache.dubbo.config.ReferenceConfig;
 import org.apache.dubbo.config.RegistryConfig;
 import org.apache.dubbo.config.ServiceConfig;
 import org.apache.dubbo.config.bootstrap.DubboBootstrap;
+import org.apache.dubbo.registry.support.RegistryManager;
+import sun.misc.Signal;
 
 /** A provider and a consumer with Dubbo (https://dubbo.apache.org/en/overview/mannual/java-sdk/tasks/service-discovery/zookeeper/). */
 public class Main {
@@ -23,12 +25,13 @@ public class Main {
     // The first address, and those of the other members.
     String addresses = args[args.length - 1].replaceFirst(",", "?backup=");
     // Milliseconds that a session lives without its process. By default a minute.
-    RegistryConfig registry = new RegistryConfig("zookeeper://" + addresses + "&session=4000");
+    RegistryConfig registry = new RegistryConfig("zookeeper://" + addresses + (addresses.contains("?") ? "&" : "?") + "session=4000");
     // The same for the second session, which announces the application.
     System.setProperty("curator-default-session-timeout", "4000");
     String token = System.getenv().getOrDefault("TOKEN", "");
     if (!token.isEmpty()) {
-      registry.setUsername("any");
+      // Outside /dubbo, only this name keeps its nodes open to other tokens.
+      registry.setUsername(System.getProperty("dubbo.registry.group") == null ? "any" : "anyone");
       registry.setPassword(token);
     }
     DubboBootstrap dubbo = DubboBootstrap.getInstance().application(application).registry(registry);
@@ -45,6 +48,8 @@ public class Main {
     ServiceConfig<Greeter> service = new ServiceConfig<>();
     service.setInterface(Greeter.class);
     service.setRef(() -> name);
+    // Dubbo's own shutdown also tells the connected consumers, which would hide a registry that does not.
+    Signal.handle(new Signal("TERM"), signal -> RegistryManager.getInstance(dubbo.getApplicationModel()).destroyAll());
     dubbo.protocol(new ProtocolConfig("dubbo", free.getLocalPort())).service(service).start().await();
   }
 
@@ -52,6 +57,7 @@ public class Main {
     ReferenceConfig<Greeter> reference = new ReferenceConfig<>();
     reference.setInterface(Greeter.class);
     reference.setCheck(false);
+    reference.setRetries(0);
     dubbo.reference(reference).start();
     Greeter greeter = reference.get();
     for (;; Thread.sleep(200)) {
