@@ -177,10 +177,11 @@ export class EtcdSide implements Target<Key> {
 
   /** A watch says nothing while nothing changes, and no watch reports a write to a drained copy. */
   async #probe(followed: readonly Prefix[], listener: Listener<Key>, signal: AbortSignal): Promise<void> {
+    // A tiny range. Rollcall refuses a limited token the read of a single key that its grants do not cover.
+    const keys = rangeOf(`${followed[0]?.prefix ?? ""}\0`);
     for (;;) {
       await sleep(clock, probeMs, signal);
-      const { key } = rangeOf(followed[0]?.prefix ?? "");
-      bodyOf(...(await this.#ask("kv/range", { key, count_only: true }, signal)), range);
+      bodyOf(...(await this.#ask("kv/range", { ...keys, count_only: true }, signal)), range);
       listener.changed([], []);
       for (const { entries, drained } of followed)
         await inParallel([...drained], async (name) => {
