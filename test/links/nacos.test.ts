@@ -93,7 +93,11 @@ test("a reversed link keeps the details that an earlier release did not copy", (
       { version: "", mayAnnounce: false },
     );
   const ledger = new Set([entry("one").digest]);
-  const rules = lastingRules(() => true, new Listing({ holdMs: 0, isHome: true }, 0), ledger);
+  const rules = lastingRules(
+    () => true,
+    new Listing({ holdMs: 0, isHome: true, durability: "durable" }, 0),
+    ledger,
+  );
   const described = { desc: "kept" };
 
   expect(rules.onTaken?.(entry("two"), entry("one", described))).toMatchObject({
