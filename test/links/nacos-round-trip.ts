@@ -68,10 +68,10 @@ export async function standIn(namespace: string) {
   return { served, nacos: new NacosAt(`127.0.0.1:${served.httpPort}`, namespace) };
 }
 
-export async function linkTo(old: NacosAt, keys: readonly string[] = []) {
+export async function linkTo(old: NacosAt, keys: readonly string[] = [], pollMs = 50) {
   const { served, nacos: home } = await standIn(old.namespace);
   const context = linkContext(served.url, "old");
-  const settings = { url: old.url, namespace: old.namespace, gateway: home.url, keys, pollMs: 50 };
+  const settings = { url: old.url, namespace: old.namespace, gateway: home.url, keys, pollMs };
   const link = startLink(context, settings);
   const notes = async () => (await statusOf(context))?.report?.notes.items;
   return { served, home, context, settings, link, notes };

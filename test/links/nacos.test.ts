@@ -58,6 +58,18 @@ test("a failing registration keeps the copy of its provider out only until Nacos
   await expect.poll(() => old.instances("web"), { timeout: 5_000 }).toMatchObject([{ healthy: true }]);
 });
 
+test("the last provider's copy goes, although its successor's copy was written since the last poll", async () => {
+  const { nacos: old } = await standIn("prod");
+  await old.ask("POST", "ns/instance", web);
+  const { home } = await linkTo(old, [], 1_000);
+  await expectSoon(() => home.instances("web")).toHaveLength(1);
+  await home.ask("POST", "ns/instance", { ...web, port: 2 });
+  await expectSoon(() => old.instances("web")).toHaveLength(2);
+
+  await old.ask("DELETE", "ns/instance", web);
+  await expect.poll(() => home.instances("web"), { timeout: 5_000 }).toMatchObject([{ port: 2 }]);
+});
+
 test("Dubbo's metadata goes both ways without --keys, and other configurations are never read", async () => {
   const { served, nacos: old } = await standIn("prod");
   const [revision, other] = ["2edba00dff88da2fd42f9795a552fd66", "0".repeat(32)];

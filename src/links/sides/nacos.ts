@@ -116,9 +116,13 @@ export class NacosSide implements Target<LinkedInstance> {
 
   /** Nacos pushes only services that a client names, so new ones must be polled for anyway. */
   async follow(listener: Listener<LinkedInstance>, signal: AbortSignal): Promise<void> {
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
       const entries = await this.#list(signal);
-      this.#noticeUpdates(entries.filter(({ owner }) => owner === "this link"));
+      const copies = entries.filter(({ owner }) => owner === "this link");
+      // New copies come first. Otherwise a provider that leaves just after its successor's start looks like a mass loss.
+      const added = copies.filter(({ id }) => !this.#copies.has(id));
+      if (!isFirst) listener.changed(added, []);
+      this.#noticeUpdates(copies);
       listener.listed(entries);
       await sleep(clock, this.#pollMs, signal);
     }
