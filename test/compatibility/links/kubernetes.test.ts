@@ -160,7 +160,7 @@ test("labelled Services become instances, and chosen services become Services", 
   const link = home.link(
     `shop ${url} ${credentials.join(" ")} --export pay --export taken --export big.rpc=big --export web`,
   );
-  await link.printed("in sync");
+  await link.printed("incomplete");
   expect(await imported("web")).toEqual(["10.1.0.1:80 up", "10.1.0.2:80 down"]);
   expect(await Promise.all(["api", "api-admin", "private"].map(imported))).toEqual([
     ["10.1.0.3:90 up"],
