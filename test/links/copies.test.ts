@@ -5,7 +5,12 @@ import { serveConsul } from "../protocols/serve-consul.ts";
 import { countRequests } from "./counting-proxy.ts";
 import { linkContext, listed, startLink, statusOf } from "./in-process.ts";
 import { protocols } from "./protocols.ts";
-import { expectConsulRoundTrip, expectEurekaRoundTrip, serveEureka } from "./round-trip.ts";
+import {
+  expectConsulRoundTrip,
+  expectEurekaRoundTrip,
+  expectRegionRoundTrip,
+  serveEureka,
+} from "./round-trip.ts";
 
 test("a Consul consumer reads from a copy what it reads from the original", async () => {
   await expectConsulRoundTrip("links/copies", `127.0.0.1:${(await serveConsul()).port}`);
@@ -13,6 +18,10 @@ test("a Consul consumer reads from a copy what it reads from the original", asyn
 
 test("a Eureka consumer reads from a copy what it reads from the original", async () => {
   await expectEurekaRoundTrip("links/copies", (await serveEureka()).at);
+});
+
+test("a consumer in another region reads from a copy what it reads from the original", async () => {
+  await expectRegionRoundTrip("links/copies");
 });
 
 const rack = { Node: "n1", Address: "10.0.0.1", NodeMeta: { rack: "7" } };

@@ -20,7 +20,7 @@ const port = fc.integer({ min: 1, max: 65_535 });
 const url = fc.tuple(word, port).map(([path, at]) => `https://10.0.0.1:${at}/${path}`);
 const mapOf = <Value>(value: fc.Arbitrary<Value>, key = word) =>
   fc.dictionary(key, value, { maxKeys: 3, noNullPrototype: true });
-const someOf = (
+export const someOf = (
   fields: Record<string, fc.Arbitrary<unknown>>,
   ...requiredKeys: string[]
 ): fc.Arbitrary<Json> => fc.record(fields, { requiredKeys, noNullPrototype: true });
@@ -58,10 +58,41 @@ async function holds(file: string, { link, sides, provider, ...trip }: Trip): Pr
   await expect.poll(async () => (await statusOf(link))?.report?.notes.items).toEqual([]);
 }
 
+/** Every field that a provider can declare through Rollcall's own API, but its address. */
+export const ownFields = {
+  scheme: word,
+  version: text,
+  zone: text,
+  weight: fc.constantFrom(0, 1, 7, 65_535),
+  tags: fc.uniqueArray(text, { maxLength: 3 }),
+  metadata: mapOf(text, fc.oneof(word, fc.constant("management.port"))),
+  status: fc.constantFrom("up", "up", "down", "starting", "draining"),
+};
+
+/** Random providers register in the region west. A consumer in the east must read the same in `default@west`. */
+export async function expectRegionRoundTrip(file: string): Promise<void> {
+  const [east, west] = await Promise.all([serve(), serve()]);
+  const [link, there] = [linkContext(east.url, "west"), linkContext(west.url, "east")];
+  startLink(link, { url: west.url.replace("http", "rollcall") });
+  const fields = { host, port, ...ownFields };
+  const read = async ({ registry }: typeof link, namespace: string) =>
+    (await registry.discover("web", { namespace, status: "any" })).instances.map((instance: Json) => ({
+      ...Object.fromEntries(Object.keys(fields).map((field) => [field, instance[field]])),
+      metadata: withoutMarks(instance.metadata),
+    }));
+  await checkAsyncProperty(file, 30, someOf(fields, "host", "port"), async (provider) => {
+    await west.register("w1", { ...provider, ttlMs: 600_000 });
+    const original = await read(there, "default");
+    expect(original).toMatchObject([provider]);
+    await expect.poll(() => read(link, "default@west")).toEqual(original);
+  });
+}
+
 function withoutMarks({
   "rollcall-origin": _,
   "rollcall-digest": __,
-  "@class": ___,
+  "rollcall.copy": ___,
+  "@class": ____,
   ...metadata
 }: Json): Json {
   return metadata;

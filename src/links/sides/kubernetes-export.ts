@@ -5,7 +5,7 @@ import { BlockList, isIP } from "node:net";
 import { z } from "zod";
 import { inParallel } from "../tasks.ts";
 import { queryString } from "../../client/paths.ts";
-import { hostAndPort, type HostAndPort } from "../../base/lib/host-and-port.ts";
+import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { takesCalls, type InstanceEntry, type LinkedInstance } from "../instances.ts";
 import { bodyOf, isSuccess, refusalOf, type Remote, type Request } from "../remote.ts";
@@ -70,8 +70,9 @@ export class KubernetesExport implements Target<LinkedInstance> {
   follow(listener: Listener<LinkedInstance>, signal: AbortSignal): Promise<void> {
     const entriesOf = (service: string, slices: readonly Slice[]): readonly InstanceEntry[] =>
       slices.flatMap(({ ports, endpoints }) =>
-        endpoints.map(({ addresses: [host = ""], conditions }) => {
-          const copy = copyOf(service, { host, port: ports[0]?.port ?? 0 }, conditions?.ready !== false);
+        endpoints.map(({ addresses: [host = ""], conditions, zone }) => {
+          const place = { host, port: ports[0]?.port ?? 0, zone: zone || undefined };
+          const copy = copyOf(service, place, conditions?.ready !== false);
           return { ...copy, owner: "this link", version: copy.digest };
         }),
       );
@@ -79,12 +80,12 @@ export class KubernetesExport implements Target<LinkedInstance> {
   }
 
   fit(original: LinkedInstance): Copy<LinkedInstance> | Unsupported {
-    const { service, host, port } = original;
+    const { service, host, port, zone } = original;
     const family = isIP(host);
     if (family === 0) return { unsupported: `Kubernetes needs an IP address, and ${host} is a host name` };
     if (port === 0 || refusedAddresses.check(host, family === 4 ? "ipv4" : "ipv6"))
       return { unsupported: `Kubernetes refuses the address ${hostAndPort(original)}` };
-    return copyOf(service, { host, port }, takesCalls(original));
+    return copyOf(service, { host, port, zone }, takesCalls(original));
   }
 
   put(puts: readonly Put<LinkedInstance>[], signal: AbortSignal): Promise<readonly Refusal[]> {
@@ -136,7 +137,7 @@ export class KubernetesExport implements Target<LinkedInstance> {
       isChanged: false,
     }));
     for (const { instance, isRemoval } of changes) {
-      const { host, port, status } = instance;
+      const { host, port, zone, status } = instance;
       const addressType = `IPv${isIP(host)}`;
       const alike = drafts.filter(
         (draft) => draft.addressType === addressType && draft.ports[0]?.port === port,
@@ -155,7 +156,8 @@ export class KubernetesExport implements Target<LinkedInstance> {
           }),
         );
       draft.endpoints = draft.endpoints.filter(({ addresses }) => addresses[0] !== host);
-      if (!isRemoval) draft.endpoints.push({ addresses: [host], conditions: { ready: status === "up" } });
+      if (!isRemoval)
+        draft.endpoints.push({ addresses: [host], zone, conditions: { ready: status === "up" } });
       draft.isChanged = true;
     }
 
@@ -218,12 +220,16 @@ export class KubernetesExport implements Target<LinkedInstance> {
   }
 }
 
-function copyOf(service: string, address: HostAndPort, isReady: boolean): Copy<LinkedInstance> {
-  const id = hostAndPort(address);
+function copyOf(
+  service: string,
+  place: Pick<LinkedInstance, "host" | "port" | "zone">,
+  isReady: boolean,
+): Copy<LinkedInstance> {
+  const id = hostAndPort(place);
   const value = {
     service,
     id,
-    ...address,
+    ...place,
     weight: 1,
     tags: [],
     metadata: {},

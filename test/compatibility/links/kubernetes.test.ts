@@ -5,12 +5,17 @@ import { generateKeyPairSync } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import fc from "fast-check";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { HttpTransport, type MemberRequest } from "../../../src/client/transport.ts";
+import { linkContext, startLink } from "../../links/in-process.ts";
 import { linkGrants, startRollcall } from "../../links/move.ts";
+import { ownFields, someOf } from "../../links/round-trip.ts";
+import { serve } from "../../native/harness.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { needs } from "../../support/needs.ts";
+import { checkAsyncProperty } from "../../support/property.ts";
 import { ShellProcess } from "../../support/shell-process.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { startEtcd, temporaryFolder } from "./servers.ts";
@@ -202,4 +207,39 @@ test("labelled Services become instances, and chosen services become Services", 
       .map(({ metadata }: Json) => metadata.name)
       .filter((name: string) => name !== "kubernetes");
   expect([await names(services), await names(slices)]).toEqual([["taken"], ["api-1", "private-1"]]);
+});
+
+test("a copy has the address, the zone and the readiness of its original, in both directions", async (context) => {
+  const [{ ask, caFile, url }, home] = await Promise.all([startKubernetes(context), serve()]);
+  const credentials = { tls: { ca: readFileSync(caFile) }, user: "", secret: async () => "admin-token" };
+  const link = linkContext(home.url, "shop", { credentials });
+  startLink(link, { url, exports: { web: "web" } });
+  await ask("POST", slices, slice("api-1", "api", { http: 80 }, {}));
+  const place = { host: fc.constantFrom("10.0.0.1", "10.0.0.2"), port: fc.constantFrom(80, 65_535) };
+  const providers = someOf({ ...place, ...ownFields }, "host", "port");
+
+  await checkAsyncProperty("links/kubernetes", 20, fc.noShrink(providers), async (provider) => {
+    const { host, port, zone, scheme, status = "up", weight = 1 } = provider;
+    const endpoints = [{ addresses: [host], zone, conditions: { ready: status === "up" && weight > 0 } }];
+    await home.register("w1", { ...provider, ttlMs: 600_000 });
+    const exported = async () =>
+      (await ask("GET", `${slices}?labelSelector=kubernetes.io/service-name=web`)).items.map((one: Json) => [
+        one.ports[0].port,
+        one.endpoints,
+      ]);
+    await expect.poll(exported).toEqual([[port, endpoints]]);
+
+    const ports = [{ name: "http", port, appProtocol: scheme }];
+    await ask("PUT", `${slices}/api-1`, { ...slice("api-1", "api", {}, {}), ports, endpoints });
+    const shown = endpoints[0]!.conditions.ready ? "up" : "down";
+    const imported = async () =>
+      (await link.registry.discover("api", { status: "any" })).instances.map((one) => [
+        one.host,
+        one.port,
+        one.zone,
+        one.scheme,
+        one.status,
+      ]);
+    await expect.poll(imported).toEqual([[host, port, zone, scheme, shown]]);
+  });
 });
