@@ -54,7 +54,8 @@ func provide(name string, registry consul) {
 	overHttp.Route("/").GET("/name", func(call http.Context) error { return call.JSON(200, name) })
 	must(kratos.New(
 		kratos.ID(name), kratos.Name("echo"), kratos.Version("v1"),
-		kratos.Server(overHttp, overGrpc), kratos.Registrar(registry),
+		// The first server gives the service its port. So an HTTP consumer fails without the tagged addresses.
+		kratos.Server(overGrpc, overHttp), kratos.Registrar(registry),
 	).Run())
 }
 

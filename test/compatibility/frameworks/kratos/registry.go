@@ -6,8 +6,8 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/go-kratos/kratos/v2/registry"
@@ -18,16 +18,18 @@ type consul struct{ *api.Client }
 
 func (client consul) Register(_ context.Context, instance *registry.ServiceInstance) error {
 	service := &api.AgentServiceRegistration{
-		ID: instance.ID, Name: instance.Name, Tags: []string{"version=" + instance.Version},
+		ID: instance.ID, Name: instance.Name, Meta: instance.Metadata, Tags: []string{"version=" + instance.Version},
 		TaggedAddresses: map[string]api.ServiceAddress{},
 	}
 	for _, endpoint := range instance.Endpoints {
 		address, err := url.Parse(endpoint)
 		must(err)
-		service.Address = address.Hostname()
-		service.Port, err = strconv.Atoi(address.Port())
+		port, err := strconv.Atoi(address.Port())
 		must(err)
-		service.TaggedAddresses[address.Scheme] = api.ServiceAddress{Address: endpoint, Port: service.Port}
+		if service.Address == "" {
+			service.Address, service.Port = address.Hostname(), port
+		}
+		service.TaggedAddresses[address.Scheme] = api.ServiceAddress{Address: endpoint, Port: port}
 		service.Checks = append(service.Checks, &api.AgentServiceCheck{TCP: address.Host, Interval: "2s", Timeout: "5s"})
 	}
 	return client.Agent().ServiceRegister(service)
@@ -63,14 +65,16 @@ func (watch *watcher) Next() (instances []*registry.ServiceInstance, _ error) {
 	for _, entry := range entries {
 		var endpoints []string
 		for scheme, tagged := range entry.Service.TaggedAddresses {
-			if !strings.Contains(scheme, "an_ipv") {
+			if !slices.Contains([]string{"lan_ipv4", "wan_ipv4", "lan_ipv6", "wan_ipv6"}, scheme) {
 				endpoints = append(endpoints, tagged.Address)
 			}
 		}
-		if endpoints == nil {
+		if endpoints == nil && entry.Service.Address != "" && entry.Service.Port != 0 {
 			endpoints = []string{fmt.Sprintf("http://%s:%d", entry.Service.Address, entry.Service.Port)}
 		}
-		instances = append(instances, &registry.ServiceInstance{ID: entry.Service.ID, Name: watch.name, Endpoints: endpoints})
+		instances = append(instances, &registry.ServiceInstance{
+			ID: entry.Service.ID, Name: entry.Service.Service, Metadata: entry.Service.Meta, Endpoints: endpoints,
+		})
 	}
 	return instances, nil
 }
