@@ -30,7 +30,7 @@ export const layers: Readonly<Record<string, Layer>> = {
     outside: anything,
   },
   // Links use these translations too.
-  "protocols/consul/copies.ts": { imports: ["protocols", "serving", "state"], outside: ["zod"] },
+  "protocols/consul/copies.ts": { imports: ["protocols", "serving", "state", "base/lib"], outside: ["zod"] },
   "protocols/eureka/copies.ts": { imports: ["protocols", "state"], outside: "nothing" },
   "protocols/nacos/instances.ts": {
     imports: ["protocols", "serving", "state", "base/lib"],

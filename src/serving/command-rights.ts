@@ -2,6 +2,7 @@
 
 import type { KeyRange, Operation, Put, TransactionParts } from "../state/keyspace/model.ts";
 import type { AccessRight } from "../base/lib/access-token.ts";
+import { linkMarks, linksNamespace } from "../base/lib/link-marks.ts";
 import type { Command } from "../state/machine/commands.ts";
 import { isProbe } from "../state/registry/checks.ts";
 import { isNode, type InstanceKey } from "../state/registry/model.ts";
@@ -30,12 +31,12 @@ function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): 
       const isProbed =
         command.monitoring?.checks.some(({ definition }) => isProbe(definition)) ??
         Boolean(command.health?.checks);
-      const needs: Need[] = [[onServices, service], ...needsOfAddress(command, command.declared)];
+      const needs: Need[] = [[onServices, service], ...needsOfMetadata(by, command, command.declared)];
       // A probe makes members open connections.
       return isProbed ? [...needs, ["check", service]] : needs;
     }
     case "patch":
-      return [[onServices, serviceResource(command)], ...needsOfAddress(command, command.changes)];
+      return [[onServices, serviceResource(command)], ...needsOfMetadata(by, command, command.changes)];
     case "setSettings": {
       const rights = command.changes.check ? [onServices, "check" as const] : [onServices];
       return rights.map((right) => [right, serviceResource(command)]);
@@ -85,17 +86,35 @@ function needsOfNodes(command: Command, right: AccessRight): readonly Need[] {
   return subjects.some((one) => "service" in one && isNode(one)) ? [[right, allServices]] : [];
 }
 
+type Metadata = readonly (readonly [string, string | null])[];
+
+function needsOfMetadata(
+  by: Writer,
+  key: InstanceKey,
+  { metadata }: { readonly metadata?: Metadata | null | undefined },
+): readonly Need[] {
+  return metadata ? [...needsOfAddress(key, metadata), ...needsOfCopy(by, key, metadata)] : [];
+}
+
+/** Consul's clients see a copy under any id and node that its mark names. So only the token of its link may write one. */
+function needsOfCopy({ core }: Writer, key: InstanceKey, metadata: Metadata): readonly Need[] {
+  const marks = metadata.filter(([name, value]) => name === linkMarks.consul && value !== null);
+  if (marks.length === 0) return [];
+  // An edit of a copy, as in Nacos' console, sends the mark back unchanged.
+  const present = new Map(core.own.view.instance(key)?.declared.metadata).get(linkMarks.consul);
+  if (marks.every(([, value]) => value === present)) return [];
+  const link = new Map(metadata).get(linkMarks.origin) ?? "";
+  return [["write", serviceResource({ namespace: linksNamespace, service: link })]];
+}
+
 /** Eureka's clients find a service by these, and ignore case. */
 const virtualAddresses = ["rollcall.eureka.vipAddress", "rollcall.eureka.secureVipAddress"];
 /** No address. Spring Cloud sends `unknown` for a program without a name. */
 const noAddresses = ["", "unknown"];
 
 /** The other services whose consumers arrive at this instance's address. */
-function needsOfAddress(
-  key: InstanceKey,
-  { metadata }: { readonly metadata?: readonly (readonly [string, string | null])[] | null | undefined },
-): readonly Need[] {
-  return (metadata ?? [])
+function needsOfAddress(key: InstanceKey, metadata: Metadata): readonly Need[] {
+  return metadata
     .filter(([name]) => virtualAddresses.includes(name))
     .flatMap(([, addresses]) => (addresses ?? "").split(",").map((address) => folded(address.trim())))
     .filter((service) => !noAddresses.includes(service) && service !== folded(key.service))

@@ -34,10 +34,10 @@ async function sharedNode() {
     health,
     member: consul.member,
     core: consul.core,
-    native: async (method: string, path: string, body?: object) => {
+    native: async (method: string, path: string, body?: object, token = "shop") => {
       const init = {
         method,
-        headers: { authorization: "Bearer shop" },
+        headers: { authorization: `Bearer ${token}` },
         ...(body && { body: JSON.stringify(body) }),
       };
       return (await fetch(consul.url + path, init)).status;
@@ -218,4 +218,18 @@ test("a service on another team's node neither keeps that team from moving the n
     addresses.push(Service.Address || Node.Address);
   }
   expect(addresses).toEqual(["10.0.0.3", "10.0.0.2", "10.0.0.2"]);
+});
+
+test("a team cannot pose as a link's copy, to show a check under the id of another team's service", async () => {
+  const { native } = await sharedNode();
+  const mark = { "rollcall.consul.copy": JSON.stringify({ facts: { id: "pay-web", node } }) };
+  const [path, place] = ["/v1/services/shop-x/instances/a", { host: "10.0.0.6", port: 1 }];
+  expect([
+    await native("PUT", path, { ...place, metadata: mark }),
+    await native("PUT", path, { ...place, metadata: { ...mark, "rollcall-origin": "shop-old" } }),
+    await native("PUT", path, place),
+    await native("PATCH", path, { metadata: mark }),
+    await native("PATCH", path, { metadata: mark }, "admin"),
+    await native("PATCH", path, { metadata: { ...mark, color: "blue" } }),
+  ]).toEqual([403, 403, 201, 403, 200, 200]);
 });

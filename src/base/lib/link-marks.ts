@@ -13,6 +13,11 @@ export const linkMarks = {
   source: "rollcall.source",
   /** On instances of another region that this one may fail over to: the rank of that region, from 1. */
   failover: "rollcall.failover",
+  /**
+   * All of Consul's facts about the original. With the marks of a registration instead, members would take the copy's
+   * lease for an untyped check, and convert it.
+   */
+  consul: "rollcall.consul.copy",
 } as const;
 
 /** The namespace in which each link is a service, with its settings and reports. */

@@ -10,7 +10,7 @@ import type { Registry } from "../../client/registry.ts";
 import type { Instance } from "../../client/types.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import { joinNames } from "../../base/lib/names.ts";
-import { copyMark, copyMarkOf } from "../../protocols/consul/copies.ts";
+import { copyMarkOf } from "../../protocols/consul/copies.ts";
 import { persistenceOf, providerFacts } from "../../protocols/nacos/instances.ts";
 import { ownerOf, sorted, type InstanceEntry, type LinkedInstance } from "../instances.ts";
 import { reasonOf } from "../link-error.ts";
@@ -213,7 +213,7 @@ function travelling({ metadata }: Pick<LinkedInstance, "metadata">): LinkedInsta
   const isLocal = (key: string): boolean =>
     (isReserved(key) || key.startsWith("rollcall-")) &&
     !key.startsWith("rollcall.eureka.") &&
-    key !== copyMark &&
+    key !== linkMarks.consul &&
     !providerFacts.includes(key);
   return sorted(Object.entries(metadata).filter(([key]) => !isLocal(key)));
 }

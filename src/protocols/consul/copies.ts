@@ -1,14 +1,13 @@
-/** The gateway's translations as links use them: from Consul's JSON to an instance with `copyMark`, and back. */
+/** The gateway's translations as links use them: from Consul's JSON to an instance with its mark, and back. */
 
 import { z } from "zod";
+import { linkMarks } from "../../base/lib/link-marks.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { marks } from "../../serving/legacy/untyped-checks.ts";
 import type { Declaration } from "../../state/registry/model.ts";
-import { copiedOf, copyMark, ownFactsOf, serviceAddressesOf, storedCopy, type Copied } from "./facts.ts";
+import { copiedOf, ownFactsOf, serviceAddressesOf, storedCopy, type Copied } from "./facts.ts";
 import { definitionJson, withRepeats } from "./instances.ts";
 import { describeService, hasLabels, hostOfNode, serviceFields } from "./service-definitions.ts";
-
-export { copyMark };
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -64,7 +63,7 @@ export function copyMarkOf(instance: Linked, isWarning: boolean): Metadata {
 
 /** The service as the gateway would show it, but always with an address. `hasNodeLabels`: see `Facts`. */
 export function toConsul(instance: Linked) {
-  const { facts, addresses = {}, node, isWarning = false } = copiedOf(instance.metadata[copyMark]);
+  const { facts, addresses = {}, node, isWarning = false } = copiedOf(instance.metadata[linkMarks.consul]);
   const declared = { ...declaredOf(instance), tags: withRepeats(instance.tags, facts) };
   return {
     definition: definitionJson(declared, { ...facts, isAtNode: false }, addresses),
@@ -79,5 +78,5 @@ function declaredOf(instance: Linked) {
 
 /** Drops the fields that the schema does not know. */
 function markFor(copied: Copied): Metadata {
-  return { [copyMark]: JSON.stringify(storedCopy.parse(copied)) };
+  return { [linkMarks.consul]: JSON.stringify(storedCopy.parse(copied)) };
 }

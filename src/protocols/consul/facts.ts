@@ -6,6 +6,7 @@
 import { z } from "zod";
 import { markOf, marks, readUntyped } from "../../serving/legacy/untyped-checks.ts";
 import { cachedPerInstance } from "../../base/lib/instance-cache.ts";
+import { linkMarks } from "../../base/lib/link-marks.ts";
 import type { Declaration, Instance } from "../../state/registry/model.ts";
 import { parseStored } from "../../serving/input/json.ts";
 
@@ -63,12 +64,6 @@ export type Facts = Readonly<z.output<typeof storedFacts>>;
 const serviceAddresses = z.record(z.string(), z.object({ Address: z.string(), Port: z.int() }));
 const nodeAddresses = z.record(z.string(), z.string());
 
-/**
- * A link's copy has all facts under this key. With the marks of a registration, members would take its lease for an
- * untyped check, and convert it.
- */
-export const copyMark = "rollcall.consul.copy";
-
 export const storedCopy = z.object({
   facts: storedFacts.optional(),
   addresses: serviceAddresses.optional(),
@@ -90,16 +85,18 @@ export type Copied = Readonly<z.output<typeof storedCopy>>;
 
 const notCopied: Copied = {};
 
-/** `mark`: the value of `copyMark`. */
+/** `mark`: the value of `linkMarks.consul`. */
 export function copiedOf(mark: string | undefined): Copied {
   return (mark !== undefined && parseStored(mark, storedCopy)) || notCopied;
 }
 
-const readCopied = cachedPerInstance(({ declared }: Instance) => copiedOf(markOf(declared, copyMark)));
+const readCopied = cachedPerInstance(({ declared }: Instance) =>
+  copiedOf(markOf(declared, linkMarks.consul)),
+);
 
 /** What a link knows about the original of this instance. Empty for other instances. */
 export function originalOf(instance: Instance): Copied {
-  return markOf(instance.declared, copyMark) === undefined || isOfConsul(instance)
+  return markOf(instance.declared, linkMarks.consul) === undefined || isOfConsul(instance)
     ? notCopied
     : readCopied(instance);
 }
