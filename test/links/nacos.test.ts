@@ -70,6 +70,16 @@ test("the last provider's copy goes, although its successor's copy was written s
   await expect.poll(() => home.instances("web"), { timeout: 5_000 }).toMatchObject([{ port: 2 }]);
 });
 
+test("the copy of a namespace's only provider goes at once", async () => {
+  const { nacos: old } = await standIn("prod");
+  await old.ask("POST", "ns/instance", web);
+  const { home } = await linkTo(old);
+  await expectSoon(() => home.instances("web")).toHaveLength(1);
+
+  await old.ask("DELETE", "ns/instance", web);
+  await expectSoon(() => home.instances("web")).toEqual([]);
+});
+
 test("Dubbo's metadata goes both ways without --keys, and other configurations are never read", async () => {
   const { served, nacos: old } = await standIn("prod");
   const [revision, other] = ["2edba00dff88da2fd42f9795a552fd66", "0".repeat(32)];

@@ -116,12 +116,16 @@ export class NacosSide implements Target<LinkedInstance> {
 
   /** Nacos pushes only services that a client names, so new ones must be polled for anyway. */
   async follow(listener: Listener<LinkedInstance>, signal: AbortSignal): Promise<void> {
-    for (let isFirst = true; ; isFirst = false) {
+    for (let before: readonly string[] | null = null; ;) {
       const entries = await this.#list(signal);
+      const ids = new Set(entries.map(({ id }) => id));
       const copies = entries.filter(({ owner }) => owner === "this link");
       // New copies come first. Otherwise a provider that leaves just after its successor's start looks like a mass loss.
       const added = copies.filter(({ id }) => !this.#copies.has(id));
-      if (!isFirst) listener.changed(added, []);
+      // One entry is no mass loss either, even if it was the only one.
+      const gone = before?.filter((id) => !ids.has(id)) ?? [];
+      if (before !== null) listener.changed(added, gone.length === 1 ? gone : []);
+      before = [...ids];
       this.#noticeUpdates(copies);
       listener.listed(entries);
       await sleep(clock, this.#pollMs, signal);
