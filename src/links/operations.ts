@@ -101,18 +101,24 @@ export async function removeCopiesOf(
     throw new LinkError(
       `${mark} is the link ${name} of this cluster. Stop it, and run: ${rollcall} link remove ${name}`,
     );
-  return removeCopies(new Wiring(context, { ...record, mark }), ({ isHome }) => isHome !== true, signal);
+  const wiring = new Wiring(context, { ...record, mark });
+  // A mistyped mark must remove nothing. In Consul it also names a node, which may be a real machine.
+  return removeCopies(wiring, ({ isHome }) => isHome !== true, signal, { onlyIfListed: true });
 }
 
 async function removeCopies(
   wiring: Wiring,
   isIncluded: Parameters<Wiring["markedFlows"]>[0],
   signal: AbortSignal,
+  { onlyIfListed = false } = {},
 ): Promise<number> {
   let removed = 0;
   const flows = wiring.markedFlows(isIncluded);
   const sides = wiring.sides.filter((side) => flows.some(({ target }) => target === side));
   await whenListed(sides, signal, async () => {
+    const hasCopies = ({ listing }: (typeof sides)[number]): boolean =>
+      [...(listing.entries?.values() ?? [])].some(({ owner }) => owner === "this link");
+    if (onlyIfListed && !sides.some(hasCopies)) return;
     for (const flow of flows)
       removed += await flow.removeCopies(signal).catch((error: unknown) => {
         throw new LinkError(`Not all copies were removed: ${reasonOf(error)}`);

@@ -21,6 +21,8 @@ export interface Rules<Value> {
   onTaken?(copy: Copy<Value>, present: Entry<Value>): Copy<Value> | Unsupported | null;
   /** For data that no provider would bring back: a loss of over half is held until somebody removes it by hand. */
   readonly keepsMassLoss?: boolean;
+  /** Whether the source may hide entries from the link. A missing original then proves nothing. */
+  mayBeFiltered?(): boolean;
 }
 
 export interface Note {
@@ -193,7 +195,7 @@ export class Reconciler<Value> {
     copies: number,
     now: number,
   ): ReadonlySet<Entry<Value>> {
-    const isDoubted = this.#source.isDoubted(now);
+    const isDoubted = this.#source.isDoubted(now) || this.#rules.mayBeFiltered?.() === true;
     if (orphans.length === 0 || (!isDoubted && this.#rules.keepsMassLoss !== true)) return new Set();
     const witnessed = new Set<string>();
     for (const gone of this.#source.removals(now)) {

@@ -14,6 +14,7 @@ import { bodyOf } from "./remote.ts";
 import type { LinkSettings } from "./settings.ts";
 import { ConsulApi } from "./sides/consul-api.ts";
 import { consulNodeOf } from "./sides/consul.ts";
+import { NacosApi } from "./sides/nacos-api.ts";
 import type { LinkContext, Wiring } from "./wiring.ts";
 
 /** One sentence for each right that is missing, or that could not be tested. */
@@ -26,6 +27,7 @@ export async function missingRights(
   const tests = [
     { name: "this cluster", test: () => missingHere(context, record.settings, signal) },
     { name: "Consul", test: () => missingAtConsul(context, record, signal) },
+    { name: "Nacos", test: () => missingAtNacos(context, record.settings, signal) },
     ...wiring.sides
       .filter(({ side }) => side.isHome !== true)
       .map(({ side }) => ({ name: side.name, test: async () => (await side.missingRights?.(signal)) ?? [] })),
@@ -89,8 +91,9 @@ function needsHere(name: string, settings: LinkSettings): readonly Grant[] {
     case "consul":
       return [...exported, ...lasting];
     case "eureka":
-    case "nacos":
       return exported;
+    case "nacos":
+      return [...exported, ...onConfigurations(settings)];
     case "etcd":
       return [...providers, ...lasting];
     case "zookeeper":
@@ -104,6 +107,46 @@ function needsHere(name: string, settings: LinkSettings): readonly Grant[] {
         ),
       );
   }
+}
+
+/** Grants name the data id, and not the group. Without `--keys`, the gateway is for Dubbo, whose data ids can be any. */
+function onConfigurations({ gateway, namespace, keys }: LinkSettings): readonly Grant[] {
+  if (gateway === null) return [];
+  const given = parseAddress(gateway).path || namespace;
+  const prefixes = keys.length === 0 ? [""] : keys.map((key) => key.replace(/^[^/]*\/?/, ""));
+  return [...new Set(prefixes)].map((prefix) => ({
+    right: "write",
+    on: "configurations",
+    namespace: given === "public" ? "default" : given,
+    prefix,
+  }));
+}
+
+/** Nacos checks a right before the parameters. These requests lack a required one, so they change nothing. */
+async function missingAtNacos({ credentials }: LinkContext, settings: LinkSettings, signal: AbortSignal) {
+  const address = parseAddress(settings.url);
+  if (address.kind !== "nacos") return [];
+  const api = new NacosApi({ ...credentials, address });
+  const place = { namespaceId: api.namespace, tenant: api.namespace };
+  const isExporting = settings.direction !== "in";
+  const hasGateway = settings.gateway !== null;
+  const trials = [
+    ["r", "GET", "ns/instance", true],
+    ["w", "PUT", "ns/instance/beat", isExporting],
+    ["r", "GET", "cs/configs", hasGateway],
+    ["w", "POST", "cs/configs", settings.keys.length > 0 || (hasGateway && isExporting)],
+  ] as const;
+  const denied = new Set<string>();
+  try {
+    for (const [action, method, below, isNeeded] of trials)
+      if (isNeeded && (await api.ask(method, below, place, { signal }))[1].status === 403) denied.add(action);
+  } finally {
+    api.close();
+  }
+  return [...denied].map(
+    (action) =>
+      `The link's user in Nacos lacks the permission "${action}" on the resource ${api.namespace}:*:*`,
+  );
 }
 
 /** A rule of Consul's ACLs, for all names that begin with `Segment`. */

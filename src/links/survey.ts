@@ -5,20 +5,22 @@
 
 import { z } from "zod";
 import type { Survey } from "../api/diagnosis/links.ts";
+import { clock } from "../client/clock.ts";
 import { parseAddress } from "./address.ts";
 import { isShared, type Key } from "./keys.ts";
+import { Ledger } from "./ledger.ts";
 import { reasonOf } from "./link-error.ts";
 import { whenListed } from "./list-once.ts";
 import type { LinkRecord } from "./record.ts";
 import { cut, fitted, leftIn, nothingLeft, remainsFrom, together, type Left } from "./remains.ts";
 import { bodyOf, type Remote } from "./remote.ts";
 import { deniedAtConsul } from "./rights.ts";
-import { isUnder, type LinkSettings } from "./settings.ts";
+import type { LinkSettings } from "./settings.ts";
 import type { Entry } from "./side.ts";
 import { ConsulApi } from "./sides/consul-api.ts";
 import { NacosApi } from "./sides/nacos-api.ts";
-import { inParallel } from "./tasks.ts";
-import { Wiring, type LinkContext } from "./wiring.ts";
+import { namespacesOf, servicesWithOwnSettings } from "./sides/nacos-survey.ts";
+import { gatewayOf, Wiring, type LinkContext } from "./wiring.ts";
 
 export async function survey(context: LinkContext, record: LinkRecord, signal: AbortSignal): Promise<Survey> {
   const surveyor = new Surveyor(context, record, signal);
@@ -32,8 +34,6 @@ export async function survey(context: LinkContext, record: LinkRecord, signal: A
 
 const consulSessions = z.array(z.object({ ID: z.string(), Name: z.string().nullish() })).nullable();
 const consulNamespaces = z.array(z.object({ Name: z.string() }));
-const nacosList = <Item extends z.ZodType>(item: Item) => z.object({ data: z.array(item) });
-const inNacosNamespace = nacosList(z.object({ namespace: z.string() }));
 
 class Surveyor {
   readonly found: Left[] = [];
@@ -54,7 +54,7 @@ class Surveyor {
     const services = await this.#list(this.#record.settings, "");
     const { kind } = this.#remote.address;
     if (kind === "consul") await this.#consul(services);
-    if (kind === "nacos") await this.#otherNacosNamespaces();
+    if (kind === "nacos") await this.#nacos();
   }
 
   /** Notes a failure as not known. `what` comes before its reason. */
@@ -74,14 +74,22 @@ class Surveyor {
     const whole = { ...settings, prefixes: [], keys: kind === "consul" || kind === "nacos" ? [""] : [] };
     const wiring = new Wiring(this.#context, { ...this.#record, settings: whole });
     const { old, homeKeys } = wiring;
-    for (const side of [old.instances, old.keys, homeKeys].filter((one) => one !== null))
-      await this.#try(place, () => whenListed([side], this.#signal, async () => {}));
+    const list = (side: Wiring["sides"][number] | null) =>
+      side && this.#try(place, () => whenListed([side], this.#signal, async () => {}));
+    await list(old.instances);
+    await list(old.keys);
+    // The link's token needs no right here for a namespace that has no keys there.
+    if (old.keys?.listing.entries?.size) await list(homeKeys);
     wiring.close();
+    const ledger = new Ledger(this.#context.registry, this.#context.name);
+    if (place === "" && settings.keys.length > 0)
+      await this.#try("the link's ledger: ", () => ledger.load(clock.now(), this.#signal));
     const isKept = ({ id, value, digest }: Entry<Key>): boolean => {
       const here = homeKeys?.listing.entries?.get(id);
-      // The link's flows compare the keys that they copy.
-      const isCompared = isShared(value) || (place === "" && isUnder(kind, settings.keys, id));
-      return here !== undefined && (isCompared || here.digest === digest);
+      // In Nacos, the part that is not copied is a beta release.
+      if (here === undefined || (kind === "nacos" && value.omitted !== undefined)) return false;
+      // After the reversal, a copy there may lag behind its original here.
+      return here.digest === digest || isShared(value) || ledger.has(digest);
     };
     const left = leftIn(wiring, isKept);
     const named = (names: readonly string[]): string[] => names.map((name) => place + name);
@@ -130,34 +138,40 @@ class Surveyor {
     api.http.close();
   }
 
-  async #otherNacosNamespaces(): Promise<void> {
+  async #nacos(): Promise<void> {
+    const { settings } = this.#record;
+    await this.#nacosServices(settings, "");
     const api = new NacosApi(this.#remote);
-    const ask = (below: string, query = {}) => api.ask("GET", below, query, { signal: this.#signal });
-    const names = new Set<string>();
-    const add = ({ data }: z.output<typeof inNacosNamespace>): void => {
-      for (const { namespace } of data) names.add(namespace || "public");
-    };
-    await this.#try("Nacos' namespaces: ", async () =>
-      add(bodyOf(...(await ask("console/namespaces")), inNacosNamespace)),
-    );
-    // A provider may use a namespace that nobody has created. Only its client shows that namespace.
-    await this.#try("Nacos' clients: ", async () => {
-      const asked = await ask("/nacos/v2/ns/client/list");
-      const clients = asked[1].status === 404 ? [] : bodyOf(...asked, nacosList(z.string())).data;
-      await inParallel(clients, async (clientId) => {
-        const published = await ask("/nacos/v2/ns/client/publish/list", { clientId });
-        if (published[1].status !== 404) add(bodyOf(...published, inNacosNamespace));
+    await this.#try("Nacos' other namespaces: ", async () => {
+      const names = await namespacesOf(api, this.#signal).finally(() => api.close());
+      names.delete(api.namespace || "public");
+      const withPath = (url: string, path: string): string => `${url.split("/", 3).join("/")}/${path}`;
+      for (const name of [...names].sort()) {
+        const gateway = settings.gateway === null ? null : withPath(settings.gateway, name);
+        const [other, place] = [
+          { ...settings, url: withPath(settings.url, name), gateway },
+          `namespace ${name}: `,
+        ];
+        await this.#try(place, async () => {
+          await this.#list(other, place);
+          await this.#nacosServices(other, place);
+        });
+      }
+    });
+  }
+
+  /** A link does not copy the settings of a service. */
+  async #nacosServices({ url, gateway, namespace }: LinkSettings, place: string): Promise<void> {
+    const old = new NacosApi({ ...this.#remote, address: parseAddress(url) });
+    const home = gateway === null ? null : new NacosApi(gatewayOf(this.#context, gateway, namespace));
+    await this.#try(`${place}the settings of Nacos' services: `, async () => {
+      const names = await servicesWithOwnSettings(old, home, this.#signal);
+      this.found.push({
+        ...nothingLeft,
+        uncopied: names.map((name) => `${place}settings of the service ${name}`),
       });
     });
-    api.close();
-    names.delete(api.namespace || "public");
-    const { settings } = this.#record;
-    const withPath = (url: string, path: string): string => `${url.split("/", 3).join("/")}/${path}`;
-    for (const name of [...names].sort()) {
-      const gateway = settings.gateway === null ? null : withPath(settings.gateway, name);
-      await this.#try(`namespace ${name}: `, async () => {
-        await this.#list({ ...settings, url: withPath(settings.url, name), gateway }, `namespace ${name}: `);
-      });
-    }
+    old.close();
+    home?.close();
   }
 }

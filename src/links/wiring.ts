@@ -37,6 +37,13 @@ export interface LinkContext {
   readonly logger: Logger;
 }
 
+/** This cluster's port for the other registry's protocol. */
+export function gatewayOf({ token }: LinkContext, url: string, namespace: string): Remote {
+  const given = parseAddress(url);
+  const address = given.kind === "nacos" ? { ...given, path: given.path || namespace } : given;
+  return { address, tls: {}, user: "link", secret: async () => token };
+}
+
 type Writable<Value> = Followed<Value, Target<Value>>;
 type AnyFlow = Flow<LinkedInstance> | Flow<Key>;
 
@@ -48,6 +55,8 @@ export class Wiring {
     keys: null,
   };
   homeKeys: Followed<Key> | null = null;
+  /** Consul and Rollcall hide the keys that a token may not read. The copies of those keys must stay. */
+  mayLackRights = false;
   readonly #context: LinkContext;
   readonly #record: LinkRecord;
   readonly #remote: Remote;
@@ -141,16 +150,14 @@ export class Wiring {
 
   #moveKeys(open: (remote: Remote, isHome: boolean) => Target<Key>): void {
     const { settings } = this.#record;
-    const { name, registry, token, logger } = this.#context;
+    const { name, registry, logger } = this.#context;
     if (settings.gateway === null) {
       // Only a survey has keys without a gateway.
       if (settings.keys.length > 0) this.old.keys = this.#follow<Key, Target<Key>>(open(this.#remote, false));
       return;
     }
     const { kind } = this.#remote.address;
-    const given = parseAddress(settings.gateway);
-    const address = kind === "nacos" ? { ...given, path: given.path || settings.namespace } : given;
-    const gateway = { address, tls: {}, user: "link", secret: async () => token };
+    const gateway = gatewayOf(this.#context, settings.gateway, settings.namespace);
     const [home, old] = [
       this.#follow<Key, Target<Key>>(open(gateway, true)),
       this.#follow<Key, Target<Key>>(open(this.#remote, false)),
@@ -186,7 +193,10 @@ export class Wiring {
       add(
         {
           name: `keys ${way}`,
-          rules: lastingRules(isCopied, source.listing, ledger),
+          rules: {
+            ...lastingRules(isCopied, source.listing, ledger),
+            mayBeFiltered: () => this.mayLackRights,
+          },
           prepare: (signal) => ledger.load(clock.now(), signal),
           beforeWrite: ({ wanted, copies }, signal) =>
             ledger.keep(

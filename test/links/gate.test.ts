@@ -7,7 +7,7 @@ import { json } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { remainsInSurvey } from "../../src/api/diagnosis/links.ts";
 import { removeCopiesOf } from "../../src/links/operations.ts";
-import { readRecord } from "../../src/links/record.ts";
+import { readRecord, storeKeysDirection } from "../../src/links/record.ts";
 import type { ConsulRule } from "../../src/links/rights.ts";
 import { defaultSettings, type LinkSettings } from "../../src/links/settings.ts";
 import { survey } from "../../src/links/survey.ts";
@@ -21,6 +21,7 @@ import { rollcall } from "../support/command.ts";
 import { compileCache } from "../support/member-process.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";
+import { expectSoon, standIn } from "./nacos-round-trip.ts";
 import { protocols } from "./protocols.ts";
 
 const { signal } = new AbortController();
@@ -65,14 +66,21 @@ test.for(["etcd", "zookeeper"] as const)(
   },
 );
 
-test("Dubbo's consumers are readers, and no locks", async () => {
+test("Dubbo's consumers are readers and no locks, and its folders are no lasting keys", async () => {
   const [home, old] = await Promise.all([serveWith("zookeeper"), serveWith("zookeeper")]);
   const client = await new ZooKeeperClient(old.port).start();
   onTestFinished(() => client.disconnect());
   for (const path of ["/dubbo", "/dubbo/web", "/dubbo/web/consumers"]) await client.create(path);
+  // Curator's default data.
+  for (const path of ["/dubbo/cart", "/dubbo/cart/routers", "/dubbo/metadata", "/database"])
+    await client.create(path, "10.0.0.1");
   await client.create("/dubbo/web/consumers/consumer%3A%2F%2F10.0.0.1", "", flags.ephemeral);
   const found = await surveyed(home.url, { url: `zookeeper://${old.at}`, gateway: `zookeeper://${home.at}` });
-  expect(remainsInSurvey(found)).toEqual(["Still reading there: 1 consumer. They can move one by one."]);
+  expect(found.left.uncopied.items).toEqual(["/database"]);
+  expect(remainsInSurvey(found)).toEqual([
+    "Still reading there: 1 consumer. They can move one by one.",
+    expect.stringContaining("Only there: 1 lasting key"),
+  ]);
 });
 
 test("a survey of Nacos finds the providers and configurations of every namespace, also without a gateway", async () => {
@@ -88,6 +96,59 @@ test("a survey of Nacos finds the providers and configurations of every namespac
     },
     unknown: [],
   });
+});
+
+test("a survey of Nacos names a service's own settings, until this cluster has the same", async () => {
+  const [home, old] = await Promise.all([serveWith("nacos"), serveWith("nacos")]);
+  const protect = ({ at }: { at: string }) =>
+    fetch(`http://${at}/nacos/v1/ns/service?serviceName=cart&protectThreshold=0.5`, { method: "POST" });
+  const settings = { url: `nacos://${old.at}`, gateway: `nacos://${home.at}` };
+  await protect(old);
+  expect((await surveyed(home.url, settings)).left.uncopied.items).toEqual([
+    "settings of the service DEFAULT_GROUP@@cart",
+  ]);
+  await protect(home);
+  expect(remainsInSurvey(await surveyed(home.url, settings))).toEqual([]);
+});
+
+test("a survey finds a value that was written at the old registry just now, but not a copy that lags", async () => {
+  const [home, old] = await Promise.all([serveWith("etcd"), serveWith("etcd")]);
+  const { keys } = protocols.etcd;
+  const settings = { url: `etcd://${old.at}`, gateway: `etcd://${home.at}`, keys: [keys!.prefix] };
+  for (const name of ["lagging", "late"]) await keys!.write(old.at, name, "one");
+  const link = startLink(linkContext(home.url, "old"), settings);
+  await expect
+    .poll(() => Promise.all(["lagging", "late"].map((name) => keys!.read(home.at, name))))
+    .toEqual(["one", "one"]);
+  await link.stop();
+  await Promise.all([keys!.write(home.at, "lagging", "two"), keys!.write(old.at, "late", "two")]);
+  expect((await surveyed(home.url, settings)).left.uncopied.items).toEqual(["/config/late"]);
+});
+
+test("a reversed link keeps the copies of keys that its new token may not read", async () => {
+  const narrow = aToken("narrow", { write: ["services", "rollcall.links/services", "configurations:seen"] });
+  const [{ served, nacos: home }, { nacos: old }] = await Promise.all([
+    standIn("prod", { tokens: [aToken("link"), narrow] }),
+    standIn("prod"),
+  ]);
+  for (const dataId of ["hidden", "seen-1", "seen-2"])
+    await old.ask("POST", "cs/configs", { group: "G", dataId, content: "1" });
+  const settings = { url: old.url, namespace: "prod", gateway: home.url, keys: ["G/"], pollMs: 50 };
+  const context = linkContext(served.url, "old", { token: "link" });
+  const first = startLink(context, settings);
+  await expectSoon(async () => (await statusOf(context))?.state).toBe("in sync");
+  await first.stop();
+  await storeKeysDirection(context.registry, "old", "out", signal);
+
+  startLink(linkContext(served.url, "old", { token: "narrow" }), settings);
+  await expectSoon(() => statusOf(context)).toMatchObject({
+    state: "incomplete",
+    report: {
+      missingRights: ["The link's token for this cluster lacks the grant: --write prod/configurations"],
+      notes: { items: [{ id: "G/hidden", why: expect.stringContaining("kept") }] },
+    },
+  });
+  expect(await old.configuration({ group: "G", dataId: "hidden" })).not.toBeNull();
 });
 
 /** A Consul whose ACLs allow everything but these rules. */
@@ -199,6 +260,13 @@ test("the copies of an earlier cluster are reported and can be removed, and thos
   await expect.poll(async () => (await statusOf(context))?.report?.foreign?.items).toEqual([[mark, "web"]]);
   const record = (await readRecord(context.registry, "old", signal))!;
   await expect(removeCopiesOf(context, record, record.mark, signal)).rejects.toThrow("link remove old");
+  await old.put("/catalog/register", {
+    Node: "rollcall-1",
+    Address: "10.0.0.1",
+    Service: { Service: "db", Port: 1 },
+  });
+  expect(await removeCopiesOf(context, record, "1", signal)).toBe(0);
+  expect((await old.read("/catalog/service/db")).body).toHaveLength(1);
   expect((await command(home.url, "link", "clean", "old", mark)).stdout).toContain("1 copy of");
   expect(await passing()).toEqual([]);
 });

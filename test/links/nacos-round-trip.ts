@@ -8,6 +8,7 @@ import { createServer, type AddressInfo } from "node:net";
 import fc from "fast-check";
 import { expect, onTestFinished } from "vitest";
 import { storeKeysDirection } from "../../src/links/record.ts";
+import type { ServeOptions } from "../native/harness.ts";
 import { serveHttp } from "../protocols/serve-nacos.ts";
 import { freePorts } from "../support/free-ports.ts";
 import type { Fields } from "../support/nacos-client.ts";
@@ -61,8 +62,8 @@ export class NacosAt {
   }
 }
 
-export async function standIn(namespace: string) {
-  const served = await serveHttp();
+export async function standIn(namespace: string, options: ServeOptions = {}) {
+  const served = await serveHttp(options);
   // The first command brings the present command version into force.
   served.member.commit({ kind: "expire" });
   return { served, nacos: new NacosAt(`127.0.0.1:${served.httpPort}`, namespace) };

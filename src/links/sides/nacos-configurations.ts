@@ -138,7 +138,8 @@ export class NacosConfigurationsSide implements Target<Key> {
     const [request, response] = await this.#api.ask(
       "POST",
       "cs/configs/listener",
-      { "Listening-Configs": lines.join("") },
+      // Nacos checks the user's rights against this `tenant`, and not against those in the lines.
+      { "Listening-Configs": lines.join(""), tenant: this.#api.namespace },
       { signal, headers: { "long-pulling-timeout": String(listenMs) }, waitMs: listenMs },
     );
     if (!isSuccess(response)) throw unexpected(request, response);
