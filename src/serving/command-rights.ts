@@ -8,6 +8,7 @@ import { isProbe } from "../state/registry/checks.ts";
 import { isNode, type InstanceKey } from "../state/registry/model.ts";
 import type { Caller } from "./contract.ts";
 import { rangeResource } from "./key-resources.ts";
+import { marks } from "./legacy/untyped-checks.ts";
 import { servicesAt, servicesBeside } from "./provider-keys.ts";
 import { allServices, clusterResource, serviceResource, type Resource } from "./rights.ts";
 
@@ -93,18 +94,27 @@ function needsOfMetadata(
   key: InstanceKey,
   { metadata }: { readonly metadata?: Metadata | null | undefined },
 ): readonly Need[] {
-  return metadata ? [...needsOfAddress(key, metadata), ...needsOfCopy(by, key, metadata)] : [];
+  return metadata ? [...needsOfAddress(key, metadata), ...needsOfConsulMarks(by, key, metadata)] : [];
 }
 
-/** Consul's clients see a copy under any id and node that its mark names. So only the token of its link may write one. */
-function needsOfCopy({ core }: Writer, key: InstanceKey, metadata: Metadata): readonly Need[] {
-  const marks = metadata.filter(([name, value]) => name === linkMarks.consul && value !== null);
-  if (marks.length === 0) return [];
-  // An edit of a copy, as in Nacos' console, sends the mark back unchanged.
-  const present = new Map(core.own.view.instance(key)?.declared.metadata).get(linkMarks.consul);
-  if (marks.every(([, value]) => value === present)) return [];
-  const link = new Map(metadata).get(linkMarks.origin) ?? "";
-  return [["write", serviceResource({ namespace: linksNamespace, service: link })]];
+const consulMarks: readonly string[] = [marks.consul, marks.service, linkMarks.consul];
+
+/**
+ * Consul's clients see an instance under any id and node that its marks name. Consul's gateway writes them after its own
+ * checks, and a link writes that of its copies.
+ */
+function needsOfConsulMarks({ core }: Writer, key: InstanceKey, metadata: Metadata): readonly Need[] {
+  const given = metadata.filter(([name, value]) => consulMarks.includes(name) && value !== null);
+  if (given.length === 0) return [];
+  // An edit, as in Nacos' console, sends the marks back unchanged.
+  const present = new Map(core.own.view.instance(key)?.declared.metadata);
+  const link = serviceResource({
+    namespace: linksNamespace,
+    service: new Map(metadata).get(linkMarks.origin) ?? "",
+  });
+  return given
+    .filter(([name, value]) => value !== present.get(name))
+    .map(([name]) => ["write", name === linkMarks.consul ? link : allServices]);
 }
 
 /** Eureka's clients find a service by these, and ignore case. */

@@ -233,3 +233,24 @@ test("a team cannot pose as a link's copy, to show a check under the id of anoth
     await native("PATCH", path, { metadata: { ...mark, color: "blue" } }),
   ]).toEqual([403, 403, 201, 403, 200, 200]);
 });
+
+test("a team cannot give its instance the Consul id of another team's service through our own API", async () => {
+  const { native } = await sharedNode();
+  const facts = JSON.stringify({ id: "pay-web", node });
+  const instance = "/v1/services/shop-x/instances/a";
+  expect([
+    await native("PUT", instance, {
+      host: node,
+      port: 1,
+      metadata: { "rollcall.consul": "{}", "rollcall.consul.service": facts },
+    }),
+    await native("PUT", instance, { host: node, port: 1 }),
+    await native("PATCH", instance, { metadata: { "rollcall.consul": "{}" } }),
+    await native("PATCH", `/v1/services/shop-web/instances/shop-web@${node}`, {
+      metadata: { "rollcall.consul.service": facts },
+    }),
+    await native("PATCH", `/v1/services/shop-web/instances/shop-web@${node}`, {
+      metadata: { color: "blue" },
+    }),
+  ]).toEqual([403, 201, 403, 403, 200]);
+});

@@ -179,8 +179,10 @@ async function put(
   } as const;
   // The probes that stay need no right, as long as they reach the same address. `permitted` has checked the new ones.
   const { host, port } = present?.declared ?? {};
-  const isChecked = isNode(key) || (host === declared.host && port === declared.port);
-  return (await (isChecked ? caller.unrestricted : caller).register(instance)).instance;
+  const isMoved = !isNode(key) && (host !== declared.host || port !== declared.port);
+  if (isMoved && checks.some(({ definition }) => isProbe(definition)))
+    caller.must("check", serviceResource(key));
+  return (await caller.unrestricted.register(instance)).instance;
 }
 
 function withReach(check: DeclaredCheck, reach: Reach | undefined): DeclaredCheck {
