@@ -178,7 +178,6 @@ export class LinkProcess {
 
   /** A right may be granted, or taken away, while the link runs. */
   async #testRights(wiring: Wiring, record: LinkRecord, signal: AbortSignal): Promise<void> {
-    wiring.mayLackRights = true;
     for (this.#missingRights = null; ;) {
       const missing = await missingRights(this.#context, wiring, record, signal);
       signal.throwIfAborted();
@@ -186,7 +185,6 @@ export class LinkProcess {
         if (this.#missingRights?.includes(reason) !== true)
           this.#context.logger.warn({ reason }, "a right is missing");
       this.#missingRights = missing;
-      wiring.mayLackRights = missing.length > 0;
       await sleep(clock, missing.length > 0 ? rightsMs.missing : rightsMs.complete, signal);
     }
   }

@@ -195,7 +195,8 @@ export class Reconciler<Value> {
     copies: number,
     now: number,
   ): ReadonlySet<Entry<Value>> {
-    const isDoubted = this.#source.isDoubted(now) || this.#rules.mayBeFiltered?.() === true;
+    if (this.#rules.mayBeFiltered?.() === true) return new Set(orphans);
+    const isDoubted = this.#source.isDoubted(now);
     if (orphans.length === 0 || (!isDoubted && this.#rules.keepsMassLoss !== true)) return new Set();
     const witnessed = new Set<string>();
     for (const gone of this.#source.removals(now)) {

@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import type { KeysDirection } from "../api/diagnosis/links.ts";
 import type { Json } from "../api/types.ts";
 import { coversName, parseGrants, selectorOf, type Grant } from "../base/lib/access-token.ts";
 import { linkSessionsPath, regionNamespace } from "../base/lib/link-marks.ts";
@@ -25,8 +26,11 @@ export async function missingRights(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const tests = [
-    { name: "this cluster", test: () => missingHere(context, record.settings, signal) },
-    { name: "Consul", test: () => missingAtConsul(context, record, signal) },
+    {
+      name: "this cluster",
+      test: () => missingHere(context, needsHere(context.name, record.settings), signal),
+    },
+    { name: "Consul", test: () => missingAtConsul(context, record.settings, consulRules(record), signal) },
     { name: "Nacos", test: () => missingAtNacos(context, record.settings, signal) },
     ...wiring.sides
       .filter(({ side }) => side.isHome !== true)
@@ -40,6 +44,23 @@ export async function missingRights(
   return (await Promise.all(results)).flat();
 }
 
+/** Whether the side that has the originals shows all copied keys. The other registries refuse a list instead. */
+export async function seesAllKeys(
+  context: LinkContext,
+  settings: LinkSettings,
+  way: KeysDirection,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const here = needsHere(context.name, settings)
+    .filter(({ right, on }) => right === "write" && on !== "services")
+    .map((need): Grant => ({ ...need, right: "read" }));
+  const there = settings.keys.map((Segment): ConsulRule => ({ Resource: "key", Segment, Access: "read" }));
+  const missing = await (way === "out"
+    ? missingHere(context, here, signal)
+    : missingAtConsul(context, settings, there, signal));
+  return missing.length === 0;
+}
+
 /** The beginnings of the names of the services that a link copies. `isExact`: the whole name. */
 function selectedServices({ services }: LinkSettings): readonly { prefix: string; isExact?: true }[] {
   if (services.length === 0) return [{ prefix: "" }];
@@ -50,7 +71,7 @@ function selectedServices({ services }: LinkSettings): readonly { prefix: string
   );
 }
 
-async function missingHere({ name, registry }: LinkContext, settings: LinkSettings, signal: AbortSignal) {
+async function missingHere({ registry }: LinkContext, needs: readonly Grant[], signal: AbortSignal) {
   const { body } = await registry.call<Json<"caller">>({ method: "GET", path: "/v1/whoami", signal });
   const grants = parseGrants(body.grants);
   // Members of the first releases name no grants.
@@ -63,7 +84,7 @@ async function missingHere({ name, registry }: LinkContext, settings: LinkSettin
         (grant.namespace ?? need.namespace) === need.namespace &&
         coversName(grant, { name: need.prefix, isPrefix: !need.isExact }),
     );
-  return needsHere(name, settings)
+  return needs
     .filter((need) => !isGranted(need))
     .map((need) => `The link's token for this cluster lacks the grant: --${need.right} ${selectorOf(need)}`);
 }
@@ -156,12 +177,17 @@ export interface ConsulRule {
   readonly Access: "read" | "write";
 }
 
-async function missingAtConsul({ credentials }: LinkContext, record: LinkRecord, signal: AbortSignal) {
-  const address = parseAddress(record.settings.url);
+async function missingAtConsul(
+  { credentials }: LinkContext,
+  { url }: LinkSettings,
+  rules: readonly ConsulRule[],
+  signal: AbortSignal,
+) {
+  const address = parseAddress(url);
   if (address.kind !== "consul") return [];
   const api = new ConsulApi({ ...credentials, address });
   try {
-    return (await deniedAtConsul(api, consulRules(record), signal)) ?? [];
+    return (await deniedAtConsul(api, rules, signal)) ?? [];
   } finally {
     api.http.close();
   }

@@ -11,8 +11,10 @@ import { Flow, Followed, type FlowParts } from "./flow.ts";
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "./instances.ts";
 import { isShared, lastingRules, mayBeShared, providerRules, sharedRules, type Key } from "./keys.ts";
 import { Ledger } from "./ledger.ts";
+import { LinkError } from "./link-error.ts";
 import type { LinkRecord } from "./record.ts";
 import type { Remote } from "./remote.ts";
+import { seesAllKeys } from "./rights.ts";
 import { isUnder, providerPrefixes, serviceFilter } from "./settings.ts";
 import type { Source, Target } from "./side.ts";
 import { ConsulKeysSide } from "./sides/consul-keys.ts";
@@ -55,8 +57,6 @@ export class Wiring {
     keys: null,
   };
   homeKeys: Followed<Key> | null = null;
-  /** Consul and Rollcall hide the keys that a token may not read. The copies of those keys must stay. */
-  mayLackRights = false;
   readonly #context: LinkContext;
   readonly #record: LinkRecord;
   readonly #remote: Remote;
@@ -190,20 +190,26 @@ export class Wiring {
       if (settings.keys.length === 0) continue;
       const isCopied = (key: Key): boolean =>
         isUnder(kind, settings.keys, key.name) && !(hasDubboKeys && isShared(key));
+      // It stays true, because a list does not show at once that a right has come back.
+      let mayBeFiltered = false;
       add(
         {
           name: `keys ${way}`,
-          rules: {
-            ...lastingRules(isCopied, source.listing, ledger),
-            mayBeFiltered: () => this.mayLackRights,
-          },
+          rules: { ...lastingRules(isCopied, source.listing, ledger), mayBeFiltered: () => mayBeFiltered },
           prepare: (signal) => ledger.load(clock.now(), signal),
-          beforeWrite: ({ wanted, copies }, signal) =>
-            ledger.keep(
+          beforeWrite: async ({ wanted, copies, removals }, signal) => {
+            mayBeFiltered ||=
+              removals.length > 0 && !(await seesAllKeys(this.#context, settings, way, signal));
+            if (mayBeFiltered && removals.length > 0)
+              throw new LinkError(
+                "The token may not read all copied keys, so no copy is removed until the link restarts with that right.",
+              );
+            await ledger.keep(
               [...wanted, ...copies].map(({ digest }) => digest),
               clock.now(),
               signal,
-            ),
+            );
+          },
         },
         way,
       );

@@ -212,6 +212,25 @@ test("a link names the rights that it lacks on both sides, is incomplete, and is
   });
 });
 
+test("a running link whose token loses the right on its keys removes no copy", async () => {
+  const denied: Partial<ConsulRule>[] = [];
+  const [home, { consul, url }] = await Promise.all([serveConsul(), consulWithout(denied)]);
+  const context = linkContext(home.url, "old");
+  const copies = async () => (await home.ask("GET", "/kv/shop/?keys")).json;
+  for (const name of "abcde") await consul.ask("PUT", `/kv/shop/${name}`, "1");
+  startLink(context, { url, gateway: `consul://127.0.0.1:${home.port}`, keys: ["shop/"] });
+  await expect.poll(async () => (await statusOf(context))?.state).toBe("in sync");
+  await consul.ask("DELETE", "/kv/shop/a");
+  await expect.poll(copies).toHaveLength(4);
+  // A hidden key leaves the list as a deleted one does.
+  denied.push({ Resource: "key", Segment: "shop/" });
+  await consul.ask("DELETE", "/kv/shop/b");
+  await expect
+    .poll(async () => (await statusOf(context))?.report?.notes.items)
+    .toMatchObject([{ id: "shop/b" }]);
+  expect(await copies()).toHaveLength(4);
+});
+
 test("`link status` exits with 0 only after a new look has found nothing, and not for a token that cannot ask", async () => {
   const tokens = [aToken("link"), aToken("reader", { read: ["rollcall.links/services"] })];
   const [home, old] = await Promise.all([serveConsul({ tokens }), serveConsul()]);
