@@ -426,6 +426,14 @@ function nacosWrites(): readonly Write[] {
   };
   const service = { serviceName: "empty", protectThreshold: 0.5, metadata: new Inner({ team: "pay" }) };
   const createService = ask("POST ns/service", service, ask("DELETE ns/service", { serviceName: "empty" }));
+  const manual = { serviceName: "manual", clusterName: "c1", ip: probedHost, port: 1 };
+  const registerManual = ask("POST ns/instance", { ...manual, ephemeral: false });
+  const checker = { checkPort: 1, useInstancePort4Check: true, healthChecker: new Inner({ type: "NONE" }) };
+  const byHand = ask(
+    "PUT ns/cluster",
+    { serviceName: "manual", clusterName: "c1", ...checker, metadata },
+    registerManual,
+  );
   const name = { dataId: "a.yaml", group: "shop", tenant: "team" };
   const details = { type: "yaml", desc: "text", appName: "shop", config_tags: "a,b", encryptedDataKey: "k" };
   const publish = ask("POST cs/configs", { ...name, content: "a: 1", ...details });
@@ -454,6 +462,9 @@ function nacosWrites(): readonly Write[] {
     ask("PUT ns/instance/metadata/batch", batch, register),
     ask("DELETE ns/instance/metadata/batch", batch, register),
     ask("DELETE ns/instance", address, register),
+    byHand,
+    ask("PUT ns/health", { ...manual, healthy: true }, byHand, registerManual),
+    ask("PUT ns/health/instance", { ...manual, healthy: false }, byHand, registerManual),
     createService,
     ask("PUT ns/service", service, createService),
     ask("DELETE ns/service", { serviceName: "empty" }, createService),
