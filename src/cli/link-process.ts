@@ -14,7 +14,7 @@ import { LinkProcess } from "../links/link.ts";
 import { dryRun, removeCopiesOf, removeLink } from "../links/operations.ts";
 import { readRecord, storeKeysDirection, type LinkRecord } from "../links/record.ts";
 import { checkSettings, withDefaultNamespace, type LinkSettings } from "../links/settings.ts";
-import type { LinkContext } from "../links/wiring.ts";
+import type { LinkContext } from "../links/context.ts";
 import { LinkMetrics } from "../base/observability/link-metrics.ts";
 import { createLogger, silentLogger } from "../base/observability/logger.ts";
 import { onStopSignals } from "../cluster/runtime/stop-signals.ts";

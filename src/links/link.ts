@@ -32,7 +32,8 @@ import {
 import { reportOf } from "./report.ts";
 import type { LinkSettings } from "./settings.ts";
 import { untilFirstEnds } from "./tasks.ts";
-import { Wiring, type LinkContext } from "./wiring.ts";
+import type { LinkContext } from "./context.ts";
+import { Wiring } from "./wiring.ts";
 
 /** A standby takes over within this time after the working process has died. */
 export const takeoverMs = 5_000;
@@ -179,7 +180,12 @@ export class LinkProcess {
   /** A right may be granted, or taken away, while the link runs. */
   async #testRights(wiring: Wiring, record: LinkRecord, signal: AbortSignal): Promise<void> {
     for (this.#missingRights = null; ;) {
-      const missing = await missingRights(this.#context, wiring, record, signal);
+      const missing = await missingRights(
+        this.#context,
+        wiring.sides.map(({ side }) => side),
+        record,
+        signal,
+      );
       signal.throwIfAborted();
       for (const reason of missing)
         if (this.#missingRights?.includes(reason) !== true)

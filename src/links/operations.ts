@@ -11,7 +11,8 @@ import { whenListed } from "./list-once.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 import { readRecord, recordFor, type LinkRecord } from "./record.ts";
 import { isLinkName, type LinkSettings } from "./settings.ts";
-import { Wiring, type LinkContext } from "./wiring.ts";
+import type { LinkContext } from "./context.ts";
+import { Wiring } from "./wiring.ts";
 
 export interface Step {
   /** Such as `instances in`. */

@@ -11,7 +11,8 @@ import { whenListed } from "./list-once.ts";
 import type { LinkRecord, StoredRecord } from "./record.ts";
 import { cut } from "./remains.ts";
 import { survey } from "./survey.ts";
-import { Wiring, type LinkContext } from "./wiring.ts";
+import type { LinkContext } from "./context.ts";
+import { Wiring } from "./wiring.ts";
 
 /** Lists the lasting keys of both sides anew. */
 async function compare(context: LinkContext, record: LinkRecord, signal: AbortSignal): Promise<Comparison> {

@@ -16,12 +16,13 @@ import type { LinkSettings } from "./settings.ts";
 import { ConsulApi } from "./sides/consul-api.ts";
 import { consulNodeOf } from "./sides/consul.ts";
 import { NacosApi } from "./sides/nacos-api.ts";
-import type { LinkContext, Wiring } from "./wiring.ts";
+import type { LinkContext } from "./context.ts";
+import type { Source } from "./side.ts";
 
 /** One sentence for each right that is missing, or that could not be tested. */
 export async function missingRights(
   context: LinkContext,
-  wiring: Wiring,
+  sides: readonly Pick<Source<unknown>, "name" | "isHome" | "missingRights">[],
   record: LinkRecord,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
@@ -32,9 +33,9 @@ export async function missingRights(
     },
     { name: "Consul", test: () => missingAtConsul(context, record.settings, consulRules(record), signal) },
     { name: "Nacos", test: () => missingAtNacos(context, record.settings, signal) },
-    ...wiring.sides
-      .filter(({ side }) => side.isHome !== true)
-      .map(({ side }) => ({ name: side.name, test: async () => (await side.missingRights?.(signal)) ?? [] })),
+    ...sides
+      .filter((side) => side.isHome !== true)
+      .map((side) => ({ name: side.name, test: async () => (await side.missingRights?.(signal)) ?? [] })),
   ];
   const results = tests.map(({ name, test }) =>
     test().catch((error: unknown) => [

@@ -20,7 +20,8 @@ import type { Entry } from "./side.ts";
 import { ConsulApi } from "./sides/consul-api.ts";
 import { NacosApi } from "./sides/nacos-api.ts";
 import { namespacesOf, servicesWithOwnSettings } from "./sides/nacos-survey.ts";
-import { gatewayOf, Wiring, type LinkContext } from "./wiring.ts";
+import type { LinkContext } from "./context.ts";
+import { gatewayOf, Wiring } from "./wiring.ts";
 
 export async function survey(context: LinkContext, record: LinkRecord, signal: AbortSignal): Promise<Survey> {
   const surveyor = new Surveyor(context, record, signal);

@@ -4,8 +4,8 @@ import { clock } from "../client/clock.ts";
 import { Registry } from "../client/registry.ts";
 import type { KeysDirection } from "../api/diagnosis/links.ts";
 import { regionNamespace } from "../base/lib/link-marks.ts";
-import type { Logger } from "../base/observability/logger.ts";
 import { httpUrls, isSameRegistry, parseAddress } from "./address.ts";
+import type { LinkContext } from "./context.ts";
 import { Failover } from "./failover.ts";
 import { Flow, Followed, type FlowParts } from "./flow.ts";
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "./instances.ts";
@@ -27,17 +27,6 @@ import { NacosConfigurationsSide } from "./sides/nacos-configurations.ts";
 import { NacosSide } from "./sides/nacos.ts";
 import { RollcallSide } from "./sides/rollcall.ts";
 import { ZooKeeperSide } from "./sides/zookeeper.ts";
-
-/** A link with its way into both registries. */
-export interface LinkContext {
-  readonly name: string;
-  /** This cluster. */
-  readonly registry: Registry;
-  /** The token of `registry`, which the gateway takes as a password. */
-  readonly token: string | null;
-  readonly credentials: Omit<Remote, "address">;
-  readonly logger: Logger;
-}
 
 /** This cluster's port for the other registry's protocol. */
 export function gatewayOf({ token }: LinkContext, url: string, namespace: string): Remote {

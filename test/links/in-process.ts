@@ -6,7 +6,7 @@ import { linkOf } from "../../src/api/diagnosis/links.ts";
 import { linksNamespace } from "../../src/base/lib/link-marks.ts";
 import { LinkProcess } from "../../src/links/link.ts";
 import { checkSettings, defaultSettings, type LinkSettings } from "../../src/links/settings.ts";
-import type { LinkContext } from "../../src/links/wiring.ts";
+import type { LinkContext } from "../../src/links/context.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
 
 type Given = Partial<LinkSettings> & Pick<LinkSettings, "url">;
