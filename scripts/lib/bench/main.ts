@@ -8,7 +8,7 @@ import { links } from "./links.ts";
 import { nacos } from "./nacos.ts";
 import { overload } from "./overload.ts";
 import { protocols } from "./protocols/protocols.ts";
-import { sameClient } from "./same-client.ts";
+import { footprint, sameClient } from "./same-client.ts";
 import { scale } from "./scale/scale.ts";
 import { storage } from "./storage.ts";
 import { turns } from "./turns/turns.ts";
@@ -23,10 +23,15 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
                  --seconds N (10)  --clients N (32)
   checks       instances that three members check over HTTP every 10 s: the processor time of each member
                  --count INSTANCES (10000)  --seconds N (30)
+  footprint    failover, restart, memory and idle CPU of the built package, beside etcd, ZooKeeper and Consul. Needs Go,
+               and those servers
+                 --requests SYSTEM,... (rollcall,etcd,zookeeper,consul)  --etcd PATH (etcd)  --rounds N (5, leaders killed)
+                 --count INSTANCES (10000)  --seconds N (10, of rest before and during each idle measurement)
   same-client  one client library on the real server and on Rollcall's port for it. Needs Go, and that server
                  --protocol etcd|zookeeper|consul|native|bare-grpc (etcd)  --etcd PATH (etcd)
                  native: our API against etcd's. bare-grpc: in place of Rollcall, node:http2 with fixed responses
                  --seconds N (5)  --rounds N (3)  --requests KIND@CLIENTS,...
+                 ZooKeeper's pipeline@64 is one session with 64 creates in flight
   compare      same-client --protocol native
   protocols    whether register, renew, discover and remove of each protocol cost the same beside many instances and keys
                  --requests PROTOCOL,... (all)  --rounds N (3)  --count INSTANCES (100000)  --members N (1)
@@ -58,6 +63,7 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
 const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> = {
   baseline,
   checks,
+  footprint,
   "same-client": sameClient,
   compare: (options) => sameClient({ protocol: "native", ...options }),
   protocols,
