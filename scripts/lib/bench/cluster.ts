@@ -4,9 +4,11 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePorts } from "../../../test/support/free-ports.ts";
+import { grpcPortOffset } from "../../../src/protocols/nacos/server.ts";
+import { freePortRun, freePorts } from "../../../test/support/free-ports.ts";
 import { MemberProcess } from "../../../test/support/member-process.ts";
 import { waitFor } from "../../../test/support/wait-for.ts";
+import type { Gateway, Ports } from "./protocols/clients.ts";
 
 export class BenchCluster {
   readonly members: readonly MemberProcess[];
@@ -18,19 +20,19 @@ export class BenchCluster {
   }
 
   /**
-   * `core`: the core that all members share. Null for any core. `flags`: more options of all members. `firstFlags`:
-   * more options of the first member.
+   * `core`: the core that all members share. Null for any core. `flags`: more options of all members. `flagsOf`:
+   * more options of one member, by its index.
    */
   static async start({
     core = null,
     members: count = 3,
     flags = {},
-    firstFlags = {},
+    flagsOf = () => ({}),
   }: {
     readonly core?: number | null;
     readonly members?: number;
     readonly flags?: Readonly<Record<string, string>>;
-    readonly firstFlags?: Readonly<Record<string, string>>;
+    readonly flagsOf?: (index: number) => Readonly<Record<string, string>>;
   } = {}): Promise<BenchCluster> {
     const folder = mkdtempSync(join(tmpdir(), "rollcall-bench-"));
     const ports = await freePorts(2 * count);
@@ -43,7 +45,7 @@ export class BenchCluster {
           dataFolder: join(folder, `n${i + 1}`),
           clientUrl: `http://127.0.0.1:${ports[i]}`,
           peerPort: ports[i + count] ?? 0,
-          flags: { members: list, ...flags, ...(i === 0 && firstFlags) },
+          flags: { members: list, ...flags, ...flagsOf(i) },
         }),
     );
     const cluster = new BenchCluster(members, folder);
@@ -69,6 +71,26 @@ export class BenchCluster {
     await Promise.all(left.map((member) => member.kill("SIGKILL")));
     rmSync(this.#folder, { recursive: true, force: true });
   }
+}
+
+/** Every member opens the ports of these gateways. `ports` has an entry for each member. */
+export async function startWithGateways(
+  gateways: readonly Gateway[],
+  members = 3,
+): Promise<{ readonly cluster: BenchCluster; readonly ports: readonly Ports[] }> {
+  const own: (readonly [Gateway, number])[][] = [];
+  while (own.length < members) {
+    const first = await freePortRun([...gateways.keys(), gateways.indexOf("nacos") + grpcPortOffset]);
+    own.push(gateways.map((name, i) => [name, first + i]));
+  }
+  const flagsOf = (i: number): Record<string, string> =>
+    Object.fromEntries(own[i]!.map(([name, port]) => [`${name}-listen`, `127.0.0.1:${port}`]));
+  const cluster = await BenchCluster.start({ members, flagsOf });
+  const ports = cluster.members.map(
+    ({ clientUrl }, i) =>
+      ({ ...Object.fromEntries(own[i]!), http: Number(new URL(clientUrl).port) }) as Ports,
+  );
+  return { cluster, ports };
 }
 
 export async function untilReady(members: readonly MemberProcess[], withinMs = 30_000): Promise<void> {

@@ -3,7 +3,7 @@
 
 import { prefixBytes } from "../../../src/serving/listeners/grpc/framing.ts";
 
-export const frameTypes = { data: 0, headers: 1, settings: 4, windowUpdate: 8 } as const;
+export const frameTypes = { data: 0, headers: 1, reset: 3, settings: 4, windowUpdate: 8 } as const;
 /** The flag of the last frame of a stream in its direction. */
 export const endStream = 1;
 const endHeaders = 4;
@@ -52,30 +52,18 @@ export function callHeaders(stream: number, path: string): Buffer {
   return frame(frameTypes.headers, endHeaders, stream, fields);
 }
 
-/** The messages of gRPC in a frame, with their prefixes. No message here is larger than a frame. */
-export function messagesIn(payload: Buffer): readonly Buffer[] {
-  const messages: Buffer[] = [];
-  for (let start = 0; start < payload.length;) {
-    const end = start + prefixBytes + payload.readUInt32BE(start + 1);
-    messages.push(payload.subarray(start, end));
-    start = end;
-  }
-  return messages;
-}
-
-interface Frame {
-  readonly type: number;
-  readonly flags: number;
-  readonly stream: number;
-  readonly payload: Buffer;
-}
-
-export class FrameReader {
-  readonly #read: (one: Frame) => void;
+/** Finds the gRPC messages in what a connection receives. */
+export class MessageFrames {
+  readonly #heard: (stream: number, message: Buffer) => void;
+  readonly #ended: (stream: number) => void;
   #rest: Buffer = Buffer.alloc(0);
+  /** The beginning of a message that continues in the next frame, by stream. */
+  readonly #begun = new Map<number, Buffer>();
 
-  constructor(read: (one: Frame) => void) {
-    this.#read = read;
+  /** `heard` gets each message without its prefix. `ended` is called when the server ends or resets a stream. */
+  constructor(heard: (stream: number, message: Buffer) => void, ended: (stream: number) => void = () => {}) {
+    this.#heard = heard;
+    this.#ended = ended;
   }
 
   take(chunk: Buffer): void {
@@ -84,9 +72,21 @@ export class FrameReader {
       const end = headerBytes + this.#rest.readUIntBE(0, 3);
       if (this.#rest.length < end) return;
       const [type, flags, stream] = [this.#rest[3]!, this.#rest[4]!, this.#rest.readUInt32BE(5)];
-      const payload = this.#rest.subarray(headerBytes, end);
+      if (type === frameTypes.data) this.#takeData(stream, this.#rest.subarray(headerBytes, end));
+      if (stream !== 0 && (type === frameTypes.reset || (flags & endStream) !== 0)) this.#ended(stream);
       this.#rest = this.#rest.subarray(end);
-      this.#read({ type, flags, stream, payload });
     }
+  }
+
+  #takeData(stream: number, payload: Buffer): void {
+    const begun = this.#begun.get(stream);
+    let data = begun === undefined ? payload : Buffer.concat([begun, payload]);
+    while (data.length >= prefixBytes && data.length >= prefixBytes + data.readUInt32BE(1)) {
+      const end = prefixBytes + data.readUInt32BE(1);
+      this.#heard(stream, data.subarray(prefixBytes, end));
+      data = data.subarray(end);
+    }
+    if (data.length > 0) this.#begun.set(stream, data);
+    else this.#begun.delete(stream);
   }
 }

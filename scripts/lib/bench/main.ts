@@ -8,6 +8,7 @@ import { links } from "./links.ts";
 import { nacos } from "./nacos.ts";
 import { overload } from "./overload.ts";
 import { protocols } from "./protocols/protocols.ts";
+import { reconnect } from "./reconnect/reconnect.ts";
 import { footprint, sameClient } from "./same-client.ts";
 import { scale } from "./scale/scale.ts";
 import { storage } from "./storage.ts";
@@ -43,6 +44,9 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
                  --count INSTANCES (10000)  --requests consul,rollcall  --seconds N (10)
   nacos        many clients of Nacos at one member: its memory and processor time
                  --clients N (10000)  --seconds N (20)  --protocol bare-grpc (as above)
+  reconnect    how long many subscribers need to be current again after their member, the leader, is killed
+                 --clients N (10000)  --requests nacos,native,xds
+                 --seconds N (40, from the kill until the check of Nacos' instances, whose leases last 30 s)
   overload     a multiple of the load that the cluster can handle. The members share core 0, the generator has core 1
                  --seconds N (60)  --factor N (5)  --requests registrations|reads|mixed (mixed)  --connections N (2400)
   watchers     many watches on one member, while instances change and members restart
@@ -71,6 +75,7 @@ const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> 
   turns,
   links,
   nacos,
+  reconnect,
   overload,
   watchers,
   xds,

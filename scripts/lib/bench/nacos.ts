@@ -3,30 +3,16 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { prefixBytes } from "../../../src/serving/listeners/grpc/framing.ts";
-import { withPrefix } from "../../../test/support/grpc-frame.ts";
-import { fieldsOf, payload, typeOf } from "../../../src/protocols/nacos/payload.ts";
 import { grpcPortOffset } from "../../../src/protocols/nacos/server.ts";
 import { freePortRun } from "../../../test/support/free-ports.ts";
 import { BenchCluster, residentBytes, toMiB } from "./cluster.ts";
-import {
-  callHeaders,
-  connectionPreface,
-  endStream,
-  frame,
-  frameTypes,
-  FrameReader,
-  messagesIn,
-} from "./http2-frames.ts";
+import { checkEveryMs, NacosConnection, requests } from "./nacos-connection.ts";
 import { cpuMsOf } from "./rounds.ts";
 
 /** As many clients provide each service, and as many follow it. */
 const perService = 20;
-/** As clients do it. */
-const checkEveryMs = 5_000;
 /** How many connect at a time. */
 const connecting = 100;
 const changeEveryMs = 100;
@@ -114,84 +100,32 @@ function serviceOf(number: number, count: number): string {
 class Client {
   pushes = 0;
   failed = 0;
-  readonly #socket: Socket;
-  readonly #timer: NodeJS.Timeout;
-  /** The calls without a response, by their streams. */
-  readonly #asked = new Map<number, () => void>();
-  #lastStream = 1;
+  readonly #connection: NacosConnection;
+  readonly #timer = setInterval(() => void this.#ask(requests.healthCheck), checkEveryMs);
 
   constructor(port: number) {
-    this.#socket = connect({ host: "127.0.0.1", port, noDelay: true });
-    const frames = new FrameReader(({ type, flags, stream, payload: content }) => {
-      if (type === frameTypes.data) for (const message of messagesIn(content)) this.#hear(stream, message);
-      if ((flags & endStream) !== 0 && type !== frameTypes.settings) this.#ended(stream);
+    this.#connection = new NacosConnection(port, {
+      pushed: () => (this.pushes += 1),
+      broke: () => (this.failed += 1),
     });
-    this.#socket.on("data", (chunk: Buffer) => frames.take(chunk));
-    this.#socket.on("close", () => {
-      for (const stream of [1, ...this.#asked.keys()]) this.#ended(stream);
-    });
-    const setup = encode("ConnectionSetupRequest", { labels: { source: "sdk", module: "naming" } });
-    this.#socket.write(
-      Buffer.concat([
-        connectionPreface,
-        callHeaders(1, "/BiRequestStream/requestBiStream"),
-        frame(frameTypes.data, 0, 1, setup),
-      ]),
-    );
-    this.#timer = setInterval(() => void this.#ask(healthCheck), checkEveryMs);
+    this.#connection.setUp();
   }
 
-  provide(serviceName: string, number: number, version: number): Promise<void> {
+  provide(service: string, number: number, version: number): Promise<void> {
     const ip = `10.0.${number >> 8}.${number & 255}`;
-    const instance = { ip, port: 80, metadata: { version: String(version) } };
-    return this.#ask(encode("InstanceRequest", { serviceName, type: "registerInstance", instance }));
+    return this.#ask(requests.register(service, { ip, port: 80, metadata: { version: String(version) } }));
   }
 
-  follow(serviceName: string): Promise<void> {
-    return this.#ask(encode("SubscribeServiceRequest", { serviceName, subscribe: true, clusters: "" }));
+  follow(service: string): Promise<void> {
+    return this.#ask(requests.subscribe(service));
   }
 
   close(): void {
     clearInterval(this.#timer);
-    this.#socket.removeAllListeners("close").destroy();
+    this.#connection.close();
   }
 
-  /** Resolves when there is a response. A failure is counted. */
-  #ask(message: Buffer): Promise<void> {
-    this.#lastStream += 2;
-    const stream = this.#lastStream;
-    const headers = callHeaders(stream, "/Request/request");
-    this.#socket.write(Buffer.concat([headers, frame(frameTypes.data, endStream, stream, message)]));
-    return new Promise((resolve) => this.#asked.set(stream, resolve));
-  }
-
-  #hear(stream: number, message: Buffer): void {
-    const said = payload.decode(message.subarray(prefixBytes));
-    if (stream !== 1) {
-      if (typeOf(said) === "ErrorResponse") this.failed += 1;
-      this.#asked.get(stream)?.();
-      this.#asked.delete(stream);
-    } else if (typeOf(said) === "NotifySubscriberRequest") {
-      this.pushes += 1;
-      const { requestId } = fieldsOf(said) as { readonly requestId: string };
-      const response = encode("NotifySubscriberResponse", { resultCode: 200, requestId });
-      this.#socket.write(frame(frameTypes.data, 0, 1, response));
-    }
-  }
-
-  /** Without a response, or for good. */
-  #ended(stream: number): void {
-    const resolve = this.#asked.get(stream);
-    if (resolve === undefined && stream !== 1) return;
-    this.failed += 1;
-    this.#asked.delete(stream);
-    resolve?.();
+  async #ask(request: Buffer): Promise<void> {
+    if ((await this.#connection.ask(request)) !== null) this.failed += 1;
   }
 }
-
-function encode(type: string, fields: object): Buffer {
-  const value = Buffer.from(JSON.stringify(fields));
-  return withPrefix(payload.encode({ metadata: { type }, body: { value } }));
-}
-
-const healthCheck = encode("HealthCheckRequest", {});

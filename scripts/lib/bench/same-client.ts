@@ -35,7 +35,11 @@ export function footprint({ etcd = "etcd", ...options }: Options): Promise<boole
   return withLoad((load, base, folder) =>
     systems.every((system, i) => {
       console.log(`\n${titles[i]}, three members`);
-      return succeeds(load, ["footprint", ...work, `-base=${base}`, `-folder=${folder}`, system], environment);
+      return succeeds(
+        load,
+        ["footprint", ...work, `-base=${base}`, `-folder=${folder}`, system],
+        environment,
+      );
     }),
   );
 }
@@ -63,10 +67,16 @@ function versionOf(system: string, etcd: string): string {
   if (system === "rollcall") return `${manifest.version} on Node ${process.versions.node}`;
   const commands: Readonly<Record<string, readonly [string, ...string[]]>> = {
     etcd: [etcd, "--version"],
-    zookeeper: ["java", "-cp", "/usr/share/java/zookeeper.jar", "org.apache.zookeeper.version.VersionInfoMain"],
+    zookeeper: [
+      "java",
+      "-cp",
+      "/usr/share/java/zookeeper.jar",
+      "org.apache.zookeeper.version.VersionInfoMain",
+    ],
     consul: ["consul", "version"],
   };
-  if (commands[system] === undefined) throw new Error(`${system} is not rollcall, etcd, zookeeper or consul.`);
+  if (commands[system] === undefined)
+    throw new Error(`${system} is not rollcall, etcd, zookeeper or consul.`);
   const [program, ...args] = commands[system];
   const printed = execFileSync(program, args, { encoding: "utf8" });
   return /\d+\.\d+\.\d+/.exec(printed)?.[0] ?? printed.trim();

@@ -1,91 +1,20 @@
 // Many gRPC programs that follow one service at one member: how long a change takes to reach them, and what each of
 // them costs the member. Every program has a connection of its own, and acknowledges what it gets.
 
-import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { prefixBytes } from "../../../src/serving/listeners/grpc/framing.ts";
-import { withPrefix } from "../../../test/support/grpc-frame.ts";
-import { discoveryRequest, discoveryResponse } from "../../../src/protocols/xds/messages.ts";
-import { typeUrls } from "../../../src/protocols/xds/resources.ts";
-import { streamPath } from "../../../src/protocols/xds/server.ts";
 import { freePorts } from "../../../test/support/free-ports.ts";
 import type { MemberProcess } from "../../../test/support/member-process.ts";
 import { waitFor } from "../../../test/support/wait-for.ts";
 import { BenchCluster, residentBytes } from "./cluster.ts";
-import {
-  callHeaders,
-  connectionPreface,
-  frame,
-  frameTypes,
-  FrameReader,
-  messagesIn,
-} from "./http2-frames.ts";
 import { Latencies } from "./latencies.ts";
 import { cpuMsOf } from "./rounds.ts";
+import { resourceTypes, XdsConnection } from "./xds-connection.ts";
 
 const service = "payments";
 const instances = 10;
 const changeEveryMs = 1_000;
 /** How many programs connect at a time. */
 const connecting = 100;
-
-const types = Object.values(typeUrls);
-
-const opening = Buffer.concat([connectionPreface, callHeaders(1, streamPath)]);
-
-function request(
-  typeUrl: string,
-  previous: { readonly nonce: string; readonly versionInfo: string },
-): Buffer {
-  const node = { id: "bench", locality: { zone: "z1" } };
-  const message = discoveryRequest.encode({
-    typeUrl,
-    resourceNames: [service],
-    responseNonce: previous.nonce,
-    versionInfo: previous.versionInfo,
-    ...(previous.nonce === "" && { node }),
-  });
-  return frame(frameTypes.data, 0, 1, withPrefix(message));
-}
-
-const requests = Buffer.concat(types.map((type) => request(type, { nonce: "", versionInfo: "" })));
-
-/** The last response and its acknowledgement: most programs get the same bytes. */
-let last: { readonly response: Buffer; readonly acknowledgement: Buffer } = {
-  response: Buffer.alloc(0),
-  acknowledgement: Buffer.alloc(0),
-};
-
-function acknowledgementOf(response: Buffer): Buffer {
-  if (!last.response.equals(response)) {
-    const { typeUrl, nonce, versionInfo } = discoveryResponse.decode(response.subarray(prefixBytes));
-    last = { response: Buffer.from(response), acknowledgement: request(typeUrl, { nonce, versionInfo }) };
-  }
-  return last.acknowledgement;
-}
-
-class Program {
-  responses = 0;
-  readonly #socket: Socket;
-
-  constructor(port: number, onResponse: () => void) {
-    this.#socket = connect({ host: "127.0.0.1", port, noDelay: true });
-    this.#socket.write(Buffer.concat([opening, requests]));
-    const frames = new FrameReader(({ type, payload }) => {
-      if (type !== frameTypes.data) return;
-      for (const response of messagesIn(payload)) {
-        this.responses += 1;
-        onResponse();
-        this.#socket.write(acknowledgementOf(response));
-      }
-    });
-    this.#socket.on("data", (chunk: Buffer) => frames.take(chunk));
-  }
-
-  close(): void {
-    this.#socket.destroy();
-  }
-}
 
 export async function xds(options: Readonly<Record<string, string | undefined>>): Promise<boolean> {
   const count = Number(options["clients"] ?? 10_000);
@@ -126,14 +55,14 @@ async function run(member: MemberProcess, port: number, count: number, seconds: 
     if (reached === count) toAll.add(performance.now() - changedAtMs);
   };
   const before = { cpuMs: cpuMsOf([pid]), bytes: residentBytes(pid) };
-  const programs: Program[] = [];
+  const programs: XdsConnection[] = [];
   while (programs.length < count) {
     const added = Array.from(
       { length: Math.min(connecting, count - programs.length) },
-      () => new Program(port, onResponse),
+      () => new XdsConnection(port, service, onResponse),
     );
     programs.push(...added);
-    await waitFor(() => added.every(({ responses }) => responses === types.length), {
+    await waitFor(() => added.every(({ responses }) => responses === resourceTypes.length), {
       what: "the programs have their first answers",
       withinMs: 30_000,
     });

@@ -15,9 +15,10 @@ import { streamPath } from "../../../../src/protocols/xds/server.ts";
 import { flags, ZooKeeperClient } from "../../../../test/support/zookeeper-client.ts";
 
 export const gateways = ["consul", "etcd", "zookeeper", "nacos", "xds", "dns"] as const;
+export type Gateway = (typeof gateways)[number];
 
 /** On 127.0.0.1. */
-export type Ports = Readonly<Record<"http" | (typeof gateways)[number], number>>;
+export type Ports = Readonly<Record<"http" | Gateway, number>>;
 
 export interface Provider {
   readonly service: string;

@@ -1,9 +1,7 @@
 // Whether a request of any protocol costs more in a larger registry: the processor time of the members for each request,
 // beside more and more instances and keys that have nothing to do with it.
 
-import { grpcPortOffset } from "../../../../src/protocols/nacos/server.ts";
-import { freePortRun } from "../../../../test/support/free-ports.ts";
-import { BenchCluster } from "../cluster.ts";
+import { startWithGateways } from "../cluster.ts";
 import { cpuMsOf } from "../rounds.ts";
 import { registerMany } from "../scale/register-many.ts";
 import { Pool } from "../wire-client.ts";
@@ -36,14 +34,11 @@ export async function protocols(options: Readonly<Record<string, string | undefi
   const sizes = [100, 10, 1].map((divisor) => Math.ceil(Number(options["count"] ?? 100_000) / divisor));
   // A slow kind of request stops after this long, so that a scan does not hold up the run.
   const phaseMsMax = 1_000 * Number(options["seconds"] ?? 2);
-  const first = await freePortRun([...gateways.keys(), gateways.indexOf("nacos") + grpcPortOffset]);
-  const own = gateways.map((name, i) => [name, first + i] as const);
-  const flags = Object.fromEntries(own.map(([name, port]) => [`${name}-listen`, `127.0.0.1:${port}`]));
-  const cluster = await BenchCluster.start({ members, firstFlags: flags });
+  const { cluster, ports: all } = await startWithGateways(gateways, members);
   try {
     const { clientUrl } = cluster.members[0]!;
     const pids = cluster.members.map(({ pid }) => pid);
-    const ports = { ...Object.fromEntries(own), http: Number(new URL(clientUrl).port) } as Ports;
+    const ports = all[0]!;
     const columns: Costs[] = [];
     for (const [i, size] of sizes.entries()) {
       const pool = new Pool(clientUrl, 1);

@@ -1,0 +1,119 @@
+// The connection of one Nacos 2 client, with little processor time for each.
+
+import { connect, type Socket } from "node:net";
+import { payload } from "../../../src/protocols/nacos/payload.ts";
+import { withPrefix } from "../../../test/support/grpc-frame.ts";
+import {
+  callHeaders,
+  connectionPreface,
+  endStream,
+  frame,
+  frameTypes,
+  MessageFrames,
+} from "./http2-frames.ts";
+
+/** Clients send a health check after this much silence. */
+export const checkEveryMs = 5_000;
+
+function encode(type: string, fields: object): Buffer {
+  const value = Buffer.from(JSON.stringify(fields));
+  return withPrefix(payload.encode({ metadata: { type }, body: { value } }));
+}
+
+export const requests = {
+  serverCheck: encode("ServerCheckRequest", {}),
+  healthCheck: encode("HealthCheckRequest", {}),
+  register: (serviceName: string, instance: object) =>
+    encode("InstanceRequest", { serviceName, type: "registerInstance", instance }),
+  subscribe: (serviceName: string) =>
+    encode("SubscribeServiceRequest", { serviceName, subscribe: true, clusters: "" }),
+};
+
+const setup = encode("ConnectionSetupRequest", { labels: { source: "sdk", module: "naming" } });
+
+export interface NacosListener {
+  /** `message`: a pushed list, whose JSON can be searched as text. */
+  readonly pushed: (message: string) => void;
+  /** The connection or its stream for pushes has ended, and not through `close`. */
+  readonly broke: () => void;
+}
+
+export class NacosConnection {
+  readonly #socket: Socket;
+  readonly #listener: NacosListener;
+  /** The calls without a response, by their streams. */
+  readonly #asked = new Map<number, (failure: string | null) => void>();
+  #nextStream = 1;
+  #pushStream = 0;
+  #isClosed = false;
+
+  /** `port`: for gRPC. */
+  constructor(port: number, listener: NacosListener) {
+    this.#listener = listener;
+    this.#socket = connect({ host: "127.0.0.1", port, noDelay: true });
+    const frames = new MessageFrames(
+      (stream, message) => this.#hear(stream, message.toString("latin1")),
+      (stream) => (stream === this.#pushStream ? this.#break() : this.#settle(stream, "no response")),
+    );
+    this.#socket.on("data", (chunk: Buffer) => frames.take(chunk));
+    this.#socket.on("error", () => {}).on("close", () => this.#break());
+    this.#socket.write(connectionPreface);
+  }
+
+  /** Opens the stream for pushes. Only the server check may come before. */
+  setUp(): void {
+    this.#pushStream = this.#call("/BiRequestStream/requestBiStream", setup, 0);
+  }
+
+  /** Resolves with null, or with why the request failed. */
+  ask(request: Buffer, timeoutMs = 60_000): Promise<string | null> {
+    if (this.#isClosed) return Promise.resolve("connection closed");
+    const stream = this.#call("/Request/request", request, endStream);
+    // The response may have arrived while this process was busy.
+    const timer = setTimeout(() => setImmediate(() => this.#settle(stream, "timeout")), timeoutMs);
+    return new Promise((resolve) =>
+      this.#asked.set(stream, (failure) => {
+        clearTimeout(timer);
+        resolve(failure);
+      }),
+    );
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#socket.destroy();
+    for (const stream of this.#asked.keys()) this.#settle(stream, "connection closed");
+  }
+
+  #call(path: string, message: Buffer, flags: number): number {
+    const stream = this.#nextStream;
+    this.#nextStream += 2;
+    this.#socket.write(
+      Buffer.concat([callHeaders(stream, path), frame(frameTypes.data, flags, stream, message)]),
+    );
+    return stream;
+  }
+
+  #hear(stream: number, message: string): void {
+    if (stream !== this.#pushStream) {
+      const isSuccess = message.includes('"resultCode":200');
+      return this.#settle(stream, isSuccess ? null : `error ${/"errorCode":(\d+)/.exec(message)?.[1]}`);
+    }
+    const isList = message.includes("NotifySubscriberRequest");
+    const requestId = /"requestId":"(\d+)"/.exec(message)?.[1];
+    const type = isList ? "NotifySubscriberResponse" : "ClientDetectionResponse";
+    this.#socket.write(frame(frameTypes.data, 0, stream, encode(type, { resultCode: 200, requestId })));
+    if (isList) this.#listener.pushed(message);
+  }
+
+  #settle(stream: number, failure: string | null): void {
+    this.#asked.get(stream)?.(failure);
+    this.#asked.delete(stream);
+  }
+
+  #break(): void {
+    if (this.#isClosed) return;
+    this.close();
+    this.#listener.broke();
+  }
+}
