@@ -17,6 +17,7 @@ export default defineConfig(({ mode }) => ({
     assetsDir: "console",
     // The content security policy allows no data: URLs in style sheets.
     assetsInlineLimit: 0,
+    license: { fileName: "LICENSES.txt" },
     modulePreload: false,
     target: "es2022",
   },

@@ -14,7 +14,7 @@ COPY package.json package-lock.json ./
 COPY scripts/node/package.json scripts/node/
 RUN npm ci --ignore-scripts --no-audit --no-fund --workspaces=false
 COPY tsconfig.json ./
-COPY scripts/tsconfig.build.json scripts/vite.config.ts scripts/
+COPY scripts/vite.program.config.ts scripts/vite.config.ts scripts/
 COPY scripts/lib/manual.ts scripts/lib/
 COPY src src
 RUN npm run build

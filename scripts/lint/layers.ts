@@ -170,7 +170,7 @@ export const packageOwners: Readonly<Record<string, readonly string[]>> = {
   "@bufbuild/protobuf": ["serving/listeners", "protocols"],
   "@rgrove/parse-xml": ["protocols"],
   "ipaddr.js": ["base/net"],
-  express: ["serving/listeners"],
+  "path-to-regexp": ["serving/listeners"],
   pino: ["base/observability"],
   "@prometheus-io/client": ["base/observability"],
   commander: ["cli", "base/config"],

@@ -6,13 +6,14 @@
 
 import type { Cluster } from "../api/types.ts";
 import { counted } from "../base/lib/in-words.ts";
-import { rollcall } from "../base/lib/own-command.ts";
+import { isCheckout, rollcall } from "../base/lib/own-command.ts";
 import { spawn, type ChildProcess } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { isAbsolute, join, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { styleText } from "node:util";
+import { packageRoot } from "../base/config/package.ts";
 import { onStopSignals } from "../cluster/runtime/stop-signals.ts";
 import { parseJsonFile } from "../base/config/json-file.ts";
 import { readConfigFile } from "../base/config/read-file.ts";
@@ -44,7 +45,7 @@ interface Member {
   readonly process: ChildProcess;
 }
 
-const entryPoint = fileURLToPath(import.meta.url).replace(/local-cluster\.([jt]s)$/, "main.$1");
+const entryPoint = fileURLToPath(new URL(isCheckout ? "src/cli/main.ts" : "dist/cli/main.js", packageRoot));
 const colours = ["cyan", "magenta", "yellow", "blue", "green", "red", "cyan", "magenta", "yellow"] as const;
 const bold = (text: string): string => styleText("bold", text);
 const dim = (text: string): string => styleText("dim", text);

@@ -5,7 +5,7 @@
 
 import { Command, CommanderError, type OptionValues } from "commander";
 import { StartError } from "../base/config/start-error.ts";
-import { ownVersion } from "../base/config/version.ts";
+import { ownVersion } from "../base/config/package.ts";
 import { nearestName } from "../base/lib/nearest-name.ts";
 import { addGlobalOptions, trustCa, type GlobalOptions } from "./global-options.ts";
 import { CommandFailure, exitCodes, exitCodesInWords } from "./exit-codes.ts";

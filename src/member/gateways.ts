@@ -12,8 +12,8 @@ import type { Route } from "../serving/listeners/http/endpoint.ts";
 import type { HttpServer } from "../serving/listeners/http/http-server.ts";
 
 async function load(name: GatewayName): Promise<Gateway> {
-  const path = `../protocols/${name}/gateway.ts`;
-  return ((await import(/* @vite-ignore */ path)) as { readonly gateway: Gateway }).gateway;
+  // The build finds the files by this pattern, so it must stay inside the `import()`.
+  return ((await import(`../protocols/${name}/gateway.ts`)) as { readonly gateway: Gateway }).gateway;
 }
 
 /** The endpoints of all gateways at the port of the HTTP API. */

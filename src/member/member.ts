@@ -9,7 +9,7 @@ import { options, type Config } from "../base/config/options.ts";
 import { readJoinToken, readPeerSecret } from "../base/config/read-file.ts";
 import { folderError, openPort, StartError } from "../base/config/start-error.ts";
 import { tlsModeOf, protocolsWithOptionalTls } from "../base/config/tls-modes.ts";
-import { ownVersion } from "../base/config/version.ts";
+import { ownVersion } from "../base/config/package.ts";
 import { runHealthChecks } from "./probes/health-checks.ts";
 import { openApiDocument } from "../protocols/native/docs/openapi.ts";
 import { ownWorkInTurns } from "../serving/long-work.ts";

@@ -1,6 +1,7 @@
 // A release of the last commit, as users get it: made in a fresh clone, installed into an empty folder, and run there.
 
 import { execFile } from "node:child_process";
+import { Resolver } from "node:dns/promises";
 import {
   existsSync,
   mkdirSync,
@@ -12,15 +13,21 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeEach, expect, test } from "vitest";
+import { gatewaysWithPort } from "../../src/base/config/gateways.ts";
 import { releases } from "../release/releases.ts";
+import { EtcdClient } from "../support/etcd-client.ts";
 import { freePortRun } from "../support/free-ports.ts";
 import { needs, needsCommits } from "../support/needs.ts";
 import { ShellProcess } from "../support/shell-process.ts";
+import { waitFor } from "../support/wait-for.ts";
+import { XdsClient } from "../support/xds-client.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const version = "9.8.7";
@@ -111,6 +118,91 @@ test("a cluster starts, is used with the command and the client, and starts agai
     cluster.signal("SIGINT");
     expect(await cluster.ended()).toBe(0);
   }
+});
+
+test("the built program serves an instance in every protocol", async () => {
+  const names = ["api", "peer", ...gatewaysWithPort.map(({ name }) => name)] as const;
+  const first = await freePortRun([...names.keys(), names.indexOf("nacos") + 1_000]);
+  const port = (name: (typeof names)[number]): number => first + names.indexOf(name);
+  const at = (name: (typeof names)[number]): string => `127.0.0.1:${port(name)}`;
+  const config = {
+    id: "n1",
+    data: join(app, "protocols"),
+    listen: at("api"),
+    peerListen: at("peer"),
+    members: `n1=http://${at("peer")}`,
+    ...Object.fromEntries(gatewaysWithPort.map(({ name, switchedBy }) => [switchedBy, at(name)])),
+  };
+  writeFileSync(join(app, "member.json"), JSON.stringify(config));
+  const rollcall = join(app, "node_modules/.bin/rollcall");
+  const member = new ShellProcess(`${rollcall} serve --config ${app}/member.json`);
+  await member.printed("became leader");
+  const address = ["--host", "10.1.2.3", "--port", "3000", "--ttl", "10m"];
+  await run(rollcall, ["register", "web", "a1", ...address, "--server", `http://${at("api")}`]);
+
+  for (const [name, path, expected] of [
+    ["api", "/eureka/apps/web", "10.1.2.3"],
+    ["api", "/discovery/fetchs?appid=web", "10.1.2.3"],
+    ["api", "/http_sd", "10.1.2.3"],
+    ["api", "/text/web", "10.1.2.3"],
+    ["api", "/metrics", "process_cpu_seconds_total"],
+    ["api", "/openapi.json", "/v1/services/{service}/instances"],
+    ["consul", '/v1/health/service/web?filter=Service.Service matches "^we[a-z]"', "10.1.2.3"],
+    ["nacos", "/nacos/v1/ns/instance/list?serviceName=web", "10.1.2.3"],
+  ] as const)
+    expect(await (await fetch(`http://${at(name)}${path}`)).text(), path).toContain(expected);
+  expect((await fetch(`http://${at("api")}/_geerpc_/registry`)).headers.has("X-Geerpc-Servers")).toBe(true);
+
+  const resolver = new Resolver();
+  resolver.setServers([at("dns")]);
+  expect(await resolver.resolve4("web.service.consul")).toEqual(["10.1.2.3"]);
+  const xds = new XdsClient(port("xds"));
+  xds.ask("endpoints", ["web"]);
+  expect(JSON.stringify(await xds.next())).toContain("10.1.2.3");
+  const etcd = new EtcdClient(`http://${at("etcd")}`);
+  const [key, value] = [Buffer.from("key"), Buffer.from("value")];
+  await etcd.ask("put", { key, value });
+  expect(await etcd.ask("range", { key })).toMatchObject({ kvs: [{ value }] });
+  const zooKeeper = connect(port("zookeeper"), "127.0.0.1");
+  zooKeeper.write("ruok");
+  expect(await text(zooKeeper)).toBe("imok");
+});
+
+test("the example services of the built program register themselves", async () => {
+  const base = await freePortRun([1, 101]);
+  const cluster = new ShellProcess(
+    `${app}/node_modules/.bin/rollcall dev --members 1 --demo --data ${app}/demo --port ${base}`,
+  );
+  await cluster.printed("Ctrl-C stops all members");
+  const services = async () => (await fetch(`http://127.0.0.1:${base + 1}/v1/services`)).text();
+  await waitFor(async () => (await services()).includes("demo-caller"), { what: "the demo has started" });
+  expect(await services()).toContain("payments");
+});
+
+test("every file of the built program finds what it imports, and has the licences of its libraries beside it", async () => {
+  const parts = join(installed, "dist/cli/parts");
+  const files = readdirSync(parts).filter((file) => file.endsWith(".js"));
+  const imports = files.map((file) => `import ${JSON.stringify(join(parts, file))};\n`);
+  writeFileSync(join(app, "parts.mjs"), `${imports.join("")}console.log("loaded");`);
+  expect(await run(process.execPath, ["parts.mjs"])).toBe("loaded\n");
+
+  const code = files.map((file) => readFileSync(join(parts, file), "utf8")).join("\n");
+  const origins = code.matchAll(/^\/\/.*node_modules\/((?:@[\w.-]+\/)?[\w.-]+)\//gm);
+  const libraries = [...new Set(Array.from(origins, ([, name = ""]) => name))];
+  expect(libraries).toContain("zod");
+  const licences = readFileSync(join(installed, "dist/cli/LICENSES.txt"), "utf8");
+  expect(libraries.filter((name) => !licences.includes(`## ${name} - `))).toEqual([]);
+  expect(libraries.filter((name) => existsSync(join(app, "node_modules", name)))).toEqual([]);
+});
+
+test("a stack trace of the built program names functions, and with source maps the lines of src/", async () => {
+  const trace = `process.stdout.write = () => { console.error(new Error().stack); return true; };`;
+  writeFileSync(join(app, "trace.cjs"), trace);
+  const args = ["--require", "./trace.cjs", join(installed, "dist/cli/main.js"), "options"];
+  const traceWith = async (...flags: string[]) =>
+    (await promisify(execFile)(process.execPath, [...flags, ...args], { cwd: app, env })).stderr;
+  expect(await traceWith()).toMatch(/at \S*print .*dist\/cli\/parts\/output-[\w-]+\.js:\d+/);
+  expect(await traceWith("--enable-source-maps")).toMatch(/node_modules\/rollcall\/src\/cli\/output\.ts:\d+/);
 });
 
 test("there are no tests and no second Node in it, and the README's links lead to files of the package", () => {

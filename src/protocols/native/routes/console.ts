@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { LRUCache } from "lru-cache";
 import { z } from "zod";
+import { packageRoot } from "../../../base/config/package.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { takesGzip } from "../../../serving/listeners/http/accept.ts";
 import { text } from "../../../serving/listeners/http/response.ts";
@@ -16,7 +17,7 @@ import { linkedFrom } from "../page-links.ts";
 import { policies } from "../../../serving/policy.ts";
 
 /** With the page, and its files in a folder `console`. The same place in a checkout and in the package. */
-const folder = new URL("../../../../dist/console/", import.meta.url);
+const folder = new URL("dist/console/", packageRoot);
 
 /** The page runs only scripts of this member, and talks only to it. */
 const pageHeaders = {
