@@ -122,7 +122,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   "base/config": { imports: ["base/net/networks.ts", "base/lib"], outside: anything },
   "base/net/networks.ts": { imports: [], outside: anything },
   "base/net": { imports: ["base/net/networks.ts", "base/lib"], outside: anything },
-  "base/lib": { imports: [], outside: ["msgpackr"] },
+  "base/lib": { imports: [], outside: ["msgpackr/pack"] },
 
   client: { imports: ["base/lib"], outside: "node only" },
   links: {

@@ -78,16 +78,20 @@ async function report(caller: Registration): Promise<never> {
   }
 }
 
+async function callEachOther(): Promise<never> {
+  await Promise.all(Object.keys(services).map((service) => registry.service(service).ready()));
+  const names = Object.keys(services);
+  setInterval(() => void call(names[total.calls % names.length] ?? ""), callEveryMs);
+  return report(
+    await registry.register({
+      service: "demo-caller",
+      id: "caller",
+      host: "127.0.0.1",
+      port: 0,
+      ttlMs: 10_000,
+    }),
+  );
+}
+
 void deploy();
-await Promise.all(Object.keys(services).map((service) => registry.service(service).ready()));
-const names = Object.keys(services);
-setInterval(() => void call(names[total.calls % names.length] ?? ""), callEveryMs);
-void report(
-  await registry.register({
-    service: "demo-caller",
-    id: "caller",
-    host: "127.0.0.1",
-    port: 0,
-    ttlMs: 10_000,
-  }),
-);
+void callEachOther();

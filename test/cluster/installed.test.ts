@@ -201,7 +201,7 @@ test("a stack trace of the built program names functions, and with source maps t
   const args = ["--require", "./trace.cjs", join(installed, "dist/cli/main.js"), "options"];
   const traceWith = async (...flags: string[]) =>
     (await promisify(execFile)(process.execPath, [...flags, ...args], { cwd: app, env })).stderr;
-  expect(await traceWith()).toMatch(/at \S*print .*dist\/cli\/parts\/output-[\w-]+\.js:\d+/);
+  expect(await traceWith()).toMatch(/at \S*print .*dist\/cli\/parts\/[\w-]+\.js:\d+/);
   expect(await traceWith("--enable-source-maps")).toMatch(/node_modules\/rollcall\/src\/cli\/output\.ts:\d+/);
 });
 

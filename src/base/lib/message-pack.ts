@@ -6,7 +6,8 @@
  * the reader names the type of each field, and any other type throws a DecodeError.
  */
 
-import { Packr, RESERVE_START_SPACE } from "msgpackr";
+// Without the native addon, which only decodes.
+import { Packr, RESERVE_START_SPACE } from "msgpackr/pack";
 import { sharedText, sharedValue, shareValue } from "./shared-values.ts";
 
 /** The bytes are not what their reader expects: a damaged disk, another version, or a faulty peer. */
