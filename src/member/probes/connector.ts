@@ -26,7 +26,9 @@ export class Connector {
   readonly #networks: CheckNetworks;
   /** After 10 s a probe waits for a new lookup, because the old address may belong to another program by then. */
   readonly #names = new LRUCache<string, readonly LookupAddress[]>({
-    max: 100_000,
+    // With `max`, the cache would allocate 4 MiB at once.
+    maxSize: 100_000,
+    sizeCalculation: () => 1,
     ttl: 10_000,
     ignoreFetchAbort: true,
     fetchMethod: (host) => hostLookups.addressesOf(host),
