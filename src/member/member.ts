@@ -41,7 +41,7 @@ import { sampleOf } from "./member-sample.ts";
 import { gatewayRoutes, startGateways } from "./gateways.ts";
 import { permanentRenewalMs, renewPermanentInstances } from "./permanent-instances.ts";
 import { backupTickMs, ScheduledBackups } from "./scheduled-backups.ts";
-import { StartGarbage } from "./start-garbage.ts";
+import { Garbage, garbageTickMs } from "./garbage.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 
 type MemberConfig = Config & { readonly id: string };
@@ -284,14 +284,11 @@ export class Member {
     this.#network.start(clusterId, replica);
     replica.start();
     this.#scheduleBackups(replica);
-    const garbage = isNew ? null : new StartGarbage(replica);
-    const tick = (): void => {
-      replica.tick();
-      garbage?.tick();
-    };
     // At once, because a member that is the only voter stands for election with its first tick.
-    tick();
-    const stopTicks = every(tickMs, tick);
+    replica.tick();
+    const stopTicks = every(tickMs, () => replica.tick());
+    const garbage = new Garbage(replica, isNew);
+    const stopCollections = every(garbageTickMs, () => garbage.tick());
     const stopChecks = runHealthChecks(replica, {
       networks: this.#config.checkNetworks,
       openMax: connectionsWithin(openFilesMax(), this.#config.watchesMax).probes,
@@ -299,6 +296,7 @@ export class Member {
     });
     this.#stopTicks = () => {
       stopTicks();
+      stopCollections();
       stopChecks();
     };
   }
