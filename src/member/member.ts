@@ -172,10 +172,12 @@ export class Member {
       if (peerTls !== null) this.#network.setTls(peerTls);
     });
     this.#stopCredentialChecks = every(credentialsCheckMs, () => void this.#credentialFiles.check());
-    // Operators who read about an election want to know that this process was paused.
-    this.#stopLagReports = eventLoop.onLag(reportedLagMs, ({ lagMs, workMs }) =>
-      logger.warn({ lagMs: Math.round(lagMs), workMs: Math.round(workMs) }, "event loop was blocked"),
-    );
+    this.#stopLagReports = eventLoop.onLag(0, ({ lagMs, workMs }) => {
+      this.#metrics.loopLag.record(lagMs);
+      // Operators who read about an election want to know that this process was paused.
+      if (lagMs >= reportedLagMs)
+        logger.warn({ lagMs: Math.round(lagMs), workMs: Math.round(workMs) }, "event loop was blocked");
+    });
   }
 
   /**

@@ -92,6 +92,16 @@ test("process, event-loop and build metrics exist before the member runs", async
   expect(text).toContain('rollcall_build_info{version="1.2.3"');
 });
 
+test("the gauges of event-loop lag cover the probes since the last scrape", async () => {
+  const measured = metrics();
+  for (const lagMs of [0, 2, 400]) measured.loopLag.record(lagMs);
+  const first = await measured.render();
+  expect(valueIn(first, "nodejs_eventloop_lag_p50_seconds")).toBeCloseTo(0.002, 4);
+  expect(valueIn(first, "nodejs_eventloop_lag_max_seconds")).toBeCloseTo(0.4, 2);
+  measured.loopLag.record(1);
+  expect(valueIn(await measured.render(), "nodejs_eventloop_lag_max_seconds")).toBeCloseTo(0.001, 4);
+});
+
 test("every Rollcall metric has the prefix, base units and a help sentence", async () => {
   const text = await metrics().render();
   const helps = text.split("\n").filter((line) => line.startsWith("# HELP rollcall_"));

@@ -10,9 +10,9 @@ beforeEach(() => {
 afterEach(() => void vi.useRealTimers());
 
 /** The timer fires `lateMs` after it was due. */
-function fire(lateMs: number): void {
-  now += 10 + lateMs;
-  vi.advanceTimersByTime(10);
+function fire(lateMs: number, intervalMs = 10): void {
+  now += intervalMs + lateMs;
+  vi.advanceTimersByTime(intervalMs);
 }
 
 test("each user is told of the lags from its own threshold on, until it stops", () => {
@@ -20,10 +20,15 @@ test("each user is told of the lags from its own threshold on, until it stops", 
   const told = { every: [] as number[], long: [] as number[] };
   const stopEvery = monitor.onLag(0, ({ lagMs }) => told.every.push(lagMs));
   const stopLong = monitor.onLag(500, ({ lagMs }) => told.long.push(lagMs));
-  for (const lateMs of [0, 499, 500]) fire(lateMs);
+  for (const lateMs of [0, 499, 500]) {
+    monitor.check();
+    fire(lateMs);
+  }
   stopEvery();
+  monitor.check();
   fire(700);
-  expect(told).toEqual({ every: [0, 499, 500], long: [500, 700] });
+  // A check that ends the idle state probes too.
+  expect(told).toEqual({ every: [0, 0, 499, 0, 500], long: [500, 700] });
   stopLong();
   expect(vi.getTimerCount()).toBe(0);
 });
@@ -32,6 +37,7 @@ test("a check sees a lag even before the timer runs", () => {
   const monitor = new EventLoopMonitor();
   const told: number[] = [];
   const stop = monitor.onLag(500, ({ lagMs }) => told.push(lagMs));
+  monitor.check();
   now = 40;
   monitor.check();
   now = 1_010;
@@ -47,7 +53,37 @@ test("waiting for a processor is not counted as work", () => {
   const told: number[] = [];
   const stop = monitor.onLag(0, ({ workMs }) => told.push(workMs));
   cpu.mockReturnValue({ user: 20_000, system: 10_000 });
-  fire(400);
+  fire(400, 100);
   expect(told).toEqual([30]);
+  stop();
+});
+
+test("an idle member probes ten times a second, and a hundred times while it gets requests", () => {
+  const monitor = new EventLoopMonitor();
+  let probes = 0;
+  const stop = monitor.onLag(0, () => (probes += 1));
+  const probesInASecond = (each: () => void): number => {
+    probes = 0;
+    for (let i = 0; i < 100; i += 1) {
+      each();
+      fire(0);
+    }
+    return probes;
+  };
+  expect(probesInASecond(() => {})).toBe(10);
+  expect(probesInASecond(() => monitor.check())).toBe(101);
+  probesInASecond(() => {});
+  expect(probesInASecond(() => {})).toBe(10);
+  stop();
+});
+
+test("an idle member does not underestimate a pause that began right after a probe", () => {
+  const monitor = new EventLoopMonitor();
+  const told: number[] = [];
+  const stop = monitor.onLag(0, ({ lagMs }) => told.push(lagMs));
+  fire(3, 100);
+  now += 510;
+  monitor.check();
+  expect(told).toEqual([3, 500]);
   stop();
 });

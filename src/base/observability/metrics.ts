@@ -8,6 +8,7 @@ import type { KeyspaceUse, MemoryUse } from "../../api/diagnosis/capacity.ts";
 import { codes, type Verdict } from "../../api/diagnosis/verdict.ts";
 import { Activity } from "./activity.ts";
 import { droppedLogLines } from "./log-output.ts";
+import { LoopLagMetrics } from "./loop-lag-metrics.ts";
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from "@prometheus-io/client";
 
 /** The state of a member when `/metrics` is read. */
@@ -66,6 +67,7 @@ const secondsBuckets = [
 export class Metrics {
   /** The same events, as a member shows them itself. */
   readonly activity = new Activity();
+  readonly loopLag: LoopLagMetrics;
   readonly #registry = new Registry();
   #sample: (() => MemberSample) | null = null;
   #serverSample: (() => ServerSample) | null = null;
@@ -233,7 +235,11 @@ export class Metrics {
       // The library steps this window forward once per fifth of it. With its default of a minute, a clock
       // that is set forward by decades (a boot in 1970, then NTP) blocks the process for 20 s.
       eventLoopUtilizationMaxAgeSeconds: 365 * 86_400,
+      // By default these two timers wake an idle member 110 times a second. `loopLag` replaces the second one.
+      eventLoopUtilizationTimeout: 1_000,
+      eventLoopMonitoringPrecision: 86_400_000,
     });
+    this.loopLag = new LoopLagMetrics(this.#registry);
     this.#gauge("rollcall_build_info", "Always 1, with the versions as labels.", ["version", "node"]).set(
       { version: build.version, node: process.version },
       1,
@@ -367,6 +373,7 @@ export class Metrics {
     this.#logLinesDropped.inc(droppedLogLines());
     this.#takeServerSample();
     this.#takeSample();
+    this.loopLag.publish();
     return this.#registry.metrics();
   }
 

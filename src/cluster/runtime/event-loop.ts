@@ -4,6 +4,10 @@
  */
 
 const probeMs = 10;
+/** A member without requests probes less often, because the probes would be half of its work. */
+const idleProbeMs = 100;
+/** It counts as idle this long after the last `check`. */
+const idleAfterMs = 250;
 /** `check` probes when the last probe is older than this. */
 const overdueMs = 5 * probeMs;
 
@@ -24,11 +28,13 @@ interface Listener {
 export class EventLoopMonitor {
   readonly #listeners = new Set<Listener>();
   #timer: NodeJS.Timeout | null = null;
+  #intervalMs = idleProbeMs;
+  #checkedAtMs = -Infinity;
   #probedAtMs = 0;
   #cpuMs = 0;
 
   /**
-   * Calls `report` after each probe with a lag of `fromMs` or more; 0 for every probe, about a hundred times a
+   * Calls `report` after each probe with a lag of `fromMs` or more; 0 for every probe, up to a hundred times a
    * second. Returns how to stop.
    */
   onLag(fromMs: number, report: (lag: Lag) => void): () => void {
@@ -43,17 +49,24 @@ export class EventLoopMonitor {
 
   /**
    * Probes now if that is overdue. While very many requests arrive, the event loop keeps reading and runs no timer,
-   * so callers that need a fresh measurement call this first.
+   * so callers that need a fresh measurement call this first. It also ends the idle state.
    */
   check(): void {
-    if (this.#timer !== null && performance.now() - this.#probedAtMs >= overdueMs) this.#probe();
+    if (this.#timer === null) return;
+    this.#checkedAtMs = performance.now();
+    if (this.#intervalMs === idleProbeMs || this.#checkedAtMs - this.#probedAtMs >= overdueMs) this.#probe();
   }
 
   #start(): void {
     this.#probedAtMs = performance.now();
     this.#cpuMs = threadCpuMs();
-    this.#timer = setInterval(() => this.#probe(), probeMs);
-    this.#timer.unref();
+    this.#probeEvery(idleProbeMs);
+  }
+
+  #probeEvery(intervalMs: number): void {
+    this.#stop();
+    this.#intervalMs = intervalMs;
+    this.#timer = setInterval(() => this.#probe(), intervalMs).unref();
   }
 
   #stop(): void {
@@ -65,10 +78,14 @@ export class EventLoopMonitor {
     const nowMs = performance.now();
     const cpuMs = threadCpuMs();
     const elapsedMs = nowMs - this.#probedAtMs;
-    const lagMs = Math.max(0, elapsedMs - probeMs);
-    const lag = { lagMs, workMs: Math.min(lagMs, cpuMs - this.#cpuMs), elapsedMs };
+    const lateMs = Math.max(0, elapsedMs - this.#intervalMs);
+    // A pause may have begun right after the last probe. An idle member must not take it for a shorter one.
+    const lagMs = lateMs < overdueMs ? lateMs : elapsedMs - probeMs;
+    const lag = { lagMs, workMs: Math.min(lateMs, cpuMs - this.#cpuMs), elapsedMs };
     this.#probedAtMs = nowMs;
     this.#cpuMs = cpuMs;
+    const intervalMs = nowMs - this.#checkedAtMs < idleAfterMs ? probeMs : idleProbeMs;
+    if (intervalMs !== this.#intervalMs) this.#probeEvery(intervalMs);
     for (const { fromMs, report } of this.#listeners) if (lagMs >= fromMs) report(lag);
   }
 }
