@@ -2,7 +2,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
-import { RollcallError, type ErrorCode } from "../base/lib/errors.ts";
+import { RollcallError } from "../base/lib/errors.ts";
 import type { Command, CommandResult } from "../state/machine/commands.ts";
 import type { MachineView } from "../state/machine/view.ts";
 import type { Register } from "../state/registry/commands.ts";
@@ -41,7 +41,7 @@ import type { Slot } from "./slot.ts";
 import { timeouts } from "./limits.ts";
 import type { Identity, HeldIdentity } from "./identity.ts";
 import type { Tokens } from "./tokens.ts";
-import { Conflict, type Retries } from "./update.ts";
+import { errorOfFailure, type Retries } from "./update.ts";
 import { View } from "./view.ts";
 import { notAllowed, type RefusalLog } from "./refusals.ts";
 
@@ -59,9 +59,6 @@ export interface CallerHost {
   /** Records the refusal, and returns the error. */
   refused(request: IncomingRequest, token: AccessToken | null, error: RollcallError): RollcallError;
 }
-
-/** The failures of a command whose condition no longer holds. */
-const conflicts: readonly ErrorCode[] = ["precondition_failed", "not_registered", "superseded"];
 
 export class AdmittedCaller implements Caller {
   readonly request: IncomingRequest;
@@ -202,11 +199,7 @@ export class AdmittedCaller implements Caller {
     limits?: WriteLimits,
   ): Promise<SuccessOf<Kind>> {
     const result = await this.attempt(command, limits);
-    if (!result.ok) {
-      const { code, detail, revision } = result;
-      const Failure = conflicts.includes(code) ? Conflict : RollcallError;
-      throw new Failure(code, detail, revision === null ? {} : { currentRevision: revision });
-    }
+    if (!result.ok) throw errorOfFailure(result);
     if (result.kind !== command.kind) throw new Error(`a ${command.kind} got the result of a ${result.kind}`);
     return result as SuccessOf<Kind>;
   }
@@ -221,7 +214,8 @@ export class AdmittedCaller implements Caller {
     const options = { timeoutMs, idempotencyKey, by: this.name, origin: { protocol, address } };
     const { member } = this.#host.running();
     const result = await member.submit(inVersionInForce(member.registry, limited), options);
-    for (const one of result.ok && result.kind === "batch" ? result.results : [result])
+    const hasParts = result.ok && (result.kind === "batch" || result.kind === "nodeWrites");
+    for (const one of hasParts ? result.results : [result])
       if (!one.ok && (one.code === "forbidden" || one.code === "storage_full"))
         this.#host.refusals.add(this.request, this.name, one.code, one.detail);
     return result;

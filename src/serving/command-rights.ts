@@ -1,6 +1,7 @@
 /** The rights that a command needs. Every write of a limited token is checked here, whatever its protocol. */
 
 import type { KeyRange, Operation, Put, TransactionParts } from "../state/keyspace/model.ts";
+import { transactionOf } from "../state/keyspace/node-writes.ts";
 import type { AccessRight } from "../base/lib/access-token.ts";
 import { linkMarks, linksNamespace } from "../base/lib/link-marks.ts";
 import type { Command } from "../state/machine/commands.ts";
@@ -55,6 +56,8 @@ function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): 
       return command.operations.flatMap((operation) => needsOf(operation, onServices, by));
     case "transaction":
       return needsOfTransaction(by, command);
+    case "nodeWrites":
+      return command.writes.flatMap((write) => needsOfTransaction(by, transactionOf(command, write)));
     case "grantLease":
     case "renewLease":
     case "revokeLease":

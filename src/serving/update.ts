@@ -4,7 +4,8 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { RollcallError } from "../base/lib/errors.ts";
+import { RollcallError, type ErrorCode } from "../base/lib/errors.ts";
+import type { Failure } from "../state/common/failure.ts";
 import type { Comparison, Operation } from "../state/keyspace/model.ts";
 import type { KeyspaceView } from "../state/keyspace/view.ts";
 import type { Caller, WriteLimits } from "./contract.ts";
@@ -12,8 +13,16 @@ import type { Caller, WriteLimits } from "./contract.ts";
 /** A write has met another change. This member has applied that change by now, so a new attempt decides differently. */
 export class Conflict extends RollcallError {}
 
+/** The failures of a command whose condition no longer holds. */
+const conflicts: readonly ErrorCode[] = ["precondition_failed", "not_registered", "superseded"];
+
+export function errorOfFailure({ code, detail, revision }: Failure): RollcallError {
+  const Kind = conflicts.includes(code) ? Conflict : RollcallError;
+  return new Kind(code, detail, revision === null ? {} : { currentRevision: revision });
+}
+
 /** Holds if nobody has written the key since this member read it. */
-export function isUnchanged(keyspace: KeyspaceView, name: string): Comparison {
+export function isUnchanged(keyspace: KeyspaceView, name: string): Comparison & { readonly value: number } {
   return { name, target: "modRevision", is: "=", value: keyspace.key(name)?.modRevision ?? 0 };
 }
 

@@ -84,6 +84,30 @@ export const transaction: Of<"transaction"> = fc.record(
   { requiredKeys: ["kind", "compare", "success", "failure"] },
 );
 
+const node = fc.record({
+  path: fc.constantFrom("/a", "/a/ä", "/b"),
+  data: fc.option(value),
+  isSequential: fc.boolean(),
+  isEphemeral: fc.boolean(),
+  isContainer: fc.boolean(),
+  accessList: fc.option(value, { freq: 2 }),
+  replacesLease: fc.option(leaseId, { freq: 2 }),
+  instance: fc.option(instance, { nil: undefined, freq: 2 }),
+});
+
+export const nodeWrites: Of<"nodeWrites"> = fc.record({
+  kind: fc.constant("nodeWrites"),
+  session: leaseId,
+  resumed: fc.constantFrom(0, 0, 0, 1),
+  writes: fc.array(
+    fc.oneof(
+      fc.record({ kind: fc.constant("create" as const), node, aclRevision: fc.constantFrom(0, 0, 0, 1) }),
+      fc.record({ kind: fc.constant("operations" as const), compare: comparisons, success: operations }),
+    ),
+    { maxLength: 4 },
+  ),
+});
+
 export const grantLease: Of<"grantLease"> = fc.record({
   kind: fc.constant("grantLease"),
   id: leaseId,

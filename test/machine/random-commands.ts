@@ -5,7 +5,13 @@
 import { declarationDefaults } from "../../src/state/registry/declaration.ts";
 import fc from "fast-check";
 import type { Command, CommandKind, Envelope } from "../../src/state/machine/commands.ts";
-import { grantLease, renewLease, revokeLease, transaction } from "../keyspace/random-transactions.ts";
+import {
+  grantLease,
+  nodeWrites,
+  renewLease,
+  revokeLease,
+  transaction,
+} from "../keyspace/random-transactions.ts";
 import {
   checkStatuses,
   probeDefaults,
@@ -263,6 +269,7 @@ const byKind: { readonly [Kind in CommandKind]: fc.Arbitrary<Extract<Command, { 
     voters: fc.subarray(["n1", "n2", "n3"]),
   }),
   transaction,
+  nodeWrites,
   grantLease,
   renewLease,
   revokeLease,
@@ -283,6 +290,7 @@ const weights: Record<CommandKind, number> = {
   removeService: 1,
   reportChecks: 4,
   transaction: 5,
+  nodeWrites: 2,
   grantLease: 2,
   renewLease: 1,
   revokeLease: 1,

@@ -1,4 +1,4 @@
-/** A client of ZooKeeper that sends one request at a time, for tests. */
+/** A client of ZooKeeper for tests. Requests that are made in one turn leave together. */
 
 import { connect, type Socket } from "node:net";
 import { zooKeeperErrors } from "../../src/protocols/zookeeper/errors.ts";
@@ -37,6 +37,7 @@ export class ZooKeeperClient {
   readonly #frames: Buffer[] = [];
   #arrived = Buffer.alloc(0);
   #number = 0;
+  #lastAnswer: Promise<unknown> = Promise.resolve();
 
   constructor(port: number) {
     this.#socket = connect(port, "127.0.0.1");
@@ -71,16 +72,27 @@ export class ZooKeeperClient {
 
   /** Resolves with the body of the answer. Rejects with the name of the error. */
   async ask(operation: Operation, write: Write = (request) => request): Promise<JuteReader> {
+    return new JuteReader(await this.askForBytes(operation, write));
+  }
+
+  async askForBytes(operation: Operation, write: Write): Promise<Buffer> {
     this.#number += 1;
     const head = new JuteWriter().int(this.#number).int(operations[operation]);
+    const number = this.#number;
+    this.#socket.cork();
     this.#socket.write(write(head).frame());
-    const answer = new JuteReader(await this.#next());
-    const [, revision, error] = [answer.int(), answer.long(), answer.int()];
+    process.nextTick(() => this.#socket.uncork());
+    const next = this.#lastAnswer.then(() => this.#next());
+    this.#lastAnswer = next.catch(() => {});
+    const bytes = await next;
+    const answer = new JuteReader(bytes);
+    const [answered, revision, error] = [answer.int(), answer.long(), answer.int()];
+    if (answered !== number) throw new Error(`request ${number} got the answer to ${answered}`);
     this.seen = revision;
     // As Java's client does.
     if (error !== 0 && operation === "sasl") answer.buffer();
     if (error !== 0) throw new Error(errorNames.get(error) ?? `error ${error}`);
-    return answer;
+    return bytes.subarray(16);
   }
 
   /** `credentials`: `USER:PASSWORD`. */

@@ -11,7 +11,7 @@ import type { Caller } from "../../serving/contract.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { ZooKeeperError } from "./errors.ts";
 import { JuteReader, type JuteWriter } from "../../base/lib/jute.ts";
-import { accessListName, nodeName } from "./tree.ts";
+import { accessListName, nodeName } from "../../state/keyspace/node-names.ts";
 
 /** Bits, as ZooKeeper sends them. */
 export const permissions = { read: 1, write: 2, create: 4, delete: 8, admin: 16, all: 31 } as const;

@@ -1,6 +1,6 @@
 /**
- * The connection of a client. Its requests are carried out one after the other, because ZooKeeper promises this
- * order. So a client that sends faster than it gets responses has to wait.
+ * The connection of a client. ZooKeeper promises that its requests take effect in order, and are answered in order.
+ * Writes that follow each other are under way together (pipeline.ts). Any other request waits for all before it.
  */
 
 import type { Socket } from "node:net";
@@ -24,12 +24,13 @@ import { Login, policies } from "./login.ts";
 import { readTogether, writeTogether } from "./multi.ts";
 import { seesNode } from "./node-rights.ts";
 import { operationName, operations } from "./operations.ts";
+import { Pipeline } from "./pipeline.ts";
 import { serveRead } from "./reads.ts";
 import { SaslExchange, SaslRefusals } from "./sasl.ts";
 import { Session } from "./session.ts";
-import { pathOf } from "./tree.ts";
+import { pathOf } from "../../state/keyspace/node-names.ts";
 import { Watches, type Watcher, type WatchEvent } from "./watches.ts";
-import { carryOut, readWrite } from "./writes.ts";
+import { readWrite, type Write } from "./writes.ts";
 
 /** A member without a leader serves reads for this long, milliseconds. Then clients have to find another one. */
 const staleMsMax = 5_000;
@@ -61,7 +62,13 @@ export class Connection implements Watcher {
   #session: Session | null = null;
   /** With the rights that filter its watches. */
   #caller: Caller;
-  #isBusy = false;
+  readonly #pipeline = new Pipeline();
+  /** The requests that have no response yet. */
+  #openRequests = 0;
+  /** Resolves when the newest request is over: with false if a response was left out, and so no later one may follow. */
+  #lastRequest = Promise.resolve(true);
+  /** Lets the next request begin. */
+  #proceed: () => void = () => {};
   #isEnding = false;
 
   /** Throws a RollcallError if this member cannot serve another client. */
@@ -83,7 +90,9 @@ export class Connection implements Watcher {
     this.#subscription.onEnd(({ cause }) =>
       cause === "stopping" || cause === "moved" ? this.end() : this.#disconnect(),
     );
-    this.#subscription.allowMove({ isSafe: () => !this.#isBusy && this.#session?.canMove === true });
+    this.#subscription.allowMove({
+      isSafe: () => this.#openRequests === 0 && this.#session?.canMove === true,
+    });
     port.connections.requested(socket, socket, true);
   }
 
@@ -94,10 +103,9 @@ export class Connection implements Watcher {
     const held = this.#core.overload.bodyMemory("read").hold(socket, () => socket.destroy());
     try {
       for await (const request of requestsFrom(socket, (bytes) => held.add(bytes))) {
+        if (this.#pipeline.isFull || !writes.has(operationOf(request))) await this.#lastRequest;
         if (this.#isEnding) break;
-        this.#isBusy = true;
-        await (this.#session === null ? this.#connect(request) : this.#respond(this.#session, request));
-        this.#isBusy = false;
+        await this.#begin(request);
         if (this.#isEnding) break;
         if (socket.writableNeedDrain) await drained({ output: socket });
       }
@@ -106,6 +114,7 @@ export class Connection implements Watcher {
         socket.write(await this.#runCommand(error.bytes));
       else if (isBug(error)) throw error;
     } finally {
+      await this.#lastRequest;
       const { sessions } = this.#port;
       this.#watches.forget(this);
       if (this.#session !== null && sessions.get(this.#session.name) === this)
@@ -114,10 +123,34 @@ export class Connection implements Watcher {
     }
   }
 
-  /** Responds to the current request, and disconnects. The client continues its session elsewhere. */
+  /** Resolves when the request is over, or is a write that has its place in the pipeline. */
+  #begin(request: Buffer): Promise<void> {
+    return new Promise((proceed) => {
+      this.#proceed = proceed;
+      this.#lastRequest = this.#handle(request, this.#lastRequest).finally(proceed);
+    });
+  }
+
+  async #handle(request: Buffer, before: Promise<boolean>): Promise<boolean> {
+    this.#openRequests += 1;
+    try {
+      await (this.#session === null ? this.#connect(request) : this.#respond(this.#session, request, before));
+      return true;
+    } catch (error) {
+      this.#isEnding = true;
+      if (isBug(error)) this.#core.reportBug("a ZooKeeper request failed", error);
+      await before;
+      return false;
+    } finally {
+      this.#openRequests -= 1;
+      if (this.#isEnding) this.end();
+    }
+  }
+
+  /** Responds to the current requests, and disconnects. The client continues its session elsewhere. */
   end(): void {
     this.#isEnding = true;
-    if (!this.#isBusy) this.#socket.destroySoon();
+    if (this.#openRequests === 0) this.#socket.destroySoon();
   }
 
   notify(event: WatchEvent, path: string, revision: number): void {
@@ -179,7 +212,7 @@ export class Connection implements Watcher {
       method: "POST",
       status: 200,
       endsWithHandler: true,
-      // A client has only one request under way.
+      // The next request of the client waits meanwhile.
       waitsForSlot: true,
       choosesFreshness: true,
       fail: (error: unknown): void => {
@@ -233,7 +266,7 @@ export class Connection implements Watcher {
 
   // ------------------------------------------------------------------ requests
 
-  async #respond(session: Session, bytes: Buffer): Promise<void> {
+  async #respond(session: Session, bytes: Buffer, before: Promise<boolean>): Promise<void> {
     const header = new JuteReader(bytes);
     const [number, operation] = [header.int(), header.int()];
     const startedAtMs = performance.now();
@@ -247,6 +280,7 @@ export class Connection implements Watcher {
     const code = thrown === undefined ? 0 : toZooKeeperError(thrown)?.code;
     if (code === undefined) throw thrown;
     if (code === zooKeeperErrors.sessionExpired || code === zooKeeperErrors.authFailed) this.#isEnding = true;
+    if (!(await before)) throw new StreamClosed("an earlier request has no response");
     // ZooKeeper promises that a client is notified of a change before it can read it.
     await this.#caller.keysDelivered();
     const response = new JuteWriter().int(number).long(this.#caller.view.revision).int(code);
@@ -289,7 +323,9 @@ export class Connection implements Watcher {
     session.mustBeAlive();
     const client = clientOf(caller, session, this.#login.identities);
     if (!writes.has(operation)) return this.#read(client, operation, bytes, response);
-    return caller.update("ZooKeeper ACLs", () => write(client, operation, new JuteReader(bytes), response));
+    const written = write(this.#pipeline, client, operation, bytes, response);
+    this.#proceed();
+    return written;
   }
 
   async #read(client: Client, operation: number, bytes: Buffer, response: JuteWriter): Promise<void> {
@@ -326,15 +362,21 @@ function policyOf(operation: number): Policy {
 }
 
 async function write(
-  client: Client,
+  pipeline: Pipeline,
+  by: Client,
   operation: number,
-  request: JuteReader,
+  request: Buffer,
   response: JuteWriter,
 ): Promise<void> {
-  if (operation === operations.multi) return writeTogether(client, request, response);
-  const one = readWrite(operation, request, client);
-  const [results = []] = await carryOut(client, [one]);
-  one.writeResponse(response, results, client.registry);
+  if (operation === operations.multi) return writeTogether(pipeline, by, request, response);
+  const read = (): readonly Write[] => [readWrite(operation, new JuteReader(request), by)];
+  for (const { write, results } of await pipeline.add({ by, bytes: request.length, read }))
+    write.writeResponse(response, results, by.registry);
+}
+
+/** 0 for a request that is too short, which is refused when it is read. */
+function operationOf(request: Buffer): number {
+  return request.length < requestHeaderBytes ? 0 : request.readInt32BE(4);
 }
 
 function uncork(socket: Socket): void {

@@ -5,7 +5,8 @@
 
 import type { Comparison, KeyRange } from "../../state/keyspace/model.ts";
 import type { Caller } from "../../serving/contract.ts";
-import { childrenOf, containerName, createdName, pathOf, removalOf } from "./tree.ts";
+import { containerName, createdName, pathOf, removalOf } from "../../state/keyspace/node-names.ts";
+import { childrenOf } from "./tree.ts";
 
 const containers: KeyRange = { name: containerName("/"), end: containerName("0") };
 

@@ -5,7 +5,7 @@
  */
 
 import type { Caller, Core } from "../../serving/contract.ts";
-import { resumedName } from "./tree.ts";
+import { resumedName } from "../../state/keyspace/node-names.ts";
 
 /** The most sessions of one write. */
 const togetherMax = 1_000;

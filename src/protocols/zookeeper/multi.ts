@@ -1,41 +1,52 @@
 /** Several requests in one: either writes, all of which take effect or none, or reads, each with its own result. */
 
-import type { OperationResult } from "../../state/keyspace/model.ts";
 import type { Client } from "./client.ts";
 import { toZooKeeperError, zooKeeperErrors } from "./errors.ts";
-import { JuteWriter, type JuteReader } from "../../base/lib/jute.ts";
+import { JuteReader, JuteWriter } from "../../base/lib/jute.ts";
 import { operations } from "./operations.ts";
 import { serveRead, type Reader } from "./reads.ts";
-import { carryOut, readWrite, WriteFailed, type Write } from "./writes.ts";
+import type { DoneWrite, Pipeline } from "./pipeline.ts";
+import { readWrite, WriteFailed, type Write } from "./writes.ts";
 
-export async function writeTogether(by: Client, request: JuteReader, response: JuteWriter): Promise<void> {
-  const writes: Write[] = [];
+export async function writeTogether(
+  pipeline: Pipeline,
+  by: Client,
+  request: Buffer,
+  response: JuteWriter,
+): Promise<void> {
   let count = 0;
-  let failed: WriteFailed | null = null;
-  for (const operation of operationsIn(request)) {
-    try {
-      writes.push(readWrite(operation, request, by));
-    } catch (thrown) {
-      const error = toZooKeeperError(thrown);
-      if (error === null || error.code === zooKeeperErrors.unimplemented) throw thrown;
-      failed ??= new WriteFailed(error.name, count);
-    }
-    count += 1;
-  }
-  if (failed !== null) return writeFailures(response, count, failed);
-  let results: readonly (readonly OperationResult[])[];
+  const read = (): readonly Write[] => {
+    const writes = readWrites(new JuteReader(request), by);
+    count = writes.length;
+    const failed = writes.find((write) => write instanceof WriteFailed);
+    if (failed !== undefined) throw failed;
+    return writes as readonly Write[];
+  };
+  let done: readonly DoneWrite[];
   try {
-    results = await carryOut(by, writes);
+    done = await pipeline.add({ by, bytes: request.length, read });
   } catch (error) {
     if (!(error instanceof WriteFailed)) throw error;
     return writeFailures(response, count, error);
   }
-  for (const [i, write] of writes.entries()) {
+  for (const { write, results } of done) {
     const { createContainer, create2 } = operations;
     writeHeader(response, write.operation === createContainer ? create2 : write.operation, 0);
-    write.writeResponse(response, results[i] ?? [], by.registry);
+    write.writeResponse(response, results, by.registry);
   }
   writeEnd(response);
+}
+
+function readWrites(request: JuteReader, by: Client): readonly (Write | WriteFailed)[] {
+  return Array.from(operationsIn(request), (operation, position) => {
+    try {
+      return readWrite(operation, request, by);
+    } catch (thrown) {
+      const error = toZooKeeperError(thrown);
+      if (error === null || error.code === zooKeeperErrors.unimplemented) throw thrown;
+      return new WriteFailed(error.name, position);
+    }
+  });
 }
 
 export function readTogether(reader: Reader, request: JuteReader, response: JuteWriter): void {

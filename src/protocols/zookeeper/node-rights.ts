@@ -11,7 +11,8 @@ import { servicesBelow } from "../../serving/provider-keys.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { serviceResource, withoutFirstSlash, type Resource } from "../../serving/rights.ts";
 import { announcesVisibleService, seesService } from "../common/keys/visible-keys.ts";
-import { isMadeFromInstance, nodeName, pathOf } from "./tree.ts";
+import { nodeName, pathOf } from "../../state/keyspace/node-names.ts";
+import { isMadeFromInstance } from "./tree.ts";
 
 /** The node with everything below it. */
 function subtree(path: string): Resource {

@@ -11,6 +11,7 @@ import { ZooKeeperError } from "./errors.ts";
 import { JuteWriter, type JuteReader } from "../../base/lib/jute.ts";
 import { mustReadData, mustSee, seesNode } from "./node-rights.ts";
 import { operations } from "./operations.ts";
+import { parentOf, pathOf } from "../../state/keyspace/node-names.ts";
 import {
   allNodes,
   childNames,
@@ -19,8 +20,6 @@ import {
   descendantCount,
   ephemeralsOf,
   nodeAt,
-  parentOf,
-  pathOf,
   rpcxRange,
   writeStat,
 } from "./tree.ts";

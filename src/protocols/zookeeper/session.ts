@@ -15,7 +15,8 @@ import { timeouts } from "../../serving/limits.ts";
 import { writerOf } from "./client.ts";
 import { continueSession } from "./continued-sessions.ts";
 import { ZooKeeperError } from "./errors.ts";
-import { resumedName, sessionLimits, sessionName } from "./tree.ts";
+import { resumedName } from "../../state/keyspace/node-names.ts";
+import { sessionLimits, sessionName } from "./tree.ts";
 
 /** A third of the timeout may have passed since the last ping, and Java's client pauses up to 2 s before it connects. */
 const movableFromMs = 10_000;

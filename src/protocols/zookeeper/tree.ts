@@ -1,22 +1,16 @@
-/**
- * ZooKeeper's tree of nodes as keys.
- *
- * A node is the key `zookeeper/N/PATH`, where N is its depth. So the children of a node are one range, without
- * their own children. The key `zookeeper/created/PATH` is written with each new child: its version is the number
- * of the next sequential child. The key `zookeeper/container/PATH` makes the node a container,
- * `zookeeper/acl/PATH` has its access list unless it is open, and `zookeeper/null/PATH` says that it was written
- * without data. The key `zookeeper/resumed/SESSION` is written each time when a client continues its session, and ends
- * with it.
- */
+/** ZooKeeper's tree of nodes, read from their keys. `state/keyspace/node-names.ts` has the names of these keys. */
 
 import { isWithin } from "../../state/keyspace/keys-before.ts";
+import { keyRoots, type Key, type KeyFacts, type KeyRange } from "../../state/keyspace/model.ts";
 import {
-  keyRoots,
-  type DeleteRange,
-  type Key,
-  type KeyFacts,
-  type KeyRange,
-} from "../../state/keyspace/model.ts";
+  accessListName,
+  createdName,
+  fromByteString,
+  nodeName,
+  nullName,
+  pathOf,
+  toByteString,
+} from "../../state/keyspace/node-names.ts";
 import type { LeaseState } from "../../state/keyspace/view.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { readKeys, unstored } from "../common/keys/consumer-keys.ts";
@@ -39,11 +33,6 @@ export function sessionName(id: bigint): string {
   return `${root}${BigInt.asUintN(64, id).toString(16).padStart(16, "0")}`;
 }
 
-/** Its version distinguishes the newest connection of a session from earlier ones. */
-export function resumedName(session: string): string {
-  return `${root}resumed/${session.slice(root.length)}`;
-}
-
 function sessionOf(lease: string): bigint {
   return lease === "" ? 0n : BigInt.asIntN(64, BigInt(`0x${lease.slice(root.length)}`));
 }
@@ -55,60 +44,10 @@ export function ephemeralsOf({ keys }: Pick<LeaseState, "keys">): readonly strin
     .map(pathOf);
 }
 
-function bytes(path: string): string {
-  return isAscii(path) ? path : Buffer.from(path).toString("latin1");
-}
-
-/** Nearly all paths are, and they need no conversion. */
-function isAscii(text: string): boolean {
-  return !/[\u0080-\uffff]/.test(text);
-}
-
-function fromBytes(name: string): string {
-  return isAscii(name) ? name : Buffer.from(name, "latin1").toString();
-}
-
-export function nodeName(path: string): string {
-  let depth = 0;
-  if (path !== "/") for (let at = path.indexOf("/"); at >= 0; at = path.indexOf("/", at + 1)) depth += 1;
-  return `${root}${depth}${bytes(path)}`;
-}
-
-export function createdName(path: string): string {
-  return `${root}created${bytes(path)}`;
-}
-
-export function containerName(path: string): string {
-  return `${root}container${bytes(path)}`;
-}
-
-export function accessListName(path: string): string {
-  return `${root}acl${bytes(path)}`;
-}
-
-export function nullName(path: string): string {
-  return `${root}null${bytes(path)}`;
-}
-
-/** Deletes all keys of a node without children. */
-export function removalOf(path: string): readonly DeleteRange[] {
-  const names = [nodeName, createdName, containerName, accessListName, nullName];
-  return names.map((nameFor) => ({ kind: "delete", name: nameFor(path) }));
-}
-
-/** The path of the node with this key. */
-export function pathOf(name: string): string {
-  return fromBytes(name.slice(name.indexOf("/", root.length)));
-}
-
 export function childrenOf(path: string): KeyRange {
   const before = path === "/" ? `${root}1` : nodeName(`${path}/`).slice(0, -1);
   // "0" is the character after "/".
   return { name: `${before}/`, end: `${before}0` };
-}
-
-export function parentOf(path: string): string {
-  return path.slice(0, Math.max(1, path.lastIndexOf("/")));
 }
 
 /** Throws `badArguments` for an invalid path. */
@@ -150,7 +89,7 @@ export function childNames(
   isVisible: (node: Key) => boolean,
 ): readonly string[] {
   const namesOf = (nodes: readonly Key[]): string[] =>
-    nodes.filter(isVisible).map(({ name }) => fromBytes(name.slice(name.lastIndexOf("/") + 1)));
+    nodes.filter(isVisible).map(({ name }) => fromByteString(name.slice(name.lastIndexOf("/") + 1)));
   const stored = namesOf(readKeys(registry, childrenOf(path))?.keys ?? []);
   const others = [...namesOf(rpcxChildren(registry, path)), ...(ownChildren.get(path) ?? [])];
   return others.length === 0 ? stored : [...new Set([...stored, ...others])];
@@ -193,7 +132,7 @@ export function isMadeFromInstance({ name }: Key): boolean {
 
 /** No node has such a key, so only instances are found. */
 function rpcxName(path: string): string {
-  return root + bytes(path);
+  return root + toByteString(path);
 }
 
 /** Writes ZooKeeper's `Stat` of a node. */

@@ -11,7 +11,8 @@ import type { Following } from "../../serving/follow/selection.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
 import type { ListChange } from "../common/keys/drained-providers.ts";
 import { selectKeys } from "../common/keys/key-selection.ts";
-import { allNodes, parentOf, pathOf, rpcxRange } from "./tree.ts";
+import { parentOf, pathOf } from "../../state/keyspace/node-names.ts";
+import { allNodes, rpcxRange } from "./tree.ts";
 
 export const watchEvents = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const;
 export type WatchEvent = (typeof watchEvents)[keyof typeof watchEvents];

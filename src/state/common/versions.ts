@@ -117,6 +117,8 @@ export const ruleVersions = {
   registrationRestoresInterval: 8,
   /** Dead machines are reaped, and their checks and services give way to the next programs at their addresses. */
   machinesEnd: 8,
+  /** The command `nodeWrites`. */
+  nodeWrites: 8,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -2,7 +2,7 @@
 
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import { declarationFields, keyFields as instanceKeyFields, readDeclaration } from "../registry/codec.ts";
-import type { RevokeLease, Transaction, WriterLimits } from "./commands.ts";
+import type { NewNode, NodeWrite, NodeWrites, RevokeLease, Transaction, WriterLimits } from "./commands.ts";
 import type {
   Comparison,
   DescribedInstance,
@@ -200,6 +200,51 @@ function readDescribed(fields: FieldReader): DescribedInstance {
     service: fields.text(),
     id: fields.text(),
     declared: fields.nested("declaration", readDeclaration),
+  };
+}
+
+// ------------------------------------------------------------------ writes of ZooKeeper's nodes
+
+export function nodeWritesFields({ session, resumed, limits, writes }: NodeWrites): unknown[] {
+  return [session, resumed, limits === undefined ? null : limitsFields(limits), writes.map(nodeWriteFields)];
+}
+
+export function readNodeWrites(fields: FieldReader): NodeWrites {
+  return {
+    kind: "nodeWrites",
+    session: fields.text(),
+    resumed: fields.integer(),
+    limits: fields.nestedOrNull("limits", readLimits) ?? undefined,
+    writes: fields.list("writes", (item) => item.nested("write", readNodeWrite)),
+  };
+}
+
+function nodeWriteFields(write: NodeWrite): unknown[] {
+  if (write.kind === "operations")
+    return [write.kind, write.compare.map(comparisonFields), write.success.map(operationFields)];
+  const { path, data, isSequential, isEphemeral, isContainer, accessList, replacesLease, instance } =
+    write.node;
+  const described = instance === undefined ? null : describedFields(instance);
+  const node = [path, data, isSequential, isEphemeral, isContainer, accessList, replacesLease, described];
+  return [write.kind, write.aclRevision, ...node];
+}
+
+function readNodeWrite(fields: FieldReader): NodeWrite {
+  const kind = fields.oneOf(["create", "operations"]);
+  if (kind === "create") return { kind, aclRevision: fields.integer(), node: readNewNode(fields) };
+  return { kind, compare: readComparisons(fields), success: readOperations(fields) };
+}
+
+function readNewNode(fields: FieldReader): NewNode {
+  return {
+    path: fields.text(),
+    data: fields.isNull() ? null : readValue(fields),
+    isSequential: fields.boolean(),
+    isEphemeral: fields.boolean(),
+    isContainer: fields.boolean(),
+    accessList: fields.isNull() ? null : readValue(fields),
+    replacesLease: fields.textOrNull(),
+    instance: fields.nestedOrNull("instance", readDescribed) ?? undefined,
   };
 }
 

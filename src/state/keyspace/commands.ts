@@ -1,7 +1,7 @@
 /** The commands on keys and their leases, with their results and events. */
 
 import type { Failure } from "../common/failure.ts";
-import type { KeyChange, Lease, OperationResult, TransactionParts } from "./model.ts";
+import type { DescribedInstance, KeyChange, Lease, OperationResult, TransactionParts } from "./model.ts";
 
 /** Compares keys, and then does one of two lists of operations: all of it or nothing. */
 export interface Transaction extends TransactionParts {
@@ -25,6 +25,39 @@ export interface WriterLimits {
   readonly leaseOwners: readonly string[];
 }
 
+/**
+ * The writes that a ZooKeeper client has sent one after the other. Each is a transaction of its own
+ * (node-writes.ts). A write that fails, or whose comparisons do not hold, ends the command: the client's member may try
+ * it again, and it must not come after later ones. A check that does not hold is a final result, and ends nothing.
+ */
+export interface NodeWrites {
+  readonly kind: "nodeWrites";
+  /** As in a transaction. */
+  readonly session: string;
+  /** How often the session had been continued when its connection began. Only the newest connection may write. */
+  readonly resumed: number;
+  readonly limits?: WriterLimits | undefined;
+  readonly writes: readonly NodeWrite[];
+}
+
+export type NodeWrite =
+  /** `aclRevision`: of the parent's ACL, which has permitted it; 0 for none. */
+  | { readonly kind: "create"; readonly node: NewNode; readonly aclRevision: number }
+  | ({ readonly kind: "operations" } & Pick<TransactionParts, "compare" | "success">);
+
+export interface NewNode {
+  readonly path: string;
+  readonly data: Uint8Array | null;
+  readonly isSequential: boolean;
+  readonly isEphemeral: boolean;
+  readonly isContainer: boolean;
+  /** Null for an open node. */
+  readonly accessList: Uint8Array | null;
+  /** A node at this path that has this lease is deleted first. */
+  readonly replacesLease: string | null;
+  readonly instance: DescribedInstance | undefined;
+}
+
 /** Fails with `conflict` if there is a lease with this id. */
 export interface GrantLease extends Lease {
   readonly kind: "grantLease";
@@ -44,18 +77,24 @@ export interface RevokeLease {
   readonly owners?: readonly string[] | undefined;
 }
 
+export interface TransactionDone {
+  readonly ok: true;
+  readonly kind: "transaction";
+  readonly revision: number;
+  /** Whether the comparisons held, so that `success` was done and not `failure`. */
+  readonly succeeded: boolean;
+  /** One for each operation that was done. */
+  readonly results: readonly OperationResult[];
+  /** The position of the check that did not hold. Then nothing was changed. Null if all held. */
+  readonly failedCheck: number | null;
+}
+
+export type TransactionResult = TransactionDone | Failure;
+
 export type KeyspaceSuccess =
-  | {
-      readonly ok: true;
-      readonly kind: "transaction";
-      readonly revision: number;
-      /** Whether the comparisons held, so that `success` was done and not `failure`. */
-      readonly succeeded: boolean;
-      /** One for each operation that was done. */
-      readonly results: readonly OperationResult[];
-      /** The position of the check that did not hold. Then nothing was changed. Null if all held. */
-      readonly failedCheck: number | null;
-    }
+  | TransactionDone
+  /** One for each write that was tried. A create has only the result of its node's put. */
+  | { readonly ok: true; readonly kind: "nodeWrites"; readonly results: readonly TransactionResult[] }
   | { readonly ok: true; readonly kind: "grantLease" | "revokeLease"; readonly revision: number }
   | { readonly ok: true; readonly kind: "renewLease"; readonly incarnation: number; readonly ttlMs: number };
 

@@ -48,7 +48,8 @@ export class KeyChanges {
     const owner = this.#ownerOf(name, value, present);
     const key = new StoredKey(
       {
-        name,
+        // Events keep many versions of a key, which can share its name.
+        name: present?.name ?? name,
         value,
         lease,
         createRevision: present?.createRevision ?? revision,

@@ -3,7 +3,7 @@
  * follow in order, and each sees the changes of those before it.
  */
 
-import type { KeyspaceResult, Transaction, WriterLimits } from "./commands.ts";
+import type { Transaction, TransactionResult, WriterLimits } from "./commands.ts";
 import { failure, type Failure } from "../common/failure.ts";
 import { holdsForAll } from "./comparison.ts";
 import { instanceOf } from "./described-instance.ts";
@@ -27,7 +27,7 @@ import type { StoredKey } from "./stored-key.ts";
 import { transactionFault } from "./transaction-fault.ts";
 import { isInForce } from "../common/versions.ts";
 
-export function applyTransaction(context: KeyspaceContext, command: Transaction): KeyspaceResult {
+export function applyTransaction(context: KeyspaceContext, command: Transaction): TransactionResult {
   const { state, keyspace } = context;
   const { commandVersion } = state.counters;
   const fault = transactionFault(command, commandVersion);

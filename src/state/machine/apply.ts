@@ -14,6 +14,8 @@ import type {
 import type { KeyspaceContext } from "../keyspace/keyspace.ts";
 import { deleteKeyOf } from "../keyspace/key-changes.ts";
 import { applyGrantLease, applyRenewLease, applyRevokeLease } from "../keyspace/leases.ts";
+import type { NodeWrites, TransactionResult } from "../keyspace/commands.ts";
+import { isUndecided, transactionOf, withFirstPutOnly } from "../keyspace/node-writes.ts";
 import { applyTransaction } from "../keyspace/transaction.ts";
 import { registryLimits } from "../registry/limits.ts";
 import { commandFingerprint, KeptResult } from "./idempotency.ts";
@@ -120,10 +122,26 @@ function applyOnce(context: EntryContext): CommandResult {
 }
 
 function applyAudited(context: EntryContext): CommandResult {
+  const { command } = context.envelope;
+  if (command.kind === "nodeWrites") return applyNodeWrites(context, command);
+  return withAudit(context, () => applyCommand(context, command));
+}
+
+function applyNodeWrites(context: EntryContext, command: NodeWrites): CommandResult {
+  const results: TransactionResult[] = [];
+  for (const write of command.writes) {
+    const result = withAudit(context, () => applyTransaction(context, transactionOf(command, write)));
+    results.push(write.kind === "create" ? withFirstPutOnly(result) : result);
+    if (isUndecided(result)) break;
+  }
+  return { ok: true, kind: "nodeWrites", results };
+}
+
+function withAudit<Result extends CommandResult>(context: EntryContext, apply: () => Result): Result {
   const { state, envelope, events, machine, audited } = context;
-  const { command, origin } = envelope;
+  const { origin } = envelope;
   const eventsBefore = events.length;
-  const result = applyCommand(context, command);
+  const result = apply();
   if (origin === undefined || !result.ok) return result;
   const isByToken = isInForce("auditByToken", state.counters);
   for (const action of actionsOf(context, events.slice(eventsBefore)))
@@ -147,7 +165,7 @@ function actionsOf(
   });
 }
 
-function applyCommand(context: EntryContext, command: Command): CommandResult {
+function applyCommand(context: EntryContext, command: Exclude<Command, NodeWrites>): CommandResult {
   switch (command.kind) {
     case "register":
     case "renewOne":

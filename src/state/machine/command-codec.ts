@@ -20,7 +20,9 @@ import type {
 import { decode, DecodeError, encode, type FieldReader } from "../../base/lib/message-pack.ts";
 import {
   leaseFields,
+  nodeWritesFields,
   readLease,
+  readNodeWrites,
   readRevocation,
   readTransaction,
   revocationFields,
@@ -78,6 +80,7 @@ export const kindNumbers = {
   renewLease: 14,
   revokeLease: 15,
   reportChecks: 16,
+  nodeWrites: 17,
   addToken: 30,
   rotateToken: 31,
   changeToken: 32,
@@ -241,6 +244,8 @@ function commandFields(command: Command): readonly unknown[] {
       ];
     case "transaction":
       return transactionFields(command);
+    case "nodeWrites":
+      return nodeWritesFields(command);
     case "addToken":
     case "rotateToken":
     case "changeToken":
@@ -287,6 +292,8 @@ function readCommand(fields: FieldReader): Command {
       return readReportChecks(fields);
     case kindNumbers.transaction:
       return readTransaction(fields);
+    case kindNumbers.nodeWrites:
+      return readNodeWrites(fields);
     case kindNumbers.grantLease:
       return { kind: "grantLease", ...readLease(fields) };
     case kindNumbers.renewLease:

@@ -4,6 +4,7 @@ import type { Command } from "./commands.ts";
 import type { Operation, TransactionParts } from "../keyspace/model.ts";
 import { shorten } from "../../base/lib/characters.ts";
 import type { Patch, ReportChecks } from "../registry/commands.ts";
+import { transactionOf } from "../keyspace/node-writes.ts";
 import { transactionFault } from "../keyspace/transaction-fault.ts";
 import type { Failure } from "../common/failure.ts";
 import type { MachineView } from "./view.ts";
@@ -26,6 +27,7 @@ const names: Readonly<Record<Command["kind"], string>> = {
   removeService: "removal of the service",
   reportChecks: "report of a check",
   transaction: "transaction",
+  nodeWrites: "write",
   grantLease: "grant of the lease",
   renewLease: "renewal of the lease",
   revokeLease: "revocation of the lease",
@@ -100,6 +102,8 @@ function grows(command: Command, registry: Stored, freeBytes: number): boolean {
   }
   if (kind === "patch") return addsLabels(command.changes);
   if (kind === "transaction") return operationsOf(command).some((one) => growsKeys(one, registry, freeBytes));
+  if (kind === "nodeWrites")
+    return command.writes.some((write) => grows(transactionOf(command, write), registry, freeBytes));
   return kind === "setOverride";
 }
 
@@ -128,6 +132,10 @@ export function originFor(
 
 function isAudited(command: Command, registry: Parameters<typeof originFor>[2]): boolean {
   if (command.kind === "patch") return reversalOf(command) !== null;
+  if (command.kind === "nodeWrites")
+    return command.writes.some((write) =>
+      write.kind === "create" ? !write.node.isEphemeral : isAudited(transactionOf(command, write), registry),
+    );
   if (command.kind !== "transaction") return command.kind === "revokeLease" || isAction(command);
   const stored = {
     commandVersion: registry.commandVersion,
@@ -152,6 +160,7 @@ function operationsOf({ success, failure }: TransactionParts): readonly Operatio
 export function commandCount(command: Command, entryCommandsMax: number): number {
   if (command.kind === "batch") return command.operations.length;
   if (command.kind === "reportChecks") return command.reports.length;
+  if (command.kind === "nodeWrites") return command.writes.length;
   return command.kind === "transaction" && operationsOf(command).some(returnsKeys) ? entryCommandsMax / 8 : 1;
 }
 

@@ -9,6 +9,7 @@ import type {
   GrantLease,
   KeysEvent,
   KeyspaceSuccess,
+  NodeWrites,
   RenewLease,
   RevokeLease,
   Transaction,
@@ -87,6 +88,7 @@ export type Command =
   | RemoveService
   | ReportChecks
   | Transaction
+  | NodeWrites
   | GrantLease
   | RenewLease
   | RevokeLease

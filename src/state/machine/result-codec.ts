@@ -4,6 +4,7 @@
  */
 
 import type { RegistryResult } from "../registry/commands.ts";
+import type { TransactionResult } from "../keyspace/commands.ts";
 import type { CommandResult, Success } from "./commands.ts";
 import type { Failure } from "../common/failure.ts";
 import type { FieldReader } from "../../base/lib/message-pack.ts";
@@ -36,6 +37,7 @@ const kinds = [
   "batch",
   "removeService",
   "transaction",
+  "nodeWrites",
   "grantLease",
   "renewLease",
   "revokeLease",
@@ -76,6 +78,8 @@ function successFields(result: Success): readonly unknown[] {
     case "setQuota":
     case "recordAction":
       return [];
+    case "nodeWrites":
+      return [result.results.map(resultToArray)];
     case "renewLease":
       return [result.incarnation, result.ttlMs];
     case "expire":
@@ -149,6 +153,10 @@ function readSuccess(kind: Success["kind"], fields: FieldReader): Success {
     case "setQuota":
     case "recordAction":
       return { ok, kind };
+    case "nodeWrites": {
+      const results = fields.list("results", (item) => item.nested("result", readResult));
+      return { ok, kind, results: results as TransactionResult[] };
+    }
     case "renewLease":
       return { ok, kind, incarnation: fields.integer(), ttlMs: fields.integer() };
     case "expire":

@@ -21,6 +21,7 @@ import { isAdministration } from "../administration/commands.ts";
  */
 export function versionOf(command: Command): number {
   if (command.kind === "batch") return Math.max(1, ...command.operations.map(versionOf));
+  if (command.kind === "nodeWrites") return ruleVersions.nodeWrites;
   if (command.kind === "setAnonymous" || (command.kind === "setQuota" && command.name === anonymousName))
     return ruleVersions.anonymousGrants;
   if ("grants" in command && command.grants?.some(({ on }) => on === "audit"))

@@ -1,0 +1,208 @@
+/**
+ * Commits the writes of one connection in their order. A client may send many without waiting. Those that have arrived
+ * become one command, and the next command waits for its outcome: two commands could overtake each other on their way
+ * to a new leader.
+ */
+
+import { RollcallError } from "../../base/lib/errors.ts";
+import { writerLimitsOf } from "../../serving/lease-owners.ts";
+import { Conflict, errorOfFailure } from "../../serving/update.ts";
+import { isInForce } from "../../state/common/versions.ts";
+import type { NodeWrite, TransactionResult } from "../../state/keyspace/commands.ts";
+import type { OperationResult } from "../../state/keyspace/model.ts";
+import { parentOf, resumedName } from "../../state/keyspace/node-names.ts";
+import { isUndecided, stepsToCreate, transactionOf, type Step } from "../../state/keyspace/node-writes.ts";
+import { writerOf, type Client } from "./client.ts";
+import { toZooKeeperError } from "./errors.ts";
+import { operations } from "./operations.ts";
+import { WriteFailed, type Write } from "./writes.ts";
+
+/** With this many requests or bytes waiting, the connection reads no further request. */
+const waitingMax = { requests: 256, bytes: 1024 * 1024 };
+
+export interface WriteRequest {
+  readonly by: Client;
+  readonly bytes: number;
+  /** Decides by this member's state, so it is called again for each attempt. A `multi` has several writes. */
+  read(): readonly Write[];
+}
+
+export interface DoneWrite {
+  readonly write: Write;
+  readonly results: readonly OperationResult[];
+}
+
+interface Waiting extends PromiseWithResolvers<readonly DoneWrite[]> {
+  readonly request: WriteRequest;
+}
+
+export class Pipeline {
+  readonly #waiting: Waiting[] = [];
+  #bytes = 0;
+  #isRunning = false;
+  /** A command was refused as a whole. Without space, a delete must still work beside creates. */
+  #isOneByOne = false;
+  /** A write may be lost, so no later one may be committed. */
+  #broken: { readonly error: unknown } | null = null;
+
+  get isFull(): boolean {
+    return this.#waiting.length >= waitingMax.requests || this.#bytes >= waitingMax.bytes;
+  }
+
+  /** Carries out all writes of the request, or none. Rejects with a ZooKeeperError or a RollcallError. */
+  add(request: WriteRequest): Promise<readonly DoneWrite[]> {
+    if (this.#broken !== null) throw this.#broken.error;
+    const { promise, resolve, reject } = Promise.withResolvers<readonly DoneWrite[]>();
+    this.#waiting.push({ request, promise, resolve, reject });
+    this.#bytes += request.bytes;
+    // After the other requests that have arrived with this one.
+    if (!this.#isRunning) process.nextTick(() => void this.#run());
+    this.#isRunning = true;
+    return promise;
+  }
+
+  async #run(): Promise<void> {
+    while (this.#waiting.length > 0) {
+      try {
+        await this.#waiting[0]!.request.by.caller.update("ZooKeeper ACLs", () => this.#commit());
+      } catch (error) {
+        if (toZooKeeperError(error) === null) this.#broken = { error };
+        do this.#shift().reject(error);
+        while (this.#broken !== null && this.#waiting.length > 0);
+      }
+    }
+    this.#isRunning = false;
+    this.#isOneByOne = false;
+  }
+
+  /** Ends the first request or more. Throws the error of the first one. A later one with an error waits until it is first. */
+  async #commit(): Promise<void> {
+    const group = this.#readGroup();
+    const { by } = this.#waiting[group.length - 1]!.request;
+    let results: readonly TransactionResult[];
+    try {
+      results = await submit(by, group);
+    } catch (error) {
+      if (group.length === 1 || toZooKeeperError(error) === null) throw error;
+      this.#isOneByOne = true;
+      return;
+    }
+    for (const [i, result] of results.entries()) {
+      if (!result.ok || isUndecided(result)) {
+        if (i === 0) throw result.ok ? conflictOf(by) : errorOfFailure(result);
+        return;
+      }
+      const { resolve, reject } = this.#shift();
+      const [writes, session] = [group[i]!, by.session.name];
+      if (result.failedCheck === null) resolve(withResults(writes, result.results, session));
+      else reject(failureAt(writes, result.failedCheck, session));
+    }
+  }
+
+  /** The writes of the first requests that can be committed together. */
+  #readGroup(): readonly (readonly Write[])[] {
+    const { request: first } = this.#waiting[0]!;
+    const group = [first.read()];
+    if (this.#isOneByOne || !isInForce("nodeWrites", first.by.registry)) return group;
+    const shown = new Map<string, number>();
+    for (const { request } of this.#waiting.slice(1)) {
+      for (const { path, operation } of group.at(-1)!)
+        if (showsStat.has(operation)) shown.set(path, operation);
+      const writes = readOrNull(request);
+      if (writes === null || writes.some((write) => changesStat(write, shown))) break;
+      group.push(writes);
+    }
+    return group;
+  }
+
+  #shift(): Waiting {
+    const first = this.#waiting.shift()!;
+    this.#bytes -= first.request.bytes;
+    return first;
+  }
+}
+
+/** The writes before a request may allow what this member's state refuses now. */
+function readOrNull(request: WriteRequest): readonly Write[] | null {
+  try {
+    return request.read();
+  } catch {
+    return null;
+  }
+}
+
+/** Their response has a `Stat`, which is read from the state after the whole command. */
+const showsStat = new Set<number>([
+  operations.create2,
+  operations.createContainer,
+  operations.setData,
+  operations.setAcl,
+]);
+
+/** `shown`: by path, the last operation that shows its `Stat`. The versions of the data come from a write's own result. */
+function changesStat({ operation, path }: Write, shown: ReadonlyMap<string, number>): boolean {
+  if (operation === operations.setData) return shown.get(path) === operations.setAcl;
+  return shown.has(path) || shown.has(parentOf(path));
+}
+
+/** Nothing is written for a session that has ended or is continued elsewhere, not even a write that was on its way. */
+async function submit(
+  { caller, registry, session }: Client,
+  group: readonly (readonly Write[])[],
+): Promise<readonly TransactionResult[]> {
+  const command = {
+    kind: "nodeWrites",
+    session: session.name,
+    resumed: session.resumed,
+    limits: writerLimitsOf(caller),
+    writes: group.map((writes) => nodeWriteOf(writes, session.name)),
+  } as const;
+  const writer = writerOf(caller);
+  if (isInForce("nodeWrites", registry)) return (await writer.write(command)).results;
+  return [await writer.write(transactionOf(command, command.writes[0]!))];
+}
+
+function nodeWriteOf(writes: readonly Write[], session: string): NodeWrite {
+  const [first] = writes;
+  if (writes.length === 1 && "isSequential" in first!.change)
+    return { kind: "create", node: first!.change, aclRevision: first!.permit.value };
+  return {
+    kind: "operations",
+    compare: writes.map(({ permit }) => permit).filter(({ name }, i, all) => name !== all[i - 1]?.name),
+    success: writes.flatMap((write) => stepsOf(write, session).map(({ operation }) => operation)),
+  };
+}
+
+function stepsOf({ change }: Write, session: string): readonly Step[] {
+  return "isSequential" in change ? stepsToCreate(change, session) : change;
+}
+
+function withResults(
+  writes: readonly Write[],
+  results: readonly OperationResult[],
+  session: string,
+): readonly DoneWrite[] {
+  if (writes.length === 1) return [{ write: writes[0]!, results }];
+  let end = 0;
+  return writes.map((write) => ({
+    write,
+    results: results.slice(end, (end += stepsOf(write, session).length)),
+  }));
+}
+
+function failureAt(writes: readonly Write[], failedCheck: number, session: string): WriteFailed {
+  const steps = writes.flatMap((write, position) =>
+    stepsOf(write, session).map(({ error }) => ({ error, position })),
+  );
+  const { error = "runtimeInconsistency", position } = steps[failedCheck]!;
+  return new WriteFailed(error, position);
+}
+
+/** For a write whose comparisons did not hold. */
+function conflictOf({ registry, session }: Client): RollcallError {
+  // This member did not have the newest ACL. Now it has, so the request can be read again.
+  if ((registry.key(resumedName(session.name))?.version ?? 0) === session.resumed)
+    return new Conflict("conflict", "The ACL was changed concurrently.");
+  // Like ZooKeeper, which ends the connection without a response.
+  return new RollcallError("conflict", "The client has continued its session on another connection.");
+}
