@@ -101,7 +101,7 @@ test(
   "two members that apply the same log have the same results, events, records and hash at every step",
   { timeout },
   () => {
-    checkProperty("registry/replay", 40, log, (entries) => {
+    checkProperty("machine/replay", 40, log, (entries) => {
       const [left, right] = [new Harness(), new Harness()];
       for (const one of entries) {
         expect(apply(left, one)).toEqual(apply(right, one));
@@ -118,7 +118,7 @@ test(
 
 test("records are the same whenever they are encoded, also while members are upgraded", { timeout }, () => {
   const withUpgrade = fc.tuple(log, fc.nat(59), fc.integer({ min: 2, max: 20 }));
-  checkProperty("registry/replay", 60, withUpgrade, ([entries, upgradedAt, every]) => {
+  checkProperty("machine/replay", 60, withUpgrade, ([entries, upgradedAt, every]) => {
     const [soon, late] = [new Harness(4), new Harness(4)];
     entries.forEach((one, i) => {
       for (const harness of [soon, late]) {
@@ -139,7 +139,7 @@ test(
   { timeout },
   () => {
     const withRestarts = fc.tuple(log, fc.array(fc.nat(59), { maxLength: 6 }), fc.nat(59));
-    checkProperty("registry/replay", 40, withRestarts, ([entries, restarts, upgradedAt]) => {
+    checkProperty("machine/replay", 40, withRestarts, ([entries, restarts, upgradedAt]) => {
       const from = upgradedAt % 2 === 0 ? 4 : commandVersion - 1;
       const [steady, restarted] = [new Harness(from), new Harness(from)];
       entries.forEach((one, i) => {
@@ -153,13 +153,18 @@ test(
         expect(restarted.registry.stateHash()).toBe(steady.registry.stateHash());
       });
       expect(answers(restarted.registry)).toEqual(answers(steady.registry));
-      expect(restarted.registry.takeChanges()).toEqual(steady.registry.takeChanges());
+      // A batch is written as a whole, so the order of its records does not matter.
+      const [ofRestarted, ofSteady] = [restarted, steady].map(({ registry }) => {
+        const { puts, deletes, totals } = registry.takeChanges();
+        return { puts: new Map(puts), deletes: new Set(deletes), totals };
+      });
+      expect(ofRestarted).toEqual(ofSteady);
     });
   },
 );
 
 test("the state hash is the sum over all records", { timeout }, () => {
-  checkProperty("registry/replay", 30, log, (entries) => {
+  checkProperty("machine/replay", 30, log, (entries) => {
     const [harness, before5] = [new Harness(), new Harness(4)];
     entries.forEach((one, i) => {
       apply(harness, one);
@@ -180,7 +185,7 @@ test(
   "revisions have no gaps, counts are right, and the events lead from the past state to the present one",
   { timeout },
   () => {
-    checkProperty("registry/replay", 30, log, (entries) => {
+    checkProperty("machine/replay", 30, log, (entries) => {
       const harness = new Harness();
       const mirror = new Map<string, unknown>();
       for (const one of entries) {
@@ -224,7 +229,8 @@ test("the random logs reach every kind of change", { timeout }, () => {
     "record override",
     "record token",
     "record quota",
-    "record trail",
+    "record trailblock",
+    "record window",
     "record idempotency",
     "record lease-block",
     "protected true",

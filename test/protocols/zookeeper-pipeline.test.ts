@@ -104,12 +104,10 @@ const request: fc.Arbitrary<Request> = fc.oneof(
       operation,
       write: (request) => accessList(request.text(path).text("x"), rights).int(flag),
     })),
-  fc
-    .tuple(path, version)
-    .map(([path, version]): Request => ({
-      operation: "delete",
-      write: (request) => request.text(path).int(version),
-    })),
+  fc.tuple(path, version).map(([path, version]): Request => ({
+    operation: "delete",
+    write: (request) => request.text(path).int(version),
+  })),
   fc.tuple(path, version).map(([path, version]): Request => ({
     operation: "setData",
     write: (request) => request.text(path).text("yy").int(version),

@@ -1,53 +1,23 @@
-/** The audit trail: the newest entries of each kind and each token, each with its record. */
+/** The audit trail: the newest entries of each kind and each token. */
 
 import { AgedMap } from "../../base/lib/aged-map.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
-import { auditActions, kindOfAction } from "../../base/lib/audit.ts";
-import type { FieldReader } from "../../base/lib/message-pack.ts";
-import { type ChangedRecords, numberKey, Recorded } from "../common/records.ts";
+import { kindOfAction } from "../../base/lib/audit.ts";
+import type { ChangedRecords } from "../common/records.ts";
+import { isInForce } from "../common/versions.ts";
+import { AuditBlock, SingleAuditEntry, type AuditRecord } from "./audit-records.ts";
 import type { Origin, Sender } from "../common/shared-state.ts";
 import { administrationLimits } from "./commands.ts";
 import type { Action, AuditEntry, AuditQuery } from "./view.ts";
 
-export class AuditRecord extends Recorded {
+interface Kept {
   readonly entry: AuditEntry;
-
-  constructor(entry: AuditEntry) {
-    super();
-    this.entry = entry;
-  }
-
-  /** It comes after `meta`, where older releases end with the right advice. */
-  override get recordKey(): string {
-    return `trail/${numberKey(this.entry.sequence)}`;
-  }
-
-  override recordValue(): readonly unknown[] {
-    const { at, member, by, protocol, address, action, subject, detail, count, firstAt } = this.entry;
-    const fields = [at, member, by, protocol, address, action, subject, detail];
-    return count === 1 ? fields : [...fields, count, firstAt];
-  }
-
-  static read(sequence: number, fields: FieldReader): AuditRecord {
-    const at = fields.integer();
-    return new AuditRecord({
-      sequence,
-      at,
-      member: fields.text(),
-      by: fields.textOrNull(),
-      protocol: fields.text(),
-      address: fields.text(),
-      action: fields.oneOf(auditActions),
-      subject: fields.text(),
-      detail: fields.text(),
-      count: fields.hasMore() ? fields.integer() : 1,
-      firstAt: fields.hasMore() ? fields.integer() : at,
-    });
-  }
+  readonly record: AuditRecord;
+  readonly repeatKey: string | null;
 }
 
 /** By sequence, the oldest first. */
-type Queue = AgedMap<number, AuditRecord>;
+type Queue = AgedMap<number, Kept>;
 
 /** The entries that are bounded together. */
 interface Pool {
@@ -59,54 +29,80 @@ export class AuditTrail {
   readonly #changed: ChangedRecords;
   readonly #pools = new Map<string, Pool>();
   /** The newest entry for each `repeatKeyOf`. */
-  readonly #repeatable = new Map<string, AuditRecord>();
+  readonly #repeatable = new Map<string, Kept>();
   /** The newest entry is never dropped, so this needs no record. */
   #sequence = 0;
+  #newestRecord: AuditRecord | null = null;
 
   constructor(changed: ChangedRecords) {
     this.#changed = changed;
   }
 
-  /** `isByToken`: whether the rule `auditByToken` is in force. */
-  add(sender: Sender, origin: Origin, { action, subject, detail }: Action, isByToken: boolean): AuditEntry {
-    const { at, member, by } = sender;
-    const { protocol, address } = origin;
-    const texts = { action, subject: shortened(subject), detail: shortened(detail) };
-    const fields = { sequence: this.#sequence + 1, at, member, by, protocol, address, ...texts };
-    const earlier = isByToken ? this.#repeatable.get(repeatKeyOf(fields) ?? "") : undefined;
-    if (earlier !== undefined) this.#remove(earlier);
-    const { count = 0, firstAt = at } = earlier?.entry ?? {};
-    const record = new AuditRecord({ ...fields, count: count + 1, firstAt });
-    this.load(record);
+  add(sender: Sender, origin: Origin, action: Action): AuditEntry {
+    const isByToken = isInForce("auditByToken", this.#changed);
+    const entry = {
+      sequence: this.#sequence + 1,
+      at: sender.at,
+      member: sender.member,
+      by: sender.by,
+      protocol: origin.protocol,
+      address: origin.address,
+      action: action.action,
+      subject: shortened(action.subject),
+      detail: shortened(action.detail),
+      count: 1,
+      firstAt: sender.at,
+    };
+    const repeatKey = repeatKeyOf(entry);
+    const earlier = isByToken ? this.#repeatable.get(repeatKey ?? "") : undefined;
+    if (earlier !== undefined) {
+      entry.count += earlier.entry.count;
+      entry.firstAt = earlier.entry.firstAt;
+      this.#remove(earlier);
+    }
+    const record = this.#recordFor(entry);
+    record.entries.push(entry);
     this.#changed.put(record);
-    const crowded = crowdedQueue(this.#poolOf(record.entry), by, isByToken);
+    this.#keep({ entry, record, repeatKey });
+    const crowded = crowdedQueue(this.#poolOf(entry), entry.by, isByToken);
     if (crowded !== null) this.#remove(crowded.oldest()!);
-    return record.entry;
+    return entry;
   }
 
   /** In order of sequence. */
   load(record: AuditRecord): void {
-    const { entry } = record;
+    for (const entry of record.entries) this.#keep({ entry, record, repeatKey: repeatKeyOf(entry) });
+  }
+
+  #recordFor({ sequence }: AuditEntry): AuditRecord {
+    if (!isInForce("blocks", this.#changed)) return new SingleAuditEntry(sequence);
+    const [newest, number] = [this.#newestRecord, AuditBlock.numberOf(sequence)];
+    return newest instanceof AuditBlock && newest.number === number ? newest : new AuditBlock(number);
+  }
+
+  #keep(kept: Kept): void {
+    const { entry, record, repeatKey } = kept;
     const pool = this.#poolOf(entry);
     const queue = pool.byToken.get(entry.by) ?? new AgedMap();
     this.#sequence = entry.sequence;
-    queue.set(entry.sequence, record);
+    this.#newestRecord = record;
+    queue.set(entry.sequence, kept);
     pool.byToken.set(entry.by, queue);
     pool.size += 1;
-    const key = repeatKeyOf(entry);
-    if (key !== null) this.#repeatable.set(key, record);
+    if (repeatKey !== null) this.#repeatable.set(repeatKey, kept);
   }
 
-  #remove(record: AuditRecord): void {
-    const { entry } = record;
+  #remove(kept: Kept): void {
+    const { entry, record, repeatKey } = kept;
     const pool = this.#poolOf(entry);
     const queue = pool.byToken.get(entry.by)!;
     queue.delete(entry.sequence);
     if (queue.size === 0) pool.byToken.delete(entry.by);
     pool.size -= 1;
-    const key = repeatKeyOf(entry) ?? "";
-    if (this.#repeatable.get(key) === record) this.#repeatable.delete(key);
-    this.#changed.remove(record);
+    if (repeatKey !== null && this.#repeatable.get(repeatKey) === kept) this.#repeatable.delete(repeatKey);
+    record.entries.splice(record.entries.indexOf(entry), 1);
+    if (record.entries.length === 0) this.#changed.remove(record);
+    else this.#changed.put(record);
   }
 
   /** The newest first. */
@@ -126,13 +122,7 @@ export class AuditTrail {
 }
 
 /** Equal for repeats. Null for changes of tokens and members, which are rare, and whose order matters. */
-function repeatKeyOf({
-  by,
-  address,
-  action,
-  subject,
-  detail,
-}: Omit<AuditEntry, "count" | "firstAt">): string | null {
+function repeatKeyOf({ by, address, action, subject, detail }: AuditEntry): string | null {
   const kind = kindOfAction[action];
   if (kind === "tokens" || kind === "membership") return null;
   // Without a token, only the address tells clients apart.

@@ -13,14 +13,16 @@
  * | `key-lease/<id>`, `key/<name>` | a lease of keys without its end, and a key |
  * | `owned-key/<name>` | a key, and the token that wrote it |
  * | `lease-block/<n>` | the leases of slots 256n to 256n+255 |
- * | `event/<revision>` | any other visible change, for watches and for the history of its service |
+ * | `event/<revision>` | any other change of a service, for watches and its history. Before version 8, also an event of keys |
+ * | `window/<revision>` | the events of keys from this revision on, up to the next such record |
  * | `history/<namespace>/<service>/<revision>` | a line of history from before version 5 of the commands |
  * | `idempotency/<sequence>` | the result of a write that may be repeated |
  * | `override/<revision>` | the operator's override of an instance that is gone |
  * | `follow-up/...` | a node or a service whose instances have not all inherited its last change yet |
  * | `token/<name>`, `quota/<scope>/<name>` | a stored token without its secret, and a quota |
  * | `tokenless` | the grants of requests without a token |
- * | `trail/<sequence>` | an entry of the audit trail |
+ * | `trailblock/<n>` | the entries 32n to 32n+31 of the audit trail, as far as they are kept |
+ * | `trail/<sequence>` | an entry of the audit trail from before version 8 of the commands |
  */
 
 import { FieldHash } from "./field-hash.ts";

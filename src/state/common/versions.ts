@@ -119,6 +119,8 @@ export const ruleVersions = {
   machinesEnd: 8,
   /** The command `nodeWrites`. */
   nodeWrites: 8,
+  /** Events of keys and entries of the audit trail are stored in blocks. */
+  blocks: 8,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

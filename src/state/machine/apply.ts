@@ -138,14 +138,13 @@ function applyNodeWrites(context: EntryContext, command: NodeWrites): CommandRes
 }
 
 function withAudit<Result extends CommandResult>(context: EntryContext, apply: () => Result): Result {
-  const { state, envelope, events, machine, audited } = context;
+  const { envelope, events, machine, audited } = context;
   const { origin } = envelope;
   const eventsBefore = events.length;
   const result = apply();
   if (origin === undefined || !result.ok) return result;
-  const isByToken = isInForce("auditByToken", state.counters);
   for (const action of actionsOf(context, events.slice(eventsBefore)))
-    audited.push(machine.auditTrail.add(envelope, origin, action, isByToken));
+    audited.push(machine.auditTrail.add(envelope, origin, action));
   return result;
 }
 

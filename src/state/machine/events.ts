@@ -7,11 +7,10 @@
  * them, even after a restart.
  */
 
-import { eventFields } from "./event-codec.ts";
+import { EventBlock, EventInBlock, SingleEvent, type KeptEvent } from "./event-records.ts";
 import type { RegistryEvent } from "./commands.ts";
-import { bytesOfChange } from "../keyspace/keyspace.ts";
-import { bytesOf, ServiceChange } from "../registry/data/service-change.ts";
-import { type ChangedRecords, numberKey, Recorded } from "../common/records.ts";
+import { ServiceChange } from "../registry/data/service-change.ts";
+import type { ChangedRecords } from "../common/records.ts";
 import type { EventsSince } from "./view.ts";
 import { isInForce } from "../common/versions.ts";
 import { labelBytes, overrideBytes } from "../registry/size.ts";
@@ -24,45 +23,15 @@ export const eventLimits = {
   keptMsBefore4: 600_000,
 } as const;
 
-/** An event with a record of its own. It is about keys, or is from before version 5 of the commands. */
-class KeptEvent extends Recorded {
-  readonly event: RegistryEvent;
-  /** Cluster time. */
-  readonly at: number;
-
-  constructor(event: RegistryEvent, at: number) {
-    super();
-    this.event = event;
-    this.at = at;
-  }
-
-  override get recordKey(): string {
-    return `event/${numberKey(this.event.revision)}`;
-  }
-
-  override recordValue(): readonly unknown[] {
-    return [this.at, eventFields(this.event)];
-  }
-
-  /** About how much memory it takes: the same on every member. */
-  get bytes(): number {
-    const { event } = this;
-    if (event.type === "keys") return event.changes.reduce((sum, change) => sum + bytesOfChange(change), 0);
-    return bytesOf(event);
-  }
-
-  leaveWindow(changed: ChangedRecords): void {
-    changed.remove(this);
-  }
-}
-
 export class EventWindow {
   readonly #changed: ChangedRecords;
   /** In order of revision. The places of dropped events at the start are empty. */
-  readonly #events: (KeptEvent | ServiceChange | undefined)[] = [];
+  readonly #events: (KeptEvent | undefined)[] = [];
   #dropped = 0;
   /** The revision of the newest event. */
   #newest = 0;
+  /** Null if it is full. */
+  #newestBlock: EventBlock | null = null;
   #keyBytes = 0;
   #instanceBytes = 0;
   #labelBytes = 0;
@@ -78,9 +47,7 @@ export class EventWindow {
 
   /** `commandVersion`: the one in force. */
   push(event: RegistryEvent | ServiceChange, now: number, commandVersion: number): void {
-    const kept = event instanceof ServiceChange ? event : new KeptEvent(event, now);
-    this.#add(kept);
-    if (kept instanceof KeptEvent) this.#changed.put(kept);
+    this.#add(event instanceof ServiceChange ? event : this.#record(event, now, commandVersion));
     const countsInstances = isInForce("eventsOfAnyAge", { commandVersion });
     const countsLabels = isInForce("labelsCountInEvents", { commandVersion });
     const countsOverrides = isInForce("overridesCount", { commandVersion });
@@ -90,6 +57,17 @@ export class EventWindow {
       (countsLabels ? this.#labelBytes : 0) +
       (countsOverrides ? this.#overrideBytes : 0);
     while (this.size > eventLimits.kept || bytes() > eventLimits.bytes) this.#dropOldest();
+  }
+
+  #record(event: RegistryEvent, now: number, commandVersion: number): KeptEvent {
+    if (!isInForce("blocks", { commandVersion })) {
+      const single = new SingleEvent(event, now);
+      this.#changed.put(single);
+      return single;
+    }
+    const block = this.#newestBlock?.isOpen === true ? this.#newestBlock : new EventBlock();
+    this.#changed.put(block);
+    return block.add(event, now);
   }
 
   /** Before version 4 of the commands: drops up to `limit` events that are too old. */
@@ -143,21 +121,20 @@ export class EventWindow {
   }
 
   /** At load, in order of revision. */
-  load(event: RegistryEvent | ServiceChange, at: number): Recorded {
-    const kept = event instanceof ServiceChange ? event : new KeptEvent(event, at);
+  load(kept: KeptEvent): void {
     if (this.size > 0 && kept.event.revision !== this.#newest + 1)
       throw new Error(`the event of revision ${this.#newest + 1} is missing`);
     this.#add(kept);
-    return kept;
   }
 
-  #add(kept: KeptEvent | ServiceChange): void {
+  #add(kept: KeptEvent): void {
     this.#newest = kept.event.revision;
     this.#events.push(kept);
+    if (kept instanceof EventInBlock) this.#newestBlock = kept.block.isOpen ? kept.block : null;
     this.#count(kept, 1);
   }
 
-  #ofRevision(revision: number): KeptEvent | ServiceChange {
+  #ofRevision(revision: number): KeptEvent {
     return this.#events[this.#events.length - 1 - (this.#newest - revision)]!;
   }
 
@@ -175,7 +152,7 @@ export class EventWindow {
     oldest.leaveWindow(this.#changed);
   }
 
-  #count(kept: KeptEvent | ServiceChange, sign: 1 | -1): void {
+  #count(kept: KeptEvent, sign: 1 | -1): void {
     if (kept.event.type === "keys") this.#keyBytes += sign * kept.bytes;
     else this.#instanceBytes += sign * kept.bytes;
     if (kept.event.type !== "put") return;

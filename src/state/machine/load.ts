@@ -23,13 +23,14 @@ import { Registration } from "../registry/data/registration.ts";
 import type { Service } from "../registry/data/service.ts";
 import type { RegistryEvent } from "./commands.ts";
 import { readEvent } from "./event-codec.ts";
+import { EventBlock, SingleEvent, type KeptEvent } from "./event-records.ts";
 import { Originals } from "./originals.ts";
 import { MachineState } from "./state.ts";
 import { UnknownCommandError } from "./command-codec.ts";
 import { fieldsOf, type StateRecord } from "../common/record-format.ts";
 import type { Recorded } from "../common/records.ts";
 import { commandVersion } from "../common/versions.ts";
-import { AuditRecord } from "../administration/audit-trail.ts";
+import { AuditBlock, SingleAuditEntry } from "../administration/audit-records.ts";
 import { TokenRecord, AnonymousRecord } from "../administration/tokens.ts";
 import { QuotaRecord, readQuota } from "../common/quotas.ts";
 import { Barrier } from "./barrier.ts";
@@ -61,12 +62,21 @@ interface ChangeOfInstance {
   readonly registration: Registration;
 }
 
+interface EventOfBlock {
+  readonly revision: number;
+  readonly kept: KeptEvent;
+}
+
+/** An event that is part of another record. */
+type PartOfRecord = ChangeOfInstance | EventOfBlock;
+
 class Loading {
   readonly state = new MachineState();
   readonly #originals: Originals;
   readonly #changesOfInstances: ChangeOfInstance[] = [];
   /** The same for those that the window of events has dropped: the newest of each service, which its history may have. */
   readonly #olderChanges = new Map<Service, ChangeOfInstance[]>();
+  readonly #eventsOfBlocks: EventOfBlock[] = [];
   readonly #leaseBlocks: StateRecord[] = [];
   /** Services whose own record has not come yet, and the record that named them. */
   readonly #expected = new Map<Service, string>();
@@ -153,11 +163,15 @@ class Loading {
         state.registry.quotas.load(quota);
         return quota;
       }
-      case "trail": {
-        const entry = decode(value, key, (fields) => AuditRecord.read(Number(namespace), fields));
-        state.auditTrail.load(entry);
-        return entry;
+      case "trail":
+      case "trailblock": {
+        const Kind = kind === "trail" ? SingleAuditEntry : AuditBlock;
+        const record = decode(value, key, (fields) => Kind.read(Number(namespace), fields));
+        state.auditTrail.load(record);
+        return record;
       }
+      case "window":
+        return this.#readEventBlock(key, value);
       default:
         throw broken(key, "its kind is unknown; a newer release may have written it");
     }
@@ -180,10 +194,14 @@ class Loading {
     for (const service of empty.sort(byEmptiness)) state.registry.catalog.queueIfEmpty(service);
   }
 
-  /** Merges the changes that have a record of their own with those from the records of instances, by revision. */
+  /** Merges the changes that have a record of their own with those from the records of instances and from blocks, by revision. */
   *#readChangesAndResults(records: Iterable<StateRecord>): Generator<undefined> {
     const { changed } = this.state.registry;
-    const newestFirst = [...this.#changesOfInstances.splice(0), ...[...this.#olderChanges.values()].flat()]
+    const newestFirst = [
+      ...this.#changesOfInstances.splice(0),
+      ...this.#eventsOfBlocks.splice(0),
+      ...[...this.#olderChanges.values()].flat(),
+    ]
       .sort(byRevision)
       .reverse();
     this.#olderChanges.clear();
@@ -191,13 +209,13 @@ class Loading {
       const [kind, number] = key.split("/", 2) as [string, string];
       if (kind > "idempotency") break;
       if (kind === "event") {
-        yield* this.#addChangesOfInstances(newestFirst, Number(number));
+        yield* this.#addParts(newestFirst, Number(number));
         changed.loaded(this.#readEvent(Number(number), bytes), bytes);
       }
       if (kind === "idempotency") changed.loaded(this.#readResult(Number(number), key, bytes), bytes);
       yield;
     }
-    yield* this.#addChangesOfInstances(newestFirst, Infinity);
+    yield* this.#addParts(newestFirst, Infinity);
   }
 
   #readResult(sequence: number, key: string, bytes: Uint8Array): Recorded {
@@ -268,14 +286,37 @@ class Loading {
   }
 
   /** Takes those before this revision from the list. */
-  *#addChangesOfInstances(newestFirst: ChangeOfInstance[], before: number): Generator<undefined> {
+  *#addParts(newestFirst: PartOfRecord[], before: number): Generator<undefined> {
     while (newestFirst.length > 0 && newestFirst.at(-1)!.revision < before) {
-      const { revision, at, line, service, registration } = newestFirst.pop()!;
-      const event = { type: "put", revision, instance: registration.instance } as const;
-      const kept = this.#isInWindow(revision) ? event : null;
-      this.#addChange(new ServiceChange(service, { at, line, event: kept }, registration), service);
+      const part = newestFirst.pop()!;
+      if ("kept" in part) this.state.events.load(part.kept);
+      else this.#addChangeOfInstance(part);
       yield;
     }
+  }
+
+  #addChangeOfInstance({ revision, at, line, service, registration }: ChangeOfInstance): void {
+    const event = { type: "put", revision, instance: registration.instance } as const;
+    const kept = this.#isInWindow(revision) ? event : null;
+    this.#addChange(new ServiceChange(service, { at, line, event: kept }, registration), service);
+  }
+
+  /** Its key comes after those of the counters and the keys. Its first events may have left the window. */
+  #readEventBlock(key: string, value: Uint8Array): Recorded {
+    const block = decode(value, key, (fields) =>
+      EventBlock.read(fields, (event) => this.#originals.event(event)),
+    );
+    for (const kept of block.events) {
+      const { revision } = kept.event;
+      if (this.#isInWindow(revision)) this.#eventsOfBlocks.push({ revision, kept });
+    }
+    return block;
+  }
+
+  #addSingleEvent(event: RegistryEvent, at: number): Recorded {
+    const single = new SingleEvent(this.#originals.event(event), at);
+    this.state.events.load(single);
+    return single;
   }
 
   #readEvent(revision: number, bytes: Uint8Array): Recorded {
@@ -285,7 +326,7 @@ class Loading {
     // Events of keys, and those from before version 5 of the commands, have no line of history.
     const record =
       event !== null && !fields.hasMore()
-        ? this.state.events.load(this.#originals.event(event), at)
+        ? this.#addSingleEvent(event, at)
         : fields.nested("change", (inner) => this.#readChange(at, event, revision, inner));
     fields.end();
     return record;
@@ -311,7 +352,7 @@ class Loading {
   #addChange(change: ServiceChange, service: Service | null): void {
     const { events, registry } = this.state;
     const { revision } = change.line;
-    if (this.#isInWindow(revision)) events.load(change, change.at);
+    if (this.#isInWindow(revision)) events.load(change);
     if (service !== null && revision >= service.firstRevision) registry.histories.add(service, change);
     else change.leaveHistory(registry.changed);
   }
