@@ -68,9 +68,12 @@ export class NacosConnection {
   /** Resolves with null, or with why the request failed. */
   ask(request: Buffer, timeoutMs = 60_000): Promise<string | null> {
     if (this.#isClosed) return Promise.resolve("connection closed");
-    const stream = this.#call("/Request/request", request, endStream);
-    // The response may have arrived while this process was busy.
-    const timer = setTimeout(() => setImmediate(() => this.#settle(stream, "timeout")), timeoutMs);
+    let timer: NodeJS.Timeout | undefined;
+    // This process stands for thousands, and its own delays must not count. So the time runs from when the request has
+    // left, and a response that has arrived is read first.
+    const stream = this.#call("/Request/request", request, endStream, () => {
+      timer = setTimeout(() => setImmediate(() => this.#settle(stream, "timeout")), timeoutMs).unref();
+    });
     return new Promise((resolve) =>
       this.#asked.set(stream, (failure) => {
         clearTimeout(timer);
@@ -85,11 +88,12 @@ export class NacosConnection {
     for (const stream of this.#asked.keys()) this.#settle(stream, "connection closed");
   }
 
-  #call(path: string, message: Buffer, flags: number): number {
+  #call(path: string, message: Buffer, flags: number, sent?: () => void): number {
     const stream = this.#nextStream;
     this.#nextStream += 2;
     this.#socket.write(
       Buffer.concat([callHeaders(stream, path), frame(frameTypes.data, flags, stream, message)]),
+      sent,
     );
     return stream;
   }

@@ -1,6 +1,7 @@
 // Many subscribers at the leader, which is then killed: how long until all of them are current at the other members.
 // Each service gets a new instance just after the kill. A subscriber is current when it has a list with that instance.
 
+import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Registry } from "../../../../src/client/registry.ts";
 import { waitFor } from "../../../../test/support/wait-for.ts";
@@ -41,11 +42,11 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
   try {
     const services = Math.ceil(count / perService);
     const providers = Array.from({ length: count }, (_, i) => ({
-      service: `service${i % services}`,
+      service: `service${Math.floor(i / perService)}`,
       host: `10.0.${i >> 8}.${i & 255}`,
     }));
     const hosts = Map.groupBy(providers, ({ service }) => service);
-    const followed = (i: number): string => providers[(i + 1) % count]!.service;
+    const followed = (i: number): string => `service${i % services}`;
     const wrongLists = (...more: string[]): number =>
       subscribers.filter((one, i) => {
         const wanted = [...hosts.get(followed(i))!.map(({ host }) => host), ...more];
@@ -79,12 +80,12 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
     const before = { members: cpuMsOf(pids), own: cpuMsOf([process.pid]) };
     const killedMs = performance.now();
     killedAt = ports[victim]!;
-    const killed = cluster.members[victim]!.kill();
+    await cluster.members[victim]!.kill();
     await register(
       registry,
       [...hosts.keys()].map((service) => ({ service, host: newHost })),
     );
-    await killed;
+    const changedMs = performance.now() - killedMs;
     const isBack = (one: Subscriber): boolean => one.currentAtMs !== null && one.isProviding;
     // The checks below report a timeout.
     await waitFor(() => subscribers.every(isBack), {
@@ -96,6 +97,7 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
     const cpu = { members: cpuMsOf(pids) - before.members, own: cpuMsOf([process.pid]) - before.own };
     const times = new Latencies();
     for (const { currentAtMs } of subscribers) times.add((currentAtMs ?? Infinity) - killedMs);
+    print("new instances registered", `after ${inSeconds(changedMs)}`);
     const [half, all] = [times.percentile(0.5), times.percentile(1)];
     print(
       "current again",
@@ -128,7 +130,7 @@ async function register(
     const operations = all
       .slice(from, from + 1_000)
       .map((one) => ({ op: "register", ...one, id: one.host, port: 80, ttlMs: 3_600_000 }));
-    await registry.call({ method: "POST", path: "/v1/batch", body: { operations } });
+    await registry.call({ method: "POST", path: "/v1/batch", body: { operations }, idempotencyKey: randomUUID(), timeoutMs: 60_000, attemptTimeoutMs: 30_000 });
   }
 }
 
