@@ -4,6 +4,7 @@ import { parseArgs } from "node:util";
 import { baseline } from "./baseline.ts";
 import { checks } from "./checks.ts";
 import { installDelay, snapshotDelay } from "./event-loop-lag.ts";
+import { killedProvider } from "./killed-provider/killed-provider.ts";
 import { links } from "./links.ts";
 import { nacos } from "./nacos.ts";
 import { overload } from "./overload.ts";
@@ -44,6 +45,8 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
                  --count INSTANCES (10000)  --requests consul,rollcall  --seconds N (10)
   nacos        many clients of Nacos at one member: its memory and processor time
                  --clients N (10000)  --seconds N (20)  --protocol bare-grpc (as above)
+  killed-provider  how long a killed provider stays at its consumers, in each protocol. It takes three minutes
+                 --rounds N (5, providers that are killed)
   reconnect    how long many subscribers need to be current again after their member, the leader, is killed
                  --clients N (10000)  --requests nacos,native,xds
                  --seconds N (40, from the kill until the check of Nacos' instances, whose leases last 30 s)
@@ -75,6 +78,7 @@ const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> 
   turns,
   links,
   nacos,
+  "killed-provider": killedProvider,
   reconnect,
   overload,
   watchers,

@@ -39,7 +39,8 @@ export interface Client {
 
 const host = "10.0.0.1";
 
-export const clients: Readonly<Record<string, (ports: Ports) => Client | Promise<Client>>> = {
+/** `ttlMs` is for the protocols whose clients choose a TTL or a session timeout: native, etcd and zookeeper. */
+export const clients: Readonly<Record<string, (ports: Ports, ttlMs?: number) => Client | Promise<Client>>> = {
   native: nativeClient,
   "consul-agent": ({ consul }) => {
     const ask = http(consul, "/v1");
@@ -143,11 +144,10 @@ export const clients: Readonly<Record<string, (ports: Ports) => Client | Promise
   },
 };
 
-export function nativeClient(ports: Ports): Required<Omit<Client, "close">> {
+export function nativeClient(ports: Ports, ttlMs = 3_600_000): Required<Omit<Client, "close">> {
   const ask = http(ports.http, "/v1/services");
   return {
-    register: ({ service, id, port }) =>
-      ask("PUT", `/${service}/instances/${id}`, { host, port, ttlMs: 3_600_000 }),
+    register: ({ service, id, port }) => ask("PUT", `/${service}/instances/${id}`, { host, port, ttlMs }),
     renew: ({ service, id }) => ask("POST", `/${service}/instances/${id}/renew`),
     discover: ({ service }) => ask("GET", `/${service}/instances`),
     remove: ({ service, id }) => ask("DELETE", `/${service}/instances/${id}`),
@@ -168,11 +168,14 @@ export async function putKeys({ etcd }: Ports, from: number, to: number): Promis
 }
 
 /** As rpcx does: each key announces an instance. */
-async function etcdClient({ etcd }: Ports): Promise<Client> {
+async function etcdClient({ etcd }: Ports, ttlMs = 3_600_000): Promise<Client> {
   const session = connect(`http://127.0.0.1:${etcd}`);
   const ask = (method: string, request: Uint8Array): Promise<Uint8Array> =>
     call(session, `/etcdserverpb.${method}`, request);
-  const granted = await ask("Lease/LeaseGrant", etcdMessages.leaseGrantRequest.encode({ ttl: 3_600 }));
+  const granted = await ask(
+    "Lease/LeaseGrant",
+    etcdMessages.leaseGrantRequest.encode({ ttl: ttlMs / 1_000 }),
+  );
   const { id: lease } = etcdMessages.leaseGrantResponse.decode(granted);
   const keyOf = ({ service, port }: Provider): Buffer =>
     Buffer.from(`rpcx_path/${service}/tcp@${host}:${port}`);
@@ -192,8 +195,8 @@ async function etcdClient({ etcd }: Ports): Promise<Client> {
   };
 }
 
-async function zooKeeperClient({ zookeeper }: Ports): Promise<Client> {
-  const client = await new ZooKeeperClient(zookeeper).start(40_000);
+async function zooKeeperClient({ zookeeper }: Ports, ttlMs = 40_000): Promise<Client> {
+  const client = await new ZooKeeperClient(zookeeper).start(ttlMs);
   const parents = new Set<string>();
   const pathOf = ({ service, port }: Provider): string => `/rpcx_path/${service}/tcp@${host}:${port}`;
   return {
@@ -238,7 +241,7 @@ function nacosClient({ nacos }: Ports): Client {
   };
 }
 
-function http(port: number, root: string) {
+export function http(port: number, root: string) {
   return async (method: string, path: string, body: object | null = null, headers = {}): Promise<string> => {
     const init = { method, headers, ...(body !== null && { body: JSON.stringify(body) }) };
     const response = await fetch(`http://127.0.0.1:${port}${root}${path}`, init);
@@ -248,7 +251,7 @@ function http(port: number, root: string) {
   };
 }
 
-function open(session: ClientHttp2Session, path: string): ClientHttp2Stream {
+export function open(session: ClientHttp2Session, path: string): ClientHttp2Stream {
   const headers = { ":method": "POST", ":path": path, "content-type": "application/grpc", te: "trailers" };
   return session.request(headers).on("error", () => {});
 }

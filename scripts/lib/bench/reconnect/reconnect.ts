@@ -68,6 +68,10 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
         const subscriber = kind.create({ members, followed: followed(i), ...providers[i]!, failed });
         subscribers.push(subscriber);
         await subscriber.start();
+        if (subscriber.moves > 0)
+          throw new Error(
+            `The member is overloaded by ${i} clients before the kill. Use fewer --clients, or an idle machine.`,
+          );
       }
     };
     await Promise.all(Array.from({ length: connecting }, connectSome));
@@ -130,7 +134,14 @@ async function register(
     const operations = all
       .slice(from, from + 1_000)
       .map((one) => ({ op: "register", ...one, id: one.host, port: 80, ttlMs: 3_600_000 }));
-    await registry.call({ method: "POST", path: "/v1/batch", body: { operations }, idempotencyKey: randomUUID(), timeoutMs: 60_000, attemptTimeoutMs: 30_000 });
+    await registry.call({
+      method: "POST",
+      path: "/v1/batch",
+      body: { operations },
+      idempotencyKey: randomUUID(),
+      timeoutMs: 60_000,
+      attemptTimeoutMs: 30_000,
+    });
   }
 }
 

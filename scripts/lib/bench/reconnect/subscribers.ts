@@ -27,9 +27,9 @@ export abstract class Subscriber {
   currentAtMs: number | null = null;
   /** False while it has yet to register its instance on its present connection. */
   isProviding = true;
-  protected readonly plan: Plan;
   /** Counts the connections after the first. */
-  protected moves = 0;
+  moves = 0;
+  protected readonly plan: Plan;
   /** What it has received about its service, as text. */
   protected list = "";
 
