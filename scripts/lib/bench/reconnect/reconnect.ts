@@ -68,7 +68,7 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
         const subscriber = kind.create({ members, followed: followed(i), ...providers[i]!, failed });
         subscribers.push(subscriber);
         await subscriber.start();
-        if (subscriber.moves > 0)
+        if (i % connecting === 0 && subscribers.some(({ moves }) => moves > 0))
           throw new Error(
             `The member is overloaded by ${i} clients before the kill. Use fewer --clients, or an idle machine.`,
           );

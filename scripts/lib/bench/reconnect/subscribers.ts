@@ -70,6 +70,8 @@ class NacosSubscriber extends Subscriber {
   override isProviding = false;
   #connection: NacosConnection | null = null;
   #isSubscribed = false;
+  /** The first connection is not what is measured, so it may take longer. */
+  #hasStarted = false;
   #isClosed = false;
   #activeAtMs = 0;
   #listTime = 0;
@@ -77,6 +79,7 @@ class NacosSubscriber extends Subscriber {
   async start(): Promise<void> {
     await this.#connect();
     await this.#redo();
+    this.#hasStarted = true;
     void this.#repeat(java.redoEveryMs, () => this.#redo());
     void this.#repeat(checkEveryMs, () => this.#checkHealth());
   }
@@ -140,7 +143,7 @@ class NacosSubscriber extends Subscriber {
 
   async #ask(connection: NacosConnection, what: string, request: Buffer): Promise<boolean> {
     const { member } = this;
-    const failure = await connection.ask(request, java.timeoutMs);
+    const failure = await connection.ask(request, this.#hasStarted ? java.timeoutMs : undefined);
     if (failure === null) this.#activeAtMs = performance.now();
     else this.plan.failed(`${what} (${failure})`, member);
     return failure === null;
