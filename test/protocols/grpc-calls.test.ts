@@ -1,6 +1,9 @@
 // The life of a call at a gRPC port, with etcd's methods as the example.
 
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { performServerHandshake } from "node:http2";
+import { connect, type Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
 import { putRequest, putResponse } from "../../src/protocols/etcd/messages.ts";
@@ -84,4 +87,19 @@ test("the pinned Node keeps the streams of a connection where ended-calls.ts loo
   const session = performServerHandshake(new PassThrough()).on("error", () => {});
   expect(stateOf(session)?.streams.size).toBe(0);
   session.destroy();
+});
+
+test("a client that has given up before its connection is accepted costs no HTTP/2 session", async () => {
+  const { server } = await serve();
+  const sessions: string[] = [];
+  const serveHttp2 = (socket: Socket): void =>
+    void socket.once("data", (bytes: Buffer) => (sessions.push(bytes.toString()), socket.destroy())).resume();
+  const protocol = { serve: serveHttp2, serveHttp2, stop: () => {} };
+  const port = await server.openProtocol({ host: "127.0.0.1", port: 0 }, () => protocol);
+  // This process accepts nothing until the client has ended.
+  execFileSync("bash", ["-c", `printf 'PRI gone' >/dev/tcp/127.0.0.1/${port}`]);
+  const waiting = connect(port, "127.0.0.1").resume();
+  waiting.write("PRI waiting");
+  await once(waiting, "close");
+  expect(sessions).toEqual(["PRI waiting"]);
 });

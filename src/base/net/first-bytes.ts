@@ -4,6 +4,7 @@
  */
 
 import type { Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 
 /**
  * Resolves with what has arrived, as soon as `isEnough` accepts it. `isEnough` must accept some bounded length. If the
@@ -37,6 +38,26 @@ export function firstBytes(
     socket.on("error", ignore);
     socket.on("readable", read).on("end", giveUp).on("close", closed);
   });
+}
+
+/**
+ * Resolves with whether the client has already closed its side, and then destroys the socket. Otherwise the bytes
+ * stay in the socket. Node reads the end of a connection one turn of the event loop after its last bytes.
+ */
+export async function hasGivenUp(socket: Socket): Promise<boolean> {
+  const chunks: Buffer[] = [];
+  const read = (): void => {
+    for (let chunk: Buffer | null; (chunk = socket.read() as Buffer | null) !== null;) chunks.push(chunk);
+  };
+  socket.on("readable", read);
+  read();
+  await nextTurn();
+  await nextTurn();
+  socket.off("readable", read);
+  if (socket.readableEnded) socket.destroy();
+  if (socket.destroyed) return true;
+  socket.unshift(Buffer.concat(chunks));
+  return false;
 }
 
 /** A TLS connection begins with a handshake record (RFC 8446, 5.1). HTTP and ZooKeeper never begin with this byte. */

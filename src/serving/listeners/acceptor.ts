@@ -12,7 +12,7 @@ import type { HostAndPort } from "../../base/lib/host-and-port.ts";
 import type { TlsCredentials, TlsMode } from "../../base/lib/tls-credentials.ts";
 import { copyClientAddress, type TrustedProxies } from "../../base/net/client-address.ts";
 import { endpointsOf, type Connections } from "../../base/net/connections.ts";
-import { beginsWithTls, firstBytes } from "../../base/net/first-bytes.ts";
+import { beginsWithTls, firstBytes, hasGivenUp } from "../../base/net/first-bytes.ts";
 import { remoteIp } from "../../base/net/ip-address.ts";
 import { endWith } from "../../base/net/slow-reader.ts";
 import { listenAtOnePort } from "./http/connections/listeners.ts";
@@ -114,13 +114,18 @@ export class Acceptor {
     if (isProxy) await proxies.readHeader(socket, timeoutMs);
     const begin = await firstBytes(socket, timeoutMs, isEnoughToChoose);
     if (begin === null || socket.destroyed) return;
-    if (this.#tls !== null && beginsWithTls(begin)) return void this.#tls.emit("connection", socket);
+    const isTls = this.#tls !== null && beginsWithTls(begin);
+    const isHttp2 = begin.toString("latin1", 0, preface.length) === preface;
+    // When thousands connect at once, many give up while they wait in the kernel, and try again. If each of these cost a
+    // handshake, the member would never reach a client that still waits. Only HTTP/1.1 clients may close their side early.
+    if ((isTls || isHttp2) && (await hasGivenUp(socket))) return;
+    if (isTls) return void this.#tls.emit("connection", socket);
     if (mode === "tls") {
       const refusal = this.#protocol.refusalOfPlain?.(begin) ?? null;
       return refusal === null ? void socket.destroy() : endWith(socket, refusal);
     }
     this.#opening.delete(endpoints);
-    this.#handOn(socket, begin.toString("latin1", 0, preface.length) === preface);
+    this.#handOn(socket, isHttp2);
   }
 
   #secured(socket: TLSSocket): void {
