@@ -175,7 +175,7 @@ export interface Core {
   readonly fileTokens: readonly AccessToken[];
   /** The rights of every token, and the anonymous ones. */
   allRights(): Iterable<Rights>;
-  /** The length of a pause of this process that has just ended. 0 if there was none. */
+  /** The length of a pause of this process, or of a long turn of its event loop, that has just ended. */
   readonly recentPauseMs: number;
   /** What the member's operator should know. Empty until the member runs. */
   checks(): readonly ReadinessCheck[];

@@ -45,6 +45,7 @@ export const policies = {
   inspectMember: { right: "read", scope: "nothing", priority: "high", shows: "nothing" },
   readCluster: { right: "read", scope: "cluster", priority: "list", shows: "data" },
   discover: { right: "read", scope: "services", priority: "read", shows: "instances" },
+  keepSubscription: { right: "read", scope: "services", priority: "high", shows: "instances" },
   readService: { right: "read", scope: "services", priority: "read", shows: "data" },
   listServices: { right: "read", scope: "services", priority: "list", shows: "data" },
   writeInstance: { right: "write", scope: "services", priority: "registration", shows: "nothing" },

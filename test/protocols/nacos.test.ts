@@ -4,8 +4,11 @@ import { createHash } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { Writable } from "node:stream";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { gunzipSync } from "node:zlib";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { defaultAdmissionLimits } from "../../src/serving/overload/admission.ts";
+import { pressureMax } from "../../src/serving/overload/pressure.ts";
 import { placeOf } from "../../src/protocols/nacos/names.ts";
 import { Client, leaseMs } from "../../src/protocols/nacos/client.ts";
 import { declarationOf } from "../../src/protocols/nacos/instances.ts";
@@ -160,6 +163,8 @@ const experiences: readonly (readonly [string, boolean, (scene: Scene) => Promis
   ["a refusal of the request itself", false, ({ ask }) => ask("too_large")],
   ["a short pause of the member", false, async ({ pause }) => pause(1_000)],
   ["a long pause of the member", true, async ({ pause }) => pause(3_000)],
+  ["a long turn that serves many other clients", true, async ({ work }) => work(3_000)],
+  ["a long turn long ago", false, async ({ work, pass }) => (work(3_000), pass(4_000))],
   ["a long pause long ago", false, async ({ pause, pass }) => (pause(3_000), pass(4_000))],
   ["a refusal long ago", false, ({ ask, pass }) => ask("no_leader").then(() => pass(4_000))],
 ];
@@ -168,7 +173,9 @@ interface Scene {
   readonly ask: (refusal?: ErrorCode) => Promise<unknown>;
   /** Resolves with how to let the response come. */
   readonly wait: (ms: number) => Promise<() => Promise<unknown>>;
-  readonly pass: (ms: number) => void;
+  readonly pass: (ms: number) => Promise<void>;
+  /** Time passes within one turn of the event loop. */
+  readonly work: (ms: number) => void;
   readonly pause: (ms: number) => void;
 }
 
@@ -185,8 +192,11 @@ test.each(experiences)(
       nowMs += ms;
       eventLoop.check();
     };
-    const pass = (ms: number): void => {
+    const work = (ms: number): void => {
       for (let passedMs = 0; passedMs < ms; passedMs += 100) pause(100);
+    };
+    const pass = async (ms: number): Promise<void> => {
+      for (let passedMs = 0; passedMs < ms; passedMs += 100) await nextTurn(pause(100));
     };
     await experience({
       ask(refusal) {
@@ -197,10 +207,11 @@ test.each(experiences)(
         member.held = [];
         const response = again();
         await until(() => member.held?.length === 1);
-        pass(ms);
+        await pass(ms);
         return () => (member.release(), response);
       },
       pass,
+      work,
       pause,
     });
     client.kill();
@@ -211,6 +222,18 @@ test.each(experiences)(
     expect(member.registry.instanceCount).toBe(stays ? 2 : 1);
   },
 );
+
+test("a member that refuses queries under overload still takes the subscription of a client that reconnects", async () => {
+  const admissionLimits = { ...defaultAdmissionLimits, servedAnyway: 0 };
+  const { connect, member, core } = await serveNacos({ admissionLimits });
+  member.writeWait = Number.POSITIVE_INFINITY;
+  await until(() => core.overload.pressure.level === pressureMax);
+  const client = connect();
+  await register(client, instance(8081));
+  expect(await client.ask("ServiceQueryRequest", web)).toMatchObject(["ErrorResponse", { errorCode: 503 }]);
+  const [type, fields] = await subscribe(client);
+  expect([type, portsOf(fields)]).toEqual(["SubscribeServiceResponse", [8081]]);
+});
 
 test("a batch replaces all instances that the client had in the service", async () => {
   const { connect } = await serveNacos();

@@ -11,11 +11,19 @@ const pauseMs = 500;
 /** For this long after a pause, a request may be from before it, milliseconds. */
 const recentMs = 2_000;
 
+/** A probe this late may have come in the middle of a long turn of the event loop, milliseconds. */
+const busyMs = 30;
+
 export class RecentPause {
   #lastMs = 0;
   #isRecentUntilMs = 0;
-  readonly stop = eventLoop.onLag(pauseMs, ({ lagMs }) => {
+  /** When the turns began that are being timed. */
+  #turnsSinceMs: number | null = null;
+  #longTurns = { ms: 0, untilMs: 0 };
+  readonly stop = eventLoop.onLag(busyMs, ({ lagMs }) => {
     const nowMs = performance.now();
+    if (this.#turnsSinceMs === null) this.#timeTurns(nowMs);
+    if (lagMs < pauseMs) return;
     this.#lastMs = lagMs + (nowMs < this.#isRecentUntilMs ? this.#lastMs : 0);
     this.#isRecentUntilMs = nowMs + recentMs;
   });
@@ -26,8 +34,27 @@ export class RecentPause {
     return performance.now() < this.#isRecentUntilMs;
   }
 
-  /** Pauses that follow each other closely count as one. 0 if no pause is recent. */
+  /**
+   * How long a request may have waited unseen. Pauses that follow each other closely count as one. Long turns of the
+   * event loop count too: among thousands of short requests no probe is very late, but each request waits for all others.
+   */
   get lengthMs(): number {
-    return this.isRecent ? this.#lastMs : 0;
+    const pausedMs = this.isRecent ? this.#lastMs : 0;
+    const nowMs = performance.now();
+    const { ms, untilMs } = this.#longTurns;
+    return Math.max(pausedMs, nowMs - (this.#turnsSinceMs ?? nowMs), nowMs < untilMs ? ms : 0);
+  }
+
+  /** A request is read in one turn, and its response is complete in the next. */
+  #timeTurns(sinceMs: number): void {
+    this.#turnsSinceMs = sinceMs;
+    const end = (): void => {
+      const nowMs = performance.now();
+      const { ms, untilMs } = this.#longTurns;
+      this.#turnsSinceMs = null;
+      if (nowMs - sinceMs > ms || nowMs >= untilMs)
+        this.#longTurns = { ms: nowMs - sinceMs, untilMs: nowMs + recentMs };
+    };
+    setImmediate(() => setImmediate(end));
   }
 }

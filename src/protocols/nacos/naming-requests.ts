@@ -77,7 +77,8 @@ export const namingRequests: readonly (readonly [name: string, type: RequestType
   [
     "SubscribeServiceRequest",
     requestType(
-      policies.discover,
+      // Clients subscribe again after a reconnect, when the member is busiest. Go's gives up after three refusals.
+      policies.keepSubscription,
       z.object({ ...service, subscribe: flag, clusters: text }),
       async (context, { subscribe, clusters, ...given }) => {
         const wanted = { ...placeIn(context, "read", given), clusters, healthyOnly: false };
