@@ -17,8 +17,7 @@ import {
   type Question,
   type Survey,
   nothingRemains,
-  remainsOf,
-  troublesOf,
+  obstaclesOf,
   type Link,
   type Sample,
 } from "../api/diagnosis/links.ts";
@@ -69,7 +68,7 @@ export async function ask<Asked extends Question>(
 /** It reads the whole old registry, so it is asked only when the link knows of nothing else that is left. */
 async function surveyOf(api: Api, link: Link): Promise<Survey | null> {
   const left = link.report?.left;
-  if (!left || troublesOf(link, Date.now()).length + remainsOf(link).length > 0) return null;
+  if (!left || obstaclesOf(link, Date.now()).length > 0) return null;
   const answer = await ask(api, link, "survey");
   return typeof answer === "string" ? { left, unknown: [answer] } : answer;
 }
@@ -110,8 +109,7 @@ export async function showLink({ api, style, printDone }: Context, name: string)
   const link = await existingLink(api, name);
   const { url, state, standbys, report } = link;
   const survey = await surveyOf(api, link);
-  const open =
-    survey === null ? [...troublesOf(link, Date.now()), ...remainsOf(link)] : remainsInSurvey(survey);
+  const open = survey === null ? obstaclesOf(link, Date.now()) : remainsInSurvey(survey);
   const table = <Row>({ total, items: rows }: Sample<Row>, ...columns: Column<Row>[]): string => {
     const more = total > rows.length ? `\nAnd ${total - rows.length} more.` : "";
     return total === 0 ? "" : asText({ rows, columns, json: null }, { ...style, format: "table" }) + more;

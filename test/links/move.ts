@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
 import { instancesPath } from "../../src/client/paths.ts";
 import type { ServiceList } from "../../src/client/types.ts";
-import { linkOf, remainsOf, troublesOf, type Link } from "../../src/api/diagnosis/links.ts";
+import { linkOf, obstaclesOf, type Link } from "../../src/api/diagnosis/links.ts";
 import { linksNamespace } from "../../src/base/lib/link-marks.ts";
 import { tokenFlags, type Tokens } from "../compatibility/clients.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
@@ -65,7 +65,7 @@ export async function startRollcall(protocol?: ProtocolName, tokens?: Tokens): P
       const path = `${instancesPath(linksNamespace, name)}?status=any`;
       const link = linkOf(name, (await cluster.request<ServiceList>(member, "GET", path)).body.instances);
       if (link === null) throw new Error(`there is no link ${name}`);
-      return { ...link, open: [...troublesOf(link, Date.now()), ...remainsOf(link)] };
+      return { ...link, open: obstaclesOf(link, Date.now()) };
     },
 
     async restartEmpty() {

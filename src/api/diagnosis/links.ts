@@ -160,8 +160,13 @@ export function troublesOf({ state, report }: Link, nowMs: number): readonly str
   ];
 }
 
+/** Why the old registry cannot be switched off, as far as the link knows without a survey. */
+export function obstaclesOf(link: Link, nowMs: number): readonly string[] {
+  return [...troublesOf(link, nowMs), ...remainsOf(link)];
+}
+
 /** What still depends on the old registry, as far as the link follows it, in sentences. */
-export function remainsOf({ name, report }: Link): readonly string[] {
+function remainsOf({ name, report }: Link): readonly string[] {
   if (report?.left == null) return [];
   const sum = (field: "held" | "skipped", way: string): number =>
     report.flows.filter((flow) => flow.name.endsWith(way)).reduce((total, flow) => total + flow[field], 0);
@@ -188,7 +193,7 @@ function remainsInWords({ providers, services, leased, readers, uncopied }: Rema
   ].filter((sentence) => sentence !== false);
 }
 
-/** The old registry can be switched off when this, `troublesOf` and `remainsOf` are empty. */
+/** The old registry can be switched off when this and `obstaclesOf` are empty. */
 export function remainsInSurvey({ left, unknown }: Survey): readonly string[] {
   return [...remainsInWords(left), ...unknown.map((what) => `Not known: ${what}`)];
 }

@@ -1,7 +1,7 @@
 /** The links to other registries and regions, and what is left at an old registry: `rollcall link status`. */
 
 import type { Json } from "../../api/types.ts";
-import { linkOf, remainsOf, troublesOf, type Link, type Sample } from "../../api/diagnosis/links.ts";
+import { linkOf, obstaclesOf, type Link, type Sample } from "../../api/diagnosis/links.ts";
 import { linksNamespace } from "../../base/lib/link-marks.ts";
 import type { App } from "../app.ts";
 import { Mark } from "../marks.tsx";
@@ -59,7 +59,7 @@ function LinkSection({ name }: { readonly name: string }) {
   const link = response && linkOf(name, response.instances);
   if (link === null) return null;
   const { url, state, standbys, report } = link;
-  const open = [...troublesOf(link, Date.now()), ...remainsOf(link)];
+  const open = obstaclesOf(link, Date.now());
   return (
     <section class="link-status" aria-label={`Link ${name}`}>
       <h2>{name}</h2>

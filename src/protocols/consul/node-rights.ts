@@ -13,7 +13,6 @@ import type { Caller } from "../../serving/contract.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import { allServices, serviceResource, type Rights } from "../../serving/rights.ts";
 import { isInForce } from "../../state/common/versions.ts";
-
 import { isProbe, reaches, type CheckDefinition, type Reach } from "../../state/registry/checks.ts";
 import { nodesPlace } from "../../state/registry/model.ts";
 import type { ConsulCall } from "./call.ts";
@@ -49,11 +48,15 @@ export function mustOwnCheck(call: ConsulCall, node: string, { id, reach }: Chec
       "forbidden",
       `The check ${preview(id)} of the node ${preview(node)} is for services that this token may not write. To add a check of your own, use another id.`,
     );
-  for (const instance of isMonitor(caller.rights) && reaches(reach, anyService) ? [] : othersOn(call, node))
+  if (isMonitor(caller.rights) && reachesAll(reach)) return;
+  for (const instance of othersOn(call, node))
     if (reaches(reach, instance)) caller.must("write", serviceResource(instance));
 }
 
-const anyService = { namespace: "", service: "" };
+/** Only a grant on all services covers an empty name. */
+function reachesAll(reach: Reach): boolean {
+  return reaches(reach, { namespace: "", service: "" });
+}
 
 function overlap(left: Reach, right: Reach): boolean {
   const asGrant = (names: Reach[number]): Grant => ({ right: "write", on: "services", ...names });

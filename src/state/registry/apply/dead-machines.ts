@@ -28,7 +28,8 @@ function silentChecks({ instance, checkDeadlines }: Registration, now: number, f
 export function noteArrival(context: Context, command: Register): void {
   const { state } = context;
   if (!isInForce("machinesEnd", state.counters) || isNode(command)) return;
-  const node = nodeOf({ ...command, node: command.monitoring?.node ?? null });
+  const { namespace, service, id, declared } = command;
+  const node = nodeOf({ namespace, service, id, declared, node: command.monitoring?.node ?? null });
   const record = state.nodeRecord(node);
   if (record !== null) abandonChecks(context, record);
 
