@@ -145,6 +145,8 @@ test("the built program serves an instance in every protocol", async () => {
     ["api", "/discovery/fetchs?appid=web", "10.1.2.3"],
     ["api", "/http_sd", "10.1.2.3"],
     ["api", "/text/web", "10.1.2.3"],
+    // An empty ZIP.
+    ["api", "/v1/configurations/export", "PK\u0005\u0006"],
     ["api", "/metrics", "process_cpu_seconds_total"],
     ["api", "/openapi.json", "/v1/services/{service}/instances"],
     ["consul", '/v1/health/service/web?filter=Service.Service matches "^we[a-z]"', "10.1.2.3"],

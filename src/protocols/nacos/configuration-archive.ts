@@ -23,9 +23,6 @@ import { filesInZip, unzip, zippedFilesMax, zipTexts, type ZippedFile } from "./
 const metadataFile = ".metadata.yml";
 const oldMetadataFile = ".meta.yml";
 
-/** The limit of an upload, as in Nacos. */
-export const archiveBytesMax = 10 * 1024 * 1024;
-
 /** Enough for 10,000 configurations with long descriptions. */
 const metadataBytesMax = 16 * 1024 * 1024;
 

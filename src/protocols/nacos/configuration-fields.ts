@@ -13,6 +13,9 @@ import { optionalText as text } from "./payload.ts";
 /** How many configurations a client can listen to with one request. */
 export const listenedMax = 10_000;
 
+/** The limit of an upload, as in Nacos. */
+export const archiveBytesMax = 10 * 1024 * 1024;
+
 const rule = "must have 1 to 512 printable characters";
 
 export const givenName = z.object({

@@ -15,8 +15,7 @@ import { integerParameter } from "../../serving/listeners/http/parameters.ts";
 import type { KeyspaceView } from "../../state/keyspace/view.ts";
 import { name, oneOf, serviceName, strict, text } from "../../serving/input/schema-parts.ts";
 import { policies } from "../../serving/policy.ts";
-import { archiveBytesMax, exportArchive, readArchive } from "./configuration-archive.ts";
-import { readPublication } from "./configuration-fields.ts";
+import { archiveBytesMax, readPublication } from "./configuration-fields.ts";
 import * as configurations from "./configurations.ts";
 
 const path = "/v1/configurations/{group}/{dataId}";
@@ -31,6 +30,9 @@ const md5 = text(32, 0).default("");
 
 /** The largest configuration has 1.5 MiB, and JSON escapes make it longer. */
 const bodyBytesMax = 4 * 1024 * 1024;
+
+/** Loaded on first use, because its YAML and ZIP libraries are large. */
+const archives = () => import("./configuration-archive.ts");
 
 const zipBody: BodyRule<Buffer> = {
   schema: z.unknown(),
@@ -85,6 +87,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     query: { ...query, search },
     responses: [{ status: 200, description: "The ZIP.", schema: null, mediaTypes: ["application/zip"] }],
     handle: async ({ caller, query: { namespace = caller.namespace, search } }) => {
+      const { exportArchive } = await archives();
       const listed = await configurations.listConfigurations(caller, namespace, matching(search));
       return exportArchive(caller, listed, "current");
     },
@@ -105,6 +108,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     ],
     handle: async (call) => {
       const { namespace = call.caller.namespace, ifPresent } = call.query;
+      const { readArchive } = await archives();
       const { configurations: given, unrecognized } = await readArchive(call.caller, call.body, namespace);
       if (ifPresent === "abort") {
         await call.caller.read({ consistency: "linearizable", waitMs: call.options.timeoutMs });

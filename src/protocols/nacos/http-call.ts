@@ -10,7 +10,7 @@ import { problemKinds } from "../../serving/listeners/http/problem.ts";
 import { serviceResource } from "../../serving/rights.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { longJson } from "../../serving/listeners/http/long-response.ts";
-import { archiveBytesMax } from "./configuration-archive.ts";
+import { archiveBytesMax } from "./configuration-fields.ts";
 import { placeOf, registryPlace, type Place } from "./names.ts";
 import { Parameters } from "./parameters.ts";
 
