@@ -692,6 +692,10 @@ export const keyWithValue = listedKey
   .extend({ value: z.string().optional(), valueBase64: z.string().optional() })
   .meta({ id: "Key" });
 export const keyPage = z
-  .strictObject({ keys: z.array(listedKey), next: z.string().optional() })
+  .strictObject({
+    keys: z.array(listedKey),
+    folders: z.array(z.string()).optional().describe("With `folders=true`: the prefixes of the next level."),
+    next: z.string().optional(),
+  })
   .meta({ id: "Keys" });
 export const keyChanged = z.strictObject({ revision: z.int() }).meta({ id: "KeyChanged" });

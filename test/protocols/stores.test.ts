@@ -30,15 +30,16 @@ async function setUp() {
         ask("PUT", keyPath(store, key), body),
       get: (store: KeyStoreName, key: string) => ask("GET", keyPath(store, key)),
       remove: (store: KeyStoreName, key: string, more = "") => ask("DELETE", keyPath(store, key) + more),
-      /** In pages of two. */
-      list: async (store: KeyStoreName, prefix = ""): Promise<string[]> => {
+      /** In pages of two. Folders are in brackets. */
+      list: async (store: KeyStoreName, prefix = "", folders = "false"): Promise<string[]> => {
         const keys: string[] = [];
         for (let query: Record<string, string> | null = {}; query !== null;) {
           const { json } = await ask(
             "GET",
-            `/v1/keys/${store}?${new URLSearchParams({ prefix, limit: "2", ...query }).toString()}`,
+            `/v1/keys/${store}?${new URLSearchParams({ prefix, folders, limit: "2", ...query }).toString()}`,
           );
           keys.push(...json.keys.map(({ key }: { key: string }) => key));
+          keys.push(...(json.folders ?? []).map((folder: string) => `[${folder}]`));
           query = json.next === undefined ? null : { cursor: json.next };
         }
         return keys;
@@ -102,6 +103,43 @@ test("lists come in pages, have only their own store, and ZooKeeper's shallower 
   expect(await list("consul", "/a/")).toEqual(["/a/x", "/a/x/y", "/a/z"]);
   expect(await list("zookeeper")).toEqual(["/a", "/ab", "/b", "/a/x", "/a/z", "/a/x/y"]);
   expect(await list("zookeeper", "/a/x")).toEqual(["/a/x", "/a/x/y"]);
+});
+
+test.each(["etcd", "consul"] as const)(
+  "one level of %s has each folder once, however many keys are in it",
+  async (store) => {
+    const { put, list, ask } = await setUp();
+    const many = Array.from({ length: 250 }, (_, i) => `a/many/${i}`);
+    await Promise.all(
+      ["/r", "a", "a/", "a/x", "a/z/1", "a0", "b//c", "\\xff/y", ...many].map((key) => put(store, key)),
+    );
+    const level = async (prefix: string): Promise<string[]> => (await list(store, prefix, "true")).toSorted();
+    expect(await level("")).toEqual(["[/]", "[\\xff/]", "[a/]", "[b/]", "a", "a0"]);
+    expect(await level("a/")).toEqual(["[a/many/]", "[a/z/]", "a/", "a/x"]);
+    expect(await level("a/m")).toEqual(["[a/many/]"]);
+    expect(await level("b/")).toEqual(["[b//]"]);
+    expect(await level("a/many/")).toEqual(many.toSorted());
+    const after = async (cursor: string): Promise<unknown> =>
+      (await ask("GET", `/v1/keys/${store}?prefix=b/&folders=true&cursor=${cursor}`)).json.folders;
+    expect([await after("a"), await after("c")]).toEqual([["b//"], []]);
+  },
+);
+
+test("in one level of ZooKeeper, a node with children is a key and a folder", async () => {
+  const { put, list } = await setUp();
+  for (const key of ["/a", "/a/x", "/a/x/y", "/a/z", "/ab", "/b"]) await put("zookeeper", key);
+  expect(await list("zookeeper", "", "true")).toEqual(["/a", "/ab", "[/a/]", "/b"]);
+  expect(await list("zookeeper", "/a/", "true")).toEqual(["/a/x", "/a/z", "[/a/x/]"]);
+  expect(await list("zookeeper", "//", "true")).toEqual([]);
+});
+
+test.each(keyStoreNames)("a token gets only the folders of %s that lead to its keys", async (store) => {
+  const { put, as, core } = await setUp();
+  for (const key of ["/a", "/a/b", "/a/b/c", "/a/b/c/d", "/a/x", "/a/x/y", "/z", "/z/y"])
+    await put(store, key);
+  core.setTokens([aToken("deep", { read: ["keys:a/b/"] })]);
+  const level = (prefix: string): Promise<string[]> => as("deep").list(store, prefix, "true");
+  expect([await level("/"), await level("/a/"), await level("/z/")]).toEqual([["[/a/]"], ["[/a/b/]"], []]);
 });
 
 test("a cursor before the prefix does not widen a list", async () => {
@@ -179,6 +217,8 @@ test("ZooKeeper's ACLs hold for every token but an operator's", async () => {
   ];
   expect((await Promise.all(refused)).map(({ status }) => status)).toEqual([403, 403, 403, 403]);
   expect(await limited.list("zookeeper")).toEqual(["/a"]);
+  expect(await limited.list("zookeeper", "", "true")).toEqual(["/a"]);
+  expect(await limited.list("zookeeper", "/a/", "true")).toEqual([]);
   expect((await get("zookeeper", "/a")).json.value).toBe("secret");
   expect(await list("zookeeper")).toEqual(["/a", "/a/x"]);
 });

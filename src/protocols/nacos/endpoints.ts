@@ -11,7 +11,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { body, noBody, readBytes, type BodyRule } from "../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../serving/listeners/http/endpoint.ts";
-import { integerParameter } from "../../serving/listeners/http/parameters.ts";
+import { flagParameter, integerParameter } from "../../serving/listeners/http/parameters.ts";
 import type { KeyspaceView } from "../../state/keyspace/view.ts";
 import { name, oneOf, serviceName, strict, text } from "../../serving/input/schema-parts.ts";
 import { policies } from "../../serving/policy.ts";
@@ -23,9 +23,6 @@ const params = { group: serviceName, dataId: serviceName };
 /** Default: the token's namespace. */
 const query = { namespace: name.optional() };
 const search = text(512, 0).default("");
-const flag = z
-  .stringbool({ truthy: ["true"], falsy: ["false"], error: "must be true or false" })
-  .default(false);
 const md5 = text(32, 0).default("");
 
 /** The largest configuration has 1.5 MiB, and JSON escapes make it longer. */
@@ -65,7 +62,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     path: "/v1/configurations",
     summary:
       "The configurations of a namespace whose group and data id have all words of the search. With `deleted`, those that can be restored.",
-    query: { ...query, search, limit: integerParameter(1, 1_000).default(200), deleted: flag },
+    query: { ...query, search, limit: integerParameter(1, 1_000).default(200), deleted: flagParameter },
     responses: [{ status: 200, description: "The first matches.", schema: null }],
     handle: async ({
       caller,
@@ -137,7 +134,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     summary:
       "One configuration with its earlier versions, the newest first. With `deleted`, one that can be restored.",
     params,
-    query: { ...query, deleted: flag },
+    query: { ...query, deleted: flagParameter },
     responses: [{ status: 200, description: "The configuration.", schema: null }],
     handle: ({ caller, params: { group, dataId }, query: { namespace = caller.namespace, deleted } }) => {
       const find = deleted ? configurations.findDeleted : configurations.findConfiguration;
@@ -193,7 +190,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     summary:
       "Delete a configuration. Its history is kept, unless `purge` is set. With `ifMd5` only if its content has that MD5 now.",
     params,
-    query: { ...query, ifMd5: md5, purge: flag },
+    query: { ...query, ifMd5: md5, purge: flagParameter },
     keepsResult: false,
     body: noBody,
     responses: [

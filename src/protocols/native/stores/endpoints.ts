@@ -10,12 +10,16 @@ import { keyStoreNames, type KeyStoreName } from "../../../api/key-stores.ts";
 import { json } from "../../../serving/listeners/http/response.ts";
 import { body, noBody } from "../../../serving/listeners/http/body.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
-import { integerParameter, pageParameters } from "../../../serving/listeners/http/parameters.ts";
+import {
+  flagParameter,
+  integerParameter,
+  pageParameters,
+} from "../../../serving/listeners/http/parameters.ts";
 import { integer, oneOf, strict, text } from "../../../serving/input/schema-parts.ts";
 import { policies } from "../../../serving/policy.ts";
 import { consulStore, etcdStore } from "./flat-stores.ts";
 import { keyAsText, keyFromText } from "./key-text.ts";
-import { changeKey, listKeys, noSuchKey, type Store } from "./store.ts";
+import { changeKey, listKeys, noSuchKey, type Entry, type Store } from "./store.ts";
 import { zookeeperStore } from "./zookeeper-store.ts";
 
 const stores: Readonly<Record<KeyStoreName, Store>> = {
@@ -144,6 +148,9 @@ export const keyEndpoints: readonly Endpoint[] = [
     params,
     query: {
       prefix: text(keyChars, 0).default("").describe("Only keys with this prefix."),
+      folders: flagParameter.describe(
+        "List one level. Keys with another `/` after the prefix are left out, and `folders` has their prefixes.",
+      ),
       limit: pageParameters.limit,
       cursor: text(keyChars).optional().describe("The `next` of the previous page."),
     },
@@ -154,14 +161,28 @@ export const keyEndpoints: readonly Endpoint[] = [
         schema: keyPage,
       },
     ],
-    handle: ({ caller, params, query: { prefix, limit, cursor } }) => {
+    handle: ({ caller, params, query: { prefix: given, folders, limit, cursor } }) => {
       const store = stores[params.store];
       const after = cursor === undefined ? null : keyFromText(cursor);
+      const prefix = keyFromText(given);
       // One extra item shows whether there is a next page.
-      const found = listKeys(caller, store, { prefix: keyFromText(prefix), after, limit: limit + 1 });
+      const found: readonly Entry[] = folders
+        ? store
+            .level(caller, prefix, after)
+            .take(limit + 1)
+            .toArray()
+        : listKeys(caller, store, { prefix, after, limit: limit + 1 }).map((stored) => ({
+            cursor: store.keyOf(stored.name),
+            stored,
+          }));
       if (found.length === 0) caller.requireCaughtUp();
-      const page = firstThatFit(found.slice(0, limit)).map((stored) => listedKey(store, stored));
-      return json(200, { keys: page, next: found.length > page.length ? page.at(-1)?.key : undefined });
+      const page = firstThatFit(found.slice(0, limit));
+      const last = found.length > page.length ? page.at(-1) : undefined;
+      return json(200, {
+        keys: page.flatMap(({ stored }) => (stored === undefined ? [] : listedKey(store, stored))),
+        ...(folders && { folders: page.flatMap(({ folder }) => folder ?? []).map(keyAsText) }),
+        next: last && keyAsText(last.cursor),
+      });
     },
   }),
 ];
@@ -169,7 +190,7 @@ export const keyEndpoints: readonly Endpoint[] = [
 /** A name can have a megabyte. */
 const pageNameBytes = 4 * 1024 * 1024;
 
-function firstThatFit(keys: readonly Key[]): readonly Key[] {
+function firstThatFit(entries: readonly Entry[]): readonly Entry[] {
   let bytes = 0;
-  return keys.filter(({ name }) => (bytes += name.length) <= pageNameBytes);
+  return entries.filter(({ cursor }) => (bytes += cursor.length) <= pageNameBytes);
 }

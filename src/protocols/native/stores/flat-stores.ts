@@ -5,7 +5,7 @@ import type { Caller } from "../../../serving/contract.ts";
 import { entryOf, packContent } from "../../consul/keys/entry.ts";
 import { describedInstance } from "../../common/keys/described-instance.ts";
 import { stillDrained } from "../../common/keys/drained-providers.ts";
-import { rangeAfter, type Store } from "./store.ts";
+import { rangeAfter, type Entry, type Store } from "./store.ts";
 
 /** The key keeps its lease, and the instance that it announces follows the new value. */
 export function putKeepingLease(
@@ -15,6 +15,27 @@ export function putKeepingLease(
 ): Put {
   const described = describedInstance(key, value, Boolean(present?.lease));
   return { kind: "put", name, value, instance: stillDrained(caller.view, name, described) };
+}
+
+/** Reads a few keys, and then continues after their last folder. So a large folder costs little. */
+function* level(caller: Caller, root: string, prefix: string, after: string | null): Generator<Entry> {
+  const folderOf = (key: string): string => key.slice(0, key.indexOf("/", prefix.length) + 1);
+  const following = (key: string): string =>
+    folderOf(key) === "" ? `${root}${key}\0` : prefixRange(root + folderOf(key)).end;
+  const { name: first, end } = prefixRange(root + prefix);
+  // For a limited token, each query tests all keys of the range. So one query must do.
+  const limit = caller.rights.isLimited ? undefined : 100;
+  for (let from = after === null || after < prefix ? first : following(after); from < end;) {
+    const { keys, count } = caller.view.keys({ name: from, end }, { limit })!;
+    for (const stored of keys) {
+      if (stored.name < from) continue;
+      const key = stored.name.slice(root.length);
+      const folder = folderOf(key);
+      yield folder === "" ? { cursor: key, stored } : { cursor: folder, folder };
+      from = following(key);
+    }
+    if (keys.length === count) return;
+  }
 }
 
 function flatStore(
@@ -30,6 +51,7 @@ function flatStore(
       const range = prefixRange(root + prefix);
       return [after === null ? range : rangeAfter(range, root + after)];
     },
+    level: (caller, prefix, after) => level(caller, root, prefix, after),
     put: (caller, key, value, present) => {
       const put = putKeepingLease(caller, { name: root + key, key, value }, present);
       // Consul packs flags and locks into the value, and whether a key announces an instance depends on its lease.

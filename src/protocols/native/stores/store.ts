@@ -13,12 +13,23 @@ export interface Store {
   valueOf(stored: Key): Uint8Array;
   /** The stored keys that begin with the prefix, as ranges in the order of a list. `after`: from this key on. */
   ranges(caller: Caller, prefix: string, after: string | null): Iterable<KeyRange>;
+  /** What the caller may list of one level: the names that begin with the prefix, up to their next slash. */
+  level(caller: Caller, prefix: string, after: string | null): IteratorObject<Entry>;
   /** For a protocol with permissions of its own, beside those of the token. */
   isListed?(caller: Caller, key: string): boolean;
   mustBeReadable?(caller: Caller, key: string): void;
   /** These decide on the present state, and throw a RollcallError if it does not allow the change. */
   put(caller: Caller, key: string, value: Uint8Array, present: Key | null): Change;
   remove(caller: Caller, key: string): Change;
+}
+
+/** One item of a list. A ZooKeeper node with children is both a key and a folder. */
+export interface Entry {
+  /** The `after` that continues the list. */
+  readonly cursor: string;
+  readonly stored?: Key | undefined;
+  /** The prefix of the keys below it, which ends with a slash. */
+  readonly folder?: string | undefined;
 }
 
 export interface Change {

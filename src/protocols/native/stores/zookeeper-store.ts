@@ -14,7 +14,7 @@ import { createdName, nodeName, parentOf, removalOf } from "../../../state/keysp
 import { checkPath, childrenOf } from "../../zookeeper/tree.ts";
 import { putKeepingLease } from "./flat-stores.ts";
 import { keyAsText } from "./key-text.ts";
-import { rangeAfter, type Change, type Store } from "./store.ts";
+import { rangeAfter, type Change, type Entry, type Store } from "./store.ts";
 
 const root = keyRoots.zookeeper;
 
@@ -33,6 +33,7 @@ export const zookeeperStore: Store = {
   keyOf: (name) => name.slice(name.indexOf("/", root.length)),
   valueOf: ({ value }) => value,
   ranges,
+  level,
   isListed: (caller, key) => isPermitted(caller, parentOf(pathOf(key)), "read"),
   mustBeReadable: (caller, key) => mustBePermitted(caller, pathOf(key), "read"),
   put: (caller, key, value, present) => {
@@ -61,6 +62,28 @@ function* ranges(caller: Caller, given: string, after: string | null): Generator
     const range = prefixRange(`${root}${depth}${prefix}`);
     if (!hasKeys(caller, range)) return;
     yield after !== null && depth === depthOf(after) ? rangeAfter(range, `${root}${depth}${after}`) : range;
+  }
+}
+
+/** A token for `/shop/` does not cover the node `/shop`, but gets it as a folder. */
+function* level(caller: Caller, given: string, after: string | null): Generator<Entry> {
+  const prefix = given.startsWith("/") ? given : `/${given}`;
+  const start = `${root}${depthOf(prefix)}`;
+  const whole = prefixRange(start + prefix);
+  const range = after === null ? whole : rangeAfter(whole, start + after);
+  const nodes = unscopedView(caller).keys(range)!.keys;
+  if (
+    nodes.length === 0 ||
+    !isPermitted(caller, parentOf(pathOf(nodes[0]!.name.slice(start.length))), "read")
+  )
+    return;
+  const isSeen = (below: KeyRange): boolean => caller.view.keys(below, { limit: 0 })!.count > 0;
+  for (const { name } of nodes) {
+    const key = name.slice(start.length);
+    const [stored] = caller.view.keys({ name })!.keys;
+    const isFolder = ranges(caller, `${key}/`, null).some(isSeen) && isPermitted(caller, pathOf(key), "read");
+    if (stored !== undefined || isFolder)
+      yield { cursor: key, stored, folder: isFolder ? `${key}/` : undefined };
   }
 }
 

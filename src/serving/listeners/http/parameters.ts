@@ -56,6 +56,10 @@ export function revisionIn(clusterId: string, text: string | undefined): number 
   return Number(revision);
 }
 
+export const flagParameter = z
+  .stringbool({ truthy: ["true"], falsy: ["false"], error: "must be true or false" })
+  .default(false);
+
 export const namespaceParameter = name
   .optional()
   .describe("Default: the namespace that the token is limited to, or else `default`.");
