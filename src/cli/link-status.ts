@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { clock } from "../client/clock.ts";
 import { timeInWords } from "../base/lib/in-words.ts";
 import { parallelMax } from "./many.ts";
-import { inParallel } from "../links/tasks.ts";
+import { inParallel } from "../client/in-parallel.ts";
 import { instancePath, instancesPath } from "../client/paths.ts";
 import type { ServiceList } from "../client/types.ts";
 import {

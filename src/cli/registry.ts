@@ -1,7 +1,7 @@
 /** The queries about services and instances that several commands share. */
 
 import { parallelMax } from "./many.ts";
-import { inParallel } from "../links/tasks.ts";
+import { inParallel } from "../client/in-parallel.ts";
 import type { InstanceJson, Json, QuotaJson, ServiceJson } from "../api/types.ts";
 import type { Api } from "./api.ts";
 import { instancePath, queryString, servicesPath, servicePath } from "../client/paths.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Command } from "commander";
-import { inParallel } from "../links/tasks.ts";
+import { inParallel } from "../client/in-parallel.ts";
 import type { InstanceJson, ServiceJson } from "../api/types.ts";
 import { servicePath } from "../client/paths.ts";
 import { hostAndPort, withoutBrackets } from "../base/lib/host-and-port.ts";

@@ -6,6 +6,7 @@
 import type { InstanceJson, Json, ServiceJson } from "../api/types.ts";
 import { healthOf, isStopped, problemsOfService, type Health } from "../api/diagnosis/service.ts";
 import { isTrouble, type Verdict } from "../api/diagnosis/verdict.ts";
+import { noInstances } from "../base/lib/instance-counts.ts";
 
 /** An instance that has left. */
 export interface Departure {
@@ -78,32 +79,20 @@ export type Counts = ServiceJson["instances"] & {
   readonly outOfService: number;
   readonly overridden: number;
   readonly versions: readonly string[];
-  readonly zones: readonly string[];
 };
 
 function count(instances: Iterable<InstanceJson>): Counts {
-  const counts = {
-    total: 0,
-    up: 0,
-    starting: 0,
-    draining: 0,
-    down: 0,
-    suspect: 0,
-    outOfService: 0,
-    overridden: 0,
-  };
+  const counts = { ...noInstances(), overridden: 0 };
   const versions = new Set<string>();
-  const zones = new Set<string>();
-  for (const { status, suspect, override, version, zone } of instances) {
+  for (const { status, suspect, override, version } of instances) {
     counts.total += 1;
     counts[status] += 1;
     if (suspect === true) counts.suspect += 1;
     if (override !== undefined) counts.overridden += 1;
     if (override?.status === "down") counts.outOfService += 1;
     if (version != null) versions.add(version);
-    if (zone != null) zones.add(zone);
   }
-  return { ...counts, versions: [...versions].toSorted(), zones: [...zones].toSorted() };
+  return { ...counts, versions: [...versions].toSorted() };
 }
 
 /** Departures are remembered up to this number. */

@@ -137,6 +137,11 @@ export function registersAgain(instance: InstanceJson): string | null {
   return `Its lease was renewed ${timeInWords(sinceRenewalMs)} ago. If its process still runs, it registers again within ${timeInWords(ttlMs / 3)}.`;
 }
 
+/** Whether a drain of many instances includes this one. One that is down by its checks may come back at any time. */
+export function isDrainable({ status, statusReason }: InstanceJson): boolean {
+  return status === "up" || status === "starting" || (status === "down" && statusReason !== undefined);
+}
+
 /** Whether the members renew the lease themselves. */
 export function isPermanent({ metadata }: Pick<InstanceJson, "metadata">): boolean {
   const [key, value] = permanentMark;

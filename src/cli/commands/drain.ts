@@ -1,6 +1,7 @@
 import type { Json } from "../../api/types.ts";
 import { problemsOf, type Survey } from "../../api/diagnosis/cluster.ts";
 import { isUnfinished, pollingGaps } from "../../api/diagnosis/polling.ts";
+import { isDrainable } from "../../api/diagnosis/service.ts";
 import { connectionRefused } from "../../base/lib/connection-failure.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
@@ -59,9 +60,7 @@ export function define(command: Command): void {
         await changeSelected(context, [first, second], options, {
           done: "drained",
           takesOut: true,
-          // One that is down by its checks may come back at any time.
-          concerns: ({ status, statusReason }) =>
-            status === "up" || status === "starting" || (status === "down" && statusReason !== undefined),
+          concerns: isDrainable,
           make,
           missing,
         });

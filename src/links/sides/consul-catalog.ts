@@ -14,7 +14,8 @@ import { joinNames, splitNames } from "../../base/lib/names.ts";
 import type { InstanceEntry, LinkedInstance } from "../instances.ts";
 import { bodyOf, isSuccess } from "../remote.ts";
 import type { Listener } from "../side.ts";
-import { Bell, inParallel, untilFirstEnds } from "../tasks.ts";
+import { inParallel } from "../../client/in-parallel.ts";
+import { Bell, untilFirstEnds } from "../tasks.ts";
 import type { ConsulApi } from "./consul-api.ts";
 
 const catalog = z.record(z.string(), z.unknown());

@@ -9,7 +9,8 @@ import { firstLeaseOf, isLeaseOfLink, isLinkLease, leasesOfLink } from "../../ba
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import { bodyOf, refusalOf, RemoteHttp, unexpected, type Remote, type Request } from "../remote.ts";
 import { copyTtlMs, type Listener, type Owner, type Put, type Refusal, type Target } from "../side.ts";
-import { inParallel, untilFirstEnds } from "../tasks.ts";
+import { inParallel } from "../../client/in-parallel.ts";
+import { untilFirstEnds } from "../tasks.ts";
 
 /** Numbers of 64 bits are strings, and a field that is zero or false is left out. */
 const number = z.coerce.string().default("0");

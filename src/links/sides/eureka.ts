@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { z } from "zod";
-import { inParallel } from "../tasks.ts";
+import { inParallel } from "../../client/in-parallel.ts";
 import { clock, sleep } from "../../client/clock.ts";
 import { joinNames, splitNames } from "../../base/lib/names.ts";
 import { fromEureka, hashcodeOfCounts, idInEureka, toEureka } from "../../protocols/eureka/copies.ts";

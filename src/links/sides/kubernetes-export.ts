@@ -3,7 +3,7 @@
 import { hash } from "node:crypto";
 import { BlockList, isIP } from "node:net";
 import { z } from "zod";
-import { inParallel } from "../tasks.ts";
+import { inParallel } from "../../client/in-parallel.ts";
 import { queryString } from "../../client/paths.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { joinNames } from "../../base/lib/names.ts";

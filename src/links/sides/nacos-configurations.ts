@@ -5,7 +5,8 @@
 
 import { hash } from "node:crypto";
 import { z } from "zod";
-import { Bell, inParallel, untilFirstEnds } from "../tasks.ts";
+import { inParallel } from "../../client/in-parallel.ts";
+import { Bell, untilFirstEnds } from "../tasks.ts";
 import { clock, sleep } from "../../client/clock.ts";
 import { sorted } from "../instances.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";

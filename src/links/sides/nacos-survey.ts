@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { bodyOf } from "../remote.ts";
-import { inParallel } from "../tasks.ts";
+import { inParallel } from "../../client/in-parallel.ts";
 import type { NacosApi } from "./nacos-api.ts";
 
 const wrapped = <Item extends z.ZodType>(item: Item) => z.object({ data: z.array(item) });

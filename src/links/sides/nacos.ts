@@ -1,7 +1,7 @@
 /** The instances in one namespace of Nacos, through its HTTP API v1: https://nacos.io/en/docs/v1/open-api/ */
 
 import { z } from "zod";
-import { inParallel } from "../tasks.ts";
+import { inParallel } from "../../client/in-parallel.ts";
 import { clock, sleep } from "../../client/clock.ts";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";

@@ -5,7 +5,8 @@ import { linkSessionsPath } from "../../base/lib/link-marks.ts";
 import { copyOfKey, isLasting, isShared, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import type { Remote } from "../remote.ts";
 import type { Listener, Owner, Put, Refusal, Target } from "../side.ts";
-import { Bell, inParallel } from "../tasks.ts";
+import { inParallel } from "../../client/in-parallel.ts";
+import { Bell } from "../tasks.ts";
 import { errors, operations, ZooKeeperSession, type Connection } from "./zookeeper-session.ts";
 
 export interface ZooKeeperSettings {

@@ -5,6 +5,7 @@
  * It is deterministic: the same entries in the same order give the same state, records and hash on every member.
  */
 
+import { noInstances } from "../../base/lib/instance-counts.ts";
 import { compareText } from "../../base/lib/names.ts";
 import { takeSteps } from "../../base/lib/steps.ts";
 import { addressOf } from "../registry/silence.ts";
@@ -350,9 +351,8 @@ export class Machine implements MachineView {
   }
 
   #unknownService(namespace: string, name: string): ServiceSummary {
-    const instances = { total: 0, up: 0, starting: 0, draining: 0, down: 0, suspect: 0, outOfService: 0 };
     const revision = this.#state.registry.counters.forgottenRevision;
-    return { namespace, name, revision, instances, protected: false };
+    return { namespace, name, revision, instances: noInstances(), protected: false };
   }
 
   #moveClock(clusterTime: number): void {

@@ -7,6 +7,7 @@ import type { FieldReader } from "../../../base/lib/message-pack.ts";
 import type { HistoryEntry } from "./history.ts";
 import { readSettings, settingsFields } from "../codec.ts";
 import { statusOf, defaultServiceSettings, type Instance, type ServiceSettings } from "../model.ts";
+import { noInstances } from "../../../base/lib/instance-counts.ts";
 import { joinNames } from "../../../base/lib/names.ts";
 import { isHeld, isSuspect } from "../status.ts";
 import { Recorded } from "../../common/records.ts";
@@ -27,8 +28,6 @@ export interface ProtectionWindow {
   /** The service's `aliveCount` then. Null if the window was opened before version 8 of the commands. */
   readonly alive: number | null;
 }
-
-type MutableCounts = { -readonly [Name in keyof InstanceCounts]: number };
 
 export class Service extends Recorded {
   readonly namespace: string;
@@ -61,15 +60,7 @@ export class Service extends Recorded {
   aliveCount = 0;
   /** Instances with a check that mass-expiry protection holds. */
   #heldCount = 0;
-  readonly #counts: MutableCounts = {
-    total: 0,
-    up: 0,
-    starting: 0,
-    draining: 0,
-    down: 0,
-    suspect: 0,
-    outOfService: 0,
-  };
+  readonly #counts = noInstances();
   /** The size of its instances, as `bytesOfInstance` counts them. */
   bytes = 0;
   readonly #usage: Usage;
