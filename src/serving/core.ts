@@ -171,7 +171,7 @@ export class MemberCore implements ServingCore {
       const isForOperators = scope === "cluster" || (scope === "nothing" && priority === "high");
       if (!isForOperators && this.#tokens.areUnknown) throw stillStarting();
     }
-    const lacks = `does not have the right to ${right}${kind === null ? "" : ` ${kind}`}`;
+    const lacks = `lacks the \`${right}\` right${kind === null ? "" : ` on ${kind}`}`;
     throw this.#refused(request, token, notAllowed(caller, lacks));
   }
 

@@ -48,7 +48,7 @@ test("explain, instances and history tell which check failed, since when, where 
   const printed = async (...words: string[]): Promise<string> =>
     (await rollcall(...words, "-s", url)).printed;
   const failure = /check tcp: failing for .+, seen by n1: connection refused/;
-  expect(await printed("explain", "web")).toMatch(new RegExp(`status is down, wanted up; ${failure.source}`));
+  expect(await printed("explain", "web")).toMatch(new RegExp(`\\tdown; ${failure.source}`));
   expect(await printed("instances", "web", "--status", "any")).toMatch(failure);
   expect(await printed("history", "web", "--type", "check")).toContain(
     'TCP check "tcp" failed: connection refused',

@@ -34,7 +34,7 @@ test("status says who leads, and how each member is", async () => {
   const { url } = await servedMember();
   const { printed } = await rollcall("status", "-s", url);
   expect(printed).toBe(
-    `1 voter, n1 leads in term 3, revision 0; nothing works without it.\nMEMBER\tROLE\tSTATE\tENTRIES BEHIND\tCLIENT URL\tVERSION\nn1\tleader\tok\t0\t${url}\t0.0.0-test\n`,
+    `1 voter, n1 leads in term 3, revision 0; a single voter, so no fault tolerance.\nMEMBER\tROLE\tSTATE\tENTRIES BEHIND\tCLIENT URL\tVERSION\nn1\tleader\tok\t0\t${url}\t0.0.0-test\n`,
   );
 });
 
@@ -213,7 +213,7 @@ test("explain tells of instances that are filtered, overridden or gone", async (
   await rollcall("override", "web", "a3", "--weight", "0", "--reason", "canary", "-s", url);
   const lines = (await rollcall("explain", "web", "--no-headings", "-s", url)).printed.split("\n");
   expect(lines[0]).toBe("a1\tyes\t");
-  expect(lines[1]).toMatch(/^a2\tno\tstatus is down \(an operator's override: bad disk\), wanted up/);
+  expect(lines[1]).toMatch(/^a2\tno\tdown \(an operator's override: bad disk\)/);
   expect(lines[2]).toBe("a3\tyes\toverridden by an operator: canary (weight was 1)");
   expect(lines[3]).toMatch(/^a4\tno\texpired .* ago: not renewed for 30000 ms/);
   expect((await rollcall("explain", "web", "a4", "-s", url)).printed).toMatch(/^INSTANCE.*\na4\t.*\n$/);

@@ -60,7 +60,7 @@ function shape(output: string): string[] {
   return (
     output
       .replaceAll("./scripts/rollcall", "rollcall")
-      .replaceAll(/one more failure stops writes|can lose \d+ more and go on/g, "(so many more)")
+      .replaceAll(/one more failure stops writes|tolerates \d+ failures?/g, "(so many more)")
       .replaceAll(/\b(?:leader|follower)\b/g, "(role)")
       .replaceAll(/\b(?:ok|down)\b/g, "(state)")
       .replaceAll(/\d+(?:[.:T-]\d+)*Z?/g, "#")

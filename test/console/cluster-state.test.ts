@@ -26,7 +26,7 @@ function known(
 test("a healthy cluster says what it can lose, and what happens when one member stops", () => {
   const healthy = cluster([member("n1", { role: "leader" }), member("n2"), member("n3")]);
   expect(problemsOfCluster(known(healthy))).toEqual([]);
-  expect(headline(healthy, [])).toBe("Healthy: can lose 1 more and go on");
+  expect(headline(healthy, [])).toBe("Healthy. Tolerates 1 failure");
   const [leader, follower] = healthy.members;
   if (leader === undefined || follower === undefined) throw new Error("there are three members");
   expect(ifStopped(leader, healthy)).toBe(

@@ -270,7 +270,7 @@ test("explain says why each instance is returned or not, also because of the lim
     reasons: ["limit=1 is reached by the instances before it"],
   });
   expect(json.instances[3].reasons).toHaveLength(2);
-  expect(json.instances[3].reasons.join()).toContain("status is starting");
+  expect(json.instances[3].reasons).toContain("starting");
 });
 
 test("an error of the member's read reaches the client unchanged", async () => {

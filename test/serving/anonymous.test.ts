@@ -33,7 +33,7 @@ test("without a token nobody changes the grants or the members", async () => {
   const { ask } = await opened({ grants: { ...writing, read: ["cluster"], operate: ["services"] } });
   const refused = [await ask("DELETE", "/v1/anonymous"), await ask("DELETE", "/v1/cluster/members/n1")];
   expect(refused.map(({ status }) => status)).toEqual([403, 403]);
-  expect(refused[1]!.json.detail).toMatch(/^A request without a token does not have the right to operate/);
+  expect(refused[1]!.json.detail).toMatch(/^A request without a token lacks the `operate` right/);
 });
 
 test.for([

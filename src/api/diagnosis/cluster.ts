@@ -5,7 +5,7 @@
 
 import type { Cluster, ClusterMember, ReadinessCheck } from "../types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
-import { timeInWords } from "../../base/lib/in-words.ts";
+import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { onPeerTls } from "./peer-tls.ts";
 import { adviceOnDifference } from "./states.ts";
 import { verdict, isTrouble, type Code, type Verdict } from "./verdict.ts";
@@ -409,9 +409,8 @@ export function headline(cluster: Cluster, verdicts: readonly Verdict[]): string
   const lost = verdicts.find(({ code }) => code === "no_answer")?.member;
   if (lost !== undefined) return `${lost} does not answer`;
   const words = toleranceInWords(cluster, verdicts);
-  if (!verdicts.some(isTrouble))
-    return cluster.failuresTolerated > 0 ? `Healthy: ${words}` : `Healthy, but ${words}`;
-  return words.charAt(0).toUpperCase() + words.slice(1);
+  const sentence = words.charAt(0).toUpperCase() + words.slice(1);
+  return verdicts.some(isTrouble) ? sentence : `Healthy. ${sentence}`;
 }
 
 /** How many more members the cluster can lose. */
@@ -422,9 +421,9 @@ export function toleranceInWords(
   const has = (code: Code): boolean => verdicts.some((one) => one.code === code);
   if (leader === null) return "no writes until a majority of the voters agrees on a leader";
   if (has("no_quorum")) return "no writes until more voters are back";
-  if (members.filter(({ voter }) => voter).length === 1) return "nothing works without it";
+  if (members.filter(({ voter }) => voter).length === 1) return "a single voter, so no fault tolerance";
   if (failuresTolerated === 0 || has("one_failure_left")) return "one more failure stops writes";
-  return `can lose ${failuresTolerated} more and go on`;
+  return `tolerates ${counted(failuresTolerated, "failure")}`;
 }
 
 /** What happens when the process of this member is stopped now, for example for an upgrade. */

@@ -39,9 +39,9 @@ export function mismatches(instance: Instance, filter: InstanceFilter): readonly
   const shown = effective(instance);
   const reasons: string[] = [];
   if (filter.statuses !== null && !filter.statuses.includes(shown.status)) {
-    reasons.push(
-      `status is ${shown.status}${statusOrigin(instance)}, wanted ${filter.statuses.join(" or ")}`,
-    );
+    const wanted = filter.statuses.join(" or ");
+    const status = shown.status + statusOrigin(instance);
+    reasons.push(wanted === "up" ? status : `status is ${status}, wanted ${wanted}`);
   }
   for (const name of ["version", "zone"] as const) {
     const wanted = filter[name];
