@@ -636,6 +636,7 @@ test("people search configurations, and change what nobody else has changed", as
   const { json: found } = await ask("/APP/a%2Fb.yaml");
   expect(found).toMatchObject({ content: "2", md5: md5Of("2"), earlier: [{ content: "1", type: "yaml" }] });
   expect((await ask("/APP/a%2Fb.yaml", { content: "3", ifMd5: md5Of("1") })).status).toBe(412);
+  expect((await ask("/APP/absent", { content: "3", ifMd5: md5Of("1") })).status).toBe(412);
   const remove = async (md5: string) => (await ask(`/OTHER/b?ifMd5=${md5}`, undefined, "DELETE")).status;
   expect([await remove(md5Of("y")), await remove(md5Of("x"))]).toEqual([412, 200]);
   expect((await ask("/OTHER/b")).status).toBe(404);

@@ -46,6 +46,11 @@ function matching(wanted: string): (listed: configurations.Listed) => boolean {
   };
 }
 
+/** Unlike Nacos' `casMd5`, it fails for a configuration that does not exist. "" sets no condition. */
+function hasMd5(wanted: string): configurations.Condition {
+  return (present) => wanted === "" || present?.md5 === wanted;
+}
+
 function written(
   { revision }: KeyspaceView,
   isWritten: boolean,
@@ -171,7 +176,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     handle: async (call) => {
       const { ifMd5, ifAbsent, description: desc, ...given } = call.body;
       const named = { namespace: call.query.namespace ?? call.caller.namespace, ...call.params };
-      const condition = ifAbsent ? configurations.ifAbsent : configurations.ifCasMd5(ifMd5);
+      const condition = ifAbsent ? configurations.ifAbsent : hasMd5(ifMd5);
       const isWritten = await configurations.publish(
         call,
         named,
@@ -199,9 +204,7 @@ export const configurationEndpoints: readonly Endpoint[] = [
     handle: async (call) => {
       const { namespace = call.caller.namespace, ifMd5, purge } = call.query;
       const remove = purge ? configurations.purge : configurations.remove;
-      const isRemoved = await remove(call, { namespace, ...call.params }, (present) =>
-        ["", present?.md5].includes(ifMd5),
-      );
+      const isRemoved = await remove(call, { namespace, ...call.params }, hasMd5(ifMd5));
       return written(call.caller.view, isRemoved);
     },
   }),
