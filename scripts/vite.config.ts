@@ -19,6 +19,8 @@ export default defineConfig(({ mode }) => ({
     assetsInlineLimit: 0,
     license: { fileName: "LICENSES.txt" },
     modulePreload: false,
+    // In kB. The manual is above the default of 500, and is loaded on demand.
+    chunkSizeWarningLimit: 1_000,
     target: "es2022",
   },
 }));

@@ -155,7 +155,22 @@ export const layers: Readonly<Record<string, Layer>> = {
   },
   console: {
     imports: ["client", ...apiWithoutSchemas, "base/lib"],
-    outside: ["preact", "preact/hooks", "diff", "virtual:manual"],
+    outside: [
+      "preact",
+      "preact/hooks",
+      "diff",
+      "virtual:manual",
+      "@codemirror/commands",
+      "@codemirror/lang-json",
+      "@codemirror/lang-yaml",
+      "@codemirror/language",
+      "@codemirror/lint",
+      "@codemirror/state",
+      "@codemirror/view",
+      "@lezer/highlight",
+      "jsonc-parser",
+      "yaml",
+    ],
   },
 };
 

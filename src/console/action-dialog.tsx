@@ -2,19 +2,11 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { Json } from "../api/types.ts";
-import { isUnfinished, pollingGaps, pollingProgress } from "../api/diagnosis/polling.ts";
-import { awaitPolls } from "../client/await-polls.ts";
-import { timeInWords } from "../base/lib/in-words.ts";
 import { asCommand, asCurl, type Action, type Input } from "./actions.ts";
-import { ApiError, ask, memberUrl, token } from "./api.ts";
+import { memberUrl, token } from "./api.ts";
 import type { App } from "./app.ts";
 import { Code } from "./code.tsx";
-
-interface Progress {
-  readonly kind: "waiting" | "done" | "failed";
-  readonly text: string;
-}
+import { runAction, type Progress } from "./run-action.ts";
 
 export function ActionDialog(props: {
   readonly app: App;
@@ -45,7 +37,7 @@ export function ActionDialog(props: {
     if (action === undefined || progress?.kind === "waiting") return;
     setProgress({ kind: "waiting", text: "Waiting until it is in effect …" });
     const { signal } = (running.current = new AbortController());
-    const ended = await runAction(app, action, input, signal, (text) =>
+    const ended = await runAction(app.live, action, input, signal, (text) =>
       setProgress({ kind: "waiting", text }),
     );
     if (signal.aborted) return;
@@ -62,26 +54,33 @@ export function ActionDialog(props: {
   return (
     <dialog ref={dialog} onClose={close} aria-labelledby="action">
       <form onSubmit={(event) => void run(event)}>
-        <h2 id="action">{title}</h2>
-        {children}
-        {action === undefined ? (
-          <p>Your token does not have the right to change anything here.</p>
-        ) : (
-          <>
-            <Choices
-              actions={actions}
-              chosen={action}
-              onChoose={(one) => (running.current?.abort(), setAction(one), setProgress(null))}
-            />
-            <p>{action.meaning}</p>
-            <Fields action={action} input={input} onInput={(change) => setInput({ ...input, ...change })} />
-            <details>
-              <summary>The same from a terminal</summary>
-              <Code text={asCommand(action.command(input), memberUrl)} />
-              <Code text={asCurl(action.call(input), memberUrl, token.get() !== null)} />
-            </details>
-          </>
-        )}
+        <div class="body">
+          <h2 id="action">{title}</h2>
+          {children}
+          {action === undefined ? (
+            <p>Your token may not change anything here.</p>
+          ) : (
+            <>
+              <Choices
+                actions={actions}
+                chosen={action}
+                onChoose={(one) => (running.current?.abort(), setAction(one), setProgress(null))}
+              />
+              <p>{action.meaning}</p>
+              <Fields action={action} input={input} onInput={(change) => setInput({ ...input, ...change })} />
+              <details>
+                <summary>The same from a terminal</summary>
+                <Code text={asCommand(action.command(input), memberUrl)} />
+                <Code
+                  text={action
+                    .calls(input)
+                    .map((call) => asCurl(call, memberUrl, token.get() !== null))
+                    .join("\n")}
+                />
+              </details>
+            </>
+          )}
+        </div>
         <p role="status" class={`progress ${progress?.kind ?? ""}`}>
           {progress?.text}
         </p>
@@ -99,61 +98,6 @@ export function ActionDialog(props: {
     </dialog>
   );
 }
-
-/** How long a drain waits for consumers that poll, milliseconds. */
-const pollsMs = 60_000;
-
-async function runAction(
-  { live }: App,
-  action: Action,
-  input: Input,
-  signal: AbortSignal,
-  show: (text: string) => void,
-): Promise<Progress> {
-  const startedMs = performance.now();
-  const { method, path, body } = action.call(input);
-  try {
-    const {
-      revision,
-      propagated,
-      waitingFor = [],
-      polling: first,
-    } = await ask<Partial<Json<"drained">>>(path, { method, body });
-    if (revision !== undefined) await live.reached(revision);
-    if (propagated === false) {
-      const text = `It is draining, but not every client knows yet: ${waitingFor.join(", ")} could not notify all its subscribers. Repeat it to wait longer.`;
-      return { kind: "failed", text };
-    }
-    let polling = first;
-    if (first !== undefined)
-      await awaitPolls(first, {
-        untilMs: startedMs + pollsMs,
-        now: () => performance.now(),
-        sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
-        ask: async () => (signal.throwIfAborted(), (polling = await ask<Json<"polling">>(path))),
-        progress: (latest) => signal.aborted || show(pollingProgress(latest, "the service")),
-      }).catch((error: unknown) => {
-        // The drain has taken effect, so the last known state is the result.
-        if (!(error instanceof ApiError) && !signal.aborted) throw error;
-      });
-    const gaps = propagated === undefined ? "" : pollingGaps(polling, "the service").join(" ");
-    if (isUnfinished(polling))
-      return { kind: "failed", text: `Not all consumers know yet. ${gaps} Repeat it to wait longer.` };
-    const tookMs = Math.max(1, performance.now() - startedMs);
-    const place = revision === undefined ? "" : `, as revision ${revision}`;
-    const clients = polling?.allKnow === true ? "All consumers know." : gaps;
-    return { kind: "done", text: `Done after ${timeInWords(tookMs)}${place}. ${clients}`.trimEnd() };
-  } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-    return { kind: "failed", text: `${outcomes[error.outcome]} ${error.message}` };
-  }
-}
-
-const outcomes = {
-  none: "",
-  not_applied: "Nothing was changed.",
-  unknown: "The outcome is unknown: check before you repeat it.",
-} as const;
 
 function Choices(props: {
   readonly actions: readonly Action[];

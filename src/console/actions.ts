@@ -6,9 +6,10 @@
 import type { InstanceJson } from "../api/types.ts";
 import { instancePath, servicePath } from "../client/paths.ts";
 import type { AccessRight } from "../base/lib/access-token.ts";
-import { registersAgain } from "../api/diagnosis/service.ts";
+import { isDrainable, registersAgain, remarkOn } from "../api/diagnosis/service.ts";
 import { rollcall } from "../base/lib/own-command.ts";
-import { writeName } from "../base/lib/written-names.ts";
+import { counted } from "../base/lib/in-words.ts";
+import { writeInstance, writeName } from "../base/lib/written-names.ts";
 
 export interface Input {
   readonly reason: string;
@@ -23,6 +24,8 @@ export interface ApiRequest {
   readonly method: "PUT" | "POST" | "PATCH" | "DELETE";
   readonly path: string;
   readonly body?: Readonly<Record<string, unknown>>;
+  /** Only for a drain: the service whose consumers it waits for. */
+  readonly drains?: string;
 }
 
 export interface Action {
@@ -31,9 +34,12 @@ export interface Action {
   readonly meaning: string;
   readonly fields: readonly (keyof Input)[];
   readonly right: AccessRight;
-  readonly call: (input: Input) => ApiRequest;
+  /** One request for each instance that it changes. */
+  readonly calls: (input: Input) => readonly ApiRequest[];
   /** The arguments of `rollcall`. */
   readonly command: (input: Input) => readonly string[];
+  /** Asked when the page has seen the changes. A sentence for each thing that the action has not achieved. */
+  readonly shortfalls?: () => readonly string[];
 }
 
 /**
@@ -63,22 +69,18 @@ function drain(instance: InstanceJson): Action {
       "Clients send it no new requests, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop the process.",
     fields: ["reason"],
     right: "write",
-    call: ({ reason }) => ({
-      method: "POST",
-      path: `${instancePath(instance)}/drain`,
-      body: { ...(reason !== "" && { reason }), waitMs: 5_000 },
-    }),
-    command: ({ reason }) => ["drain", ...nameOf(instance), ...(reason === "" ? [] : ["--reason", reason])],
+    calls: ({ reason }) => [drainCall(instance, reason)],
+    command: ({ reason }) => ["drain", ...nameOf(instance), ...reasonOf(reason)],
   };
 }
 
 function undrain(instance: InstanceJson): Action {
   return {
-    title: "Use again",
+    title: "Undrain",
     meaning: "Its status becomes up, and clients find it again.",
     fields: [],
     right: "write",
-    call: () => ({ method: "PATCH", path: instancePath(instance), body: { status: "up" } }),
+    calls: () => [undrainCall(instance)],
     command: () => ["undrain", ...nameOf(instance)],
   };
 }
@@ -90,7 +92,7 @@ function takeOut(instance: InstanceJson): Action {
       "Clients no longer find it, whatever status it declares, even after its process has restarted and registered again.",
     fields: ["reason", "forMs"],
     right: "operate",
-    call: (input) => override(instance, { status: "down" }, input),
+    calls: (input) => [override(instance, { status: "down" }, input)],
     command: (input) => ["override", ...nameOf(instance), "--status", "down", ...limitsOf(input)],
   };
 }
@@ -101,7 +103,7 @@ function changeWeight(instance: InstanceJson): Action {
     meaning: `The weight is its share of the calls, compared with the other instances. It is ${instance.weight} now; with 0 it gets none.`,
     fields: ["weight", "reason", "forMs"],
     right: "operate",
-    call: (input) => override(instance, { weight: input.weight }, input),
+    calls: (input) => [override(instance, { weight: input.weight }, input)],
     command: (input) => [
       "override",
       ...nameOf(instance),
@@ -119,7 +121,7 @@ function endOverride(instance: InstanceJson): Action {
     meaning: `The instance's own values apply again${status === undefined ? "" : `: it is ${status}`}.`,
     fields: [],
     right: "operate",
-    call: () => ({ method: "DELETE", path: `${instancePath(instance)}/override` }),
+    calls: () => [{ method: "DELETE", path: `${instancePath(instance)}/override` }],
     command: () => ["override", ...nameOf(instance), "--clear"],
   };
 }
@@ -136,7 +138,7 @@ function deregister(instance: InstanceJson, leftMs: number | null): Action {
     meaning: `It leaves the list at once. ${outlook}`,
     fields: [],
     right: "write",
-    call: () => ({ method: "DELETE", path: instancePath(instance) }),
+    calls: () => [{ method: "DELETE", path: instancePath(instance) }],
     command: () => ["deregister", ...nameOf(instance)],
   };
 }
@@ -154,7 +156,7 @@ export function splitActions(
       "Each version gets its percentage of the calls. The remainder of 100% goes to the versions without a number. While a version has no instance that is up, its share goes to the others.",
     fields: ["shares"],
     right: "operate",
-    call: ({ shares }) => ({ method: "PUT", path, body: { trafficSplit: givenShares(shares) } }),
+    calls: ({ shares }) => [{ method: "PUT", path, body: { trafficSplit: givenShares(shares) } }],
     command: ({ shares }) => [
       "split",
       writeName(name),
@@ -167,7 +169,7 @@ export function splitActions(
     meaning: "Every instance gets calls again, whatever its version.",
     fields: [],
     right: "operate",
-    call: () => ({ method: "PUT", path, body: { trafficSplit: {} } }),
+    calls: () => [{ method: "PUT", path, body: { trafficSplit: {} } }],
     command: () => ["split", writeName(name), "--clear", ...flag],
   };
   return hasSplit ? [split, end] : [split];
@@ -178,15 +180,65 @@ function givenShares(shares: Input["shares"]): Readonly<Record<string, number>> 
   return Object.fromEntries(given);
 }
 
+/** As `drain --host` and `undrain --host`. `present` gives the instances that are on the machine at that moment. */
+export function machineActions(
+  { namespace, host }: { readonly namespace: string; readonly host: string },
+  present: () => readonly InstanceJson[],
+): readonly Action[] {
+  const flags = ["--host", host, ...(namespace === "default" ? [] : ["-n", namespace])];
+  const isDraining = ({ status }: InstanceJson): boolean => status === "draining";
+  const shown = present();
+  const [toDrain, toUndrain] = [shown.filter(isDrainable), shown.filter(isDraining)];
+  // An override decides, so a request would change only the hidden status below it.
+  const isFree = ({ override }: InstanceJson): boolean => override?.status === undefined;
+  const drainAll: Action = {
+    title: "Drain",
+    meaning: `Clients send no new requests to ${counted(toDrain.length, "instance")}, and finish the open ones. This waits for consumers that poll, for up to a minute. When it says that all consumers know, you can stop these instances.`,
+    fields: ["reason"],
+    right: "write",
+    calls: ({ reason }) => toDrain.filter(isFree).map((one) => drainCall(one, reason)),
+    command: ({ reason }) => ["drain", ...flags, ...reasonOf(reason)],
+    shortfalls: () => present().filter(isDrainable).map(stillInWords),
+  };
+  const undrainAll: Action = {
+    title: "Undrain",
+    meaning: `The drain ends for ${counted(toUndrain.length, "instance")}. Clients find those whose checks pass.`,
+    fields: [],
+    right: "write",
+    calls: () => toUndrain.filter(isFree).map(undrainCall),
+    command: () => ["undrain", ...flags],
+    shortfalls: () => present().filter(isDraining).map(stillInWords),
+  };
+  return [...(toDrain.length > 0 ? [drainAll] : []), ...(toUndrain.length > 0 ? [undrainAll] : [])];
+}
+
+function stillInWords(instance: InstanceJson): string {
+  const remark = remarkOn(instance);
+  return `${writeInstance(instance)} is still ${instance.status}${remark === "" ? "" : `: ${remark}`}.`;
+}
+
 export function transferTo(member: string): Action {
   return {
-    title: `Let ${member} lead`,
+    title: `Make ${member} leader`,
     meaning: "The leader hands over when that member has the whole log. Writes wait for a few milliseconds.",
     fields: [],
     right: "operate",
-    call: () => ({ method: "POST", path: "/v1/cluster/leader", body: { to: member } }),
+    calls: () => [{ method: "POST", path: "/v1/cluster/leader", body: { to: member } }],
     command: () => ["transfer", member],
   };
+}
+
+function drainCall(instance: InstanceJson, reason: string): ApiRequest {
+  const body = { ...(reason !== "" && { reason }), waitMs: 5_000 };
+  return { method: "POST", path: `${instancePath(instance)}/drain`, body, drains: instance.service };
+}
+
+function undrainCall(instance: InstanceJson): ApiRequest {
+  return { method: "PATCH", path: instancePath(instance), body: { status: "up" } };
+}
+
+function reasonOf(reason: string): readonly string[] {
+  return reason === "" ? [] : ["--reason", reason];
 }
 
 function override(instance: InstanceJson, change: object, { reason, forMs }: Input): ApiRequest {

@@ -3,6 +3,7 @@
 import type { AccessRight, ResourceKind } from "../base/lib/access-token.ts";
 import { Live } from "./live.ts";
 import { isOfCluster, readRoute, writeRoute, type Route } from "./route.ts";
+import { mayDiscard } from "./unsaved.ts";
 
 /** Changes of the registry are drawn at most this often, milliseconds. What the user does is drawn at once. */
 const drawEveryMs = 250;
@@ -25,6 +26,7 @@ export class App {
     history.scrollRestoration = "manual";
     history.replaceState("seen", "");
     addEventListener("hashchange", ({ oldURL }) => {
+      if (!mayDiscard()) return history.pushState("seen", "", oldURL);
       this.#scrolled.set(oldURL, scrollY);
       this.route = readRoute(location.hash);
       if (!isOfCluster(this.route.page) && this.route.namespace !== this.live.namespace) this.reconnect();

@@ -12,7 +12,7 @@ export function ClientTable({
   readonly areConsumers?: boolean;
 }) {
   return (
-    <table>
+    <table class="list">
       <thead>
         <tr>
           <th>Address</th>

@@ -1,20 +1,21 @@
 /** Dialogs for configurations: one with its earlier versions, a new one, and an import. */
 
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import {
   configurationPath,
   typeOfName,
   type Configuration,
   type ConfigurationName,
-  type ConfigurationVersion,
   type ImportResult,
 } from "../api/configurations.ts";
 import { counted } from "../base/lib/in-words.ts";
-import { ApiError, ask } from "./api.ts";
+import { ask } from "./api.ts";
 import type { App } from "./app.ts";
+import { Conflict, EditButtons, hasCode, titleOfChange, useEdit } from "./edit.tsx";
 import { FormDialog, TextField, useRequests } from "./form-dialog.tsx";
 import { writeRoute } from "./route.ts";
-import { Differences, TextEditor } from "./text-editor.tsx";
+import { Differences, isFitToSave, languageOf, TextEditor } from "./text-editor.tsx";
+import { mayDiscard } from "./unsaved.ts";
 
 interface Props {
   readonly app: App;
@@ -31,83 +32,81 @@ function showNamespace({ route }: App, namespace: string): void {
 export function ConfigurationDialog({ app, name, onClose }: Props & { readonly name: ConfigurationName }) {
   const path = configurationPath(name) + queryOf(app.route.namespace);
   const requests = useRequests();
-  const [known, setKnown] = useState<Configuration | null>(null);
-  const [draft, setDraft] = useState<ConfigurationVersion | null>(null);
-  /** The position of the version that is compared with the draft; -1 is the published one. */
-  const [compared, setCompared] = useState(-1);
-  const mayWrite = app.may("write", "configurations") && known !== null;
-  const isDeleted = known?.deleted !== undefined;
-
-  const load = async (): Promise<void> => {
-    const found = await ask<Configuration>(path).catch((error: unknown) => {
-      if (!(error instanceof ApiError) || error.code !== "not_found") throw error;
+  const read = (): Promise<Configuration> => ask(path);
+  const readEvenIfDeleted = (): Promise<Configuration> =>
+    read().catch((error: unknown) => {
+      if (!hasCode(error, "not_found")) throw error;
       return ask<Configuration>(`${path}&deleted=true`).catch(() => Promise.reject(error));
     });
-    setKnown(found);
-    setDraft(found);
-    setCompared(-1);
-  };
-  useEffect(() => requests.run(load), []);
+  const edit = useEdit(requests, { read, textOf: ({ content }) => content }, readEvenIfDeleted);
+  /** The position of the version that is compared with the draft; -1 is the published one. */
+  const [compared, setCompared] = useState(-1);
+  const dialog = { title: name.dataId, isWide: true, requests, onClose } as const;
+  if (edit === null) return <FormDialog {...dialog} />;
+
+  const { base, present, draft, texts } = edit;
+  const known = present ?? base;
+  const earlier = known.earlier[compared];
+  const mayWrite = app.may("write", "configurations");
+  const isDeleted = known.deleted !== undefined;
+  // Many clients publish without a type.
+  const language = languageOf(draft.type === "text" ? typeOfName(name.dataId) : draft.type);
 
   const publish = async (): Promise<string> => {
-    if (known === null || draft === null) return "";
     const { content, type, encryptedDataKey } = draft;
-    await ask(path, { method: "PUT", body: { content, type, encryptedDataKey, ifMd5: known.md5 } });
-    await load();
+    if (!(await isFitToSave(content, language))) return "";
+    const condition = present === null ? { ifAbsent: true } : { ifMd5: present.md5 };
+    const body = { content, type, encryptedDataKey, ...condition };
+    setCompared(-1);
+    if (!(await edit.write(() => ask(path, { method: "PUT", body })))) return "";
+    await edit.reload();
     return "Published. Its subscribers are notified.";
   };
   const remove = async (): Promise<void> => {
     if (!confirm(`Delete ${name.dataId}? You can restore it later.`)) return;
-    await ask(`${path}&ifMd5=${known?.md5}`, { method: "DELETE" });
-    onClose();
+    if (await edit.write(() => ask(`${path}&ifMd5=${known.md5}`, { method: "DELETE" }))) onClose();
   };
   const restore = async (): Promise<string> => {
     await ask(`${configurationPath(name)}/restore${queryOf(app.route.namespace)}`, { method: "POST" });
-    await load();
+    await edit.reload();
     return "Restored. Its subscribers are notified.";
   };
+  const takeEarlier = async (): Promise<string> => {
+    if (earlier === undefined || !mayDiscard()) return "";
+    edit.setDraft({ ...known, ...earlier });
+    setCompared(-1);
+    return "That version is in the editor now. Publish it to put it into effect.";
+  };
 
-  const before = known?.earlier[compared] ?? known;
   const buttons = isDeleted ? (
     <button type="button" class="primary" onClick={() => requests.run(restore)}>
       Restore
     </button>
   ) : (
     <>
-      <button type="button" onClick={() => requests.run(remove)}>
-        Delete
-      </button>
-      {compared >= 0 && (
-        <button type="button" onClick={() => (setDraft(before), setCompared(-1))}>
-          Take this version
+      {earlier !== undefined && (
+        <button type="button" onClick={() => requests.run(takeEarlier)}>
+          Restore this version
         </button>
       )}
-      {draft?.content !== known?.content && <button class="primary">Publish</button>}
+      <EditButtons edit={edit} requests={requests} verb="Publish" onDelete={remove} />
     </>
   );
   return (
-    <FormDialog
-      title={name.dataId}
-      isWide
-      requests={requests}
-      onSubmit={publish}
-      onClose={onClose}
-      buttons={mayWrite && buttons}
-    >
+    <FormDialog {...dialog} isUnsaved={edit.isUnsaved} onSubmit={publish} buttons={mayWrite && buttons}>
       <p class="state quiet">
-        {name.group}
-        {known !== null && ` · ${known.type} · published ${timeAndToken(known.modifiedAt, known.by)}`}
-        {known?.deleted !== undefined && ` · deleted ${timeAndToken(known.deleted.at, known.deleted.by)}`}
+        {name.group} · {known.type} · published {timeAndToken(known.modifiedAt, known.by)}
+        {known.deleted !== undefined && ` · deleted ${timeAndToken(known.deleted.at, known.deleted.by)}`}
       </p>
-      {known !== null && draft !== null && (
-        <TextEditor
-          label="Content"
-          text={draft.content}
-          original={known.content}
-          onInput={mayWrite && !isDeleted ? (content) => setDraft({ ...draft, content }) : null}
-        />
-      )}
-      {known !== null && known.earlier.length > 0 && (
+      <TextEditor
+        label="Content"
+        text={texts.draft}
+        original={texts.base}
+        language={language}
+        onInput={mayWrite && !isDeleted ? (content) => edit.setDraft({ ...draft, content }) : null}
+      />
+      <Conflict edit={edit} />
+      {known.earlier.length > 0 && (
         <label class="field">
           Compare with
           <select onChange={({ currentTarget }) => setCompared(currentTarget.selectedIndex - 1)}>
@@ -119,7 +118,11 @@ export function ConfigurationDialog({ app, name, onClose }: Props & { readonly n
           </select>
         </label>
       )}
-      {before !== null && draft !== null && <Differences before={before.content} after={draft.content} />}
+      <Differences
+        title={earlier === undefined ? titleOfChange(edit) : "Changes since that version"}
+        before={earlier?.content ?? texts.present}
+        after={texts.draft}
+      />
     </FormDialog>
   );
 }
@@ -135,8 +138,10 @@ export function NewConfigurationDialog({ app, onClose }: Props) {
   const [group, setGroup] = useState("DEFAULT_GROUP");
   const [dataId, setDataId] = useState("");
   const [content, setContent] = useState("");
+  const type = typeOfName(dataId);
   const publish = async (): Promise<void> => {
-    const body = { content, type: typeOfName(dataId), ifAbsent: true };
+    if (!(await isFitToSave(content, languageOf(type)))) return;
+    const body = { content, type, ifAbsent: true };
     await ask(configurationPath({ group, dataId }) + queryOf(namespace), { method: "PUT", body });
     onClose();
     showNamespace(app, namespace);
@@ -144,6 +149,7 @@ export function NewConfigurationDialog({ app, onClose }: Props) {
   return (
     <FormDialog
       title="New configuration"
+      isUnsaved={content !== ""}
       isWide
       requests={requests}
       onSubmit={publish}
@@ -153,7 +159,13 @@ export function NewConfigurationDialog({ app, onClose }: Props) {
       <TextField label="Data id" placeholder="shop.yaml" value={dataId} onInput={setDataId} />
       <TextField label="Group" value={group} onInput={setGroup} />
       <TextField label="Namespace" value={namespace} onInput={setNamespace} />
-      <TextEditor label="Content" text={content} original="" onInput={setContent} />
+      <TextEditor
+        label="Content"
+        text={content}
+        original=""
+        language={languageOf(type)}
+        onInput={setContent}
+      />
     </FormDialog>
   );
 }

@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ApiError } from "./api.ts";
+import { mayDiscard, useUnsaved } from "./unsaved.ts";
 
 export interface Requests {
   /** Shows the text that the work resolves with, or why it failed. Ignored while other work is under way. */
@@ -40,28 +41,46 @@ export function Status({ requests: { status } }: { readonly requests: Requests }
 export function FormDialog(props: {
   readonly title: string;
   readonly isWide?: true;
+  /** Whether closing would lose an edit. */
+  readonly isUnsaved?: boolean;
   readonly requests: Requests;
-  readonly onSubmit: () => Promise<string | void>;
+  readonly onSubmit?: () => Promise<string | void>;
   readonly onClose: () => void;
   /** After the button that closes it. */
-  readonly buttons: ComponentChildren;
-  readonly children: ComponentChildren;
+  readonly buttons?: ComponentChildren;
+  readonly children?: ComponentChildren;
 }) {
-  const { title, isWide, requests, onSubmit, onClose, buttons, children } = props;
+  const { title, isWide, isUnsaved = false, requests, onSubmit, onClose, buttons, children } = props;
   const dialog = useRef<HTMLDialogElement>(null);
   useEffect(() => dialog.current?.showModal(), []);
+  useUnsaved(isUnsaved);
+  const leave = (event: Event): void => {
+    event.preventDefault();
+    if (mayDiscard()) dialog.current?.close();
+  };
   const submit = (event: Event): void => {
     event.preventDefault();
-    requests.run(onSubmit);
+    if (onSubmit !== undefined) requests.run(onSubmit);
   };
   return (
-    <dialog ref={dialog} class={isWide ? "editor" : ""} onClose={onClose} aria-labelledby="form-title">
+    <dialog
+      ref={dialog}
+      class={isWide ? "editor" : ""}
+      onClose={onClose}
+      // A file input also sends this event.
+      onCancel={(event) => event.target === dialog.current && leave(event)}
+      // Browsers do not let a page cancel a second Escape, so the key itself is handled.
+      onKeyDown={(event) => event.key === "Escape" && !event.defaultPrevented && leave(event)}
+      aria-labelledby="form-title"
+    >
       <form onSubmit={submit}>
-        <h2 id="form-title">{title}</h2>
-        {children}
+        <div class="body">
+          <h2 id="form-title">{title}</h2>
+          {children}
+        </div>
         <Status requests={requests} />
         <div class="buttons">
-          <button type="button" onClick={() => dialog.current?.close()}>
+          <button type="button" onClick={leave}>
             Close
           </button>
           {buttons}

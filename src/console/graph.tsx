@@ -29,7 +29,7 @@ export function Graph(props: {
       <figcaption>
         {title}
         <strong>{shown === null ? "–" : inWords(shown)}</strong>
-        <span class="quiet">{back === null ? `most ${inWords(largest)}` : ageOf(back * stepMs)}</span>
+        <span class="quiet">{back === null ? `peak ${inWords(largest)}` : ageOf(back * stepMs)}</span>
       </figcaption>
       <svg
         viewBox={`0 0 ${steps} ${height}`}

@@ -1,12 +1,15 @@
 /** Dialogs for keys: an existing one, and a new one. */
 
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
+import { typeOfName } from "../api/configurations.ts";
 import type { Json } from "../api/types.ts";
 import { keyPath, keyStoreTitles, type KeyStoreName } from "../api/key-stores.ts";
 import { ask } from "./api.ts";
 import type { App } from "./app.ts";
+import { Conflict, EditButtons, titleOfChange, useEdit } from "./edit.tsx";
 import { FormDialog, TextField, useRequests } from "./form-dialog.tsx";
-import { Differences, TextEditor } from "./text-editor.tsx";
+import type { Language } from "./syntax.ts";
+import { Differences, isFitToSave, languageOf, TextEditor } from "./text-editor.tsx";
 
 interface Props {
   readonly store: KeyStoreName;
@@ -21,63 +24,56 @@ export function KeyDialog({
 }: Props & { readonly app: App; readonly name: string }) {
   const path = keyPath(store, name);
   const requests = useRequests();
-  const [known, setKnown] = useState<Json<"keyWithValue"> | null>(null);
-  const [draft, setDraft] = useState("");
-  const mayWrite = app.may("write", "keys") && known !== null;
-  const isText = known !== null && "value" in known;
-  const stored = known === null ? "" : textOf(known);
+  const edit = useEdit(requests, { read: () => ask<Json<"keyWithValue">>(path), textOf });
+  const dialog = { title: name, isWide: true, requests, onClose } as const;
+  if (edit === null) return <FormDialog {...dialog} />;
 
-  const load = async (): Promise<void> => {
-    const found = await ask<Json<"keyWithValue">>(path);
-    setKnown(found);
-    setDraft(textOf(found));
-  };
-  useEffect(() => requests.run(load), []);
-
+  const { base, present, draft, texts } = edit;
+  const mayWrite = app.may("write", "keys");
+  const field = draft.value === undefined ? "valueBase64" : "value";
+  const language = field === "value" ? languageOfKey(name, texts.base) : null;
   const save = async (): Promise<string> => {
-    const body = { [isText ? "value" : "valueBase64"]: draft, ifRevision: known?.revision };
-    await ask(path, { method: "PUT", body });
-    await load();
+    if (!(await isFitToSave(texts.draft, language))) return "";
+    const body = { [field]: texts.draft, ifRevision: present?.revision ?? 0 };
+    if (!(await edit.write(() => ask(path, { method: "PUT", body })))) return "";
+    await edit.reload();
     return "Saved. Its watchers are notified.";
   };
   const remove = async (): Promise<void> => {
     if (!confirm(`Delete ${name}? This cannot be undone.`)) return;
-    await ask(`${path}&ifRevision=${known?.revision}`, { method: "DELETE" });
-    onClose();
+    if (await edit.write(() => ask(`${path}&ifRevision=${present?.revision}`, { method: "DELETE" })))
+      onClose();
   };
-  const buttons = (
-    <>
-      <button type="button" onClick={() => requests.run(remove)}>
-        Delete
-      </button>
-      {draft !== stored && <button class="primary">Save</button>}
-    </>
-  );
+  const { revision, modifiedAt, hasLease } = present ?? base;
   return (
     <FormDialog
-      title={name}
-      isWide
-      requests={requests}
+      {...dialog}
+      isUnsaved={edit.isUnsaved}
       onSubmit={save}
-      onClose={onClose}
-      buttons={mayWrite && buttons}
+      buttons={mayWrite && <EditButtons edit={edit} requests={requests} verb="Save" onDelete={remove} />}
     >
       <p class="state quiet">
-        {keyStoreTitles[store]}
-        {known !== null && ` · revision ${known.revision} · ${new Date(known.modifiedAt).toLocaleString()}`}
-        {known?.hasLease === true && " · held by a client's lease or session"}
+        {keyStoreTitles[store]} · revision {revision} · {new Date(modifiedAt).toLocaleString()}
+        {hasLease && " · held by a client's lease or session"}
       </p>
-      {known !== null && (
-        <TextEditor
-          label={isText ? "Value" : "Binary value, in Base64"}
-          text={draft}
-          original={stored}
-          onInput={mayWrite ? setDraft : null}
-        />
+      <TextEditor
+        label={field === "value" ? "Value" : "Binary value, in Base64"}
+        text={texts.draft}
+        original={texts.base}
+        language={language}
+        onInput={mayWrite ? (text) => edit.setDraft({ ...draft, [field]: text }) : null}
+      />
+      <Conflict edit={edit} />
+      {field === "value" && (
+        <Differences title={titleOfChange(edit)} before={texts.present} after={texts.draft} />
       )}
-      {isText && <Differences before={stored} after={draft} />}
     </FormDialog>
   );
+}
+
+/** A key has no type. Its name may have an extension, or its stored value may begin like a JSON object. */
+function languageOfKey(name: string, stored: string): Language | null {
+  return languageOf(typeOfName(name)) ?? (/^\s*\{\s*["}]/.test(stored) ? "json" : null);
 }
 
 function textOf(key: Json<"keyWithValue">): string {
@@ -88,7 +84,9 @@ export function NewKeyDialog({ store, prefix, onClose }: Props & { readonly pref
   const requests = useRequests();
   const [name, setName] = useState(prefix);
   const [value, setValue] = useState("");
+  const language = languageOfKey(name, value);
   const create = async (): Promise<void> => {
+    if (!(await isFitToSave(value, language))) return;
     await ask(keyPath(store, name), { method: "PUT", body: { value, ifRevision: 0 } });
     onClose();
   };
@@ -96,13 +94,14 @@ export function NewKeyDialog({ store, prefix, onClose }: Props & { readonly pref
     <FormDialog
       title={`New ${keyStoreTitles[store]} key`}
       isWide
+      isUnsaved={value !== ""}
       requests={requests}
       onSubmit={create}
       onClose={onClose}
       buttons={<button class="primary">Create</button>}
     >
       <TextField label="Key" value={name} onInput={setName} />
-      <TextEditor label="Value" text={value} original="" onInput={setValue} />
+      <TextEditor label="Value" text={value} original="" language={language} onInput={setValue} />
     </FormDialog>
   );
 }

@@ -53,9 +53,7 @@ function actionOf(keys: string, showHelp: () => void): (() => void) | null {
 }
 
 function moveFocus(by: 1 | -1): void {
-  const rows = [...document.querySelectorAll<HTMLElement>(".rows > li")].toSorted(
-    (left, right) => left.offsetTop - right.offsetTop,
-  );
+  const rows = [...document.querySelectorAll<HTMLElement>(".rows > li")];
   const at = rows.findIndex((row) => row.contains(document.activeElement));
   const next = rows[at === -1 ? 0 : at + by];
   next?.querySelector<HTMLElement>("a, button")?.focus();

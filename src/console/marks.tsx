@@ -1,7 +1,8 @@
 /** The signs for the state of services, instances and members: a shape and a colour, always beside the word. */
 
+import { failingOf } from "../api/diagnosis/service.ts";
 import type { InstanceJson } from "../api/types.ts";
-import type { Service } from "./registry.ts";
+import type { Counts, Service } from "./registry.ts";
 
 const shapes = {
   up: <circle cx="6" cy="6" r="4.5" />,
@@ -63,4 +64,14 @@ export function stateOfService({ health, counts, isProtected }: Service): State 
     case "empty":
       return { sign: "empty", word: "no instances" };
   }
+}
+
+/** Unlike a service, a machine is fine without any instance that is up, if somebody has drained it. */
+export function stateOfMachine(counts: Counts): State {
+  const { total, up, draining, suspect } = counts;
+  const failing = failingOf(counts);
+  const word = `${up} of ${total} up`;
+  if (failing > 0 || suspect > 0) return { sign: failing > 0 && failing >= up ? "gone" : "suspect", word };
+  if (up < total) return { sign: "draining", word: draining === total ? "drained" : word };
+  return { sign: "up", word: total === 1 ? "up" : `all ${total} up` };
 }

@@ -11,9 +11,8 @@ export function Problems({ problems }: { readonly problems: readonly Verdict[] }
           <Mark sign="suspect" />
           <div>
             <p>{problem}</p>
-            <p class="quiet">
-              {advice} <a href={helpAddress(code)}>More in the manual</a>
-            </p>
+            <p class="quiet">{advice}</p>
+            <a href={helpAddress(code)}>More in the manual</a>
           </div>
         </div>
       ))}

@@ -79,20 +79,23 @@ export type Counts = ServiceJson["instances"] & {
   readonly outOfService: number;
   readonly overridden: number;
   readonly versions: readonly string[];
+  readonly zones: readonly string[];
 };
 
-function count(instances: Iterable<InstanceJson>): Counts {
+export function count(instances: Iterable<InstanceJson>): Counts {
   const counts = { ...noInstances(), overridden: 0 };
   const versions = new Set<string>();
-  for (const { status, suspect, override, version } of instances) {
+  const zones = new Set<string>();
+  for (const { status, suspect, override, version, zone } of instances) {
     counts.total += 1;
     counts[status] += 1;
     if (suspect === true) counts.suspect += 1;
     if (override !== undefined) counts.overridden += 1;
     if (override?.status === "down") counts.outOfService += 1;
     if (version != null) versions.add(version);
+    if (zone != null) zones.add(zone);
   }
-  return { ...counts, versions: [...versions].toSorted() };
+  return { ...counts, versions: [...versions].toSorted(), zones: [...zones].toSorted() };
 }
 
 /** Departures are remembered up to this number. */

@@ -6,16 +6,18 @@
  *   #/?q=tag:blue            the services that a search finds
  *   #/services/team-a        the services of another namespace
  *   #/services/team-a/pay    one service
+ *   #/machines/team-a/HOST   its instances on one machine
  *   #/history/team-a         the history of all its services
  *   #/configurations/team-a  its configurations
  *   #/configurations/team-a/GROUP/DATA-ID
+ *   #/keys/etcd?q=shop/      a folder of keys
  *   #/keys/etcd/KEY          one key
  *   #/cluster                the members
  *   #/manual/security/tls    a section of the manual
  * ```
  */
 
-const pagesOfNamespace = ["history", "configurations"] as const;
+const pagesOfNamespace = ["machines", "history", "configurations"] as const;
 const pagesOfCluster = ["keys", "tokens", "audit", "cluster", "links", "manual"] as const;
 
 export interface Route {

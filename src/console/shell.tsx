@@ -17,6 +17,8 @@ import { LinksPage, useLinkNames } from "./pages/links.tsx";
 import { LoginPage } from "./pages/login.tsx";
 import { KeysPage } from "./pages/keys.tsx";
 import { HistoryPage } from "./pages/history.tsx";
+import { MachinePage } from "./pages/machine.tsx";
+import { MachinesPage } from "./pages/machines.tsx";
 import { ManualPage } from "./pages/manual.tsx";
 import { ServicePage } from "./pages/service.tsx";
 import { ServicesPage } from "./pages/services.tsx";
@@ -28,6 +30,7 @@ type Tab = Exclude<Route["page"], "service">;
 /** In the order of the navigation. */
 const titles: Readonly<Record<Tab, string>> = {
   services: "Services",
+  machines: "Machines",
   history: "History",
   keys: "Keys",
   configurations: "Configurations",
@@ -124,7 +127,11 @@ function Page({ app }: { readonly app: App }) {
   if (app.isLoggingIn || live.trouble?.error.code === "unauthenticated") return <LoginPage app={app} />;
   if (live.trouble !== null && !live.registry.isLoaded)
     return <p class="quiet">This page loads as soon as the member is ready.</p>;
-  if (live.access !== null && !app.may("read") && ["services", "service", "history"].includes(route.page))
+  if (
+    live.access !== null &&
+    !app.may("read") &&
+    ["services", "service", "machines", "history"].includes(route.page)
+  )
     return live.access.name === anonymousName ? (
       <LoginPage app={app} />
     ) : (
@@ -135,6 +142,12 @@ function Page({ app }: { readonly app: App }) {
       return <ServicesPage app={app} />;
     case "service":
       return <ServicePage key={`${route.namespace}/${route.service}`} app={app} />;
+    case "machines":
+      return route.item.length === 0 ? (
+        <MachinesPage app={app} />
+      ) : (
+        <MachinePage key={`${route.namespace}/${route.item[0]}`} app={app} />
+      );
     case "history":
       return <HistoryPage key={route.namespace} app={app} />;
     case "keys":

@@ -55,7 +55,7 @@ export function NewTokenDialog({ onClose }: { readonly onClose: () => void }) {
         <Secret name={name} secret={secret} />
       ) : (
         <>
-          <TextField label="Name" value={name} onInput={setName} />
+          <TextField label="Name, shown in the history and the audit trail" value={name} onInput={setName} />
           <GrantFields typed={typed} onInput={setTyped} />
           <Choice label="Expires" choices={lifetimes} value={lifetime} onChange={setLifetime} />
         </>
@@ -106,6 +106,7 @@ export function TokenDialog(props: {
   return (
     <FormDialog
       title={token.name}
+      isUnsaved={isChanged && secret === null}
       requests={requests}
       onSubmit={save}
       onClose={onClose}
@@ -175,6 +176,20 @@ function Choice<Name extends string>(props: {
   );
 }
 
+const rightsInWords: Readonly<Record<AccessRight, { readonly allows: string; readonly example: string }>> = {
+  read: { allows: "Discover, list and watch.", example: "services" },
+  write: {
+    allows: "Register, drain and deregister instances. Change keys and configurations.",
+    example: "services:shop-",
+  },
+  operate: {
+    allows: "Override instances and split traffic. On cluster: members, backups and quotas.",
+    example: "services:shop-",
+  },
+  check: { allows: "Declare health checks for which members open connections.", example: "services:shop-" },
+  admin: { allows: "On cluster: create, change and revoke tokens, with any grants.", example: "cluster" },
+};
+
 function GrantFields({
   typed,
   onInput,
@@ -185,20 +200,28 @@ function GrantFields({
   return (
     <fieldset class="grants">
       <legend>
-        Grants, one per line, such as <code>services</code>, <code>keys:shop/</code>,{" "}
-        <code>team-a/configurations</code> or <code>cluster</code>
+        For each right, list what it covers: <code>services</code>, <code>keys</code>,{" "}
+        <code>configurations</code> or <code>cluster</code>, one per line. A prefix follows a colon, as in{" "}
+        <code>keys:shop/</code>. A namespace comes first, as in <code>team-a/services</code>. Leave a field
+        empty to withhold the right.
       </legend>
       {accessRights.map((right) => (
-        <label key={right}>
-          {right}
+        <div key={right}>
+          <label for={`grant-${right}`}>{right}</label>
           <textarea
+            id={`grant-${right}`}
+            aria-describedby={`allows-${right}`}
             class="mono"
             spellcheck={false}
             rows={typed[right].split("\n").length}
+            placeholder={`none. Example: ${rightsInWords[right].example}`}
             value={typed[right]}
             onInput={({ currentTarget }) => onInput({ ...typed, [right]: currentTarget.value })}
           />
-        </label>
+          <small id={`allows-${right}`} class="quiet">
+            {rightsInWords[right].allows}
+          </small>
+        </div>
       ))}
     </fieldset>
   );

@@ -5,6 +5,8 @@ import { ApiError, ask } from "./api.ts";
 
 /** A busy service changes all the time. */
 const askEveryMs = 1_000;
+/** The path changes with each click on a folder, and with each key that is typed into a search. */
+const askOtherEveryMs = 200;
 
 interface Asked<Body> {
   /** The last response; null until there is one. */
@@ -21,14 +23,14 @@ const nothing = { response: null, error: null };
  */
 export function useAsked<Body>(path: string | null, version: number): Asked<Body> {
   const [known, setKnown] = useState<(Asked<Body> & { readonly path: string }) | null>(null);
-  const askedMs = useRef(-askEveryMs);
+  const asked = useRef({ path, atMs: -askEveryMs });
   const latestPath = useRef(path);
   latestPath.current = path;
   useEffect(() => {
     if (path === null) return;
     const timer = setTimeout(
       () => {
-        askedMs.current = performance.now();
+        asked.current = { path, atMs: performance.now() };
         ask<Body>(path).then(
           (response) => latestPath.current === path && setKnown({ path, response, error: null }),
           (error: unknown) => {
@@ -37,7 +39,7 @@ export function useAsked<Body>(path: string | null, version: number): Asked<Body
           },
         );
       },
-      askedMs.current + askEveryMs - performance.now(),
+      asked.current.atMs + (asked.current.path === path ? askEveryMs : askOtherEveryMs) - performance.now(),
     );
     return () => clearTimeout(timer);
   }, [path, version]);

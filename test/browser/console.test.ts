@@ -53,7 +53,7 @@ test("who watches sees an instance die, and finds out why nobody calls it", asyn
   await expectShown(page.getByText(/Expired .* ago: not renewed for 1000 ms/));
   await page.goBack();
   await expectShown(page.getByRole("link", { name: /^pay .*all expired$/ }));
-  await page.getByRole("link", { name: "Who left before" }).click();
+  await page.getByRole("link", { name: "Earlier removals" }).click();
   await expectShown(
     page.getByRole("listitem").filter({ hasText: /pay\/a7 expired, not renewed for 1000 ms/ }),
   );
@@ -82,9 +82,78 @@ test("a drain shows which consumer it waits for, until that one has polled again
   await poll();
   await page.getByRole("button", { name: /^c1/ }).click();
   await page.getByRole("button", { name: "Drain" }).click();
-  await expectShown(page.getByText(/^Waiting up to .* for 1 consumer to poll the service again: text at/));
+  await expectShown(page.getByText(/^Waiting up to .* for 1 consumer to poll polled again: text at/));
   await poll();
   await expectShown(page.getByText(/^Done after .* All consumers know\.$/));
+});
+
+test("a machine is drained and undrained, and an instance that an override keeps up is not passed over", async (context) => {
+  const { page, follower } = await openConsole(context, "#/machines");
+  const send = (method: string, path: string, body?: object) =>
+    getCluster().request<{ readonly instance: { readonly status: string } }>(
+      follower,
+      method,
+      `/v1/services/${path}`,
+      body,
+    );
+  const hosts = {
+    "cart/instances/m1": "node-7",
+    "cart/instances/m2": "node-8",
+    "tax/instances/m3": "Node-7",
+  };
+  for (const [path, host] of Object.entries(hosts))
+    await send("PUT", path, { host, port: 80, ttlMs: 600_000 });
+  const statuses = (): Promise<string[]> =>
+    Promise.all(Object.keys(hosts).map(async (path) => (await send("GET", path)).body.instance.status));
+  const click = (name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
+  await send("PUT", "tax/instances/m3/override", { status: "up", reason: "audit" });
+  await page.getByRole("link", { name: /^node-7 .*all 2 up/ }).click();
+  await expectAccessible(page);
+  await click("Drain the machine");
+  await expectShown(page.getByText("1 service will have no instance that is up: tax."));
+  await click("Drain");
+  await expectShown(page.getByText(/^tax\/m3 is still up: overridden by an operator/));
+  await click("Close");
+
+  await send("DELETE", "tax/instances/m3/override");
+  await page.getByText("overridden by an operator").waitFor({ state: "detached" });
+  await click("Drain the machine");
+  await click("Drain");
+  await expectShown(page.getByText(/^Done after .* All consumers know\.$|not every client knows yet/));
+  expect(await statuses()).toEqual(["draining", "up", "draining"]);
+  await click("Close");
+  await click("Undrain the machine");
+  await click("Undrain");
+  await expectShown(page.getByText(/^Done after/));
+  expect(await statuses()).toEqual(["up", "up", "up"]);
+});
+
+test("a list of thousands draws few rows, and scrolls to its last one", async (context) => {
+  const { page, follower } = await openConsole(context, "#/services/many/web");
+  for (const part of [1, 2]) {
+    const operations = Array.from({ length: 1_000 }, (_, i) => ({
+      op: "register",
+      namespace: "many",
+      service: "web",
+      id: `w${part * 1_000 + i}`,
+      host: "10.0.0.1",
+      port: 80,
+      ttlMs: 600_000,
+      tags: Array.from(
+        { length: i % 3 === 0 ? 12 : 0 },
+        (_, tag) => `a-tag-that-makes-the-row-higher-${tag}`,
+      ),
+    }));
+    await getCluster().request(follower, "POST", "/v1/batch", { operations });
+  }
+  await expectShown(page.getByText("all 2000 up"));
+  await expect
+    .poll(async () => {
+      await page.evaluate(`document.querySelector(".rows").scrollIntoView({ block: "end" })`);
+      return page.getByRole("button", { name: /^w2999/ }).count();
+    })
+    .toBe(1);
+  expect(await page.locator(".rows > li").count()).toBeLessThan(50);
 });
 
 test("a character that changes the writing direction is shown, and does not reverse its row", async (context) => {

@@ -63,7 +63,7 @@ test("an administrator creates, changes, rotates and revokes a token, and the au
   await page.getByRole("textbox", { name: "write" }).fill("key:shop/");
   await click("Create");
   await expectShown(page.getByRole("status").getByText(/must be services, keys/));
-  await page.getByRole("textbox", { name: "write" }).fill("services:shop-\nkeys:shop/");
+  await page.getByRole("textbox", { name: "write" }).fill("services:shop-, keys:shop/");
   await expectAccessible(page);
   await click("Create");
   const first = await shownSecret();
@@ -114,17 +114,28 @@ test("a team sees its own part, is told what it may not see, and needs no token 
   await page.getByRole("link", { name: "Services", exact: true }).click();
   await logIn(page, "team");
   const tabs = page.getByRole("navigation", { name: "Pages" }).getByRole("link");
-  expect(await tabs.allTextContents()).toEqual(["Services", "History", "Keys", "Cluster", "Audit", "Manual"]);
+  expect(await tabs.allTextContents()).toEqual([
+    "Services",
+    "Machines",
+    "History",
+    "Keys",
+    "Cluster",
+    "Audit",
+    "Manual",
+  ]);
   await expectShown(page.getByText('-H "Authorization: Bearer $ROLLCALL_TOKEN"'));
   await page.goto(`${url}/#/services/default/pay`);
   await expectShown(page.getByText('The token "team" may not read the service "default/pay".'));
   await page.getByRole("link", { name: "Keys" }).click();
-  await expect.poll(() => page.getByRole("listitem").getByRole("link").allTextContents()).toEqual(["team/a"]);
+  await expect.poll(() => page.getByRole("listitem").getByRole("link").allTextContents()).toEqual(["team/"]);
 
   await page.getByRole("button", { name: "Log out team" }).click();
   await logIn(page, "only-keys");
-  await page.getByRole("link", { name: "pay/a" }).click();
-  expect(await page.getByLabel("Value").isEditable()).toBe(false);
+  await page.getByRole("link", { name: "pay/" }).click();
+  await page.getByRole("link", { name: "a", exact: true }).click();
+  await page.getByLabel("Value").press("x");
+  expect(await page.getByLabel("Value").textContent()).toBe("");
+  expect(await page.getByLabel("Value").getAttribute("aria-readonly")).toBe("true");
 });
 
 test("with anonymous grants a visitor reads, logs in for more, and sees who comes without a token", async (context) => {

@@ -1,11 +1,11 @@
 /** The audit trail. The search and the kind are in the address, so that a finding can be shared. */
 
-import { useState } from "preact/hooks";
 import type { Json } from "../../api/types.ts";
 import { queryString } from "../../client/paths.ts";
 import { auditKinds, detailInWords } from "../../base/lib/audit.ts";
 import { manualAddress } from "../../base/lib/manual.ts";
 import type { App } from "../app.ts";
+import { Pager, usePages } from "../pager.tsx";
 import { useList } from "../use-response.ts";
 import { Search } from "./search.tsx";
 
@@ -40,12 +40,9 @@ export function AuditPage({ app }: { readonly app: App }) {
 }
 
 function Entries({ filter }: { readonly filter: Readonly<Record<string, string | undefined>> }) {
-  /** The cursors of the pages that were turned. They belong to one filter. */
-  const [turned, setTurned] = useState({ of: "", cursors: [] as readonly string[] });
-  const of = queryString(filter);
-  const cursors = turned.of === of ? turned.cursors : [];
+  const pages = usePages(queryString(filter));
   const { response, error } = useList<Json<"auditPage">>(
-    `/v1/audit${queryString({ ...filter, cursor: cursors.at(-1) })}`,
+    `/v1/audit${queryString({ ...filter, cursor: pages.cursors.at(-1) })}`,
   );
   if (response === null) return <p class="progress failed">{error?.message}</p>;
   const { entries, next } = response;
@@ -82,14 +79,7 @@ function Entries({ filter }: { readonly filter: Readonly<Record<string, string |
           </tbody>
         </table>
       )}
-      <div class="tools">
-        {cursors.length > 0 && (
-          <button onClick={() => setTurned({ of, cursors: cursors.slice(0, -1) })}>Newer</button>
-        )}
-        {next !== undefined && next !== cursors.at(-1) && (
-          <button onClick={() => setTurned({ of, cursors: [...cursors, next] })}>Older</button>
-        )}
-      </div>
+      <Pager pages={pages} next={next} labels={["Newer", "Older"]} />
       <p>
         <a href={manualAddress("audit", "what-is-recorded")}>What is recorded</a>
       </p>

@@ -7,7 +7,6 @@ import { transferTo } from "../actions.ts";
 import type { App } from "../app.ts";
 import { isForBanner, problemsOfCluster } from "../cluster-state.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
-import { protections } from "../../api/diagnosis/clients.ts";
 import { headline, ifStopped } from "../../api/diagnosis/cluster.ts";
 import type { Verdict } from "../../api/diagnosis/verdict.ts";
 import { Graph } from "../graph.tsx";
@@ -28,7 +27,7 @@ export function ClusterPage({ app }: { readonly app: App }) {
       <h1>{headline(cluster, problems)}</h1>
       <p class="state quiet">
         {cluster.leader === null ? "No leader" : `${cluster.leader} leads`} in term {cluster.term} · revision{" "}
-        {cluster.revision.toLocaleString("en-US")} · you look at {cluster.member}
+        {cluster.revision.toLocaleString("en-US")} · connected to {cluster.member}
       </p>
       <Problems problems={problems.filter((one) => !isForBanner(one))} />
       <section class="members" aria-label="Members">
@@ -43,7 +42,7 @@ export function ClusterPage({ app }: { readonly app: App }) {
           />
         ))}
       </section>
-      {app.may("read", "cluster") && protections.map((one) => <OpenAccess key={one} without={one} />)}
+      {app.may("read", "cluster") && <OpenAccess />}
       {activity !== null && <Graphs activity={activity} member={cluster.member} />}
       {activity !== null && <Elections elections={activity.elections} />}
       {next !== null && (
@@ -117,7 +116,7 @@ function Member(props: {
         )}
         {onLead !== null && voter && reachable && role === "follower" && (
           <button class="link" onClick={onLead}>
-            Let it lead
+            Make leader
           </button>
         )}
       </p>
@@ -156,7 +155,7 @@ function Graphs({
   return (
     <section aria-labelledby="graphs">
       <h2 id="graphs">The last 15 minutes</h2>
-      <p class="quiet">Registrations and expiries of the whole cluster; the others of {member}.</p>
+      <p class="quiet">Registrations and expiries are cluster-wide. The other charts show {member}.</p>
       <div class="graphs">
         {graph("Registrations", "registrations", perSecond)}
         {graph("Expiries", "expiries", String)}

@@ -12,13 +12,13 @@ import { NamespaceChoice } from "./namespace-choice.tsx";
 import { Search } from "./search.tsx";
 
 const choices = {
-  "Who left": "&type=expired&type=deregistered",
-  "Everything that happened": "",
+  Removals: "&type=expired&type=deregistered",
+  "All events": "",
 } as const;
 
 export function HistoryPage({ app }: { readonly app: App }) {
   const { live, route } = app;
-  const [choice, setChoice] = useState<keyof typeof choices>("Who left");
+  const [choice, setChoice] = useState<keyof typeof choices>("Removals");
   const path = `/v1/history?${live.place}${choices[choice]}&limit=200`;
   const { known, showOlder } = useHistory(path, live.registry.revision);
   const words = route.search.toLowerCase().split(/\s+/);

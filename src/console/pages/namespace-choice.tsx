@@ -8,7 +8,7 @@ const askEveryMs = 30_000;
 
 /** Leads to the same page of another namespace. Not there while there is only one. */
 export function NamespaceChoice({ app }: { readonly app: App }) {
-  const { page, namespace } = app.route;
+  const { page, namespace, item } = app.route;
   const response = useResponse<Json<"namespaces">>("/v1/namespaces", Math.floor(Date.now() / askEveryMs));
   const listed = response?.namespaces.map(({ name }) => name).filter((name) => !isReserved(name)) ?? [];
   const names = [...new Set(["default", namespace, ...listed])];
@@ -18,7 +18,11 @@ export function NamespaceChoice({ app }: { readonly app: App }) {
       Namespace
       <select
         onChange={({ currentTarget }) =>
-          (location.hash = writeRoute({ page, namespace: currentTarget.value }))
+          (location.hash = writeRoute({
+            page,
+            namespace: currentTarget.value,
+            item: page === "machines" ? item : [],
+          }))
         }
       >
         {names.toSorted().map((name) => (

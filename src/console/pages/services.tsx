@@ -8,6 +8,7 @@ import { Mark, stateOfService } from "../marks.tsx";
 import type { Departure, WatchedRegistry, Service } from "../registry.ts";
 import { writeRoute } from "../route.ts";
 import { findsDeparture, findsName, findsService, parseQuery, type Query } from "../search.ts";
+import { SummaryRow } from "../summary-row.tsx";
 import { VirtualList } from "../virtual-list.tsx";
 import { Search } from "./search.tsx";
 import { FirstSteps } from "./first-steps.tsx";
@@ -87,44 +88,17 @@ function headline(services: readonly Service[]): string {
 
 function Row(props: { readonly service: Service; readonly namespace: string; readonly query: Query }) {
   const { service, namespace, query } = props;
-  const { sign, word } = stateOfService(service);
   const { counts, name } = service;
   // A search that matched an instance stays, to show that instance.
   const search = findsName(query, name) ? "" : query.text;
   return (
-    <a class="service" href={writeRoute({ page: "service", namespace, service: name, search })}>
-      <Mark sign={sign} />
-      <span class="name">{name}</span>
-      <span class="remark">{remarksOn(service)}</span>
-      <span class="versions">{list(counts.versions)}</span>
-      <Bar service={service} />
-      <span class="word">{word}</span>
-    </a>
-  );
-}
-
-/** Two names at most, and how many more there are. */
-function list(names: readonly string[]): string {
-  return names.length > 2 ? `${names.slice(0, 2).join(", ")} +${names.length - 2}` : names.join(", ");
-}
-
-function remarksOn({ counts }: Service): string {
-  const { suspect, starting, draining, outOfService } = counts;
-  const numbers = { suspect, starting, draining, down: failingOf(counts), "out of service": outOfService };
-  const remarks = Object.entries(numbers).filter(([, number]) => number > 0);
-  return remarks.map(([word, number]) => `${number} ${word}`).join(", ");
-}
-
-/** The share of each state. The words beside it say the same. */
-function Bar({ service: { counts } }: { readonly service: Service }) {
-  const { up, suspect, starting, draining, outOfService: paused } = counts;
-  const parts = { up: up - suspect, suspect, starting, draining, down: failingOf(counts), paused };
-  return (
-    <span class="bar" aria-hidden="true">
-      {Object.entries(parts).map(([state, number]) =>
-        number > 0 ? <i key={state} class={state} style={{ flexGrow: number }} /> : null,
-      )}
-    </span>
+    <SummaryRow
+      href={writeRoute({ page: "service", namespace, service: name, search })}
+      name={name}
+      state={stateOfService(service)}
+      counts={counts}
+      labels={counts.versions}
+    />
   );
 }
 
@@ -144,9 +118,9 @@ function Departures({
   const shown = recent.toSorted((left, right) => Number(right.isExpired) - Number(left.isExpired));
   return (
     <aside aria-labelledby="left">
-      <h2 id="left">Left in the last 10 minutes</h2>
+      <h2 id="left">Removed in the last 10 minutes</h2>
       {recent.length === 0 ? (
-        <p class="quiet">Nobody.</p>
+        <p class="quiet">No instance.</p>
       ) : (
         <>
           <p class="quiet">
@@ -160,7 +134,7 @@ function Departures({
         </>
       )}
       <p>
-        <a href={writeRoute({ page: "history", namespace })}>Who left before</a>
+        <a href={writeRoute({ page: "history", namespace })}>Earlier removals</a>
       </p>
     </aside>
   );

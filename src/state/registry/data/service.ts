@@ -13,7 +13,7 @@ import { isHeld, isSuspect } from "../status.ts";
 import { Recorded } from "../../common/records.ts";
 import type { Usage } from "../../common/usage.ts";
 import type { Registration } from "./registration.ts";
-import type { DepartedInstance, InstanceCounts, ServiceSummary } from "../view.ts";
+import type { DepartedInstance, ServiceSummary } from "../view.ts";
 import { bytesOfInstance, bytesOfService, bytesOfSettings, overrideBytes } from "../size.ts";
 import { SortedByName } from "../../../base/lib/sorted-by-name.ts";
 

@@ -1,0 +1,79 @@
+/** One machine: its instances of all services in the namespace, and their drain. */
+
+import { useState } from "preact/hooks";
+import type { InstanceJson } from "../../api/types.ts";
+import { counted } from "../../base/lib/in-words.ts";
+import { ActionDialog } from "../action-dialog.tsx";
+import { machineActions, type Action } from "../actions.ts";
+import type { App } from "../app.ts";
+import { InstanceList } from "../instance-list.tsx";
+import { machineOf, machinesIn, servicesOnlyOn } from "../machines.ts";
+import { Mark, stateOfMachine } from "../marks.tsx";
+import { count } from "../registry.ts";
+import { writeRoute } from "../route.ts";
+import { remarksOn } from "../summary-row.tsx";
+import { NamespaceChoice } from "./namespace-choice.tsx";
+
+const namedMax = 10;
+
+export function MachinePage({ app }: { readonly app: App }) {
+  const { namespace, item } = app.route;
+  const { registry } = app.live;
+  const host = machineOf(item[0] ?? "");
+  const [opened, open] = useState<Action | null>(null);
+  if (!registry.isLoaded) return <p class="quiet">Loading the machine …</p>;
+  const present = (): readonly InstanceJson[] => machinesIn(registry).get(host) ?? [];
+  const instances = present();
+  const counts = count(instances);
+  const { sign, word } = stateOfMachine(counts);
+  const alone = servicesOnlyOn(registry, instances);
+  return (
+    <>
+      <NamespaceChoice app={app} />
+      <p class="path">
+        <a href={writeRoute({ page: "machines", namespace })}>Machines</a>
+        {namespace !== "default" && <> in {namespace}</>}
+      </p>
+      <h1>{host}</h1>
+      {counts.total === 0 ? (
+        <p class="state">No instance of this namespace is registered at this address.</p>
+      ) : (
+        <p class="state">
+          <Mark sign={sign} /> {[word, remarksOn(counts), ...counts.zones].filter(Boolean).join(" · ")}
+        </p>
+      )}
+      <div class="tools">
+        {machineActions({ namespace, host }, present)
+          .filter(({ right }) => app.may(right))
+          .map((action) => (
+            <button key={action.title} onClick={() => open(action)}>
+              {action.title} the machine
+            </button>
+          ))}
+      </div>
+      <InstanceList app={app} instances={instances} of="machine" name={host} />
+      {opened !== null && (
+        <ActionDialog
+          app={app}
+          title={`${opened.title} ${host}`}
+          actions={[opened]}
+          onClose={() => open(null)}
+        >
+          <p class="state quiet">
+            This covers only the namespace {namespace}, and the services that you may read.
+          </p>
+          {opened.title === "Drain" && alone.length > 0 && (
+            <div class="problem">
+              <Mark sign="suspect" />
+              <p>
+                {counted(alone.length, "service")} will have no instance that is up:{" "}
+                {alone.slice(0, namedMax).join(", ")}
+                {alone.length > namedMax && `, and ${alone.length - namedMax} more`}.
+              </p>
+            </div>
+          )}
+        </ActionDialog>
+      )}
+    </>
+  );
+}

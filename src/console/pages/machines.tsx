@@ -1,0 +1,62 @@
+/** The machines on which the instances of a namespace run, the worst first. */
+
+import { counted } from "../../base/lib/in-words.ts";
+import type { App } from "../app.ts";
+import { machinesIn } from "../machines.ts";
+import { stateOfMachine, type Sign } from "../marks.tsx";
+import { count } from "../registry.ts";
+import { writeRoute } from "../route.ts";
+import { findsInstance, parseQuery } from "../search.ts";
+import { SummaryRow } from "../summary-row.tsx";
+import { VirtualList } from "../virtual-list.tsx";
+import { NamespaceChoice } from "./namespace-choice.tsx";
+import { Search } from "./search.tsx";
+
+const worstFirst: readonly Sign[] = ["gone", "suspect", "draining", "up"];
+/** Puts 10.0.0.9 before 10.0.0.10. */
+const byName = new Intl.Collator("en", { numeric: true });
+
+export function MachinesPage({ app }: { readonly app: App }) {
+  const { registry } = app.live;
+  const { namespace, search } = app.route;
+  if (!registry.isLoaded) return <p class="quiet">Loading the machines …</p>;
+  const machines = machinesIn(registry);
+  const query = parseQuery(search);
+  const found = [...machines]
+    .filter(([, instances]) => instances.some((one) => findsInstance(query, one)))
+    .map(([name, instances]) => ({ name, counts: count(instances) }))
+    .map((machine) => ({ ...machine, state: stateOfMachine(machine.counts) }))
+    .toSorted(
+      (left, right) =>
+        worstFirst.indexOf(left.state.sign) - worstFirst.indexOf(right.state.sign) ||
+        byName.compare(left.name, right.name),
+    );
+  return (
+    <>
+      <NamespaceChoice app={app} />
+      <h1>{counted(machines.size, "machine")}</h1>
+      <div class="tools">
+        <Search app={app} label="Search machines" />
+      </div>
+      {found.length === 0 && (
+        <p class="more quiet">
+          {search === ""
+            ? "A machine appears here when an instance registers with its address."
+            : "No machine matches."}
+        </p>
+      )}
+      <VirtualList
+        label="Machines, the worst first"
+        items={found}
+        keyOf={({ name }) => name}
+        row={(machine) => (
+          <SummaryRow
+            {...machine}
+            href={writeRoute({ page: "machines", namespace, item: [machine.name] })}
+            labels={machine.counts.zones}
+          />
+        )}
+      />
+    </>
+  );
+}

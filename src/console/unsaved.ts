@@ -1,0 +1,24 @@
+/** Asks before an edit is lost. Only one dialog is open at a time, so there is at most one edit. */
+
+import { useLayoutEffect } from "preact/hooks";
+
+let hasEdit = false;
+
+/** For the open dialog. It also guards against a reload, and against closing the tab. */
+export function useUnsaved(isUnsaved: boolean): void {
+  useLayoutEffect(() => {
+    if (!isUnsaved) return;
+    const hold = (event: Event): void => event.preventDefault();
+    hasEdit = true;
+    addEventListener("beforeunload", hold);
+    return () => {
+      hasEdit = false;
+      removeEventListener("beforeunload", hold);
+    };
+  }, [isUnsaved]);
+}
+
+/** True if there is no edit, or the user gives it up. */
+export function mayDiscard(): boolean {
+  return !hasEdit || confirm("Discard your changes?");
+}
