@@ -1,0 +1,181 @@
+// Every page and dialog with real data, on a desktop and on a phone. With CONSOLE_PICTURES=FOLDER it also takes pictures.
+
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import type { Page } from "playwright-core";
+import { expect, test } from "vitest";
+import { configurationPath } from "../../src/api/configurations.ts";
+import { writeRoute, type Route } from "../../src/console/route.ts";
+import { linkContext, startLink } from "../links/in-process.ts";
+import { startRollcall } from "../links/move.ts";
+import { protocols } from "../links/protocols.ts";
+import { steadyLeader, TestCluster } from "../support/cluster.ts";
+import { expectShown, openPage, useBrowser } from "./browser.ts";
+import { layoutFaults } from "./layout.ts";
+import { fillWithRealData, longConfiguration, longKey, longMachine, longService, yaml } from "./real-data.ts";
+
+useBrowser();
+
+const screens = [
+  { width: 1440, height: 900 },
+  { width: 390, height: 844 },
+];
+
+/** Waits for the text, and then checks both widths. */
+async function check(page: Page, name: string, text: string | RegExp): Promise<void> {
+  await expectShown(page.getByText(text).filter({ visible: true }).first());
+  const folder = process.env["CONSOLE_PICTURES"];
+  for (const screen of screens.toReversed()) {
+    await page.setViewportSize(screen);
+    expect.soft(await layoutFaults(page), `${name} at ${screen.width} pixels`).toEqual([]);
+    if (folder === undefined || name.startsWith("manual-")) continue;
+    for (const colorScheme of ["dark", "light"] as const) {
+      await page.emulateMedia({ colorScheme });
+      await page.screenshot({ path: join(folder, `${name}-${screen.width}-${colorScheme}.png`) });
+    }
+  }
+}
+
+test("no text overlaps or is cut off, on any page or dialog", { timeout: 300_000 }, async (context) => {
+  const page = await openPage(context, { mayFail: true });
+  page.on("dialog", (question) => void question.accept());
+  const cluster = await TestCluster.prepare({ flags: steadyLeader });
+  const flags = cluster.useTokens();
+  for (const one of cluster.members) one.start(flags);
+  await cluster.ready();
+  const member = cluster.member("n1");
+  const old = await startRollcall("consul");
+  await protocols.consul.provide(old.at, 1);
+  startLink(linkContext(member.clientUrl, "consul-eu-central-1", { token: cluster.token }), {
+    url: `consul://${old.at}`,
+  });
+  await fillWithRealData(cluster);
+
+  const visit = async (name: string, route: Partial<Route>, text: string | RegExp): Promise<void> => {
+    await page.goto(`${member.clientUrl}/${writeRoute(route)}`);
+    await check(page, name, text);
+  };
+  const click = (name: string | RegExp): Promise<void> => page.getByRole("button", { name }).first().click();
+  const open = async (name: string, button: string | RegExp, text: string | RegExp): Promise<void> => {
+    await click(button);
+    for (const summary of await page.locator("summary").all()) await summary.click();
+    await check(page, name, text);
+    await click("Close");
+  };
+
+  await page.goto(member.clientUrl);
+  await click("Log in");
+  await check(page, "login", "asks for a token");
+  await page.getByLabel("Token", { exact: true }).fill(cluster.token!);
+  await click("Log in");
+  await expectShown(page.getByText("1 of 10 up"));
+  await visit("services", {}, /^newsletter, expired/);
+  await visit("long-service-found", { search: "Shipment" }, longService);
+  await visit("long-service", { page: "service", service: longService }, "What happened");
+  await visit("service", { page: "service", service: "payment-gateway" }, "Last read");
+  await open("instance", /^payment-gateway-.* down/, "management.port");
+  await open("split", "Split the calls", "Percentage for version");
+  await visit("machines", { page: "machines" }, /\d+ machines/);
+  await visit("machine", { page: "machines", item: [longMachine] }, longService);
+  await open("machine-drain", "Drain the machine", "will have no instance that is up");
+  await visit("history", { page: "history" }, "not renewed");
+  await page.getByLabel("Which events").selectOption("All events");
+  await check(page, "history-all", "registered");
+  await visit("keys", { page: "keys", item: ["consul"], search: "config/" }, "ads-api/");
+  await visit(
+    "folder",
+    { page: "keys", item: ["consul"], search: longKey.slice(0, longKey.lastIndexOf("/") + 1) },
+    "hikari",
+  );
+  await open("new-key", "New key", "New Consul key");
+  await visit("key", { page: "keys", item: ["consul", longKey] }, '"enabled"');
+  await visit("configurations", { page: "configurations" }, longConfiguration);
+  await open("new-configuration", "New configuration", "Data id");
+  await open("import", "Import", "Into the namespace");
+  await visit(
+    "configuration",
+    { page: "configurations", item: ["DEFAULT_GROUP", longConfiguration] },
+    "jdbc:",
+  );
+  await page.getByLabel("Content").fill(`${yaml}retries: [3`);
+  const theirs = { content: yaml.replace("limit: 20", "limit: 50"), type: "yaml" };
+  await cluster.request(
+    member,
+    "PUT",
+    configurationPath({ group: "DEFAULT_GROUP", dataId: longConfiguration }),
+    theirs,
+  );
+  await expectShown(page.getByText("Invalid YAML"));
+  await click("Publish");
+  await check(page, "conflict", "Their change");
+  await click("Close");
+  await visit("cluster", { page: "cluster" }, "@anonymous");
+  await open("transfer", "Make leader", "Leadership transfer");
+  await visit("links", { page: "links" }, "Providers left");
+  await visit("tokens", { page: "tokens" }, "ads-deployment");
+  await open("new-token", "New token", "For each right");
+  await visit(
+    "token",
+    { page: "tokens", item: ["recommendation-deployment-pipeline-production"] },
+    "After a rotation",
+  );
+  await open("secret", "Rotate", "Copy it now");
+  await visit("audit", { page: "audit" }, "token.rotate");
+  await page.keyboard.press("?");
+  await check(page, "shortcuts", "Keyboard shortcuts");
+  await click("Close");
+  await visit("first-steps", { namespace: "empty" }, "Register your first instance");
+  await visit("manual", { page: "manual" }, "Rollcall manual");
+  for (const file of readdirSync(new URL("../../src/manual", import.meta.url)).filter(
+    (name) => name !== "README.md",
+  )) {
+    const name = file.replace(/\.md$/, "");
+    await page.goto(`${member.clientUrl}/${writeRoute({ page: "manual", item: [name] })}`);
+    await expectShown(page.locator(`.contents [aria-current][href$="/${name}"]`));
+    await check(page, `manual-${name}`, "Manual");
+  }
+  await visit("services-again", {}, "payment-gateway");
+  for (const one of cluster.members) await one.kill();
+  await check(page, "banner", "Look at another member");
+});
+
+test("the check finds a version below its row, a key over its value, and a zone and a name that are cut off", async (context) => {
+  const page = await openPage(context, { mayFail: true });
+  const { url, cluster } = await startRollcall();
+  const id = "payment-gateway-7d9f8c6b5-1ip8n";
+  await cluster.request(cluster.member("n1"), "PUT", `/v1/services/pay/instances/${id}`, {
+    host: "10.0.0.1",
+    port: 80,
+    ttlMs: 600_000,
+    version: "2.4.1",
+    zone: "eu-central-1a",
+    metadata: { "management.port": "8081" },
+  });
+  const faultsWith = async (css: string): Promise<string[]> => {
+    expect(await layoutFaults(page)).toEqual([]);
+    await page.evaluate(
+      `document.adoptedStyleSheets = [new CSSStyleSheet()]; document.adoptedStyleSheets[0].replaceSync(${JSON.stringify(css)})`,
+    );
+    const faults = await layoutFaults(page);
+    await page.evaluate("document.adoptedStyleSheets = []");
+    return faults;
+  };
+  const cutAt = (width: string): string =>
+    `{ width: ${width}; overflow: hidden; white-space: nowrap; text-overflow: ellipsis }`;
+  await page.goto(url);
+  await expectShown(page.getByText("2.4.1"));
+  expect(await faultsWith(".summary { height: 50px } .labels { margin-top: 2.75rem }")).toContain(
+    '"2.4.1" leaves its box',
+  );
+  await page.getByRole("link", { name: /^pay/ }).click();
+  await expectShown(page.getByText("eu-central-1a"));
+  expect(await faultsWith(`.zone ${cutAt("5rem")}`)).toEqual(['"eu-central-1a" is cut off']);
+  await page.setViewportSize(screens[1]!);
+  expect(await faultsWith(`.instance .name ${cutAt("12rem")}`)).toContain(`"${id}" is cut off`);
+  expect(await faultsWith("nav { flex-wrap: nowrap; overflow-x: auto }")).toContain('"Manual" is cut off');
+  await page.getByRole("button", { name: id }).click();
+  await expectShown(page.getByText("management.port"));
+  expect(await faultsWith(".facts { grid-template-columns: 5rem 1fr; overflow-wrap: normal }")).toContain(
+    '"8081" overlaps "management.port"',
+  );
+});
