@@ -119,17 +119,17 @@ export async function reverse(context: Context, name: string, { force = false })
   await withLink(context, name, async ({ registry }, signal) => {
     const { settings, keysDirection } = await storedRecord(registry, name, signal);
     if (settings.keys.length === 0)
-      throw new LinkError(`The link ${name} copies no lasting keys: it runs without --keys.`);
+      throw new LinkError(`The link ${name} copies no persistent keys: it runs without --keys.`);
     const doubt = force ? null : await doubtAboutKeys(context, link);
     if (doubt !== null)
       throw new CommandFailure(
         exitCodes.conflict,
-        `The lasting keys of both sides are not known to be equal. ${doubt} See more: ${rollcall} link status ${name}`,
+        `The persistent keys of both sides are not known to be equal. ${doubt} See more: ${rollcall} link status ${name}`,
       );
     const reversed = keysDirection === "in" ? "out" : "in";
     await storeKeysDirection(registry, name, reversed, signal);
     const [from, to] = reversed === "out" ? ["this cluster", settings.url] : [settings.url, "this cluster"];
-    context.printDone(`Lasting keys are now copied from ${from} to ${to}.`, {
+    context.printDone(`Persistent keys are now copied from ${from} to ${to}.`, {
       name,
       keysDirection: reversed,
     });

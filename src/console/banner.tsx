@@ -2,13 +2,13 @@
 
 import type { Cluster } from "../api/types.ts";
 import type { App } from "./app.ts";
-import { isForBanner, isLasting, problemsOfCluster } from "./cluster-state.ts";
+import { isForBanner, isPersistent, problemsOfCluster } from "./cluster-state.ts";
 import { Mark } from "./marks.tsx";
 
 export function Banner({ app }: { readonly app: App }) {
   const { cluster, trouble } = app.live;
   const verdict = problemsOfCluster(app.live).find(isForBanner);
-  if (verdict === undefined && (trouble === null || !isLasting(trouble))) return <div role="status" />;
+  if (verdict === undefined && (trouble === null || !isPersistent(trouble))) return <div role="status" />;
   return (
     <div role="status">
       <div class="banner">

@@ -25,7 +25,11 @@ interface Trouble {
 /** The same problems as `rollcall doctor` has, as far as one member knows them: this page may not ask the others. */
 export function problemsOfCluster({ cluster, staleMs, trouble, heardMs }: Known): readonly Verdict[] {
   // A refusal (4xx) says nothing about the cluster.
-  if (trouble !== null && isLasting(trouble) && (trouble.error.status === 0 || trouble.error.status >= 500)) {
+  if (
+    trouble !== null &&
+    isPersistent(trouble) &&
+    (trouble.error.status === 0 || trouble.error.status >= 500)
+  ) {
     const { status, message } = trouble.error;
     const why = status === 0 ? "does not answer." : `is not ready. ${message}`;
     return [memberLost(cluster?.member ?? "This member", why, new Date(heardMs).toLocaleTimeString())];
@@ -33,7 +37,7 @@ export function problemsOfCluster({ cluster, staleMs, trouble, heardMs }: Known)
   return cluster === null ? [] : problemsSeenByOne(cluster, staleMs);
 }
 
-export function isLasting({ sinceMs }: Trouble): boolean {
+export function isPersistent({ sinceMs }: Trouble): boolean {
   return Date.now() - sinceMs > patienceMs;
 }
 

@@ -64,17 +64,17 @@ export function providerRules(isSelected: (key: Key, provider: Provider) => bool
   };
 }
 
-export function isLasting({ provider, isLeased }: Key): boolean {
+export function isPersistent({ provider, isLeased }: Key): boolean {
   return provider === null && !isLeased;
 }
 
-/** A lasting key has no room for a mark. It is a copy as long as its content is one that the ledger knows. */
-export function lastingRules(
+/** A persistent key has no room for a mark. It is a copy as long as its content is one that the ledger knows. */
+export function persistentRules(
   isSelected: (key: Key) => boolean,
   source: Listing<Key>,
   ledger: Pick<Ledger, "has">,
 ): Rules<Key> {
-  const isMine = (key: Key): boolean => isLasting(key) && isSelected(key);
+  const isMine = (key: Key): boolean => isPersistent(key) && isSelected(key);
   return {
     copyOf: remembered(({ value }) => (isMine(value) ? copyOfKey(value) : null)),
     owns: ({ id, value, digest }) =>
@@ -94,7 +94,7 @@ export function lastingRules(
 }
 
 /**
- * Dubbo 3 providers write two kinds of lasting keys on whichever side they are: the list of applications that provide
+ * Dubbo 3 providers write two kinds of persistent keys on whichever side they are: the list of applications that provide
  * an interface, and their metadata. Consumers on both sides need them all.
  */
 const dubboMapping = /^(?:\/dubbo\/)?mapping\/[^/]+$/;
@@ -128,7 +128,7 @@ export function mayBeShared(name: string): boolean {
 export function isShared(key: Key): boolean {
   const revision = dubboRevision.exec(key.name)?.[1];
   if (revision !== undefined && !key.bytes.includes(`"revision":"${revision}"`)) return false;
-  return isLasting(key) && (mayBeShared(key.name) || isMapping(key) || metadataInGroup.test(key.name));
+  return isPersistent(key) && (mayBeShared(key.name) || isMapping(key) || metadataInGroup.test(key.name));
 }
 
 /** Copies what is missing, unites the lists, and removes nothing. */

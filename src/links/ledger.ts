@@ -1,5 +1,5 @@
 /**
- * The digests of the lasting keys that a link has copied, each over name and value. They are stored in Rollcall before
+ * The digests of the persistent keys that a link has copied, each over name and value. They are stored in Rollcall before
  * the keys are written, so that a standby or a restarted link knows which values it may overwrite.
  *
  * More tokens may read the ledger than the values. So the stored digests are keyed with a random secret of the link,

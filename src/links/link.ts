@@ -152,7 +152,7 @@ export class LinkProcess {
         await sleep(clock, recordMs, over);
         latest = await read(over);
       } while (latest.keysDirection === this.#keysDirection);
-      logger.info({}, "lasting keys were reversed");
+      logger.info({}, "persistent keys were reversed");
     };
     const answering = questions.map(
       (question) => (over: AbortSignal) =>

@@ -35,7 +35,7 @@ export class Listing<Value> {
     for (const entry of entries) this.#add(entry, before.get(entry.id));
     const lost = [...before.values()].filter(({ id }) => !this.#entries.has(id));
     if (this.#mayHaveLostData([...before.values()], lost)) this.#doubtedUntil = now + this.#rules.holdMs;
-    // What went during an outage was not seen to go. Lasting keys depend on that: see `keepsMassLoss`.
+    // What went during an outage was not seen to go. Persistent keys depend on that: see `keepsMassLoss`.
     else if (this.outage === null) for (const entry of lost) this.#removed(entry, now);
     this.entries = this.#entries;
     this.outage = null;

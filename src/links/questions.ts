@@ -14,7 +14,7 @@ import { survey } from "./survey.ts";
 import type { LinkContext } from "./context.ts";
 import { Wiring } from "./wiring.ts";
 
-/** Lists the lasting keys of both sides anew. */
+/** Lists the persistent keys of both sides anew. */
 async function compare(context: LinkContext, record: LinkRecord, signal: AbortSignal): Promise<Comparison> {
   const wiring = new Wiring(context, record);
   const flow = wiring.flows(record.keysDirection).find(({ name }) => name === `keys ${record.keysDirection}`);

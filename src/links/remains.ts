@@ -33,7 +33,7 @@ function dubboPathsIn(entries: Iterable<Entry<Key>>): ReadonlySet<string> {
   return paths;
 }
 
-/** Filters do not count here. `isKept`: whether a lasting key of the old registry would outlast it. */
+/** Filters do not count here. `isKept`: whether a persistent key of the old registry would outlast it. */
 export function leftIn({ old: { instances, keys } }: Wiring, isKept: (key: Entry<Key>) => boolean): Left {
   const left = {
     providers: [] as string[],

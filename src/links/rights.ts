@@ -105,21 +105,21 @@ function needsHere(name: string, settings: LinkSettings): readonly Grant[] {
     const whole = kind === "zookeeper" && prefix !== "/" ? `${prefix}/` : prefix;
     return { right, on: "keys", namespace: null, prefix: whole.replace(/^\//, "") };
   };
-  const lasting = keys.map((prefix) => onKeys("write", prefix));
+  const persistent = keys.map((prefix) => onKeys("write", prefix));
   const exported = direction === "in" ? [] : selectedServices(settings).map((names) => reading(names));
   // The key of a provider can be read with the right on its service too.
   const providers = prefixes.length === 0 ? exported : prefixes.map((prefix) => onKeys("read", prefix));
   switch (kind) {
     case "consul":
-      return [...exported, ...lasting];
+      return [...exported, ...persistent];
     case "eureka":
       return exported;
     case "nacos":
       return [...exported, ...onConfigurations(settings)];
     case "etcd":
-      return [...providers, ...lasting];
+      return [...providers, ...persistent];
     case "zookeeper":
-      return [...providers, ...lasting, onKeys("write", linkSessionsPath)];
+      return [...providers, ...persistent, onKeys("write", linkSessionsPath)];
     case "kubernetes":
       return Object.keys(exports).map((prefix) => reading({ prefix, isExact: true }));
     case "rollcall":

@@ -20,7 +20,7 @@ export interface LinkSettings {
   readonly gateway: string | null;
   /** Where providers' keys are. Empty for everywhere. */
   readonly prefixes: readonly string[];
-  /** The prefixes of the lasting keys to copy. Empty for none. */
+  /** The prefixes of the persistent keys to copy. Empty for none. */
   readonly keys: readonly string[];
   /** The label selector of the Kubernetes Services to import. */
   readonly selector: string;

@@ -9,7 +9,7 @@ import type { LinkContext } from "./context.ts";
 import { Failover } from "./failover.ts";
 import { Flow, Followed, type FlowParts } from "./flow.ts";
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "./instances.ts";
-import { isShared, lastingRules, mayBeShared, providerRules, sharedRules, type Key } from "./keys.ts";
+import { isShared, persistentRules, mayBeShared, providerRules, sharedRules, type Key } from "./keys.ts";
 import { Ledger } from "./ledger.ts";
 import { LinkError } from "./link-error.ts";
 import type { LinkRecord } from "./record.ts";
@@ -108,7 +108,7 @@ export class Wiring {
       .map(({ flow }) => flow);
   }
 
-  /** The flows whose copies are marked. Lasting keys are not among them: after a move they are the only ones left. */
+  /** The flows whose copies are marked. Persistent keys are not among them: after a move they are the only ones left. */
   markedFlows(isIncluded: (target: { readonly isHome?: boolean }) => boolean): readonly AnyFlow[] {
     return this.#flows
       .filter(({ onlyWhen, flow }) => onlyWhen === undefined && isIncluded(flow.target.side))
@@ -184,7 +184,7 @@ export class Wiring {
       add(
         {
           name: `keys ${way}`,
-          rules: { ...lastingRules(isCopied, source.listing, ledger), mayBeFiltered: () => mayBeFiltered },
+          rules: { ...persistentRules(isCopied, source.listing, ledger), mayBeFiltered: () => mayBeFiltered },
           prepare: (signal) => ledger.load(clock.now(), signal),
           beforeWrite: async ({ wanted, copies, removals }, signal) => {
             mayBeFiltered ||=

@@ -136,8 +136,8 @@ export function announcedBy(
   { name, instance, lease }: Pick<Put, "name" | "instance" | "lease">,
 ): Put["instance"] {
   if (instance === undefined) return instance;
-  const isLasting = (lease ?? core.own.view.key(name)?.lease ?? "") === "";
-  if (!isLasting && !ambiguous.test(name)) return instance;
+  const isPersistent = (lease ?? core.own.view.key(name)?.lease ?? "") === "";
+  if (!isPersistent && !ambiguous.test(name)) return instance;
   // The value names a service, and consumers go by the path.
   const [named, read] = [serviceResource(instance), serviceOfParent(name)];
   if (rights.may("write", named)) return instance;

@@ -130,7 +130,7 @@ test("when all tokens together have too many entries, those with the most lose t
   expect(["quiet", "a", "b", "c"].map((by) => trail({ by }).length)).toEqual([10, 3_330, 3_330, 3_330]);
 });
 
-test("a lasting key that gets a lease is recorded, and so is a key under a lock that keeps it", () => {
+test("a persistent key that gets a lease is recorded, and so is a key under a lock that keeps it", () => {
   as("a", lease);
   as("a", { ...lease, id: "consul/1", atEnd: "release" });
   as("a", transaction([put("etcd/lasting", "1")]));

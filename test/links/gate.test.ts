@@ -66,7 +66,7 @@ test.for(["etcd", "zookeeper"] as const)(
   },
 );
 
-test("Dubbo's consumers are readers and no locks, and its folders are no lasting keys", async () => {
+test("Dubbo's consumers are readers and no locks, and its folders are no persistent keys", async () => {
   const [home, old] = await Promise.all([serveWith("zookeeper"), serveWith("zookeeper")]);
   const client = await new ZooKeeperClient(old.port).start();
   onTestFinished(() => client.disconnect());
@@ -79,7 +79,7 @@ test("Dubbo's consumers are readers and no locks, and its folders are no lasting
   expect(found.left.uncopied.items).toEqual(["/database"]);
   expect(remainsInSurvey(found)).toEqual([
     "Still reading there: 1 consumer. They can move one by one.",
-    expect.stringContaining("Only there: 1 lasting key"),
+    expect.stringContaining("Only there: 1 persistent key"),
   ]);
 });
 

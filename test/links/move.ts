@@ -182,7 +182,7 @@ export async function move(
 
     // A value that somebody else has written stays, and prevents the reversal.
     await keys.write(asProvider, "changed", "foreign");
-    await open().toContain("Not equal on both sides: 1 lasting key");
+    await open().toContain("Not equal on both sides: 1 persistent key");
     expect((await home.command("link", "reverse", "old")).status).toBe(4);
     expect(await keys.read(asConsumer, "changed")).toBe("foreign");
     await keys.write(old.at, "changed", "foreign");
@@ -194,7 +194,7 @@ export async function move(
     await keys.write(asProvider, "changed", "three");
     await expect.poll(() => keys.read(old.at, "changed")).toBe("three");
     await keys.write(old.at, "late", "from a writer that has not moved");
-    await open().toContain("Only there: 1 lasting key");
+    await open().toContain("Only there: 1 persistent key");
   }
   expect(await stopAtOld!()).toEqual([]);
 

@@ -3,7 +3,7 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { IncomingMessage } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
-import { keyEntry, lastingRules, type Key } from "../../src/links/keys.ts";
+import { keyEntry, persistentRules, type Key } from "../../src/links/keys.ts";
 import { Listing } from "../../src/links/listing.ts";
 import { createRecord, recordFor } from "../../src/links/record.ts";
 import { defaultSettings, withDefaultNamespace } from "../../src/links/settings.ts";
@@ -115,7 +115,7 @@ test("a reversed link keeps the details that an earlier release did not copy", (
       { version: "", mayAnnounce: false },
     );
   const ledger = new Set([entry("one").digest]);
-  const rules = lastingRules(
+  const rules = persistentRules(
     () => true,
     new Listing({ holdMs: 0, isHome: true, durability: "durable" }, 0),
     ledger,

@@ -1,4 +1,4 @@
-/** Providers, consumers and lasting keys in each protocol. The same code speaks to the old registry and to Rollcall. */
+/** Providers, consumers and persistent keys in each protocol. The same code speaks to the old registry and to Rollcall. */
 
 import { onTestFinished } from "vitest";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { Failover, lastRank, recoveryMs, silenceMs } from "../../src/links/failover.ts";
 import { instanceRules, type InstanceEntry, type LinkedInstance } from "../../src/links/instances.ts";
-import { isShared, keyEntry, lastingRules, sharedRules, type Key } from "../../src/links/keys.ts";
+import { isShared, keyEntry, persistentRules, sharedRules, type Key } from "../../src/links/keys.ts";
 import { Listing } from "../../src/links/listing.ts";
 import { providerOf } from "../../src/links/provider-keys.ts";
 import { Reconciler } from "../../src/links/reconciler.ts";
@@ -170,14 +170,14 @@ function key(name: string, text: string): Entry<Key> {
   );
 }
 
-test("lasting keys: a foreign value is reported, and the loss of most keys is never copied", () => {
+test("persistent keys: a foreign value is reported, and the loss of most keys is never copied", () => {
   const copies = ["a", "b", "c"].map((name) => key(name, "1"));
   const source = listing([key("a", "2"), key("d", "1")], "durable");
   const ledger = new Set(copies.map(({ digest }) => digest));
   const reconciler = new Reconciler(
     source,
     listing([...copies, key("d", "foreign")]),
-    lastingRules(() => true, source, ledger),
+    persistentRules(() => true, source, ledger),
   );
   expect(stepsOf(reconciler, 100 * holdMs)).toEqual(["put a"]);
   expect(reconciler.plan(100 * holdMs)).toMatchObject({
@@ -186,10 +186,10 @@ test("lasting keys: a foreign value is reported, and the loss of most keys is ne
   });
 });
 
-test("lasting keys that vanish during an outage stay, even if the source has kept most of its other keys", () => {
+test("persistent keys that vanish during an outage stay, even if the source has kept most of its other keys", () => {
   const [copies, others] = [[key("a", "1")], [key("x", "1"), key("y", "1")]];
   const source = listing([...copies, ...others], "durable");
-  const rules = lastingRules(({ name }) => name === "a", source, new Set([copies[0]!.digest]));
+  const rules = persistentRules(({ name }) => name === "a", source, new Set([copies[0]!.digest]));
   source.failed("down", 1);
   source.listed(others, 2);
   expect(new Reconciler(source, listing(copies), rules).plan(3)?.held).toEqual(copies);

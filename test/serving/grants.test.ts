@@ -89,7 +89,7 @@ test("a key of a team's own that looks like a provider is stored, and announces 
   expect(leader.member.registry.instanceCount).toBe(0);
 });
 
-test("a lasting key with the fields of a provider is refused only at a path that another team shares", async () => {
+test("a persistent key with the fields of a provider is refused only at a path that another team shares", async () => {
   const { leader, etcd } = await aTeam({ write: ["services:shop-", "keys:shop/", "keys:shared/"] });
   const grants = { write: ["services:pay-", "keys:shared/"] };
   await leader.ask("POST", "/v1/tokens", { name: "pay", grants });

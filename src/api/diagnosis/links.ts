@@ -4,7 +4,7 @@ import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { verdict, type Verdict } from "./verdict.ts";
 
-/** Which side's lasting keys are copied: `in` is from the other registry into this cluster. */
+/** Which side's persistent keys are copied: `in` is from the other registry into this cluster. */
 export type KeysDirection = "in" | "out";
 
 /** The id of the instance that holds a link's settings. */
@@ -50,7 +50,7 @@ export interface Remains {
   readonly leased: Sample<string>;
   /** Consumers that announce themselves. */
   readonly readers?: Sample<string>;
-  /** Lasting keys that this cluster lacks. */
+  /** Persistent keys that this cluster lacks. */
   readonly uncopied: Sample<string>;
 }
 
@@ -60,7 +60,7 @@ export interface Survey {
   readonly unknown: readonly string[];
 }
 
-/** The lasting keys of both sides. */
+/** The persistent keys of both sides. */
 export type Comparison = { readonly differences: number } | { readonly failure: string };
 
 /** The last answers of the working process. `revision`: of the record that had the question. */
@@ -174,9 +174,9 @@ function remainsOf({ name, report }: Link): readonly string[] {
   return [
     ...remainsInWords(report.left),
     held > 0 && `Missing from a doubtful list, and perhaps still there: ${counted(held, "original")}.`,
-    skipped > 0 && `Not equal on both sides: ${counted(skipped, "lasting key")}.`,
+    skipped > 0 && `Not equal on both sides: ${counted(skipped, "persistent key")}.`,
     report.left.keysDirection === "in" &&
-      `Lasting keys are still written there. Pause their writers, then run: ${rollcall} link reverse ${name}`,
+      `Persistent keys are still written there. Pause their writers, then run: ${rollcall} link reverse ${name}`,
   ].filter((sentence) => sentence !== false);
 }
 
@@ -189,7 +189,7 @@ function remainsInWords({ providers, services, leased, readers, uncopied }: Rema
     leased.total > 0 &&
       `Held by clients there, perhaps as locks: ${leased.total} ${leased.total === 1 ? "key or session" : "keys or sessions"}. Move their users together.`,
     uncopied.total > 0 &&
-      `Only there: ${counted(uncopied.total, "lasting key")}. Copy them with --keys, or delete them.`,
+      `Only there: ${counted(uncopied.total, "persistent key")}. Copy them with --keys, or delete them.`,
   ].filter((sentence) => sentence !== false);
 }
 

@@ -33,7 +33,7 @@ export function define(link: Command): void {
     )
     .option(
       "--keys <prefix>",
-      "also copies the lasting keys or configurations with this prefix; repeatable",
+      "also copies the persistent keys or configurations with this prefix; repeatable",
       collect,
     )
     .option("--selector <labels>", "Kubernetes: the Services to import", defaultSettings.selector)
@@ -85,7 +85,7 @@ export function define(link: Command): void {
   const reverse = link
     .command("reverse")
     .argument("<name>")
-    .description("reverses the direction in which lasting keys are copied, once both sides are equal")
+    .description("reverses the direction in which persistent keys are copied, once both sides are equal")
     .option("--force", "reverses although the sides differ, or the link cannot tell")
     .action(async (name: string, options: { readonly force?: true }) =>
       (await processes()).reverse(contextOf(reverse), name, options),
@@ -94,7 +94,7 @@ export function define(link: Command): void {
   const remove = link
     .command("remove")
     .argument("<name>")
-    .description("removes a stopped link and its copies of instances; lasting keys stay")
+    .description("removes a stopped link and its copies of instances; persistent keys stay")
     .option("--here-only", "does not ask the other registry, for one that is switched off")
     .action(async (name: string, options: RemoveOptions) =>
       (await processes()).remove(contextOf(remove), name, options),

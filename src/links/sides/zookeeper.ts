@@ -2,7 +2,7 @@
 
 import type { JuteReader, JuteWriter } from "../../base/lib/jute.ts";
 import { linkSessionsPath } from "../../base/lib/link-marks.ts";
-import { copyOfKey, isLasting, isShared, keyEntry, type Key, type KeyEntry } from "../keys.ts";
+import { copyOfKey, isPersistent, isShared, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import type { Remote } from "../remote.ts";
 import type { Listener, Owner, Put, Refusal, Target } from "../side.ts";
 import { inParallel } from "../../client/in-parallel.ts";
@@ -28,7 +28,7 @@ interface Node {
 interface Stat {
   readonly modifiedZxid: bigint;
   readonly version: number;
-  /** 0 for a lasting node. */
+  /** 0 for a persistent node. */
   readonly session: bigint;
 }
 
@@ -241,7 +241,7 @@ export class ZooKeeperSide implements Target<Key> {
     if (!isProtected) return entry;
     // A protected value may be a secret. But consumers cannot do without the nodes that providers write.
     const loss =
-      isLasting(entry.value) && !isShared(entry.value)
+      isPersistent(entry.value) && !isShared(entry.value)
         ? { unsupported: "it has an ACL, which a copy would not have" }
         : { omitted: "it has an ACL, which its copy does not have" };
     return { ...entry, value: { ...entry.value, ...loss } };

@@ -44,7 +44,9 @@ export function mayBeAudited(operation: Operation, stored: Stored & Pick<Keyspac
   if (!isUserKey(operation.name)) return recordOf(operation.name) !== undefined;
   if (operation.kind === "delete") return true;
   const present = stored.key(operation.name);
-  return isLasting(present, stored) || stored.atEndOf(operation.lease ?? present?.lease ?? "") !== "delete";
+  return (
+    isPersistent(present, stored) || stored.atEndOf(operation.lease ?? present?.lease ?? "") !== "delete"
+  );
 }
 
 /** `owner`: the owner of what the sender stores. */
@@ -94,7 +96,7 @@ function nameOf({ before, after }: KeyChange): string {
 }
 
 function isAudited({ before, after }: KeyChange, owner: string | null, stored: Stored): boolean {
-  const [was, is] = [isLasting(before, stored), isLasting(after, stored)];
+  const [was, is] = [isPersistent(before, stored), isPersistent(after, stored)];
   if (after === null) return was || (before instanceof StoredKey && before.owner !== owner);
   // From now on the key can vanish without a request, or it no longer ends with its lease.
   const changesKind = was ? !is : is && stored.atEndOf(before?.lease ?? "") === "delete";
@@ -104,7 +106,7 @@ function isAudited({ before, after }: KeyChange, owner: string | null, stored: S
 }
 
 /** Also a key under a lock of Consul, which stays when its session ends. */
-function isLasting(key: Key | null, stored: Stored): boolean {
+function isPersistent(key: Key | null, stored: Stored): boolean {
   if (key === null || key.lease === "") return key !== null;
   return isInForce("auditByToken", stored) && stored.atEndOf(key.lease) === "release";
 }
