@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import type { ClientList } from "../../src/api/types.ts";
 import { runPage } from "../support/manual-page.ts";
 
-test("every command of the page about clients works, and finds the clients of other members", async () => {
-  const page = await runPage("clients.md");
+test("every command of the section about clients works, and finds the clients of other members", async () => {
+  const page = await runPage("command-line.md");
   await expect
     .poll(async () => JSON.parse(await page.run("rollcall consumers web -o json")) as ClientList)
     .toMatchObject({

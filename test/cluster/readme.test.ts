@@ -8,6 +8,7 @@
  * - `try`: line by line against that cluster. The next block is the output. Numbers, times and the leader may
  *   differ.
  * - `example`: each line in the background. The next block begins like the output of the last line.
+ * - `gateways`: not here, but in gateways-page.test.ts.
  * - `checkout`: not here. start.test.ts runs ./scripts/start.
  * - `install`: not here. installed.test.ts installs the package.
  * - `develop`: not run, because it would run this test. Everything that it names must exist.
@@ -76,7 +77,7 @@ function shape(output: string): string[] {
 
 test("every block of commands says how it is run", () => {
   const kinds = new Set(blocks().map(({ kind }) => kind));
-  expect(kinds).toEqual(new Set(["checkout", "install", "start", "try", "example", "develop"]));
+  expect(kinds).toEqual(new Set(["checkout", "install", "start", "try", "gateways", "example", "develop"]));
 });
 
 test("what the README has people try does what it shows", async (context) => {

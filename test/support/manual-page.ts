@@ -39,9 +39,10 @@ export interface PageRun {
   run(command: string): Promise<string>;
 }
 
-/** Members that the page has started still run when this returns. */
-export async function runPage(name: string): Promise<PageRun> {
-  const page = readFileSync(join(root, "src/manual", name), "utf8");
+/** Members that the page has started still run when this returns. `heading`: only from this line on. */
+export async function runPage(name: string, heading = ""): Promise<PageRun> {
+  const whole = readFileSync(join(root, "src/manual", name), "utf8");
+  const page = whole.slice(whole.indexOf(heading));
   const { context } = TestRunner.getCurrentTest()!;
   if (page.includes("curl ")) needs(context, "curl");
   if (page.includes("rollcall certificates")) needs(context, "openssl");

@@ -47,7 +47,7 @@ export const declaration = {
   metadata: pairs(metadataValue)
     .default({})
     .describe(
-      `With \`${permanentMark.join(": ")}\` and the longest TTL, the members renew the lease: for what cannot do so, such as a database.`,
+      `With \`${permanentMark.join(": ")}\` and the longest TTL, the members renew the lease. For a server that cannot send heartbeats, \`heartbeats: false\` is simpler.`,
     ),
   status: status.default(declarationDefaults.status),
   ttlMs: ttlMs.default(declarationDefaults.ttlMs),

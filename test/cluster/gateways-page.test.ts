@@ -6,7 +6,7 @@ import { needs } from "../support/needs.ts";
 
 test("dev --gateways opens every gateway at every member, where it says", async (context) => {
   needs(context, "curl");
-  const page = await runPage("existing-programs.md");
+  const page = await runPage("getting-started.md", "## Try an existing program");
   const ports = [0, 1, 2].flatMap((index) => gatewayPortsOf(usualBasePort, index));
   for (const port of ports) {
     const [, here] = page.here(`127.0.0.1:${port}`).split(":");
