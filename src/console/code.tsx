@@ -11,10 +11,12 @@ export function Code({ text }: { readonly text: string }) {
   };
   return (
     <div class="code">
-      <pre tabIndex={0}>{text}</pre>
+      <pre>{text}</pre>
       {/* Browsers have a clipboard only for pages from localhost or over TLS. */}
       {"clipboard" in navigator && (
-        <button onClick={() => void copy()}>{isCopied ? "Copied" : "Copy"}</button>
+        <button type="button" onClick={() => void copy()}>
+          {isCopied ? "Copied" : "Copy"}
+        </button>
       )}
     </div>
   );

@@ -48,7 +48,7 @@ export function TrafficSplit({ app, service }: { readonly app: App; readonly ser
           shares={Object.fromEntries(named) as Readonly<Record<string, number | null>>}
           onClose={() => setOpen(false)}
         >
-          <p>
+          <p class="state quiet">
             {hasSplit ? "The calls are split by version." : "The calls go to all instances, by their weight."}
           </p>
         </ActionDialog>

@@ -66,6 +66,12 @@ test("an instance is drained, and the page reports it when it is in effect", asy
   await page.getByRole("button", { name: /^b1/ }).click();
   await page.getByLabel("Reason (optional)").fill("deploy");
   await expectAccessible(page);
+  // Copying the command must not run it.
+  await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  await page.getByText("The same from a terminal").click();
+  await page.getByRole("button", { name: "Copy" }).first().click();
+  await expectShown(page.getByRole("button", { name: "Copied" }));
+  expect(await page.getByRole("dialog").getByRole("status").textContent()).toBe("");
   await page.getByRole("button", { name: "Drain" }).click();
   // On a busy machine a client may learn it too late for the first answer.
   await expectShown(page.getByText(/^Done after .* All consumers know\.$|not every client knows yet/));

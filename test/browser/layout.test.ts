@@ -178,4 +178,9 @@ test("the check finds a version below its row, a key over its value, and a zone 
   expect(await faultsWith(".facts { grid-template-columns: 5rem 1fr; overflow-wrap: normal }")).toContain(
     '"8081" overlaps "management.port"',
   );
+  await page.goto(`${url}/#/services/empty`);
+  await expectShown(page.getByText("curl -X PUT"));
+  expect(await faultsWith(".code pre { white-space: pre; overflow-x: auto }")).toEqual([
+    expect.stringMatching(/^"Copy" overlaps "curl/),
+  ]);
 });

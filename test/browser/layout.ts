@@ -73,6 +73,20 @@ const script = String.raw`(() => {
     return root;
   }
 
+  /** The part of a line that is not scrolled out of an inner box. */
+  function inSight({ text, line: { left, right, top, bottom } }) {
+    for (let element = parentOf(text); element !== null; element = parentOf(element)) {
+      if (!boxOf(element)?.scrolls) continue;
+      const { rect } = boxOf(element);
+      [left, top] = [Math.max(left, rect.left), Math.max(top, rect.top)];
+      [right, bottom] = [Math.min(right, rect.right), Math.min(bottom, rect.bottom)];
+    }
+    return { left, right, top, bottom };
+  }
+  const overlap = (one, other) =>
+    Math.min(one.right, other.right) - Math.max(one.left, other.left) > 1 &&
+    Math.min(one.bottom, other.bottom) - Math.max(one.top, other.top) > 4;
+
   const seen = [];
   for (const text of textsIn(root)) {
     let shown = parentOf(text);
@@ -89,8 +103,8 @@ const script = String.raw`(() => {
   for (const [i, { text, line, scroller }] of seen.entries())
     for (let j = i + 1; j < seen.length && seen[j].line.top < line.bottom - 4; j += 1) {
       const other = seen[j];
-      if (other.text === text || other.scroller !== scroller) continue;
-      if (Math.min(line.right, other.line.right) - Math.max(line.left, other.line.left) > 1)
+      if (other.text === text || !overlap(line, other.line)) continue;
+      if (other.scroller === scroller || overlap(inSight(seen[i]), inSight(other)))
         faults.add([text, other.text].map(({ data }) => quoted(data)).sort().join(" overlaps "));
     }
 
