@@ -39,6 +39,7 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
   const victim = cluster.members.findIndex(({ id }) => id === leader);
   const survivors = cluster.members.filter((_, i) => i !== victim);
   const registry = new Registry({ servers: survivors.map(({ clientUrl }) => clientUrl) });
+  const ending = new AbortController();
   try {
     const services = Math.ceil(count / perService);
     const providers = Array.from({ length: count }, (_, i) => ({
@@ -78,7 +79,7 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
     print("to connect, 100 at a time", `${inSeconds(performance.now() - begunMs)}`);
     await waitFor(() => wrongLists() === 0, { what: "all have their first lists", everyMs: 1_000 });
 
-    const removals = countRemovals(registry);
+    const removals = countRemovals(registry, count, ending.signal);
     await sleep(2_000);
     const pids = survivors.map(({ pid }) => pid);
     const before = { members: cpuMsOf(pids), own: cpuMsOf([process.pid]) };
@@ -97,7 +98,7 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
       withinMs: 120_000,
       everyMs: 100,
     }).catch(() => {});
-    const backMs = performance.now() - killedMs;
+    const backMs = subscribers.every(isBack) ? performance.now() - killedMs : Infinity;
     const cpu = { members: cpuMsOf(pids) - before.members, own: cpuMsOf([process.pid]) - before.own };
     const times = new Latencies();
     for (const { currentAtMs } of subscribers) times.add((currentAtMs ?? Infinity) - killedMs);
@@ -120,6 +121,7 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
     print("failed requests", [...failures].map(([why, often]) => `${often} ${why}`).join(", ") || 0);
     return wrong === 0 && removals.count === 0 && failures.size === 0 && subscribers.every(isBack);
   } finally {
+    ending.abort();
     for (const subscriber of subscribers) subscriber.close();
     await registry.close();
     await cluster.end();
@@ -145,12 +147,24 @@ async function register(
   }
 }
 
-/** Counts until the registry is closed. */
-function countRemovals(registry: Registry): { readonly count: number } {
+/** Counts until `signal` aborts. A snapshot counts the instances that it lacks. NaN if the watch has failed. */
+function countRemovals(
+  registry: Registry,
+  instances: number,
+  signal: AbortSignal,
+): { readonly count: number } {
   const removals = { count: 0 };
-  void (async () => {
-    for await (const event of registry.watch()) if (event.type === "delete") removals.count += 1;
-  })().catch(() => {});
+  const count = async (): Promise<void> => {
+    for await (const event of registry.watch({ signal })) {
+      if (event.type === "delete") removals.count += 1;
+      if (event.type !== "snapshot") continue;
+      const old = Object.values(event.services)
+        .flat()
+        .filter(({ host }) => host !== newHost);
+      removals.count += instances - old.length;
+    }
+  };
+  count().catch(() => (removals.count = Number.NaN));
   return removals;
 }
 
@@ -159,5 +173,5 @@ function print(what: string, result: string | number): void {
 }
 
 function inSeconds(ms: number): string {
-  return `${(ms / 1_000).toFixed(1)} s`;
+  return ms === Infinity ? "more than the time limit" : `${(ms / 1_000).toFixed(1)} s`;
 }

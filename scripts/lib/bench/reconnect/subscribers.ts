@@ -69,6 +69,8 @@ const java = { timeoutMs: 3_000, redoEveryMs: 3_000, retryMs: 100, healthChecks:
 class NacosSubscriber extends Subscriber {
   override isProviding = false;
   #connection: NacosConnection | null = null;
+  /** The newest connection, which may still wait for its server check. */
+  #newest: NacosConnection | null = null;
   #isSubscribed = false;
   /** The first connection is not what is measured, so it may take longer. */
   #hasStarted = false;
@@ -86,7 +88,7 @@ class NacosSubscriber extends Subscriber {
 
   close(): void {
     this.#isClosed = true;
-    this.#connection?.close();
+    this.#newest?.close();
   }
 
   /** Programs start at different times, so the first run is at a random one. */
@@ -100,6 +102,7 @@ class NacosSubscriber extends Subscriber {
         pushed: (list) => this.#pushed(list),
         broke: () => this.#move(connection, "connections ended"),
       });
+      this.#newest = connection;
       if (await this.#ask(connection, "server checks", requests.serverCheck)) {
         connection.setUp();
         this.#connection = connection;
