@@ -185,7 +185,7 @@ export const packageOwners: Readonly<Record<string, readonly string[]>> = {
   "@bufbuild/protobuf": ["serving/listeners", "protocols"],
   "@rgrove/parse-xml": ["protocols"],
   "ipaddr.js": ["base/net"],
-  "path-to-regexp": ["serving/listeners"],
+  express: ["serving/listeners"],
   pino: ["base/observability"],
   "@prometheus-io/client": ["base/observability"],
   commander: ["cli", "base/config"],

@@ -1,7 +1,7 @@
 /** Finds the endpoints at a path, and the names in it. */
 
 import type { IncomingMessage } from "node:http";
-import { match, type ParamData } from "path-to-regexp";
+import { Router, type Request, type Response } from "express";
 import { memoize } from "../../../base/lib/memoize.ts";
 import type { PathNames, Route } from "./endpoint.ts";
 import { invalidArgument } from "../../input/invalid.ts";
@@ -21,22 +21,19 @@ export interface PathMatch {
 export type FindPath = (request: Pick<IncomingMessage, "method" | "url">) => PathMatch | null;
 
 export function routing(endpoints: readonly Route[]): FindPath {
-  const paths = Array.from(
-    Map.groupBy(endpoints, (one) => one.path),
-    ([path, atPath]) => ({ path, atPath, matches: match(patternOf(path), { sensitive: true }) }),
-  );
+  let found: PathMatch | null = null;
+  const router = Router({ caseSensitive: true });
+  for (const [path, atPath] of Map.groupBy(endpoints, (one) => one.path))
+    router.all(expressPath(path), ({ params }) => {
+      found = { path, endpoints: atPath, names: namesIn(params) };
+    });
   const matchOf = (target: string): PathMatch | null => {
-    const [asked = ""] = target.split(/[?#]/, 1);
-    try {
-      for (const { path, atPath, matches } of paths) {
-        const found = matches(asked);
-        if (found !== false) return { path, endpoints: atPath, names: namesIn(found.params) };
-      }
-    } catch (error) {
-      // A name is not percent-encoded UTF-8. `checkPath` tells the client.
-      if (!(error instanceof URIError)) throw error;
-    }
-    return null;
+    found = null;
+    // Express would take the path out of an absolute URL.
+    if (!target.startsWith("/")) return null;
+    // Finds it at once, because no handler waits. Express keeps notes in the request, so it gets one of its own.
+    router({ method: "GET", url: target } as Request, {} as Response, () => {});
+    return found;
   };
   // Clients ask for the same again and again, but what they register is new each time.
   const rememberedMatchOf = memoize(matchOf);
@@ -48,18 +45,15 @@ export function endpointAt({ endpoints }: PathMatch, method: string | undefined)
   return endpoints.find((one) => one.method === (method === "HEAD" ? "GET" : method));
 }
 
-/** {name} is :name for path-to-regexp, and {name*} is {*name}. A slash at the end is optional. */
-function patternOf(path: string): string {
-  return path
-    .replace(/(?<=.)\/$/, "")
-    .replaceAll(/\{(\w+)\}/g, ":$1")
-    .replace(/\{(\w+)\*\}/, "{*$1}");
+/** {name} is :name for Express, and {name*} is {*name}. */
+function expressPath(path: string): string {
+  return path.replaceAll(/\{(\w+)\}/g, ":$1").replace(/\{(\w+)\*\}/, "{*$1}");
 }
 
-/** path-to-regexp splits what {name*} stands for at its slashes. */
-function namesIn(params: ParamData): PathNames {
+/** Express splits what {name*} stands for at its slashes. */
+function namesIn(params: Readonly<Record<string, string | string[]>>): PathNames {
   const names: Record<string, string> = {};
-  for (const [name, value = ""] of Object.entries(params))
+  for (const [name, value] of Object.entries(params))
     names[name] = Array.isArray(value) ? value.join("/") : value;
   return names;
 }
