@@ -133,6 +133,16 @@ test("providers come, change and go, and a subscriber gets each list", async () 
   expect((await hears(caller, [])).hosts).toEqual([]);
 });
 
+test("a connection that repeats its registration causes no write, unless something differs", async () => {
+  const { connect, member } = await serveNacos();
+  const client = connect();
+  const writes = (): number => member.submitted.filter(({ command }) => command.kind === "register").length;
+  await Promise.all([register(client, instance(8081)), register(client, instance(8081))]);
+  expect(writes()).toBe(1);
+  await register(client, instance(8081, { weight: 5 }));
+  expect(writes()).toBe(2);
+});
+
 test("instances leave at once when their clients die, however many", async () => {
   const { connect, member } = await serveNacos();
   const clients = Array.from({ length: 10 }, connect);

@@ -7,6 +7,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import { isCopy } from "../../base/lib/link-marks.ts";
 import { keyText } from "../../state/registry/data/registration.ts";
 import type { RegistryEvent } from "../../state/machine/commands.ts";
@@ -87,6 +88,8 @@ export class ProvidedAddress {
 
   /** Calls of `provide` and `withdraw` must not overlap. */
   async provide(caller: Caller, declared: Declaration): Promise<void> {
+    // A client repeats a request that took too long. In a reconnect of thousands, these writes would delay all others.
+    if (this.#isProvidedAs(caller, declared)) return;
     const before = this.#declared;
     await this.#pause();
     try {
@@ -97,6 +100,11 @@ export class ProvidedAddress {
       if (before !== null) this.#resume(before);
       throw error;
     }
+  }
+
+  #isProvidedAs({ name }: Caller, declared: Declaration): boolean {
+    const isOwn = this.#present?.session === this.#session && name === this.#restorer.name;
+    return isOwn && isDeepStrictEqual(declared, this.#declared);
   }
 
   /** If this fails, the instance is no longer renewed, and expires. */
