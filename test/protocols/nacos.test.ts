@@ -245,6 +245,15 @@ test("a member that refuses queries under overload still takes the subscription 
   expect([type, portsOf(fields)]).toEqual(["SubscribeServiceResponse", [8081]]);
 });
 
+test("subscriptions count against the rate limit for reads", async () => {
+  const { connect } = await serveNacos({ rates: { reads: 0.2, writes: 0 } });
+  const client = connect();
+  await register(client, instance(8081));
+  const types = [];
+  for (let i = 0; i < 3; i += 1) types.push((await subscribe(client))[0]);
+  expect(types).toEqual(["SubscribeServiceResponse", "SubscribeServiceResponse", "ErrorResponse"]);
+});
+
 test("a batch replaces all instances that the client had in the service", async () => {
   const { connect } = await serveNacos();
   const client = connect();

@@ -1,6 +1,6 @@
 /**
  * Rate limits for reads and writes, off by default. They apply to each token on this member, and without a token to each address.
- * Requests of high priority, such as renewals and deregistrations, are neither counted nor refused.
+ * Requests of high priority, such as renewals and deregistrations, are neither counted nor refused, unless they read data.
  */
 
 import { RollcallError } from "../../base/lib/errors.ts";
@@ -49,10 +49,10 @@ export class RateLimits {
    * Counts a request. `token`: its name; null without one. Throws
    * `rate_limited` if its token, or without one its address, has no requests left.
    */
-  count(client: Client, { right, priority }: Policy, token: string | null): void {
+  count(client: Client, { right, priority, shows }: Policy, token: string | null): void {
     const kind = right === "write" || right === "operate" || right === "check" ? "writes" : "reads";
     const quota = this.#rates[kind] * windowSeconds;
-    if (quota === 0 || priority === "high") return;
+    if (quota === 0 || (priority === "high" && shows === "nothing")) return;
     const nowMs = this.#nowMs();
     if (nowMs >= this.#windowEndsMs) {
       this.#counts = new Map();
