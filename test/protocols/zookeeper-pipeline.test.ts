@@ -12,6 +12,7 @@ import { serveNothing, type ServeOptions } from "../native/harness.ts";
 import { LocalMember } from "../support/local-member.ts";
 import { checkAsyncProperty } from "../support/property.ts";
 import { flags, writeCreate, ZooKeeperClient } from "../support/zookeeper-client.ts";
+import { token } from "./serve-nacos.ts";
 
 async function connected(member = new LocalMember(), options: ServeOptions = {}): Promise<ZooKeeperClient> {
   const { core, server } = await serveNothing(options);
@@ -27,6 +28,9 @@ function outcomes(requests: readonly Promise<unknown>[]): Promise<unknown[]> {
 const stored = ({ registry }: LocalMember): readonly string[] | undefined =>
   registry.keys({ name: "zookeeper/1/", end: "zookeeper/10" })?.keys.map(({ name }) => name.slice(11));
 
+const groupSizes = ({ submitted }: LocalMember): readonly number[] =>
+  submitted.flatMap(({ command }) => (command.kind === "nodeWrites" ? command.writes.length : []));
+
 test("600 creates share commands, and get their numbers in order", async () => {
   const member = new LocalMember();
   const client = await connected(member);
@@ -34,7 +38,46 @@ test("600 creates share commands, and get their numbers in order", async () => {
     Array.from({ length: 600 }, () => client.create("/n", "", flags.sequential)),
   );
   expect(paths).toEqual(paths.map((_, i) => `/n${String(i).padStart(10, "0")}`));
-  expect(member.submitted.filter(({ command }) => command.kind === "nodeWrites").length).toBeLessThan(100);
+  expect(groupSizes(member).length).toBeLessThan(100);
+});
+
+test("sequential creates with one prefix share commands also if they ask for a Stat, as Curator's do", async () => {
+  const member = new LocalMember();
+  const client = await connected(member);
+  const create = () => client.ask("create2", (request) => writeCreate(request, "/n", "", flags.sequential));
+  await Promise.all(Array.from({ length: 200 }, create));
+  expect(groupSizes(member).length).toBeLessThan(50);
+});
+
+test("at a full quota, the refused writes are not sent to the log again and again", async () => {
+  const member = new LocalMember();
+  const client = await connected(member, { tokens: [token("shop", ["read", "write"])] });
+  await client.authenticate("user:shop");
+  member.commit({ kind: "setQuota", scope: "token", name: "shop", instances: null, bytes: 1 });
+  const answers = await outcomes(Array.from({ length: 200 }, (_, i) => client.create(`/n${i}`)));
+  expect(new Set(answers)).toEqual(new Set(["quotaExceeded"]));
+  expect(groupSizes(member).reduce((sum, size) => sum + size)).toBeLessThanOrEqual(2 * 200);
+});
+
+test("writes that depend on the ACL of the write before are not sent to the log again and again", async () => {
+  const member = new LocalMember();
+  const client = await connected(member);
+  const paths = Array.from({ length: 100 }, (_, i) => [`/n${i}`, `/n${i}/child`]).flat();
+  await Promise.all(paths.map((path) => client.createWith(path, "ip", "127.0.0.1")));
+  expect(groupSizes(member).reduce((sum, size) => sum + size)).toBeLessThanOrEqual(4 * 200);
+});
+
+test("a provider whose node was persistent before is registered with the data that it sets", async () => {
+  const member = new LocalMember();
+  const client = await connected(member);
+  await Promise.all([client.create("/web"), client.create("/web/7")]);
+  await Promise.all([
+    client.delete("/web/7"),
+    client.create("/web/7", "10.0.0.1:80", flags.ephemeral),
+    client.set("/web/7", "10.0.0.1:81"),
+  ]);
+  const instance = member.registry.instance({ namespace: "default", service: "web", id: "7" });
+  expect(instance?.declared.port).toBe(81);
 });
 
 test("a refused write does not hold up the later ones, and a read sees exactly the writes before it", async () => {

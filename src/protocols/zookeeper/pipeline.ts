@@ -40,8 +40,11 @@ export class Pipeline {
   readonly #waiting: Waiting[] = [];
   #bytes = 0;
   #isRunning = false;
-  /** A command was refused as a whole. Without space, a delete must still work beside creates. */
-  #isOneByOne = false;
+  /**
+   * The most requests in one command. The writes after a refused one go to the log again, so this falls to 1 after a
+   * refusal, and doubles with each command that is carried out. Without space, a delete then still works beside creates.
+   */
+  #groupMax = Infinity;
   /** A write may be lost, so no later one may be committed. */
   #broken: { readonly error: unknown } | null = null;
 
@@ -72,19 +75,20 @@ export class Pipeline {
       }
     }
     this.#isRunning = false;
-    this.#isOneByOne = false;
+    this.#groupMax = Infinity;
   }
 
   /** Ends the first request or more. Throws the error of the first one. A later one with an error waits until it is first. */
   async #commit(): Promise<void> {
     const group = this.#readGroup();
     const { by } = this.#waiting[group.length - 1]!.request;
+    const groupMaxAfterSuccess = group.length === this.#groupMax ? 2 * group.length : this.#groupMax;
+    this.#groupMax = 1;
     let results: readonly TransactionResult[];
     try {
       results = await submit(by, group);
     } catch (error) {
       if (group.length === 1 || toZooKeeperError(error) === null) throw error;
-      this.#isOneByOne = true;
       return;
     }
     for (const [i, result] of results.entries()) {
@@ -97,19 +101,24 @@ export class Pipeline {
       if (result.failedCheck === null) resolve(withResults(writes, result.results, session));
       else reject(failureAt(writes, result.failedCheck, session));
     }
+    this.#groupMax = groupMaxAfterSuccess;
   }
 
   /** The writes of the first requests that can be committed together. */
   #readGroup(): readonly (readonly Write[])[] {
     const { request: first } = this.#waiting[0]!;
     const group = [first.read()];
-    if (this.#isOneByOne || !isInForce("nodeWrites", first.by.registry)) return group;
+    if (!isInForce("nodeWrites", first.by.registry)) return group;
     const shown = new Map<string, number>();
-    for (const { request } of this.#waiting.slice(1)) {
-      for (const { path, operation } of group.at(-1)!)
-        if (showsStat.has(operation)) shown.set(path, operation);
+    const deleted = new Set<string>();
+    for (const { request } of this.#waiting.slice(1, this.#groupMax)) {
+      for (const write of group.at(-1)!) {
+        if (write.operation === operations.delete) deleted.add(write.path);
+        if (showsStat.has(write.operation) && !isSequential(write)) shown.set(write.path, write.operation);
+      }
       const writes = readOrNull(request);
-      if (writes === null || writes.some((write) => changesStat(write, shown))) break;
+      if (writes === null || writes.some((one) => changesStat(one, shown) || readsOldNode(one, deleted)))
+        break;
       group.push(writes);
     }
     return group;
@@ -138,6 +147,16 @@ const showsStat = new Set<number>([
   operations.setData,
   operations.setAcl,
 ]);
+
+/** Its path is only the start of the new node's name. */
+function isSequential({ change }: Write): boolean {
+  return "isSequential" in change && change.isSequential;
+}
+
+/** What new data announce depends on the node that has the path: on its lease, and on a drain. */
+function readsOldNode({ operation, path }: Write, deleted: ReadonlySet<string>): boolean {
+  return operation === operations.setData && deleted.has(path);
+}
 
 /** `shown`: by path, the last operation that shows its `Stat`. The versions of the data come from a write's own result. */
 function changesStat({ operation, path }: Write, shown: ReadonlyMap<string, number>): boolean {
