@@ -1,5 +1,7 @@
 /** What the audit trail records, for members, the command line and the console. */
 
+import { exactTime } from "./in-words.ts";
+
 export const auditKinds = ["keys", "configurations", "tokens", "settings", "membership"] as const;
 export type AuditKind = (typeof auditKinds)[number];
 
@@ -37,11 +39,16 @@ export const auditActions = Object.keys(kindOfAction) as readonly AuditAction[];
 
 /** The detail of an entry, and how often it was repeated. */
 export function detailInWords(entry: {
+  readonly action: string;
   readonly detail: string;
   readonly count?: number;
   readonly firstAt?: string;
 }): string {
-  const { detail, count = 1, firstAt = "" } = entry;
+  const { action, count = 1, firstAt = "" } = entry;
+  // The stored words are replicated state, so they keep their milliseconds. Other actions quote what people wrote.
+  const detail = action.startsWith("token.")
+    ? entry.detail.replace(/(?<=expires after |overlap )(\d+) ms/, (_, ms: string) => exactTime(Number(ms)))
+    : entry.detail;
   const repeats = count > 1 ? `${count} times since ${firstAt.replace(/\.\d+Z$/, "Z")}` : "";
   return [detail, repeats].filter((one) => one !== "").join("; ");
 }

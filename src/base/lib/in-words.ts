@@ -10,6 +10,14 @@ export function timeInWords(ms: number): string {
   return `${Math.round(seconds / 86_400)}d`;
 }
 
+const timeUnits = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 };
+
+/** Not rounded, in the largest unit that fits: 90d, 90s, 1500ms. */
+export function exactTime(ms: number): string {
+  const [unit, unitMs] = Object.entries(timeUnits).find(([, one]) => ms > 0 && ms % one === 0) ?? ["ms", 1];
+  return `${ms / unitMs}${unit}`;
+}
+
 /** 1 member, 2 members. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;

@@ -70,7 +70,7 @@ function Entries({ filter }: { readonly filter: Readonly<Record<string, string |
                 <td>{action}</td>
                 <td class="long">
                   {subject}
-                  <div class="quiet">{detailInWords(rest)}</div>
+                  <div class="quiet">{detailInWords({ action, ...rest })}</div>
                 </td>
                 <td>{by}</td>
                 <td class="quiet">{[address, protocol].filter(Boolean).join(" · ")}</td>
