@@ -55,7 +55,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The link {{ $labels.service }} has no running process, so its copies are not updated and will expire."
-          action: "Start it again, or remove it: rollcall link remove {{ $labels.service }}"
+          action: "Start it again, or remove it: rollcall links remove {{ $labels.service }}"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/link_stopped"
       - alert: RollcallLinkStale
         expr: max by (job, service) (service:rollcall_service_problem:max{code="link_stale"}) > 0
@@ -63,7 +63,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The link {{ $labels.service }} cannot read or write one of its sides, so its copies may be out of date."
-          action: "See why: rollcall link status {{ $labels.service }}"
+          action: "See why: rollcall links status {{ $labels.service }}"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/link_stale"
       - alert: RollcallLinkIncomplete
         expr: max by (job, service) (service:rollcall_service_problem:max{code="link_incomplete"}) > 0
@@ -71,7 +71,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The link {{ $labels.service }} cannot copy everything as it is, so consumers on one side may miss something."
-          action: "See why: rollcall link status {{ $labels.service }}"
+          action: "See why: rollcall links status {{ $labels.service }}"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/link_incomplete"
       - alert: RollcallMassExpiry
         expr: max by (job) (rollcall_problems{job="rollcall", code="service_protected"}) > 0

@@ -12,6 +12,7 @@ import type { StreamResponse } from "../client/transport.ts";
 import { CommandFailure, exitCodeOf, exitCodes } from "./exit-codes.ts";
 import { reasonOf, type Connection } from "./http.ts";
 import { note } from "./output.ts";
+import { refusalInWords } from "./refusals.ts";
 
 /**
  * After this time without a response the next member is asked too, milliseconds. A read takes a few, and a
@@ -139,7 +140,7 @@ export class Api {
       return await send(call, { goesOn });
     } catch (error) {
       if (!(error instanceof RegistryError)) throw error;
-      throw failureOf(error, failures.size > 0 ? [...failures.values()] : [error], call);
+      throw failureOf(error, failures.size > 0 ? [...failures.values()] : undefined);
     } finally {
       isOver = true;
       clearTimeout(timer);
@@ -152,13 +153,16 @@ function mayRespondSoon({ status, outcome }: RegistryError): boolean {
 }
 
 /** `failures`: what each member said last. */
-function failureOf(error: RegistryError, failures: readonly RegistryError[], call: Call): CommandFailure {
-  const { server, status, outcome, errors, requestId } = error;
+export function failureOf(
+  error: RegistryError,
+  failures: readonly RegistryError[] = [error],
+): CommandFailure {
+  const { server, status, outcome, requestId } = error;
   if (outcome === "unknown") {
-    const answers = failures.map((one) => `${one.server}: ${one.detail}`);
+    const answers = failures.map((one) => `${one.server}: ${refusalInWords(one)}`);
     return new CommandFailure(
       exitCodes.unknown,
-      `${call.method} ${call.path} may have taken effect. ${answers.join("; ")}. Check before you repeat it.`,
+      `The change may have taken effect. ${answers.join("; ")}. Check before you repeat it.`,
     );
   }
   if (status === null) {
@@ -166,13 +170,10 @@ function failureOf(error: RegistryError, failures: readonly RegistryError[], cal
     const { problem, advice } = nobodyResponds(asked);
     return new CommandFailure(exitCodes.unavailable, `${problem} ${advice}`);
   }
-  // The detail repeats the first error.
-  const what =
-    errors.length > 0 ? errors.map(({ pointer, detail }) => `${pointer} ${detail}`).join("\n") : error.detail;
   // A wrong request is refused by every member, so only other errors name the member.
   const whose = status >= 500 || requestId === null ? `${server}: ` : "";
   const where = status === 500 && requestId !== null ? ` (request id ${requestId})` : "";
-  return new CommandFailure(exitCodeOf(status, outcome), `${whose}${what}${where}`);
+  return new CommandFailure(exitCodeOf(status, outcome), `${whose}${refusalInWords(error)}${where}`);
 }
 
 async function decompressed({ headers, body }: StreamResponse): Promise<AsyncIterable<Uint8Array>> {

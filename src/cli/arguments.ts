@@ -29,7 +29,13 @@ export function collect(value: string, previous: readonly string[] = []): readon
   return [...previous, value];
 }
 
-/** The same for KEY=VALUE; a value may hold further equals signs. */
+/** For an option where a second value would silently replace the first. */
+export function once(value: string, previous: string | undefined): string {
+  if (previous === undefined) return value;
+  throw new InvalidArgumentError("This option takes one value. Run the command once for each.");
+}
+
+/** For a repeated KEY=VALUE; a value may hold further equals signs. */
 export function collectPair(
   text: string,
   previous: Readonly<Record<string, string>> = {},

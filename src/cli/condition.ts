@@ -2,8 +2,10 @@
 
 import { Argument } from "commander";
 import type { Cluster } from "../api/types.ts";
+import { errorFromResponse } from "../client/errors.ts";
 import { TransportError } from "../client/transport.ts";
 import { reasonOf, type Connection } from "./http.ts";
+import { failureInWords } from "./refusals.ts";
 
 export type Condition = "ready" | "leader";
 
@@ -42,7 +44,10 @@ async function findAt(connection: Connection, server: string, condition: Conditi
   const timeoutMs = Math.min(responseMs, connection.timeoutMs);
   try {
     const exchange = { server, method: "GET", path, headers: {}, timeoutMs } as const;
-    const { status, body } = await connection.transport.request(exchange);
+    const response = await connection.transport.request(exchange);
+    const { status, body } = response;
+    if (status === 401 || status === 403)
+      return { holds: false, words: failureInWords(errorFromResponse(response, path, server, false)) };
     if (status !== 200) return { holds: false, words: `${server} is not ready:\n${body.trim()}` };
     if (condition === "ready") return { holds: true, words: `${server} is ready.` };
     const { leader } = JSON.parse(body) as Cluster;

@@ -21,7 +21,7 @@ export function addDeclarationOptions(command: Command): Command {
     .option("--host <host>", "the host at which callers reach the instance")
     .option("--port <port>", "the port at which callers reach the instance", wholeNumber)
     .option("--scheme <scheme>", "the instance's protocol, such as https")
-    .option("--release <version>", "its version")
+    .option("--version, --release <version>", "its version")
     .option("--zone <zone>", "the zone in which the instance runs")
     .option("--weight <n>", "its share of the calls; 0 for none (default: 1)", wholeNumber)
     .option("--tag <tag>", "may be repeated", collect)

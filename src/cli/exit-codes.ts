@@ -18,10 +18,6 @@ export const exitCodes = {
   invalid: 8,
 } as const;
 
-export const exitCodesInWords = `Exit status: 0 done, 1 failed, 2 usage error, 3 not found, 4 conflict or precondition,
-5 unavailable (not applied; a retry may help), 6 outcome unknown (the write may yet take effect),
-7 not allowed, 8 invalid value, 130 interrupted.`;
-
 /** Ends a command with a message for people and an exit status. */
 export class CommandFailure extends Error {
   readonly exitCode: number;

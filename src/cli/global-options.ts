@@ -22,15 +22,13 @@ const usualServers = ["http://127.0.0.1:7401", "http://127.0.0.1:7402", "http://
 export function addGlobalOptions(program: Command): void {
   program
     .addOption(
-      new Option("-s, --server <urls>", "client URLs of members, separated by commas")
+      new Option("-s, --server <urls>", "members' URLs, separated by commas")
         .env("ROLLCALL_SERVER")
         .argParser(serverUrls)
         .default(usualServers, "ports 7401 to 7403 of this machine"),
     )
     .addOption(
-      new Option("-n, --namespace <name>", "the namespace of services")
-        .env("ROLLCALL_NAMESPACE")
-        .default("default"),
+      new Option("-n, --namespace <name>", "the namespace").env("ROLLCALL_NAMESPACE").default("default"),
     )
     .addOption(
       new Option("-o, --output <format>", "the output format")
@@ -45,12 +43,8 @@ export function addGlobalOptions(program: Command): void {
         .argParser(duration)
         .default(10_000, "10s"),
     )
-    .addOption(new Option("--token <token>", "the token for authentication").env("ROLLCALL_TOKEN"))
-    .addOption(
-      new Option("--ca-file <file>", "a certificate authority to trust, in PEM, for https members").env(
-        "ROLLCALL_CA_FILE",
-      ),
-    );
+    .addOption(new Option("--token <token>", "the access token").env("ROLLCALL_TOKEN"))
+    .addOption(new Option("--ca-file <file>", "a CA to trust, in PEM").env("ROLLCALL_CA_FILE"));
 }
 
 /** Every connection of this process trusts the CA from now on, also those of the client library. */

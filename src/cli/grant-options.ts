@@ -39,7 +39,7 @@ export function addGrantOptions(command: Command): Command {
 
 export function hasGrantOptions(command: Command): boolean {
   const options = command.opts<GrantOptions>();
-  return [...accessRights, "rights" as const, "servicePrefix" as const].some(
+  return [...accessRights, "rights" as const, "onlyNamespace" as const, "servicePrefix" as const].some(
     (name) => options[name] !== undefined,
   );
 }

@@ -7,6 +7,7 @@ import { writeInstance } from "../base/lib/written-names.ts";
 import { onStopSignals } from "../cluster/runtime/stop-signals.ts";
 import type { Context } from "./context.ts";
 import { note } from "./output.ts";
+import { failureInWords } from "./refusals.ts";
 
 /** A registry client that prints what happens to its registrations. This process ends them itself. */
 export function openRegistry({ connection }: Context): Registry {
@@ -18,7 +19,7 @@ export function openRegistry({ connection }: Context): Registry {
     deregisterOnExit: false,
   });
   registry.on("waiting", (registration, error) =>
-    note(`${writeInstance(registration)} is not registered yet; trying again ... (${error.message})`),
+    note(`${writeInstance(registration)} is not registered yet; trying again ... (${failureInWords(error)})`),
   );
   registry.on("lost", (registration) =>
     note(`${writeInstance(registration)} is not listed now; registering it again ...`),

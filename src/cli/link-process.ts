@@ -1,4 +1,4 @@
-/** `rollcall link run`, `reverse`, `clean` and `remove`: turns options into a link, and its failures into exit statuses. */
+/** `rollcall links run`, `reverse`, `clean` and `remove`: turns options into a link, and its failures into exit statuses. */
 
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -124,7 +124,7 @@ export async function reverse(context: Context, name: string, { force = false })
     if (doubt !== null)
       throw new CommandFailure(
         exitCodes.conflict,
-        `The persistent keys of both sides are not known to be equal. ${doubt} See more: ${rollcall} link status ${name}`,
+        `The persistent keys of both sides are not known to be equal. ${doubt} See more: ${rollcall} links status ${name}`,
       );
     const reversed = keysDirection === "in" ? "out" : "in";
     await storeKeysDirection(registry, name, reversed, signal);
@@ -161,7 +161,7 @@ export async function clean(
     if (copies === 0)
       throw new CommandFailure(
         exitCodes.notFound,
-        `${record.settings.url} has no copies of ${mark}. To list the marks: ${rollcall} link status ${name}`,
+        `${record.settings.url} has no copies of ${mark}. To list the marks: ${rollcall} links status ${name}`,
       );
     context.printDone(`${copies} ${copies === 1 ? "copy" : "copies"} of ${mark} removed.`, {
       name,

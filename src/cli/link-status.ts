@@ -1,4 +1,4 @@
-/** `rollcall link status`: reads what links have registered of themselves, and asks them questions. */
+/** `rollcall links status`: reads what links have registered of themselves, and asks them questions. */
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -76,10 +76,7 @@ async function surveyOf(api: Api, link: Link): Promise<Survey | null> {
 export async function existingLink(api: Api, name: string): Promise<Link> {
   const link = await readLink(api, name);
   if (link !== null) return link;
-  throw new CommandFailure(
-    exitCodes.notFound,
-    `There is no link ${name}. To list them: ${rollcall} link status`,
-  );
+  throw new CommandFailure(exitCodes.notFound, `There is no link ${name}. To list them: ${rollcall} links`);
 }
 
 export async function showLinks({ api, printTable }: Context): Promise<void> {
@@ -136,7 +133,7 @@ export async function showLink({ api, style, printDone }: Context, name: string)
       ),
       foreign.total === 0
         ? ""
-        : `If that link is gone, remove its copies: ${rollcall} link clean ${name} MARK`,
+        : `If that link is gone, remove its copies: ${rollcall} links clean ${name} MARK`,
     );
     if (left !== null)
       parts.push(

@@ -20,7 +20,7 @@ async function main(): Promise<void> {
 
   // The members of `dev` get the settings from this process. A link, too, runs for long and reads from the network.
   const [command = "", action] = process.argv.slice(2);
-  if (["serve", "dev"].includes(command) || (command === "link" && action === "run"))
+  if (["serve", "dev"].includes(command) || (/^links?$/.test(command) && action === "run"))
     (await import("./member-process.ts")).useMemberSettings();
   // A reload must not end a member that is still loading its code. It will read its certificates and tokens anyway.
   if (command === "serve" && !process.stdout.isTTY) process.on("SIGHUP", () => {});

@@ -5,11 +5,12 @@
 
 import { Command, CommanderError, type OptionValues } from "commander";
 import { StartError } from "../base/config/start-error.ts";
-import { ownVersion } from "../base/config/package.ts";
 import { nearestName } from "../base/lib/nearest-name.ts";
+import { RegistryError } from "../client/errors.ts";
 import { addGlobalOptions, trustCa, type GlobalOptions } from "./global-options.ts";
-import { CommandFailure, exitCodes, exitCodesInWords } from "./exit-codes.ts";
-import { note } from "./output.ts";
+import { CommandFailure, exitCodes } from "./exit-codes.ts";
+import { nounNames, preferredArguments, preferredWords, verbs } from "./grammar.ts";
+import { note, print } from "./output.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 
 interface CommandFile {
@@ -19,13 +20,67 @@ interface CommandFile {
 
 interface Entry {
   readonly summary: string;
+  /** The global options that have no effect on this command. */
+  readonly ignores?: readonly (keyof GlobalOptions)[];
   readonly load: () => Promise<CommandFile>;
 }
 
-const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
+type Groups = Readonly<Record<string, Readonly<Record<string, Entry>>>>;
+
+/** For the commands that ask no member. */
+const clusterOptions = ["server", "namespace", "timeout", "token"] as const;
+
+/** The help gives each of these a line. */
+const everyday: Groups = {
+  "Nouns:": {
+    services: { summary: "lists services", load: () => import("./commands/services.ts") },
+    instances: {
+      summary: "lists instances, or shows SERVICE/ID with its checks",
+      load: () => import("./commands/instances.ts"),
+    },
+    consumers: { summary: "lists who discovers a service", load: () => import("./commands/consumers.ts") },
+    namespaces: {
+      summary: "lists namespaces",
+      ignores: ["namespace"],
+      load: () => import("./commands/namespaces.ts"),
+    },
+    keys: {
+      summary: "reads and changes etcd, ZooKeeper and Consul keys",
+      ignores: ["namespace"],
+      load: () => import("./commands/keys.ts"),
+    },
+    configurations: {
+      summary: "reads, publishes and rolls back Nacos configurations",
+      load: () => import("./commands/configurations.ts"),
+    },
+    members: {
+      summary: "lists, adds, promotes, removes and replaces members",
+      ignores: ["namespace"],
+      load: () => import("./commands/members.ts"),
+    },
+    clients: {
+      summary: "lists who uses the cluster",
+      ignores: ["namespace"],
+      load: () => import("./commands/clients.ts"),
+    },
+    tokens: {
+      summary: "lists, adds, rotates and removes tokens",
+      load: () => import("./commands/tokens.ts"),
+    },
+    quotas: {
+      summary: "limits what a namespace or a token may store",
+      ignores: ["namespace"],
+      load: () => import("./commands/quotas.ts"),
+    },
+    links: {
+      summary: "connects to another registry, Kubernetes or a region",
+      load: () => import("./commands/links.ts"),
+    },
+  },
   "When something is wrong:": {
     status: {
       summary: "shows the members and their problems",
+      ignores: ["namespace"],
       load: () => import("./commands/status.ts"),
     },
     doctor: {
@@ -33,153 +88,158 @@ const groups: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: () => import("./commands/doctor.ts"),
     },
     explain: {
-      summary: "explains why discovery does or does not return an instance",
+      summary: "says why discovery returns an instance, or does not",
       load: () => import("./commands/explain.ts"),
     },
-    usage: { summary: "shows who stores how much", load: () => import("./commands/usage.ts") },
-    clients: { summary: "lists who uses the cluster", load: () => import("./commands/clients.ts") },
-    consumers: { summary: "lists who discovers a service", load: () => import("./commands/consumers.ts") },
-    history: {
-      summary: "lists what happened to the instances of a service",
-      load: () => import("./commands/history.ts"),
-    },
+    history: { summary: "lists what happened to instances", load: () => import("./commands/history.ts") },
   },
-  "Services:": {
-    services: { summary: "lists services", load: () => import("./commands/services.ts") },
-    instances: { summary: "lists the instances of a service", load: () => import("./commands/instances.ts") },
-    namespaces: { summary: "lists namespaces", load: () => import("./commands/namespaces.ts") },
-    watch: { summary: "prints changes as they happen", load: () => import("./commands/watch.ts") },
+  "Instances and their traffic:": {
+    register: { summary: "registers an instance", load: () => import("./commands/register.ts") },
     run: {
-      summary: "runs a program, and keeps it registered while it runs",
+      summary: "runs a program, and keeps it registered",
+      ignores: ["output"],
       load: () => import("./commands/run.ts"),
     },
-    register: { summary: "registers an instance", load: () => import("./commands/register.ts") },
     deregister: { summary: "removes an instance, or many", load: () => import("./commands/deregister.ts") },
-    bootstrap: {
-      summary: "prints an xDS bootstrap file for gRPC or Envoy",
-      load: () => import("./commands/bootstrap.ts"),
-    },
     drain: {
-      summary: "takes an instance out of service, and notifies all subscribers",
+      summary: "stops new calls to an instance before you stop it",
       load: () => import("./commands/drain.ts"),
     },
-    undrain: {
-      summary: "puts a drained instance back into service",
-      load: () => import("./commands/undrain.ts"),
+    undrain: { summary: "ends a drain", load: () => import("./commands/undrain.ts") },
+    override: {
+      summary: "forces a status, weight or tags, even across restarts",
+      load: () => import("./commands/override.ts"),
     },
     split: {
-      summary: "splits the traffic of a service among its versions",
+      summary: "splits a service's calls among its versions",
       load: () => import("./commands/split.ts"),
     },
-    override: {
-      summary: "overrides the status, weight or tags of an instance",
-      load: () => import("./commands/override.ts"),
+    settings: {
+      summary: "sets a service's health check and mass-expiry protection",
+      load: () => import("./commands/settings.ts"),
+    },
+  },
+};
+
+/** The help only names these. */
+const occasional: Groups = {
+  "Services:": {
+    watch: {
+      summary: "prints changes as they happen",
+      ignores: ["timeout"],
+      load: () => import("./commands/watch.ts"),
     },
     forget: {
       summary: "removes services that have no instances, with their history",
       load: () => import("./commands/forget.ts"),
     },
-    settings: {
-      summary: "shows or changes mass-expiry protection",
-      load: () => import("./commands/settings.ts"),
-    },
-  },
-  "Keys and configurations:": {
-    keys: {
-      summary: "lists, reads and changes the keys of etcd, ZooKeeper and Consul clients",
-      load: () => import("./commands/keys.ts"),
-    },
-    configurations: {
-      summary: "lists, publishes, imports and exports the configurations of Nacos clients",
-      load: () => import("./commands/configurations.ts"),
-    },
-  },
-  "The cluster:": {
-    members: { summary: "lists the members", load: () => import("./commands/members.ts") },
-    member: {
-      summary: "adds, promotes, removes or replaces a member",
-      load: () => import("./commands/member.ts"),
-    },
-    transfer: { summary: "transfers leadership", load: () => import("./commands/transfer.ts") },
-    wait: {
-      summary: "waits until a member is ready, or there is a leader",
-      load: () => import("./commands/wait.ts"),
-    },
-    check: {
-      summary: "exits with status 0 if a member is ready, otherwise with 1",
-      load: () => import("./commands/check.ts"),
-    },
-    backup: {
-      summary: "saves a backup of the cluster to a file",
-      load: () => import("./commands/backup.ts"),
+    bootstrap: {
+      summary: "prints an xDS bootstrap file for gRPC or Envoy",
+      ignores: ["server", "timeout"],
+      load: () => import("./commands/bootstrap.ts"),
     },
   },
   "Teams:": {
-    tokens: {
-      summary: "adds, rotates, lists and removes the tokens of clients",
-      load: () => import("./commands/tokens.ts"),
+    usage: {
+      summary: "shows who stores how much",
+      ignores: ["namespace"],
+      load: () => import("./commands/usage.ts"),
+    },
+    audit: {
+      summary: "shows who changed keys, tokens, settings and members",
+      ignores: ["namespace"],
+      load: () => import("./commands/audit.ts"),
     },
     anonymous: {
       summary: "says what requests without a token may do",
       load: () => import("./commands/anonymous.ts"),
     },
-    quotas: {
-      summary: "limits what a namespace or a token may store",
-      load: () => import("./commands/quotas.ts"),
-    },
-    audit: {
-      summary: "shows who changed keys, tokens, settings and members",
-      load: () => import("./commands/audit.ts"),
-    },
   },
-  "Other registries and regions:": {
-    link: {
-      summary: "links this cluster to another registry, Kubernetes or a region",
-      load: () => import("./commands/link.ts"),
+  "The cluster:": {
+    transfer: {
+      summary: "transfers leadership",
+      ignores: ["namespace"],
+      load: () => import("./commands/transfer.ts"),
+    },
+    wait: {
+      summary: "waits until a member is ready, or there is a leader",
+      ignores: ["namespace"],
+      load: () => import("./commands/wait.ts"),
+    },
+    check: {
+      summary: "exits with status 0 if a member is ready, otherwise with 1",
+      ignores: ["namespace"],
+      load: () => import("./commands/check.ts"),
+    },
+    backup: {
+      summary: "saves a backup of the cluster to a file",
+      ignores: ["namespace"],
+      load: () => import("./commands/backup.ts"),
     },
   },
   "Run members:": {
     dev: {
       summary: "runs a cluster on this machine, to try things out",
+      ignores: [...clusterOptions, "output"],
       load: () => import("./commands/dev.ts"),
     },
-    serve: { summary: "runs one member in the foreground", load: () => import("./commands/serve.ts") },
+    serve: {
+      summary: "runs one member in the foreground",
+      ignores: [...clusterOptions, "output"],
+      load: () => import("./commands/serve.ts"),
+    },
     certificates: {
-      summary: "creates certificates and a token, to try out TLS",
+      summary: "creates certificates and tokens, to try out TLS",
+      ignores: clusterOptions,
       load: () => import("./commands/certificates.ts"),
     },
-    options: { summary: "lists the options of serve", load: () => import("./commands/options.ts") },
+    options: {
+      summary: "lists the options of serve",
+      ignores: clusterOptions,
+      load: () => import("./commands/options.ts"),
+    },
   },
-  "Without a running cluster:": {
+  "Data folders and backups:": {
     inspect: {
       summary: "shows what is in a data folder or a backup",
+      ignores: clusterOptions,
       load: () => import("./commands/inspect.ts"),
     },
-    restore: { summary: "creates a new cluster from a backup", load: () => import("./commands/restore.ts") },
+    restore: {
+      summary: "creates a new cluster from a backup",
+      ignores: clusterOptions,
+      load: () => import("./commands/restore.ts"),
+    },
     recover: {
       summary: "creates a new cluster after the loss of a majority",
+      ignores: clusterOptions,
       load: () => import("./commands/recover.ts"),
     },
   },
   "This program:": {
+    version: {
+      summary: "prints the version; --version does the same",
+      ignores: clusterOptions,
+      load: () => import("./commands/version.ts"),
+    },
     completion: {
       summary: "prints the completion script for bash, zsh or fish",
+      ignores: clusterOptions,
       load: () => import("./commands/completion.ts"),
     },
   },
 };
 
-const entries = new Map(Object.values(groups).flatMap((group) => Object.entries(group)));
+const entries = new Map(
+  [everyday, occasional].flatMap((groups) => Object.values(groups).flatMap((group) => Object.entries(group))),
+);
 
 export const commandNames = [...entries.keys()];
 
 /** What the same thing is called in etcdctl, kubectl, consul and nats. */
 const otherNames = new Map(
   Object.entries({
-    get: "services, or instances SERVICE",
-    list: "services",
     ls: "services",
-    describe: "explain SERVICE",
     events: "history SERVICE, or watch",
     logs: "history SERVICE",
     top: "status -w",
@@ -189,7 +249,8 @@ const otherNames = new Map(
     apply: "register -f FILE",
     put: "register, or keys put",
     kv: "keys",
-    delete: "deregister",
+    nodes: "members, or instances --host HOST",
+    pods: "instances",
     del: "deregister",
     cordon: "drain",
     uncordon: "undrain",
@@ -199,7 +260,6 @@ const otherNames = new Map(
     start: "serve, or dev",
     agent: "serve",
     config: "configurations, settings SERVICE, or options",
-    version: "--version",
     ps: "instances",
     find: "instances",
     leader: "status, or transfer",
@@ -216,14 +276,22 @@ const otherNames = new Map(
 /** These make new clusters out of old data: nobody is led there by a slip of the pen. */
 const neverSuggested: readonly string[] = ["restore", "recover"];
 
+const grammarInWords = `A noun alone lists. The singular works too, and so does kubectl's order:
+  ${rollcall} instances web
+  ${rollcall} get services -A
+  ${rollcall} describe instance web/a1`;
+
+const occasionalInWords = Object.entries(occasional)
+  .map(([group, commands]) => `${group.padEnd(26)}${Object.keys(commands).join(", ")}`)
+  .join("\n");
+
 function buildProgram(): Command {
   const program: Command = new Command("rollcall")
-    .description("Rollcall, a service registry: ask any member who is alive.")
-    .usage("COMMAND [options]")
-    .version(ownVersion(), "-V, --version", "prints the version")
+    .description(grammarInWords)
+    .usage("NOUN [VERB] [NAME] [options], or COMMAND [options]")
     .helpOption("-h, --help", "prints help")
     .configureHelp({ showGlobalOptions: true })
-    .addHelpText("after", `\nMore about a command: ${rollcall} help COMMAND\n\n${exitCodesInWords}`)
+    .addHelpText("after", `\n${occasionalInWords}\n\nMore about a noun or a command: ${rollcall} help NAME`)
     .helpCommand(false)
     .exitOverride()
     // Reached only when no command has that name.
@@ -232,31 +300,42 @@ function buildProgram(): Command {
     .allowUnknownOption()
     .action((name: string | undefined) => {
       if (name === undefined) return program.help();
+      if (name === "--version" || name === "-V")
+        return program.error(`error: ${name} prints the version only if no command follows`);
       if (name.startsWith("-"))
         return program.error(`error: there is no option ${name}${optionSuggestion(program, name)}`);
       return program.error(`error: there is no command ${name}${suggestion(name)}`);
     })
     .hook("preSubcommand", (_program, command) => defineOptions(command))
     .hook("preAction", (_program, command) => {
+      warnOfIgnoredOptions(program);
       const { caFile } = command.optsWithGlobals<GlobalOptions>();
       if (caFile !== undefined) trustCa(caFile);
     });
   addGlobalOptions(program);
-  for (const [group, commands] of Object.entries(groups)) {
-    program.commandsGroup(group);
-    for (const [name, { summary }] of Object.entries(commands))
-      program
-        .command(name)
-        .description(summary)
-        .allowExcessArguments(false)
-        .showHelpAfterError(`Its arguments and options: ${rollcall} help ${name}`);
-  }
+  for (const groups of [everyday, occasional])
+    for (const [group, commands] of Object.entries(groups))
+      for (const [name, { summary }] of Object.entries(commands))
+        program
+          .command(name, { hidden: groups === occasional })
+          .helpGroup(group)
+          .description(summary)
+          .allowExcessArguments(false)
+          .showHelpAfterError(`Its arguments and options: ${rollcall} help ${name}`);
   // For the scripts of `completion`.
   program
     .command("complete", { hidden: true })
     .argument("[words...]")
     .action((words: readonly string[]) => completeWords(words, program.opts()));
   return program;
+}
+
+/** Only a warning, because an alias or a script may give the same flags to every command. */
+function warnOfIgnoredOptions(program: Command): void {
+  const [name = ""] = program.args;
+  for (const option of entries.get(name)?.ignores ?? [])
+    if (program.getOptionValueSource(option) === "cli")
+      note(`warning: --${option} has no effect on ${name}.`);
 }
 
 /** With the options of every command, which otherwise are loaded only for the command that runs. */
@@ -280,9 +359,14 @@ async function completeWords(words: readonly string[], defaults: OptionValues): 
   // An option that still wants its value cannot be parsed yet.
   const pending = program.options.some((option) => takesValue(option, typed.at(-1))) ? typed.splice(-1) : [];
   const { operands, unknown } = program.parseOptions(typed);
-  const command = program.commands.find((one) => one.name() === operands[0]);
+  const partial = words.at(-1) ?? "";
+  if (operands.length === 1 && verbs.has(operands[0]!) && pending.length === 0)
+    return print(nounNames.filter((noun) => noun.startsWith(partial)).join("\n"));
+  // The empty word stands for the one under the cursor.
+  const [name, ...below] = preferredWords([...operands, ""]).slice(0, -1);
+  const command = program.commands.find((one) => one.name() === name);
   if (command !== undefined) await defineOptions(command);
-  await complete(command ?? program, [...operands.slice(1), ...unknown, ...pending], words.at(-1) ?? "");
+  await complete(command ?? program, [...below, ...unknown, ...pending], partial);
 }
 
 function suggestion(name: string): string {
@@ -306,16 +390,20 @@ function optionSuggestion({ options }: Command, name: string): string {
 /** The exit status. Never rejects for what a person can put right. */
 export async function run(args: readonly string[]): Promise<number> {
   forgetEmptyVariables();
-  // `help X` is what people type who know git or kubectl.
-  const given = args[0] === "help" ? [...args.slice(1), "--help"] : args;
   try {
-    await buildProgram().parseAsync(given, { from: "user" });
+    const program = buildProgram();
+    await program.parseAsync(preferredArguments(args, program.options), { from: "user" });
     return exitCodes.ok;
   } catch (error) {
     // commander has said it already; help that was asked for is no failure.
     if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
     if (error instanceof CommandFailure) return complain(error.message, error.exitCode);
     if (error instanceof StartError) return complain(error.message, exitCodes.failed);
+    // From the commands that use the client library.
+    if (error instanceof RegistryError) {
+      const { message, exitCode } = (await import("./api.ts")).failureOf(error);
+      return complain(message, exitCode);
+    }
     throw error;
   }
 }

@@ -85,6 +85,13 @@ export async function allPages<Page extends { readonly next?: string | undefined
   return pages;
 }
 
+export async function knowsService(api: Api, namespace: string, service: string): Promise<boolean> {
+  // The list is sorted. A token that is limited to some services may ask for this part of it.
+  const path = `${servicesPath(namespace)}${queryString({ prefix: service, limit: 1 })}`;
+  const [first] = (await api.get<Json<"services">>(path)).services;
+  return first?.name === service;
+}
+
 /**
  * Throws a CommandFailure if the service is unknown. Discovery itself responds with an empty list then. `advice`: a
  * sentence for the end of the message.
@@ -95,10 +102,7 @@ export async function mustKnowService(
   service: string,
   advice = "",
 ): Promise<void> {
-  // The list is sorted. A token that is limited to some services may ask for this part of it.
-  const path = `${servicesPath(namespace)}${queryString({ prefix: service, limit: 1 })}`;
-  const [first] = (await api.get<Json<"services">>(path)).services;
-  if (first?.name === service) return;
+  if (await knowsService(api, namespace, service)) return;
   const meant = nearestName(
     service,
     (await allServices(api, namespace)).map(({ name }) => name),

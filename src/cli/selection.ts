@@ -12,6 +12,7 @@ import { counted } from "../base/lib/in-words.ts";
 import { compareText } from "../base/lib/names.ts";
 import { remarkOn } from "../api/diagnosis/service.ts";
 import { readName, writeInstance, writeName } from "../base/lib/written-names.ts";
+import { collect, once } from "./arguments.ts";
 import type { Context } from "./context.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { changeEach, mustAgree, mustHaveWorked, parallelMax } from "./many.ts";
@@ -21,7 +22,7 @@ import { instancesOf, namespaceNames, servicesIn } from "./registry.ts";
 export interface SelectionOptions {
   readonly host?: string;
   readonly zone?: string;
-  readonly withTag?: string;
+  readonly withTag?: readonly string[];
   /** Every instance of the service that is named. Only `deregister` has this option. */
   readonly all?: true;
   readonly allNamespaces?: true;
@@ -56,11 +57,22 @@ export function addSelectionOptions(command: Command): Command {
   const hasTag = command.options.some(({ long }) => long === "--tag");
   return command
     .optionsGroup("Many instances at once (lists them and asks for confirmation):")
-    .option("--host <host>", "all instances at this host")
-    .option("--zone <zone>", "all instances in this zone")
-    .option(hasTag ? "--with-tag <tag>" : "--tag, --with-tag <tag>", "all instances with this tag")
+    .option("--host <host>", "all instances at this host", once)
+    .option("--zone <zone>", "all instances in this zone", once)
+    .option(
+      hasTag ? "--with-tag <tag>" : "--tag, --with-tag <tag>",
+      "all instances with this tag; may be repeated",
+      collect,
+    )
     .option("-A, --all-namespaces", "in every namespace")
-    .option("-y, --yes", "does not ask for confirmation");
+    .option("-y, --yes", "does not ask for confirmation")
+    .hook("preAction", () => {
+      const options = command.opts<SelectionOptions>();
+      if (options.allNamespaces === true && !selects(options))
+        command.error(
+          "error: --all-namespaces needs a host, a zone or a tag. For one instance, use --namespace",
+        );
+    });
 }
 
 export function selects({ host, zone, withTag, all }: SelectionOptions): boolean {
@@ -81,7 +93,7 @@ export async function changeSelected<Result extends object>(
     throw new CommandFailure(exitCodes.usage, "Name one instance, or a host, a zone or a tag: not both.");
   if (options.all === true && service === undefined)
     throw new CommandFailure(exitCodes.usage, "--all needs the name of a service.");
-  const all = await instancesIn(context, service, options.allNamespaces === true);
+  const all = await instancesIn(context, service && readName(service), options.allNamespaces === true);
   const selected = all.filter(({ instance }) => isSelected(instance, options));
   const targets = selected.filter(({ instance }) => change.concerns(instance));
   if (targets.length === 0) {
@@ -123,7 +135,7 @@ export async function instancesIn(
   const services: readonly Pick<ServiceJson, "namespace" | "name">[] =
     onlyService === undefined
       ? await servicesIn(api, namespaces)
-      : namespaces.map((one) => ({ namespace: one, name: readName(onlyService) }));
+      : namespaces.map((one) => ({ namespace: one, name: onlyService }));
   const found = await inParallel(
     services,
     async ({ namespace: where, name: service }) => {
@@ -135,12 +147,12 @@ export async function instancesIn(
   return found.flat();
 }
 
-function isSelected(instance: InstanceJson, { host, zone, withTag }: SelectionOptions): boolean {
+export function isSelected(instance: InstanceJson, { host, zone, withTag }: SelectionOptions): boolean {
   const bare = (text: string): string => withoutBrackets(text.toLowerCase());
   return (
     (host === undefined || bare(instance.host) === bare(host)) &&
     (zone === undefined || instance.zone === zone) &&
-    (withTag === undefined || instance.tags.includes(withTag))
+    (withTag === undefined || withTag.every((tag) => instance.tags.includes(tag)))
   );
 }
 
@@ -163,7 +175,7 @@ function inWords({ host, zone, withTag, all }: SelectionOptions): string {
     all === true ? "of this service" : [],
     host === undefined ? [] : `at host ${host}`,
     zone === undefined ? [] : `in zone ${zone}`,
-    withTag === undefined ? [] : `with tag ${withTag}`,
+    withTag === undefined ? [] : `with tag ${withTag.join(" and ")}`,
   ];
   return parts.flat().join(" ");
 }

@@ -8,6 +8,7 @@ import { problemsOf, type Survey, type View } from "../api/diagnosis/cluster.ts"
 import { strangerIn } from "../client/errors.ts";
 import { TransportError, type MemberResponse } from "../client/transport.ts";
 import { kindOf, reasonOf, staleMsOf, type Connection } from "./http.ts";
+import { detailInFlags } from "./refusals.ts";
 
 /** Takes `waitMs` at most. Also asks members that only other members have named. */
 export async function survey(connection: Connection, waitMs: number): Promise<Survey> {
@@ -37,7 +38,8 @@ async function viewFrom(connection: Connection, url: string, timeoutMs: number):
       const clockMs = clockIn(response, (askedAtMs + Date.now()) / 2);
       return Number.isNaN(clockMs) ? view : { ...view, clockMs };
     }
-    return { url, cluster: null, why: body.detail ?? strangerIn(response), kind: "refused", status };
+    const why = typeof body.detail === "string" ? detailInFlags(body.detail) : strangerIn(response);
+    return { url, cluster: null, why, kind: "refused", status };
   } catch (error) {
     if (!(error instanceof TransportError)) throw error;
     return { url, cluster: null, why: reasonOf(error), kind: kindOf(error) };

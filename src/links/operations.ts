@@ -100,7 +100,7 @@ export async function removeCopiesOf(
   const own = isLinkName(name) ? await readRecord(registry, name, signal) : null;
   if (own?.mark === mark)
     throw new LinkError(
-      `${mark} is the link ${name} of this cluster. Stop it, and run: ${rollcall} link remove ${name}`,
+      `${mark} is the link ${name} of this cluster. Stop it, and run: ${rollcall} links remove ${name}`,
     );
   const wiring = new Wiring(context, { ...record, mark });
   // A mistyped mark must remove nothing. In Consul it also names a node, which may be a real machine.

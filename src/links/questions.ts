@@ -1,5 +1,5 @@
 /**
- * What `link status` and `link reverse` ask of the working process, which alone has the credentials for the old registry.
+ * What `links status` and `links reverse` ask of the working process, which alone has the credentials for the old registry.
  * A question is a field of the link's record. Its answer is in the process' registration, with the revision at which the
  * process had read the record. So a command can tell an answer that is newer than its question.
  */

@@ -1,4 +1,4 @@
-/** What a link copies. `rollcall link run` has one option for each field. Settings hold no credentials. */
+/** What a link copies. `rollcall links run` has one option for each field. Settings hold no credentials. */
 
 import { isName } from "../base/lib/names.ts";
 import { regionNamespace } from "../base/lib/link-marks.ts";

@@ -317,11 +317,11 @@ export class Member {
     const server = serverUrl === null ? "" : ` --server ${serverUrl}`;
     const command = {
       waiting: null,
-      wiped: `${rollcall} member replace ${id}${server}`,
+      wiped: `${rollcall} members replace ${id}${server}`,
       // With --join, this member asks for it itself.
       notMember:
         join === null
-          ? `${rollcall} member add ${id} --peer-url ${peerUrl} --client-url ${clientUrl}${server}`
+          ? `${rollcall} members add ${id} --peer-url ${peerUrl} --client-url ${clientUrl}${server}`
           : null,
     }[kind];
     this.#core.setWaiting([why, ...(command === null ? [] : [`to add it to the cluster: ${command}`])]);

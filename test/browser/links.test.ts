@@ -6,7 +6,7 @@ import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.t
 
 useBrowser();
 
-test("the console says what is left at the old registry, and leaves the last word to `link status`", async (context) => {
+test("the console says what is left at the old registry, and leaves the last word to `links status`", async (context) => {
   const [home, old] = await Promise.all([startRollcall(), startRollcall("consul")]);
   const stopProvider = await protocols.consul.provide(old.at, 1);
   const link = startLink(linkContext(home.url, "old"), { url: `consul://${old.at}` });
@@ -23,7 +23,7 @@ test("the console says what is left at the old registry, and leaves the last wor
   });
   await stopProvider();
   await expectShown(page.getByText("Nothing that the link follows is left"));
-  await expectShown(page.getByText("rollcall link status old"));
+  await expectShown(page.getByText("rollcall links status old"));
   await link.stop();
   await expectShown(page.getByText("No process of this link works"));
 });

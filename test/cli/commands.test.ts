@@ -434,14 +434,13 @@ test("every field that is wrong is told once", async () => {
   const flags = ["--host", "", "--port", "70000", "-s", url];
   const { status, noted } = await rollcall("register", "web", "a1", ...flags);
   expect(status).toBe(8);
-  expect(noted.match(/\/port/g)).toHaveLength(1);
-  expect(noted.match(/\/host/g)).toHaveLength(1);
+  expect(noted.match(/--port/g)).toHaveLength(1);
+  expect(noted.match(/--host/g)).toHaveLength(1);
 });
 
 test.each([
   [["statsu"], /Did you mean status\?/],
   [["--sever", "x", "status"], /there is no option --sever. Did you mean --server\?/],
-  [["version"], /Did you mean --version\?/],
   [["wait"], /'ready\|leader'\nIts arguments and options: \.\/scripts\/rollcall help wait/],
   [["uncordon"], /Did you mean undrain\?/],
   [["constructor"], /there is no command constructor; \.\/scripts\/rollcall --help/],

@@ -90,10 +90,11 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
   services: [[[], schemas.services.shape.services]],
   instances: [
     [["web"], schemas.discovered],
+    [["web/a1"], z.strictObject({ instance: schemas.instance })],
     [[], schemas.discovered.pick({ instances: true })],
   ],
   namespaces: [[[], schemas.namespaces.shape.namespaces]],
-  link: [[["status"], z.strictObject({ links: z.array(z.looseObject({})) })]],
+  links: [[["status"], z.strictObject({ links: z.array(z.looseObject({})) })]],
   bootstrap: [
     [["10.0.0.1:7443"], z.strictObject({ xds_servers: z.array(z.looseObject({})), node: z.looseObject({}) })],
     [
@@ -125,9 +126,8 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     [["web", "a2"], schemas.deregistered],
   ],
   forget: [[["web"], z.strictObject({ forgotten: z.array(z.string()) })]],
-  members: [[[], members]],
-  member: [
-    [["list"], members],
+  members: [
+    [[], members],
     [
       ["add", "n2", "--peer-url", "http://n2:1", "--client-url", "http://n2:2"],
       z.strictObject({ id: z.string(), peerUrl: z.string(), clientUrl: z.string() }),
@@ -220,6 +220,9 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     [["put", "a.yaml", "a: 1"], written],
     [["get", "a.yaml"], z.object({ content: z.string(), type: z.literal("yaml"), md5: z.string() })],
     [["list"], z.array(z.object({ group: z.string(), dataId: z.string() })).length(1)],
+    [["put", "a.yaml", "a: 2"], written],
+    [["history", "a.yaml"], z.array(z.object({ back: z.int(), content: z.string() })).length(2)],
+    [["rollback", "a.yaml"], written],
     [["export", at("all.zip")], z.strictObject({ file: z.string(), bytes: z.int() })],
     [["delete", "a.yaml"], written],
     [["restore", "a.yaml"], written],
@@ -228,11 +231,18 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
       z.object({ skipped: z.array(z.unknown()).length(1) }),
     ],
   ],
+  certificates: [
+    [
+      [at("tls"), "--members", "n1=https://127.0.0.1:1"],
+      z.strictObject({ folder: z.string(), files: z.array(z.string()).min(7) }),
+    ],
+  ],
+  version: [[[], z.strictObject({ version: z.string() })]],
   completion: [[["bash"], z.strictObject({ script: z.string() })]],
 };
 
 /** They print the lines of a member or a program. `watch` has a test of its own. */
-const withoutJson = ["serve", "dev", "run", "watch", "certificates"];
+const withoutJson = ["serve", "dev", "run", "watch"];
 
 test("every command has a schema", () => {
   expect([...Object.keys(cases), ...withoutJson].toSorted()).toEqual(commandNames.toSorted());

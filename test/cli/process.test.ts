@@ -135,6 +135,17 @@ test("run registers a program once it answers, and deregisters it before it ends
   expect(statusOf(member)).toBeUndefined();
 });
 
+test("run --version starts the program, and registers that version", async () => {
+  const { url, member } = await servedMember();
+  const child = runProgram(url, (await freePorts(1))[0] ?? 0, "--version", "2", "--wait", "0");
+  await waitFor(() => statusOf(member) === "up", { what: "it is registered" });
+  expect(await (await fetch(`${url}/v1/services/web/instances`)).json()).toMatchObject({
+    instances: [{ version: "2" }],
+  });
+  child.kill("SIGTERM");
+  await once(child, "exit");
+});
+
 test("run stops its program only when a consumer that polls has read the drain", async () => {
   const { url, member } = await servedMember();
   const port = (await freePorts(1))[0] ?? 0;

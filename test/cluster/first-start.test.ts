@@ -65,11 +65,11 @@ test("a member whose data folder was wiped does not vote, and names the command 
     async () => {
       const answer = await cluster.request<string>(wiped, "GET", "/readyz");
       expect(answer.status).toBe(503);
-      return answer.body.includes("member replace") ? answer.body : null;
+      return answer.body.includes("members replace") ? answer.body : null;
     },
     { what: "the wiped member names the command" },
   );
-  const command = /rollcall (member replace n3 --server http:\S+)/.exec(text)?.[1] ?? "";
+  const command = /rollcall (members replace n3 --server http:\S+)/.exec(text)?.[1] ?? "";
   expect(wiped.log).toContain(command);
   expect((await cluster.request(wiped, "GET", "/livez")).status).toBe(200);
   expect((await cluster.request(wiped, "GET", "/v1/services")).status).toBe(503);

@@ -3,10 +3,10 @@ import { runPage } from "../support/manual-page.ts";
 
 test("the guide for a move works as written", async () => {
   const page = await runPage("migration.md");
-  expect(await page.run("rollcall link status")).toBe("");
+  expect(await page.run("rollcall links status")).toBe("");
 });
 
 test("the page on regions works as written", async () => {
   const page = await runPage("regions.md");
-  expect(await page.run("rollcall link status")).toContain("in sync");
+  expect(await page.run("rollcall links status")).toContain("in sync");
 });

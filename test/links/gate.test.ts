@@ -1,4 +1,4 @@
-/** `link status` and `link reverse` say yes only after the link has looked, and a link says which rights it lacks. */
+/** `links status` and `links reverse` say yes only after the link has looked, and a link says which rights it lacks. */
 
 import { once } from "node:events";
 import { createServer, request as forward } from "node:http";
@@ -231,7 +231,7 @@ test("a running link whose token loses the right on its keys removes no copy", a
   expect(await copies()).toHaveLength(4);
 });
 
-test("`link status` exits with 0 only after a new look has found nothing, and not for a token that cannot ask", async () => {
+test("`links status` exits with 0 only after a new look has found nothing, and not for a token that cannot ask", async () => {
   const tokens = [aToken("link"), aToken("reader", { read: ["rollcall.links/services"] })];
   const [home, old] = await Promise.all([serveConsul({ tokens }), serveConsul()]);
   const context = linkContext(home.url, "old", { token: "link" });
@@ -247,7 +247,7 @@ test("`link status` exits with 0 only after a new look has found nothing, and no
   expect(await status("link")).toMatchObject({ status: 1, stdout: expect.stringContaining("Only there") });
 });
 
-test("`link reverse` sees a write that the link has not polled yet", async () => {
+test("`links reverse` sees a write that the link has not polled yet", async () => {
   const [home, old] = await Promise.all([serveWith("nacos"), serveWith("nacos")]);
   const { keys } = protocols.nacos;
   const context = linkContext(home.url, "old");
@@ -278,7 +278,7 @@ test("the copies of an earlier cluster are reported and can be removed, and thos
   startLink(context, { url });
   await expect.poll(async () => (await statusOf(context))?.report?.foreign?.items).toEqual([[mark, "web"]]);
   const record = (await readRecord(context.registry, "old", signal))!;
-  await expect(removeCopiesOf(context, record, record.mark, signal)).rejects.toThrow("link remove old");
+  await expect(removeCopiesOf(context, record, record.mark, signal)).rejects.toThrow("links remove old");
   await old.put("/catalog/register", {
     Node: "rollcall-1",
     Address: "10.0.0.1",

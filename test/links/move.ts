@@ -25,9 +25,9 @@ export interface Rollcall extends OldRegistry {
   readonly cluster: TestCluster;
   readonly url: string;
   command(...args: readonly string[]): ReturnType<typeof rollcall>;
-  /** Starts `rollcall link run`. */
+  /** Starts `rollcall links run`. */
   link(args: string): ShellProcess;
-  /** What `link status` says. `open`: what keeps the old registry in use. */
+  /** What `links status` says. `open`: what keeps the old registry in use. */
   status(name: string): Promise<Link & { readonly open: readonly string[] }>;
 }
 

@@ -4,9 +4,9 @@
  */
 
 import { readFileSync } from "node:fs";
-import { Command } from "commander";
-import { addGlobalOptions } from "../../src/cli/global-options.ts";
-import { commandNames } from "../../src/cli/program.ts";
+import type { Command } from "commander";
+import { nounNames, preferredWords } from "../../src/cli/grammar.ts";
+import { commandNames, wholeProgram } from "../../src/cli/program.ts";
 import { flagOf, optionNames, variableOf } from "../../src/base/config/options.ts";
 import { storeEndpoints } from "../../src/protocols/native/endpoints.ts";
 import { openApiDocument } from "../../src/protocols/native/docs/openapi.ts";
@@ -116,22 +116,30 @@ function kindOf({ properties = {} }: Schema): string {
   return constant === undefined ? "" : ` (${constant[0]} ${String(constant[1].const)})`;
 }
 
+/** Nouns also in the singular, and alone with the flags of the command that they then stand for. */
 async function commands(): Promise<string[]> {
-  const every = new Command();
-  addGlobalOptions(every);
-  const lines = usage("rollcall", every);
-  for (const name of commandNames) {
-    const command = new Command(name);
-    const file = (await import(`../../src/cli/commands/${name}.ts`)) as {
-      define: (command: Command) => void;
-    };
-    file.define(command);
-    lines.push(...usage(`rollcall ${name}`, command));
-  }
-  return lines;
+  const program = await wholeProgram();
+  const find = (words: readonly string[]): Command =>
+    words.reduce((parent, word) => parent.commands.find((one) => one.name() === word)!, program);
+  const alone = (options: Command["options"]) => ({ options, registeredArguments: [], commands: [] });
+  return [
+    ...usage("rollcall", alone(program.options)),
+    ...[...commandNames, ...nounNames.map((plural) => plural.slice(0, -1))].flatMap((word) => {
+      const words = preferredWords([word]);
+      const name = `rollcall ${word}`;
+      return [...usage(name, find(words.slice(0, 1))), ...usage(name, alone(find(words).options))];
+    }),
+  ];
 }
 
-function usage(name: string, { registeredArguments, options, commands: below }: Command): string[] {
+function usage(
+  name: string,
+  {
+    registeredArguments,
+    options,
+    commands: below,
+  }: Pick<Command, "registeredArguments" | "options" | "commands">,
+): string[] {
   return [
     name,
     ...registeredArguments.flatMap(({ required }, i) => [

@@ -26,7 +26,7 @@ test.each(parts)("after a %s on its disk, a member no longer leads and refuses w
   expect(replica.status.storageFailed).toBe(true);
   const problems = replica.readiness().filter(({ ok }) => !ok);
   expect(problems.find(({ name }) => name === "disk")?.detail).toMatch(
-    new RegExp(`^syncing the log failed: EIO; .* \\./scripts/rollcall member replace ${leader}$`),
+    new RegExp(`^syncing the log failed: EIO; .* \\./scripts/rollcall members replace ${leader}$`),
   );
   expect(problems.find(({ name }) => name === "leader")?.detail).toContain("since its disk failed");
 

@@ -3,7 +3,7 @@
  * free ports. A command must succeed.
  *
  * - `rollcall serve` and `rollcall dev` run in the background until the test ends. `dev` is waited for.
- * - So does `rollcall link run NAME`, which is waited for until it is in sync. `stops NAME-link` stops it.
+ * - So does `rollcall links run NAME`, which is waited for until it is in sync. `stops NAME-link` stops it.
  * - Assignments and `export` hold for the lines that follow. A line that ends in a backslash continues.
  * - A `text` block right after a block is its output: each of its lines must be printed, with any numbers.
  *
@@ -79,7 +79,7 @@ export async function runPage(name: string, heading = ""): Promise<PageRun> {
         environment.push(here(command));
       } else if (command.startsWith("rollcall serve")) {
         members.set(/--id (\w+)/.exec(command)?.[1] ?? "", start(command));
-      } else if (command.startsWith("rollcall link run") && !command.includes("--dry-run")) {
+      } else if (command.startsWith("rollcall links run") && !command.includes("--dry-run")) {
         const link = start(command);
         members.set(`${command.split(" ")[3]}-link`, link);
         await link.printed("in sync");

@@ -235,7 +235,7 @@ function onSilence(
     member: id,
     state: "down",
     problem: `${id} is down (${clientUrl}: ${why}${lastHeard}).`,
-    advice: `Start it again: ${startCommand}. It resumes from its data folder. If its disk is lost, start it with an empty folder, then: ${rollcall} member replace ${id}`,
+    advice: `Start it again: ${startCommand}. It resumes from its data folder. If its disk is lost, start it with an empty folder, then: ${rollcall} members replace ${id}`,
   });
 }
 

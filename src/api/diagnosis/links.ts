@@ -176,7 +176,7 @@ function remainsOf({ name, report }: Link): readonly string[] {
     held > 0 && `Missing from a doubtful list, and perhaps still there: ${counted(held, "original")}.`,
     skipped > 0 && `Not equal on both sides: ${counted(skipped, "persistent key")}.`,
     report.left.keysDirection === "in" &&
-      `Persistent keys are still written there. Pause their writers, then run: ${rollcall} link reverse ${name}`,
+      `Persistent keys are still written there. Pause their writers, then run: ${rollcall} links reverse ${name}`,
   ].filter((sentence) => sentence !== false);
 }
 
@@ -223,11 +223,11 @@ export function problemsOfLink({
       verdict("link_stopped", {
         ...place,
         problem,
-        advice: `Start it again, or remove it: ${rollcall} link remove ${name}`,
+        advice: `Start it again, or remove it: ${rollcall} links remove ${name}`,
       }),
     ];
   }
-  const advice = `See why: ${rollcall} link status ${name}`;
+  const advice = `See why: ${rollcall} links status ${name}`;
   if (instances.down > 0) {
     const problem = `The link ${name} cannot read or write one of its sides, so its copies may be out of date.`;
     return [verdict("link_stale", { ...place, problem, advice })];

@@ -120,7 +120,7 @@ function diskCheck(facts: MemberFacts): ReadinessCheck {
   if (diskFailure !== null)
     return disk(
       "disk_failed",
-      `${diskFailure.message}; this member no longer votes or leads. Repair the disk and restart the member; if its data folder is lost, replace it: ${rollcall} member replace ${status.id}`,
+      `${diskFailure.message}; this member no longer votes or leads. Repair the disk and restart the member; if its data folder is lost, replace it: ${rollcall} members replace ${status.id}`,
     );
   if (logFailure?.kind === "full")
     return disk("disk_full", "the disk is full; free some space, and writing continues by itself");

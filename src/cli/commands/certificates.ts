@@ -1,9 +1,11 @@
+import { readdirSync } from "node:fs";
 import type { Command } from "commander";
 import { options } from "../../base/config/options.ts";
 import { hostOfUrl } from "../../base/lib/host-and-port.ts";
 import { makeCertificates, makeTokens } from "../certificates.ts";
+import type { GlobalOptions } from "../global-options.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
-import { note } from "../output.ts";
+import { asJson, note, print } from "../output.ts";
 
 export function define(command: Command): void {
   command
@@ -14,6 +16,8 @@ export function define(command: Command): void {
     .action((folder: string, { members, names }: { readonly members: string; readonly names: string }) => {
       makeCertificates(folder, membersIn(members, names));
       makeTokens(folder);
+      if (command.optsWithGlobals<GlobalOptions>().output === "json")
+        print(asJson({ folder, files: readdirSync(folder).toSorted() }));
       note(`${folder} has the files. Keep ca.key away from the members.`);
     });
 }

@@ -56,20 +56,21 @@ async function candidates(
   words: readonly string[],
   partial: string,
 ): Promise<readonly string[]> {
-  const subcommands = command.createHelp().visibleCommands(command);
+  const subcommands = command.commands.filter((one) => one.name() !== "complete");
   const subcommand = subcommands.find((one) => one.name() === words[0]);
   if (subcommand !== undefined) return candidates(subcommand, words.slice(1), partial);
   const options = [command, command.parent, command.parent?.parent].flatMap((one) => one?.options ?? []);
   const pending = options.find((option) => takesValue(option, words.at(-1)));
   if (pending !== undefined) return valuesOf(pending, command);
-  if (partial.startsWith("-")) return options.map(({ long }) => long ?? "");
+  if (partial.startsWith("-")) return options.flatMap(({ flags }) => flags.match(/--[\w-]+/g) ?? []);
   if (subcommands.length > 0) return subcommands.map((one) => one.name());
   const { operands } = command.parseOptions([...words]);
   const argument = command.registeredArguments[operands.length] ?? command.registeredArguments.at(-1);
   if (argument === undefined) return [];
   // SERVICE/ID
   const slash = partial.indexOf("/");
-  const takesId = command.registeredArguments.some((one) => one.name() === "id");
+  const takesId =
+    command.name() === "instances" || command.registeredArguments.some((one) => one.name() === "id");
   if (argument.name() === "service" && takesId && slash > 0) {
     const service = partial.slice(0, slash);
     return (await liveNames("id", command, [service])).map((id) => `${service}/${id}`);

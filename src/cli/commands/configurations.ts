@@ -9,10 +9,12 @@ import {
   type Configuration,
   type ConfigurationList,
   type ConfigurationName,
+  type ConfigurationVersion,
   type ImportResult,
 } from "../../api/configurations.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
+import { numberBetween, wholeNumber } from "../arguments.ts";
 import { bytesOfFile, fileOption, givenValue, printValue } from "../contents.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
@@ -26,6 +28,7 @@ interface Options {
   readonly purge?: true;
   readonly ifMd5?: string;
   readonly ifPresent: string;
+  readonly back?: number;
 }
 
 /** The most that the API lists. */
@@ -52,11 +55,7 @@ export function define(configurations: Command): void {
   onOne("get", "prints the content of a configuration").action(
     async (dataId: string, { group }: Options, command: Command) => {
       const context = contextOf(command);
-      const found = await context.api.get<Configuration>(
-        pathOf(context, { group, dataId }, { consistency: "linearizable" }),
-      );
-      if (context.isJson) context.printDone("", found);
-      else printValue(Buffer.from(found.content));
+      printContent(context, await latest(context, { group, dataId }));
     },
   );
 
@@ -72,13 +71,41 @@ export function define(configurations: Command): void {
       publish(contextOf(command), dataId, await givenValue(command, text, options.file), options),
     );
 
+  onOne("history", "lists the versions of a configuration, the newest first")
+    .option(
+      "--back <n>",
+      "prints the content of the version with this number in the BACK column",
+      wholeNumber,
+    )
+    .action(async (dataId: string, { group, back }: Options, command: Command) => {
+      const context = contextOf(command);
+      const found = await latest(context, { group, dataId });
+      if (back === undefined) return printHistory(context, found);
+      printContent(context, versionOf(found, back, dataId));
+    });
+
+  onOne("rollback", "publishes an earlier version of a configuration again")
+    .option(
+      "--back <n>",
+      "how many versions to go back, as history shows (default: 1)",
+      numberBetween(1, 1_000),
+    )
+    .action(async (dataId: string, { group, back = 1 }: Options, command: Command) => {
+      const context = contextOf(command);
+      const found = await latest(context, { group, dataId });
+      const { content, type, encryptedDataKey, modifiedAt } = versionOf(found, back, dataId);
+      const body = { content, type, encryptedDataKey, ifMd5: found.md5 };
+      const written = await context.api.writeOnce("PUT", pathOf(context, { group, dataId }), body);
+      const when = new Date(modifiedAt).toISOString();
+      context.printDone(`${group}/${dataId} was rolled back to its version of ${when}.`, written, [dataId]);
+    });
+
   onOne("delete", "deletes a configuration; it can be restored")
     .option("--purge", "also erases its history, so that it cannot be restored")
     .action(async (dataId: string, { group, purge }: Options, command: Command) => {
       const context = contextOf(command);
       // The API accepts the deletion of what does not exist, which would hide a typing error.
-      if (purge !== true)
-        await context.api.get(pathOf(context, { group, dataId }, { consistency: "linearizable" }));
+      if (purge !== true) await latest(context, { group, dataId });
       const written = await context.api.writeOnce(
         "DELETE",
         pathOf(context, { group, dataId }, { purge: purge && "true" }),
@@ -126,6 +153,42 @@ function queryOf({ namespace }: Context, query: Query = {}): string {
 
 function pathOf(context: Context, name: ConfigurationName, query?: Query): string {
   return configurationPath(name) + queryOf(context, query);
+}
+
+function latest(context: Context, name: ConfigurationName): Promise<Configuration> {
+  return context.api.get<Configuration>(pathOf(context, name, { consistency: "linearizable" }));
+}
+
+function printContent(context: Context, version: ConfigurationVersion): void {
+  if (context.isJson) context.printDone("", version);
+  else printValue(Buffer.from(version.content));
+}
+
+/** The newest first, so the index of a version says how far back it is. */
+function versionsOf({ earlier, md5: _md5, ...present }: Configuration): readonly ConfigurationVersion[] {
+  return [present, ...earlier];
+}
+
+function versionOf(configuration: Configuration, back: number, dataId: string): ConfigurationVersion {
+  const version = versionsOf(configuration)[back];
+  if (version !== undefined) return version;
+  const count = counted(configuration.earlier.length, "earlier version");
+  throw new CommandFailure(exitCodes.notFound, `${dataId} has ${count}, so it cannot go back by ${back}.`);
+}
+
+function printHistory({ printTable }: Context, configuration: Configuration): void {
+  const rows = versionsOf(configuration).map((version, back) => ({ back, ...version }));
+  printTable({
+    rows,
+    columns: [
+      { title: "BACK", of: ({ back }) => back },
+      { title: "PUBLISHED", of: ({ modifiedAt }) => new Date(modifiedAt).toISOString() },
+      { title: "BY", of: ({ by }) => by },
+      { title: "TYPE", of: ({ type }) => type },
+      { title: "BYTES", of: ({ content }) => Buffer.byteLength(content) },
+    ],
+    json: rows,
+  });
 }
 
 async function list(context: Context, search: string | undefined, { deleted }: Options): Promise<void> {

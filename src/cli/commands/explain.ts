@@ -28,7 +28,7 @@ export function define(command: Command): void {
     .argument("[id]", "only this instance")
     .option("--status <status>", "as for a query with this status; may be repeated (default: up)", collect)
     .option("--tag <tag>", "as for a query with this tag; may be repeated", collect)
-    .option("--release <version>", "as for a query with this version")
+    .option("--version, --release <version>", "as for a query with this version")
     .option("--zone <zone>", "as for a query with this zone")
     .option("--meta <key=value>", "as for a query with this metadata; may be repeated", collectPair)
     .addOption(watchOption())

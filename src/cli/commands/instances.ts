@@ -5,61 +5,131 @@ import { timeInWords } from "../../base/lib/in-words.ts";
 import { isPermanent, remarkOn } from "../../api/diagnosis/service.ts";
 import type { Command } from "commander";
 import { readName, writeInstance, writeName } from "../../base/lib/written-names.ts";
-import { collect } from "../arguments.ts";
+import type { InstanceName } from "../../client/paths.ts";
+import { collect, once } from "../arguments.ts";
 import { contextOf, type Context } from "../context.ts";
-import type { Column } from "../output.ts";
+import { CommandFailure, exitCodes } from "../exit-codes.ts";
+import { serviceAndId } from "../instance-arguments.ts";
+import { asText, note, type Column } from "../output.ts";
 import { writeSplit } from "../../base/lib/traffic-split.ts";
-import { instancesOf, mustKnowService } from "../registry.ts";
-import type { Target } from "../selection.ts";
+import { existingInstance, instancesOf, knowsService, mustKnowService } from "../registry.ts";
+import { instancesIn, isSelected, type SelectionOptions, type Target } from "../selection.ts";
 import { show, watchOption, type WatchOptions } from "../show.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 
-interface Options extends WatchOptions {
-  readonly allNamespaces?: true;
+interface Options extends WatchOptions, Pick<SelectionOptions, "host" | "zone" | "allNamespaces"> {
   readonly status: string;
   readonly tag?: readonly string[];
 }
 
 export function define(command: Command): void {
   command
-    .argument("[service]", "default: all services", readName)
+    .argument("[service]", "as SERVICE, or SERVICE/ID for one instance (default: all services)")
+    .option("--host <host>", "only instances at this host", once)
+    .option("--zone <zone>", "only instances in this zone", once)
+    .option("--tag <tag>", "only instances with this tag; may be repeated", collect)
     .option(
       "--status <status>",
       "only instances with this status: up, starting, draining, down; or any",
       "any",
     )
-    .option("--tag <tag>", "only instances with this tag; may be repeated", collect)
-    .option("-A, --all-namespaces", "of every namespace, if no service is given")
+    .option("-A, --all-namespaces", "in every namespace")
     .addOption(watchOption())
-    .action(async (service: string | undefined, options: Options) => {
+    .addHelpText("after", help)
+    .action(async (word: string | undefined, options: Options) => {
       const context = contextOf(command);
-      const { api, namespace } = context;
-      const { status, tag } = options;
-      if (service === undefined) return showAll(context, options);
-      await show(context, options, async () => {
-        const list = await instancesOf(api, namespace, service, { status, tag });
-        const { instances } = list;
-        if (instances.length === 0) await mustKnowService(api, namespace, service);
-        return { rows: instances, columns, json: list, below: remark(list) };
-      });
+      const { service, id } = await meaningOf(context, word);
+      if (service === undefined || id === undefined)
+        return service === undefined || options.allNamespaces === true
+          ? showAll(context, service, options)
+          : showService(context, service, options);
+      const { watch: _watch, status, ...filters } = options;
+      if (status !== "any" || Object.keys(filters).length > 0)
+        command.error("error: name one instance, or give filters: not both");
+      await showInstance(context, { namespace: context.namespace, service, id }, options);
     });
 }
 
-async function showAll(context: Context, options: Options): Promise<void> {
-  const { instancesIn } = await import("../selection.ts");
+const help = `
+  ${rollcall} instances web
+  ${rollcall} instances --host 10.0.0.7 -A
+  ${rollcall} instances web/a1`;
+
+/** A service may be named `list` or `a/b`. If there is such a service, the word means that service. */
+async function meaningOf(
+  { api, namespace }: Context,
+  word: string | undefined,
+): Promise<{ readonly service?: string; readonly id?: string }> {
+  if (word === undefined) return {};
+  const whole = { service: readName(word) };
+  if (word !== "list" && !word.includes("/")) return whole;
+  const isService = await knowsService(api, namespace, whole.service).catch((error: unknown) => {
+    // The token does not cover the name, or no service can have it.
+    const refusals: readonly number[] = [exitCodes.unauthorized, exitCodes.invalid];
+    if (error instanceof CommandFailure && refusals.includes(error.exitCode)) return false;
+    throw error;
+  });
+  if (!isService) return word === "list" ? {} : serviceAndId(word, undefined);
+  if (word === "list") note(`These are the instances of the service "list". For all: ${rollcall} instances`);
+  return whole;
+}
+
+function showService(context: Context, service: string, options: Options): Promise<void> {
+  const { api, namespace } = context;
+  const { status, tag } = options;
+  return show(context, options, async () => {
+    const found = await instancesOf(api, namespace, service, { status, tag });
+    if (found.instances.length === 0) await mustKnowService(api, namespace, service);
+    const list = { ...found, instances: found.instances.filter((one) => isSelected(one, options)) };
+    return { rows: list.instances, columns, json: list, below: remark(list) };
+  });
+}
+
+function showAll(context: Context, service: string | undefined, options: Options): Promise<void> {
   const { status, tag, allNamespaces } = options;
   const isEverywhere = allNamespaces === true;
-  await show(context, options, async () => {
-    const rows = await instancesIn(context, undefined, isEverywhere, { status, tag });
-    const instances = rows.map(({ instance }) => instance);
+  return show(context, options, async () => {
+    const found = await instancesIn(context, service, isEverywhere, { status, tag });
+    const rows = found.filter(({ instance }) => isSelected(instance, options));
     return {
       rows,
       columns: isEverywhere ? [...columnsOfAll, namespaceColumn] : columnsOfAll,
-      json: { instances },
+      json: { instances: rows.map(({ instance }) => instance) },
     };
   });
 }
+
+/** Prints the columns of `-o wide` one below the other, and then the checks. */
+function showInstance(context: Context, name: InstanceName, options: WatchOptions): Promise<void> {
+  const { api, style } = context;
+  return show(context, options, async () => {
+    const instance = await existingInstance(api, name);
+    const { checks = [] } = instance;
+    const target = { ...name, instance };
+    const fields = [...columnsOfAll, namespaceColumn].filter(({ of }) => (of(target) ?? "") !== "");
+    const checksText = asText({ rows: checks, columns: checkColumns, json: null }, style);
+    return {
+      rows: style.format === "name" ? fields.slice(0, 1) : fields,
+      columns: [
+        { title: "FIELD", of: ({ title }) => title.toLowerCase() },
+        { title: "VALUE", of: ({ of }) => of(target), isName: true },
+      ],
+      json: { instance },
+      below: checks.length === 0 ? "" : `\n${checksText}`,
+    };
+  });
+}
+
+const checkColumns: readonly Column<NonNullable<InstanceJson["checks"]>[number]>[] = [
+  { title: "CHECK", of: ({ id, name }) => name ?? id },
+  { title: "KIND", of: ({ kind }) => kind },
+  { title: "TARGET", of: ({ target }) => target },
+  { title: "STATUS", of: ({ status }) => status },
+  { title: "SINCE", of: ({ since }) => `${timeInWords(Math.max(0, Date.now() - Date.parse(since)))} ago` },
+  { title: "MEMBER", of: ({ member }) => member },
+  { title: "OUTPUT", of: ({ output }) => output },
+];
 
 const columns: readonly Column<InstanceJson>[] = [
   { title: "INSTANCE", of: ({ id }) => writeName(id) },

@@ -27,23 +27,37 @@ export function define(keys: Command): void {
       .description(description)
       .addArgument(new Argument("<store>", "whose keys").choices(keyStoreNames));
 
-  subcommand("list", "lists keys, without their values")
+  keys
+    .command("list")
+    .description("lists keys, without their values")
+    .addArgument(new Argument("[store]", "whose keys; by default those of all stores").choices(keyStoreNames))
     .argument("[prefix]", "only keys with this prefix")
-    .action(async (store: KeyStoreName, prefix: string | undefined, _options: unknown, command: Command) => {
-      const { api, printTable } = contextOf(command);
-      const rows = await keysWith(api, store, prefix);
-      printTable({
-        rows,
-        columns: [
-          { title: "KEY", of: ({ key }) => key },
-          { title: "BYTES", of: ({ bytes }) => bytes },
-          { title: "REVISION", of: ({ revision }) => revision },
-          { title: "LEASE", of: ({ hasLease }) => hasLease },
-          { title: "MODIFIED", of: ({ modifiedAt }) => modifiedAt, isWide: true },
-        ],
-        json: rows,
-      });
-    });
+    .action(
+      async (
+        store: KeyStoreName | undefined,
+        prefix: string | undefined,
+        _options: unknown,
+        command: Command,
+      ) => {
+        const { api, printTable } = contextOf(command);
+        const rows: readonly (ListedKey & { readonly store?: KeyStoreName })[] =
+          store === undefined ? await keysOfAllStores(api) : await keysWith(api, store, prefix);
+        printTable({
+          rows,
+          columns: [
+            ...(store === undefined
+              ? [{ title: "STORE", of: (row: (typeof rows)[number]) => row.store }]
+              : []),
+            { title: "KEY", of: ({ key }) => key, isName: true },
+            { title: "BYTES", of: ({ bytes }) => bytes },
+            { title: "REVISION", of: ({ revision }) => revision },
+            { title: "LEASE", of: ({ hasLease }) => hasLease },
+            { title: "MODIFIED", of: ({ modifiedAt }) => modifiedAt, isWide: true },
+          ],
+          json: rows,
+        });
+      },
+    );
 
   subcommand("get", "prints the value of a key")
     .argument("<key>")
@@ -99,6 +113,13 @@ export function define(keys: Command): void {
         context.printDone(`${key} was deleted (revision ${written.revision}).`, written, [key]);
       },
     );
+}
+
+async function keysOfAllStores(api: Api): Promise<readonly ListedKey[]> {
+  const lists = keyStoreNames.map(async (store) =>
+    (await keysWith(api, store, undefined)).map((key) => ({ store, ...key })),
+  );
+  return (await Promise.all(lists)).flat();
 }
 
 async function keysWith(

@@ -19,12 +19,26 @@ interface Options extends SelectionOptions {
 
 export function define(command: Command): void {
   addInstanceArguments(command)
-    .addOption(new Option("--status <status>").choices(["up", "starting", "draining", "down"]))
+    .addOption(
+      new Option("--status <status>", "the status that callers see").choices([
+        "up",
+        "starting",
+        "draining",
+        "down",
+      ]),
+    )
     .option("--weight <n>", "its share of the calls; 0 for none", wholeNumber)
     .option("--tag <tag>", "replaces its tags; may be repeated", collect)
     .option("--reason <text>", "shown with the instance; required, except with --clear")
     .option("--for <time>", "how long the override lasts, such as 1h (default: until --clear)", duration)
-    .option("--clear", "removes the override: the instance's own values apply again");
+    .addOption(
+      new Option("--clear", "removes the override: the instance's own values apply again").conflicts([
+        "status",
+        "weight",
+        "tag",
+        "for",
+      ]),
+    );
   addSelectionOptions(command)
     .addHelpText("after", help)
     .action(async (first: string | undefined, second: string | undefined, options: Options) => {

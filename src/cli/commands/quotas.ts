@@ -22,7 +22,7 @@ export function define(quotas: Command): void {
       .argument("<name>", "of the namespace or the token");
 
   const list = quotas
-    .command("list", { isDefault: true })
+    .command("list")
     .description("lists the quotas, and how much of them is used")
     .action(async () => {
       const { api, printTable } = contextOf(list);

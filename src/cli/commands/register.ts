@@ -35,7 +35,13 @@ export function define(command: Command): void {
     .addHelpText("after", examples)
     .action(async (first: string | undefined, second: string | undefined, options: Options) => {
       const context = contextOf(command);
-      if (options.file !== undefined) return registerFile(context, options.file);
+      if (options.file !== undefined) {
+        if (first !== undefined || Object.keys(options).length > 1)
+          command.error(
+            "error: with --file, the file describes the instances. Give no name and no other option",
+          );
+        return registerFile(context, options.file);
+      }
       const { host, port } = options;
       if (first === undefined || host === undefined || port === undefined)
         command.error("error: give SERVICE, --host and --port, or --file");

@@ -19,6 +19,7 @@ import { addDeclarationOptions, declarationOf, type DeclarationOptions } from ".
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 import { openRegistry } from "../keep-registered.ts";
 import { note } from "../output.ts";
+import { failureInWords } from "../refusals.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 
 interface Options extends DeclarationOptions {
@@ -157,7 +158,7 @@ class Supervisor {
         return note(`Registered as ${writeInstance({ service, id })}.`);
       } catch (error) {
         if (end.aborted) return;
-        note(`Not registered yet: ${(error as Error).message}`);
+        note(`Not registered yet: ${failureInWords(error as Error)}`);
         await sleep(registerRetryMs);
       }
     }

@@ -36,7 +36,11 @@ export function define(tokens: Command): void {
       .command(name)
       .description(summary)
       .addOption(fileOption())
-      .option("--cluster", "the stored tokens, even if ROLLCALL_AUTH_TOKENS_FILE is set");
+      .option("--cluster", "the stored tokens, even if ROLLCALL_AUTH_TOKENS_FILE is set")
+      .hook("preAction", (command) => {
+        if (command.getOptionValueSource("file") === "cli" && command.opts<Options>().cluster === true)
+          command.error("error: give --file or --cluster, not both");
+      });
 
   const add = addGrantOptions(subcommand("add", "makes a token, and prints it once"))
     .argument("<name>", "who uses it; shown in the history")

@@ -1,5 +1,5 @@
 import { timeInWords } from "../../base/lib/in-words.ts";
-import { Option, type Command } from "commander";
+import type { Command } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";
 import { duration } from "../arguments.ts";
 import { conditionArgument, find, type Condition } from "../condition.ts";
@@ -7,23 +7,29 @@ import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
 
 const pollMs = 100;
+const waitMsDefault = 60_000;
+/** The last attempt, too, must leave a member the time to respond. */
+const attemptMsMin = 500;
 
 export function define(command: Command): void {
   command
     .addArgument(conditionArgument())
-    .addOption(new Option("--for <time>", "how long to wait").argParser(duration).default(60_000, "60s"))
-    .action(async (condition: Condition, options: { readonly for: number }) => {
+    .option("--for <time>", "how long to wait (default: --timeout if it is given, otherwise 60s)", duration)
+    .action(async (condition: Condition, options: { readonly for?: number }) => {
       const { connection, printDone } = contextOf(command);
-      const deadline = performance.now() + options.for;
+      // ROLLCALL_TIMEOUT does not count: it is set for other commands.
+      const isTimeoutTyped = command.getOptionValueSourceWithGlobals("timeout") === "cli";
+      const waitMs = options.for ?? (isTimeoutTyped ? connection.timeoutMs : waitMsDefault);
+      const deadline = performance.now() + waitMs;
       for (;;) {
-        const { holds, words } = await find(connection, condition);
+        // A member that hangs must not prolong the wait.
+        const leftMs = Math.max(attemptMsMin, Math.ceil(deadline - performance.now()));
+        const timeoutMs = Math.min(connection.timeoutMs, leftMs);
+        const { holds, words } = await find({ ...connection, timeoutMs }, condition);
         if (holds) return printDone(words, { ok: true });
         if (performance.now() >= deadline) {
           const what = condition === "ready" ? "Not ready" : "No leader";
-          throw new CommandFailure(
-            exitCodes.unavailable,
-            `${what} after ${timeInWords(options.for)}. ${words}`,
-          );
+          throw new CommandFailure(exitCodes.unavailable, `${what} after ${timeInWords(waitMs)}. ${words}`);
         }
         await sleep(pollMs);
       }

@@ -26,6 +26,7 @@ export function define(command: Command): void {
     .action(async (names: readonly string[], { prefix: prefixes, after: afterRevision }: Options) => {
       const context = contextOf(command);
       const { namespace, isJson } = context;
+      const { format } = context.style;
       let { hasHeadings } = context.style;
       const services = names.map(readName);
       const query = { namespace, services, prefixes, afterRevision };
@@ -34,7 +35,7 @@ export function define(command: Command): void {
         if (isJson) print(asJson(event, 0));
         else {
           const rows = changesIn(event);
-          print(asText({ rows, columns, json: event }, { format: "table", isTerminal: false, hasHeadings }));
+          print(asText({ rows, columns, json: event }, { format, isTerminal: false, hasHeadings }));
           // The columns of all events are one table.
           hasHeadings &&= rows.length === 0;
         }
@@ -74,7 +75,7 @@ function changeOf(what: string, instance: Instance): Change {
 const columns: readonly Column<Change>[] = [
   { title: "TIME", of: () => new Date().toISOString().replace(/\.\d+Z$/, "Z") },
   { title: "EVENT", of: ({ what }) => what.padEnd("deregistered".length) },
-  { title: "INSTANCE", of: ({ name }) => name },
+  { title: "INSTANCE", of: ({ name }) => name, isName: true },
   { title: "ADDRESS", of: ({ instance }) => instance && hostAndPort(instance) },
   { title: "STATUS", of: ({ instance }) => instance?.status },
   // The client passes on every field that the member sent, but its types leave out the override.

@@ -137,7 +137,7 @@ function readFiles(disk: Disk): ReadFiles {
   } catch (error) {
     if (!(error instanceof DiskError)) throw error;
     throw new StorageRefusal(
-      `a file of the data folder cannot be read (${error.message}): look at the permissions and the disk; if the disk is broken, replace it, and then this member with "${rollcall} member replace"`,
+      `a file of the data folder cannot be read (${error.message}): look at the permissions and the disk; if the disk is broken, replace it, and then this member with "${rollcall} members replace"`,
       { cause: error },
     );
   }

@@ -1,4 +1,4 @@
-/** The links to other registries and regions, and what is left at an old registry: `rollcall link status`. */
+/** The links to other registries and regions, and what is left at an old registry: `rollcall links status`. */
 
 import type { Json } from "../../api/types.ts";
 import { linkOf, obstaclesOf, type Link, type Sample } from "../../api/diagnosis/links.ts";
@@ -76,7 +76,7 @@ function LinkSection({ name }: { readonly name: string }) {
       {open.length === 0 && report?.left && (
         <p>
           Nothing that the link follows is left at the old registry. To look at the whole registry, run{" "}
-          <code>rollcall link status {name}</code>.
+          <code>rollcall links status {name}</code>.
         </p>
       )}
       {report && <Details report={report} />}

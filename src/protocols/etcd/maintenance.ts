@@ -83,10 +83,10 @@ function instead(command: string): GrpcError {
 /** The methods that are refused, and the command of Rollcall that does it. */
 export const ownCommands: Readonly<Record<string, string>> = {
   "Maintenance/Snapshot": "backup",
-  "Cluster/MemberAdd": "member add",
-  "Cluster/MemberRemove": "member remove",
-  "Cluster/MemberUpdate": "member replace",
-  "Cluster/MemberPromote": "member promote",
+  "Cluster/MemberAdd": "members add",
+  "Cluster/MemberRemove": "members remove",
+  "Cluster/MemberUpdate": "members replace",
+  "Cluster/MemberPromote": "members promote",
   "Auth/AuthEnable": "tokens add",
   "Auth/AuthDisable": "tokens remove",
   "Auth/UserAdd": "tokens add",

@@ -136,7 +136,7 @@ export function isAction(command: { readonly kind: string }): command is ActionC
   return actionKinds.has(command.kind);
 }
 
-/** `link reverse` is a patch of the link's record. Null for any other command. */
+/** `links reverse` is a patch of the link's record. Null for any other command. */
 export function reversalOf(command: Pick<Patch, "namespace" | "service" | "changes">): Action | null {
   if (command.namespace !== linksNamespace) return null;
   const [, direction] = command.changes.metadata?.find(([name]) => name === "keysDirection") ?? [];

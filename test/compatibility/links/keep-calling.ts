@@ -21,7 +21,7 @@ interface Move {
   readonly old: string;
   /** The programs' last argument at Rollcall. */
   readonly home: string;
-  /** The arguments of `rollcall link run old`. */
+  /** The arguments of `rollcall links run old`. */
   readonly link: string;
   /** The programs' tokens at the old registry, if it needs any. */
   readonly oldTokens?: Readonly<Record<Role, string>>;

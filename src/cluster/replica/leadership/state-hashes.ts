@@ -143,7 +143,7 @@ export class StateHashes {
 
 function wrongState(id: NodeId, { index, own, members }: Disagreement): Error {
   return new Error(
-    `the state after entry ${index} has the hash ${own} here, and another one at ${members.join(" and ")}: this member differs from the majority. If it has led, it may hold acknowledged writes that the others lack, so keep a copy of its data folder. Then start it with an empty one, and run: ${rollcall} member replace ${id}`,
+    `the state after entry ${index} has the hash ${own} here, and another one at ${members.join(" and ")}: this member differs from the majority. If it has led, it may hold acknowledged writes that the others lack, so keep a copy of its data folder. Then start it with an empty one, and run: ${rollcall} members replace ${id}`,
   );
 }
 

@@ -7,11 +7,16 @@ import { contextOf } from "../context.ts";
 import type { CredentialOptions, RemoveOptions, RunOptions } from "../link-process.ts";
 import { showLink, showLinks } from "../link-status.ts";
 
-/** Loads the adapters, which `link status` does not need. */
+/** Loads the adapters, which `links status` does not need. */
 const processes = () => import("../link-process.ts");
 
 export function define(link: Command): void {
   link.helpCommand(false);
+  const list = link
+    .command("list")
+    .description("lists the links")
+    .action(() => showLinks(contextOf(list)));
+
   const run = link
     .command("run")
     .argument("<name>", "of the link")
@@ -73,7 +78,7 @@ export function define(link: Command): void {
   const status = link
     .command("status")
     .argument("[name]")
-    .description("lists the links, or says what is left at the old registry of one")
+    .description("says what is left at the old registry of a link; without a name, lists the links")
     .addHelpText(
       "after",
       "\nWith a name, the exit status is 0 if the link is in sync, and has just found nothing left in the whole old registry.",
@@ -104,7 +109,7 @@ export function define(link: Command): void {
   const clean = link
     .command("clean")
     .argument("<name>")
-    .argument("<mark>", "of the other link, as link status shows it")
+    .argument("<mark>", "of the other link, as links status shows it")
     .description("removes the copies that a link of an earlier cluster has left at this link's registry")
     .action(async (name: string, mark: string, options: CredentialOptions) =>
       (await processes()).clean(contextOf(clean), name, mark, options),
@@ -145,6 +150,6 @@ const runHelp = `
 The URL begins with consul, eureka, nacos, etcd, zookeeper, kubernetes or rollcall. Add +tls to the scheme for TLS,
 and separate several hosts by commas. Run the same command twice: one process works, and one stands by.
 
-  ${rollcall} link run old consul://10.0.0.5:8500
-  ${rollcall} link run old etcd://10.0.0.5:2379 --gateway etcd://127.0.0.1:2379
-  ${rollcall} link run west rollcall+tls://west1:7401,west2:7401,west3:7401 --failover web=2`;
+  ${rollcall} links run old consul://10.0.0.5:8500
+  ${rollcall} links run old etcd://10.0.0.5:2379 --gateway etcd://127.0.0.1:2379
+  ${rollcall} links run west rollcall+tls://west1:7401,west2:7401,west3:7401 --failover web=2`;

@@ -1,0 +1,82 @@
+/** Members refuse in the terms of the HTTP API. This says the same in the terms of the command line. */
+
+import { exactTime } from "../base/lib/in-words.ts";
+import { rollcall } from "../base/lib/own-command.ts";
+import { RegistryError } from "../client/errors.ts";
+
+/** The flag that gives each field of a body, or each parameter of a query, its value. */
+const flags = new Map(
+  Object.entries({
+    ttlMs: "--ttl",
+    tags: "--tag",
+    metadata: "--meta",
+    endsInMs: "--for",
+    waitMs: "--wait",
+    afterRevision: "--after",
+    lifetimeMs: "--expires",
+    overlapMs: "--overlap",
+    peerUrl: "--peer-url",
+    clientUrl: "--client-url",
+    ifMd5: "--if-md5",
+    ifRevision: "--if-revision",
+    protectionMinInstances: "--min-instances",
+    protectionMaxExpiredPercent: "--max-expired",
+    protectionWindowMs: "--window",
+    protectionHoldMs: "--hold",
+    check: "--check",
+    "check/intervalMs": "--check-interval",
+    "check/timeoutMs": "--check-timeout",
+    "check/failuresBeforeCritical": "--check-failures",
+    "check/successesBeforePassing": "--check-successes",
+    "check/headers": "--check-header",
+    "check/deregisterAfterMs": "--deregister-after",
+  }),
+);
+
+/** Fields that have the name of their flag. */
+const sameNames = new Set(
+  "by bytes group host instances limit namespace networks port prefix reason scheme status tag type version weight zone".split(
+    " ",
+  ),
+);
+
+export function refusalInWords({ errors, detail }: RegistryError): string {
+  // The detail repeats the first error.
+  if (errors.length > 0)
+    return errors.map((error) => `${nameOf(error.pointer)} ${withTimes(error.detail)}`).join("\n");
+  return detailInFlags(detail);
+}
+
+/** For the `detail` of a problem document. */
+export function detailInFlags(detail: string): string {
+  if (detail.includes("Authorization: Bearer"))
+    return "This needs a token. Give it with --token, or in ROLLCALL_TOKEN.";
+  return detail.replaceAll(/GET \/v1\/cluster(?![\w/])/g, `${rollcall} members`);
+}
+
+/** For a command that goes on trying. */
+export function failureInWords(error: Error): string {
+  if (!(error instanceof RegistryError)) return error.message;
+  return `${error.server === null ? "" : `${error.server}: `}${refusalInWords(error)}`;
+}
+
+function nameOf(pointer: string): string {
+  const [field = "", ...parts] = pointer
+    .replace(/^\//, "")
+    .replace(/^checks(\/\d+)?/, "check")
+    .split("/");
+  const flag =
+    flags.get(`${field}/${parts[0]}`) ?? flags.get(field) ?? (sameNames.has(field) ? `--${field}` : null);
+  if (flag === null)
+    // An argument, or a place in the file of `register --file`.
+    return field === "" || parts.length > 0 ? pointer : `The ${field}`;
+  return flag === "--check" && parts.length > 0 ? `The ${parts[0]} of --check` : flag;
+}
+
+function withTimes(detail: string): string {
+  return detail.replace(
+    /an integer from (\d+) to (\d+), in milliseconds; got "?(\d+)"?$/,
+    (_, min: string, max: string, got: string) =>
+      `a time from ${exactTime(Number(min))} to ${exactTime(Number(max))}; got ${exactTime(Number(got))}`,
+  );
+}
