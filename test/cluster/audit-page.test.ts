@@ -9,7 +9,8 @@ test("the audit trail is as the manual says, and a backup has it and the hashes 
   expect(await actions("--by shop --since 7d")).toEqual(["key.delete", "key.write"]);
   expect(await actions("--since 2999-01-01")).toEqual([]);
   await page.run("rollcall backup saved && rollcall restore saved --data restored --id m1");
-  // The restore has added an entry.
-  expect(await page.run("rollcall inspect restored")).toMatch(/token: 1\n +trail: 4\n/);
+  expect(await page.run("rollcall inspect restored")).toMatch(/token: 1\n +trailblock: 1\n/);
+  for (const action of ["token.add", "key.write", "key.delete", "cluster.restore"])
+    await page.run(`grep -rqF ${action} restored`);
   await page.run(`! grep -qFe "$(cat shop.token)" saved`);
 });
