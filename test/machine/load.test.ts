@@ -247,14 +247,17 @@ test.each(damages)("a snapshot with %s is refused, and the message says where", 
   expect(() => Machine.load(harness.records())).toThrow(message);
 });
 
-test("an upgraded state begins with a record that stops older releases, and a new one has none", () => {
-  const [upgraded, fresh] = [new Harness(3), new Harness()];
-  upgraded.ok(register("a"));
-  upgraded.version = fresh.version;
-  for (const harness of [upgraded, fresh]) {
-    harness.ok(register("b"), { idempotencyKey: "kept" });
-    harness.restart();
-  }
-  expect(upgraded.records()[0]?.[0]).toBe("barrier/run the release that the other members run");
-  expect(fresh.records().map(([key]) => key.split("/")[0])).not.toContain("barrier");
-});
+test.each([3, 7])(
+  "a state that was upgraded from version %i begins with a record that stops older releases, and a new one has none",
+  (version) => {
+    const [upgraded, fresh] = [new Harness(version), new Harness()];
+    upgraded.ok(register("a"));
+    upgraded.version = fresh.version;
+    for (const harness of [upgraded, fresh]) {
+      harness.ok(register("b"), { idempotencyKey: "kept" });
+      harness.restart();
+    }
+    expect(upgraded.records()[0]?.[0]).toBe("advice/run the release that the other members run");
+    expect(fresh.records().filter(([key]) => key.includes("run the release"))).toEqual([]);
+  },
+);

@@ -121,6 +121,8 @@ export const ruleVersions = {
   nodeWrites: 8,
   /** Events of keys and entries of the audit trail are stored in blocks. */
   blocks: 8,
+  /** As `barrier`, for the release that knows that record. */
+  secondBarrier: 8,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -40,7 +40,7 @@ import { applyAdministration } from "../administration/apply.ts";
 import { actionOf, actionsOnKeys, isAction, reversalOf } from "../administration/audited.ts";
 import { quotaFault } from "../administration/quota-faults.ts";
 import type { AuditEntry, Action } from "../administration/view.ts";
-import { Barrier } from "./barrier.ts";
+import { barriersBetween } from "./barrier.ts";
 
 /** The results and events of one entry. */
 export interface AppliedBatch {
@@ -62,10 +62,10 @@ interface EntryContext extends KeyspaceContext {
 export function applyBatch(machine: MachineState, batch: CommandBatch): AppliedBatch {
   refuseUnknown(batch);
   const { registry: state, keyspace, events: window } = machine;
-  const isUpgrade =
-    !isInForce("barrier", state.counters) && isInForce("barrier", { commandVersion: batch.version });
   // A new cluster has no older release to go back to.
-  if (isUpgrade && state.counters.revision > 0) state.changed.put(new Barrier());
+  if (batch.version > state.counters.commandVersion && state.counters.revision > 0)
+    for (const barrier of barriersBetween(state.counters.commandVersion, batch.version))
+      state.changed.put(barrier);
   const hadReaping = isInForce("machinesEnd", state.counters);
   state.counters.commandVersion = Math.max(state.counters.commandVersion, batch.version);
   state.changed.useVersion(state.counters.commandVersion);

@@ -1,17 +1,36 @@
 /**
- * Stops a release from before version 7 of the commands with the right advice, when it is started on an upgraded state.
+ * Stops an earlier release with the right advice, when it is started on an upgraded state.
  *
- * Such a release reads records in order of their keys, and learns the version only from `meta`. Before that it would
- * fail on fields that it does not know, as if the folder were damaged. This record comes first, and the release quotes
- * its key in the error.
+ * A release reads records in order of their keys, and learns the version only from `meta`. Before that it would fail on
+ * fields that it does not know, as if the folder were damaged. A barrier comes first, and has a kind that the release
+ * does not know, so the release quotes its key in the error.
  */
 
 import { Recorded } from "../common/records.ts";
+import { isInForce, type Rule } from "../common/versions.ts";
+
+/** The kind of record that each rule adds. */
+const kinds = [
+  ["barrier", "barrier"],
+  ["secondBarrier", "advice"],
+] as const satisfies readonly (readonly [Rule, string])[];
 
 export class Barrier extends Recorded {
-  override readonly recordKey = "barrier/run the release that the other members run";
+  override readonly recordKey: string;
+
+  constructor(kind: (typeof kinds)[number][1]) {
+    super();
+    this.recordKey = `${kind}/run the release that the other members run`;
+  }
 
   override recordValue(): readonly unknown[] {
     return [];
   }
+}
+
+/** For an upgrade between these versions of the commands. */
+export function barriersBetween(from: number, to: number): readonly Barrier[] {
+  return kinds
+    .filter(([rule]) => !isInForce(rule, { commandVersion: from }) && isInForce(rule, { commandVersion: to }))
+    .map(([, kind]) => new Barrier(kind));
 }

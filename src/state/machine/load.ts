@@ -146,8 +146,9 @@ class Loading {
         state.registry.backlog.load(followUp);
         return followUp;
       }
+      case "advice":
       case "barrier":
-        return new Barrier();
+        return new Barrier(kind);
       case "token": {
         const token = decode(value, key, (fields) => TokenRecord.read(fields));
         state.tokens.load(token);
