@@ -65,6 +65,7 @@ test("writes that depend on the ACL of the write before are not sent to the log 
   const paths = Array.from({ length: 100 }, (_, i) => [`/n${i}`, `/n${i}/child`]).flat();
   await Promise.all(paths.map((path) => client.createWith(path, "ip", "127.0.0.1")));
   expect(groupSizes(member).reduce((sum, size) => sum + size)).toBeLessThanOrEqual(4 * 200);
+  expect(groupSizes(member).length, "a child shares its command with the next parent").toBeLessThan(150);
 });
 
 test("a provider whose node was persistent before is registered with the data that it sets", async () => {

@@ -41,7 +41,7 @@ export class Pipeline {
   #bytes = 0;
   #isRunning = false;
   /**
-   * The most requests in one command. The writes after a refused one go to the log again, so this falls to 1 after a
+   * The most requests in one command. The writes after a refused one go to the log again, so this falls after a
    * refusal, and doubles with each command that is carried out. Without space, a delete then still works beside creates.
    */
   #groupMax = Infinity;
@@ -94,6 +94,7 @@ export class Pipeline {
     for (const [i, result] of results.entries()) {
       if (!result.ok || isUndecided(result)) {
         if (i === 0) throw result.ok ? conflictOf(by) : errorOfFailure(result);
+        this.#groupMax = i + 1;
         return;
       }
       const { resolve, reject } = this.#shift();
