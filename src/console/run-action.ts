@@ -44,8 +44,9 @@ export async function runAction(
   const revision = Math.max(0, ...replies.map((one) => one.revision ?? 0));
   await live.reached(revision);
 
-  const failures = errors.map(({ outcome, message }) =>
-    calls.length === 1 ? `${outcomes[outcome]} ${message}` : message,
+  // Refusals repeat a sentence, such as the token's grants. Taken apart, it is shown once.
+  const failures = errors.flatMap(({ outcome, message }) =>
+    calls.length === 1 ? `${outcomes[outcome]} ${message}` : message.split(/(?<=\.) (?=[A-Z])/),
   );
   if (errors.length > 0 && calls.length > 1)
     failures.unshift(`${errors.length} of ${calls.length} requests failed.`);

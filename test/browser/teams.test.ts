@@ -10,6 +10,7 @@ import { accessRights } from "../../src/base/lib/access-token.ts";
 import { TestCluster } from "../support/cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
+import { layoutFaults } from "./layout.ts";
 
 useBrowser();
 
@@ -17,6 +18,7 @@ useBrowser();
 const tokens = [
   { name: "admin", rights: accessRights },
   { name: "team", grants: { write: ["services:w", "keys:team/"] } },
+  { name: "reads-all", grants: { read: ["services"], write: ["services:w"] } },
   { name: "only-keys", grants: { read: ["keys"] } },
 ].map((token) => ({ ...token, sha256: hash("sha256", token.name) }));
 
@@ -136,6 +138,21 @@ test("a team sees its own part, is told what it may not see, and needs no token 
   await page.getByLabel("Value").press("x");
   expect(await page.getByLabel("Value").textContent()).toBe("");
   expect(await page.getByLabel("Value").getAttribute("aria-readonly")).toBe("true");
+});
+
+test("a team that drains a shared machine is told its grants once, in a text that fits a phone", async (context) => {
+  const { page, url, statusOf } = await setUp(context);
+  const instance = { host: "10.0.0.1", port: 80, ttlMs: 600_000 };
+  for (const service of ["web", ..."abcdef".split("").map((letter) => letter.repeat(60))])
+    await statusOf("admin", "PUT", `/v1/services/${service}/instances/a1`, instance);
+  await page.setViewportSize({ width: 390, height: 600 });
+  await page.goto(`${url}/#/machines/default/10.0.0.1`);
+  await logIn(page, "reads-all");
+  await page.getByRole("button", { name: "Drain the machine" }).click();
+  await page.getByRole("button", { name: "Drain", exact: true }).click();
+  const result = page.getByText("6 of 7 requests failed.");
+  expect((await result.textContent())?.match(/It may read/g)).toHaveLength(1);
+  expect(await layoutFaults(page)).toEqual([]);
 });
 
 test("with anonymous grants a visitor reads, logs in for more, and sees who comes without a token", async (context) => {
