@@ -31,7 +31,7 @@ export function collect(value: string, previous: readonly string[] = []): readon
 
 /** For an option where a second value would silently replace the first. */
 export function once(value: string, previous: string | undefined): string {
-  if (previous === undefined) return value;
+  if (previous === undefined || previous === value) return value;
   throw new InvalidArgumentError("This option takes one value. Run the command once for each.");
 }
 

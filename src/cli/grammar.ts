@@ -50,11 +50,11 @@ export const verbs: ReadonlyMap<string, Verb> = new Map([
 export function preferredArguments(args: readonly string[], globals: readonly Option[]): readonly string[] {
   const { words, flags } = leadingWords(args, globals);
   const rest = args.slice(words.length + flags.length);
-  if (words.length === 0) {
-    const [first = "", ...others] = rest;
-    const isAlone = leadingWords(others, globals).flags.length === others.length;
-    return isAlone && ["--version", "-V"].includes(first) ? ["version", ...flags, ...others] : args;
-  }
+  const [first = "", ...others] = rest;
+  // `serve --version` asks for the version too. With a name or a value, it would skip the command's work.
+  const isAlone = words.length <= 1 && leadingWords(others, globals).flags.length === others.length;
+  if (isAlone && ["--version", "-V"].includes(first)) return ["version", ...flags, ...others];
+  if (words.length === 0) return args;
   if (words[0] === "help") return preferredArguments([...words.slice(1), ...flags, "--help"], globals);
   const own = rest.includes("--") ? rest.slice(0, rest.indexOf("--")) : rest;
   // In psql and redis-cli, -h names a host. Help and status 0 would hide that nothing was done.

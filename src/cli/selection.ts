@@ -69,9 +69,7 @@ export function addSelectionOptions(command: Command): Command {
     .hook("preAction", () => {
       const options = command.opts<SelectionOptions>();
       if (options.allNamespaces === true && !selects(options))
-        command.error(
-          "error: --all-namespaces needs a host, a zone or a tag. For one instance, use --namespace",
-        );
+        note("warning: --all-namespaces has no effect on one instance. Use --namespace.");
     });
 }
 

@@ -119,12 +119,42 @@ test("instances takes the filters of drain", async () => {
   expect(await names("deregister --tag x --tag y --yes")).toEqual(["web/a1"]);
 });
 
+test("instances SERVICE -A prints the same as without -A, and warns", async () => {
+  const { ask, names } = await cluster();
+  const { printed, noted } = await ask("instances web -A -o json");
+  expect(JSON.parse(printed)).toMatchObject({ namespace: "default", service: "web", protected: false });
+  expect(noted).toContain("warning: this lists only the namespace default");
+  expect(await names("instances web -A")).toEqual(["a1", "a2"]);
+  expect((await ask("instances nope -A")).status).toBe(3);
+});
+
+test("a needless -A or a host that is given twice selects the same instances as without it", async () => {
+  const { ask, names } = await cluster();
+  expect(await ask("deregister web/b1 -A")).toMatchObject({ status: 3 });
+  expect(await ask("deregister web/a2 -A")).toMatchObject({
+    status: 0,
+    noted: expect.stringContaining("--all-namespaces has no effect"),
+  });
+  expect(await names("deregister --host 10.0.0.1 --host 10.0.0.1 --yes")).toEqual(["web/a1"]);
+  expect(await names("instances -A")).toEqual(["web/b1"]);
+});
+
+test("tokens create is tokens add", async () => {
+  expect((await rollcall("tokens", "create", "--help")).printed).toContain("makes a token");
+});
+
+test.each(["serve --version", "status -V"])("%s prints the version", async (line) => {
+  const { printed } = await rollcall("version");
+  expect(await rollcall(...line.split(" "))).toMatchObject({ status: 0, printed });
+});
+
 test("one instance is shown with its checks", async () => {
   const { ask, names } = await cluster();
   const { printed } = await ask("describe instance web/a1");
   expect(printed).toContain("address\t10.0.0.1:80\n");
   expect(printed).toMatch(/\n\nCHECK\tKIND\tTARGET\tSTATUS.*\n\S+\ttcp\t/);
   expect(await names("instances web/a1")).toEqual(["web/a1"]);
+  expect(await names("describe instance web a1")).toEqual(["web/a1"]);
   expect(await ask("instances web/a9")).toMatchObject({
     status: 3,
     noted: expect.stringContaining("no instance a9"),
@@ -146,7 +176,6 @@ test.each([
   "register pay/a1 -h 10.0.0.1 --port 1",
   "register --file instances.json --ttl 10m",
   "override web/a1 --clear --status down",
-  "drain web/a1 -A",
   "drain --host 10.0.0.1 --host 10.0.0.2 --yes",
   "instances web/a1 --zone z2",
   "tokens add a --read services --file tokens.json --cluster",
@@ -234,6 +263,18 @@ test("a rollback publishes an earlier version with its type, as a new version", 
   ]);
   await ask("configurations rollback c");
   expect((await ask("configurations get c")).printed).toBe("three");
+});
+
+test("a deleted configuration shows its history, and a rollback says to restore it", async () => {
+  const { ask } = await cluster();
+  for (const line of ["put c one", "put c two", "delete c"]) await ask(`configurations ${line}`);
+  const noted = expect.stringContaining("configurations restore");
+  expect(await ask("configurations history c --back 1")).toMatchObject({ status: 0, printed: "one", noted });
+  expect(await ask("configurations rollback c")).toMatchObject({ status: 3, noted });
+  expect(await ask("configurations history other")).toMatchObject({
+    status: 3,
+    noted: expect.stringContaining("There is no configuration"),
+  });
 });
 
 test.each([

@@ -79,7 +79,8 @@ export function define(configurations: Command): void {
     )
     .action(async (dataId: string, { group, back }: Options, command: Command) => {
       const context = contextOf(command);
-      const found = await latest(context, { group, dataId });
+      const found = await latestOrDeleted(context, { group, dataId });
+      if (found.deleted !== undefined) note(deletedInWords({ group, dataId }));
       if (back === undefined) return printHistory(context, found);
       printContent(context, versionOf(found, back, dataId));
     });
@@ -92,7 +93,9 @@ export function define(configurations: Command): void {
     )
     .action(async (dataId: string, { group, back = 1 }: Options, command: Command) => {
       const context = contextOf(command);
-      const found = await latest(context, { group, dataId });
+      const found = await latestOrDeleted(context, { group, dataId });
+      if (found.deleted !== undefined)
+        throw new CommandFailure(exitCodes.notFound, deletedInWords({ group, dataId }));
       const { content, type, encryptedDataKey, modifiedAt } = versionOf(found, back, dataId);
       const body = { content, type, encryptedDataKey, ifMd5: found.md5 };
       const written = await context.api.writeOnce("PUT", pathOf(context, { group, dataId }), body);
@@ -157,6 +160,19 @@ function pathOf(context: Context, name: ConfigurationName, query?: Query): strin
 
 function latest(context: Context, name: ConfigurationName): Promise<Configuration> {
   return context.api.get<Configuration>(pathOf(context, name, { consistency: "linearizable" }));
+}
+
+/** A deleted configuration keeps its history. */
+function latestOrDeleted(context: Context, name: ConfigurationName): Promise<Configuration> {
+  return latest(context, name).catch((error: unknown) => {
+    if (!(error instanceof CommandFailure) || error.exitCode !== exitCodes.notFound) throw error;
+    const path = pathOf(context, name, { consistency: "linearizable", deleted: "true" });
+    return context.api.get<Configuration>(path).catch(() => Promise.reject(error));
+  });
+}
+
+function deletedInWords({ group, dataId }: ConfigurationName): string {
+  return `${group}/${dataId} is deleted. ${rollcall} configurations restore publishes it again.`;
 }
 
 function printContent(context: Context, version: ConfigurationVersion): void {

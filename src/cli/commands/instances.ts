@@ -26,6 +26,7 @@ interface Options extends WatchOptions, Pick<SelectionOptions, "host" | "zone" |
 export function define(command: Command): void {
   command
     .argument("[service]", "as SERVICE, or SERVICE/ID for one instance (default: all services)")
+    .argument("[id]", "the instance's id, if given separately")
     .option("--host <host>", "only instances at this host", once)
     .option("--zone <zone>", "only instances in this zone", once)
     .option("--tag <tag>", "only instances with this tag; may be repeated", collect)
@@ -34,16 +35,23 @@ export function define(command: Command): void {
       "only instances with this status: up, starting, draining, down; or any",
       "any",
     )
-    .option("-A, --all-namespaces", "in every namespace")
+    .option("-A, --all-namespaces", "in every namespace; with a service, this needs --host or --zone")
     .addOption(watchOption())
     .addHelpText("after", help)
-    .action(async (word: string | undefined, options: Options) => {
+    .action(async (word: string | undefined, second: string | undefined, options: Options) => {
       const context = contextOf(command);
-      const { service, id } = await meaningOf(context, word);
-      if (service === undefined || id === undefined)
-        return service === undefined || options.allNamespaces === true
-          ? showAll(context, service, options)
-          : showService(context, service, options);
+      const { service, id } = await meaningOf(context, word, second);
+      if (service === undefined) return showAll(context, service, options);
+      if (id === undefined) {
+        if (options.allNamespaces === true) {
+          if ((options.host ?? options.zone) !== undefined) return showAll(context, service, options);
+          // Scripts rely on the output of `instances SERVICE -A`, which is that of one namespace.
+          note(
+            `warning: this lists only the namespace ${context.namespace}. For all: ${rollcall} instances -A`,
+          );
+        }
+        return showService(context, service, options);
+      }
       const { watch: _watch, status, ...filters } = options;
       if (status !== "any" || Object.keys(filters).length > 0)
         command.error("error: name one instance, or give filters: not both");
@@ -60,8 +68,10 @@ const help = `
 async function meaningOf(
   { api, namespace }: Context,
   word: string | undefined,
+  second: string | undefined,
 ): Promise<{ readonly service?: string; readonly id?: string }> {
   if (word === undefined) return {};
+  if (second !== undefined) return serviceAndId(word, second);
   const whole = { service: readName(word) };
   if (word !== "list" && !word.includes("/")) return whole;
   const isService = await knowsService(api, namespace, whole.service).catch((error: unknown) => {

@@ -43,6 +43,7 @@ export function define(tokens: Command): void {
       });
 
   const add = addGrantOptions(subcommand("add", "makes a token, and prints it once"))
+    .alias("create")
     .argument("<name>", "who uses it; shown in the history")
     .option("--expires <time>", "how long a stored token lasts, such as 90d (default: never)", lifetime)
     .action(async (name: string, options: Options) => {
