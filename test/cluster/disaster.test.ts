@@ -63,7 +63,8 @@ test("a backup of a running cluster can be restored as a new cluster, and a dama
   const piped = execFileSync(
     fileURLToPath(new URL("../../scripts/rollcall", import.meta.url)),
     [...server, "backup", "-"],
-    { stdio: "pipe" },
+    // As in a read-only container, there is no folder for temporary files.
+    { stdio: "pipe", env: { ...process.env, TMPDIR: "/dev/null/none" } },
   );
   writeFileSync(`${file}.piped`, piped);
   expect((await command("inspect", `${file}.piped`)).said).toContain("state: 3 instances");

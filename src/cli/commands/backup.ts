@@ -1,11 +1,14 @@
 import type { Command } from "commander";
-import { createReadStream, existsSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { existsSync } from "node:fs";
+import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { counted } from "../../base/lib/in-words.ts";
-import { saveBackup, type Backup } from "../../cluster/storage/disaster/backup-file.ts";
+import {
+  BackupBrokeOffError,
+  decodeBackup,
+  saveBackup,
+  type Backup,
+} from "../../cluster/storage/disaster/backup-file.ts";
 import type { Api } from "../api.ts";
 import { contextOf } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
@@ -20,32 +23,31 @@ export function define(command: Command): void {
       const { api, printDone } = contextOf(command);
       if (file === "-") return note(inWords("The backup", await toStandardOutput(api)));
       if (existsSync(file)) throw new CommandFailure(exitCodes.conflict, `${file} exists already.`);
-      const backup = await save(api, file);
+      const backup = await orFailure(async () => saveBackup(await download(api), file));
       printDone(inWords(file, backup), { ...backup.header, ...backup.size });
     });
 }
 
-async function save(api: Api, file: string): Promise<Backup> {
-  const parts = await api.download("/v1/cluster/backup");
-  return orFailure(() => saveBackup(withProgress(parts, "Received"), file));
+async function download(api: Api): Promise<AsyncIterable<Uint8Array>> {
+  return withProgress(await api.download("/v1/cluster/backup"), "Received");
 }
 
-/** Through a file, so that nothing is written before the whole backup was verified. */
+/** Writes nothing before the whole backup is verified. It waits in memory, because a container may have no writable folder. */
 async function toStandardOutput(api: Api): Promise<Backup> {
   if (process.stdout.isTTY)
     throw new CommandFailure(
       exitCodes.usage,
       "A backup is binary: redirect standard output, or name a file.",
     );
-  const folder = await mkdtemp(join(tmpdir(), "rollcall-backup-"));
-  const file = join(folder, "backup");
-  try {
-    const backup = await save(api, file);
-    await pipeline(createReadStream(file), process.stdout, { end: false });
+  const parts = await download(api);
+  return orFailure(async () => {
+    const bytes = await buffer(parts).catch((error: Error) => {
+      throw new BackupBrokeOffError(error.message, { cause: error });
+    });
+    const backup = decodeBackup(bytes, "what the member sent");
+    await pipeline([bytes], process.stdout, { end: false });
     return backup;
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  });
 }
 
 function inWords(name: string, { header: { member, clusterId, index }, size }: Backup): string {

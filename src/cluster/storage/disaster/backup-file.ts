@@ -86,12 +86,17 @@ export async function readBackup(path: string): Promise<Backup> {
   const bytes = await readFile(path).catch((error: Error) => {
     throw new StorageRefusal(`the backup ${path} cannot be read: ${error.message}`);
   });
+  return decodeBackup(bytes, path);
+}
+
+/** Like `readBackup`, for a backup in memory. `name` is for the error message. */
+export function decodeBackup(bytes: Buffer, name: string): Backup {
   try {
     return parse(bytes);
   } catch (error) {
     if (error instanceof StorageRefusal) throw error;
     throw new StorageRefusal(
-      `${path} is not a backup, or it is damaged: ${(error as Error).message}. Use another copy of it`,
+      `${name} is not a backup, or it is damaged: ${(error as Error).message}. Use another copy of it`,
       { cause: error },
     );
   }
