@@ -60,7 +60,7 @@ spec:
               labelSelector: { matchLabels: { app: rollcall } }
       containers:
         - name: rollcall
-          image: rollcall
+          image: rollcall:0.1.0
           ports: [{ name: clients, containerPort: 7401 }, { name: members, containerPort: 7501 }]
           env:
             - name: ROLLCALL_ID
@@ -84,12 +84,12 @@ spec:
             # For `rollcall` in the container.
             - { name: ROLLCALL_SERVER, value: "https://127.0.0.1:7401" }
             - { name: ROLLCALL_CA_FILE, value: /etc/rollcall/ca.crt }
-          # Without the header, the service would lose all members when the cluster loses its majority.
           readinessProbe:
             httpGet:
               path: /readyz
               port: clients
               scheme: HTTPS
+              # Without the header, the service would lose all members when the cluster loses its majority.
               httpHeaders: [{ name: Rollcall-Ready-For, value: reads }]
             periodSeconds: 5
             timeoutSeconds: 5

@@ -7,6 +7,7 @@ import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { readConfig } from "../../src/base/config/read-config.ts";
 import { needs } from "../support/needs.ts";
+import { startKubernetes, type Json } from "./links/kube-apiserver.ts";
 
 const deploy = fileURLToPath(new URL("../../scripts/deploy", import.meta.url));
 
@@ -28,7 +29,9 @@ test("each gateway listens in the pods, and both services forward its ports", (c
   const made = template("gateways={consul,dns,etcd,nacos,xds,zookeeper}", "ports.etcd=12379");
   const documents = parseAllDocuments(made).map((document) => document.toJS());
   const numbers = [8500, 8600, 8600, 12_379, 8848, 9848, 7443, 2181];
-  const services = documents.filter(({ kind }) => kind === "Service");
+  const services = documents.filter(
+    ({ kind, metadata }) => kind === "Service" && metadata.name !== "rollcall-dns",
+  );
   expect(services).toHaveLength(2);
   for (const { spec } of services) {
     expect(spec.ports.slice(-numbers.length)).toMatchObject(numbers.map((port) => ({ port })));
@@ -44,5 +47,147 @@ test("each gateway listens in the pods, and both services forward its ports", (c
     etcdListen: { host: "0.0.0.0", port: 12_379 },
     zookeeperListen: { port: 2181 },
   });
-  expect(() => template("gateways={eureka}")).toThrow("eureka is not one of the names under ports");
+  expect(() => template("gateways={eureka}")).toThrow(/gateways.*must be one of/);
+});
+
+/** The values go in as a file, because Helm reads its numbers differently from those of --set. */
+function made(values: object, kind = "StatefulSet"): Json {
+  const text = execFileSync("helm", ["template", "rollcall", `${deploy}/chart`, "--values", "-"], {
+    input: JSON.stringify(values),
+    encoding: "utf8",
+    stdio: "pipe",
+  });
+  return parseAllDocuments(text)
+    .map((document) => document.toJS())
+    .find((one) => one.kind === kind);
+}
+
+test("numbers and booleans in `environment` arrive as options take them", (context) => {
+  needs(context, "helm");
+  const environment = {
+    ROLLCALL_DISK_SOFT_BYTES: 2 ** 49,
+    ROLLCALL_BACKUP_INTERVAL_MS: 3_600_000,
+    ROLLCALL_INSECURE: false,
+  };
+  expect(made({ environment }).spec.template.spec.containers[0].env.slice(-3)).toEqual([
+    { name: "ROLLCALL_BACKUP_INTERVAL_MS", value: "3600000" },
+    { name: "ROLLCALL_DISK_SOFT_BYTES", value: "562949953421312" },
+    { name: "ROLLCALL_INSECURE", value: "no" },
+  ]);
+});
+
+test("the usual values reach the pods of members and of links", (context) => {
+  needs(context, "helm");
+  const placement = {
+    imagePullSecrets: [{ name: "registry" }],
+    nodeSelector: { disk: "ssd" },
+    tolerations: [{ key: "infra", operator: "Exists" }],
+  };
+  const [volume, mount] = [
+    { name: "extra", emptyDir: {} },
+    { name: "extra", mountPath: "/extra" },
+  ];
+  const values = {
+    ...placement,
+    image: "example.com:5000/rollcall",
+    podAnnotations: { team: "infra" },
+    serviceAnnotations: { scope: "internal" },
+    extraVolumes: [volume],
+    extraVolumeMounts: [mount],
+    links: [{ name: "old", tokenSecret: "link", url: "consul://example.com:8500" }],
+  };
+  for (const kind of ["StatefulSet", "Deployment"]) {
+    const { metadata, spec } = made(values, kind).spec.template;
+    expect(metadata.annotations).toEqual({ team: "infra" });
+    expect(spec).toMatchObject(placement);
+    expect(spec.volumes).toContainEqual(volume);
+    expect(spec.containers[0].volumeMounts).toContainEqual(mount);
+    expect(spec.containers[0].image).toMatch(/^example\.com:5000\/rollcall:\d+\.\d+\.\d+/);
+  }
+  expect(made(values, "Service").metadata.annotations).toEqual({ scope: "internal" });
+});
+
+test("backups go to a shared claim or to a volume of each member", (context) => {
+  needs(context, "helm");
+  const shared = made({ backups: { existingClaim: "nfs" } }).spec;
+  const own = made({ backups: { storage: "5Gi" } }).spec;
+  expect(shared.template.spec.volumes).toContainEqual({
+    name: "backups",
+    persistentVolumeClaim: { claimName: "nfs" },
+  });
+  expect(own.volumeClaimTemplates[1]).toMatchObject({
+    metadata: { name: "backups" },
+    spec: { resources: { requests: { storage: "5Gi" } } },
+  });
+  for (const { template } of [shared, own]) {
+    expect(template.spec.containers[0].env).toContainEqual({
+      name: "ROLLCALL_BACKUP_DIR",
+      value: "/backups",
+    });
+    expect(template.spec.containers[0].volumeMounts).toContainEqual({
+      name: "backups",
+      mountPath: "/backups",
+    });
+  }
+  expect(() => made({ backups: { existingClaim: "nfs", storage: "5Gi" } })).toThrow("not both");
+});
+
+test("an unknown value is refused by its name", (context) => {
+  needs(context, "helm");
+  expect(() => made({ replicas: 3 })).toThrow("replicas");
+  expect(() => made({ backups: { size: "1Gi" } })).toThrow("size");
+  expect(() => made({ ports: { consol: 8500 } })).toThrow("consol");
+});
+
+test("of three members, one that is cut off is not ready, so that a drain evicts no second one", (context) => {
+  needs(context, "helm");
+  const headers = (values: object): unknown =>
+    made(values).spec.template.spec.containers[0].readinessProbe.httpGet.httpHeaders;
+  const forReads = [{ name: "Rollcall-Ready-For", value: "reads" }];
+  expect(headers({ members: 3 })).toBeUndefined();
+  expect(headers({ members: 3, readyFor: "reads" })).toEqual(forReads);
+  expect(headers({ members: 5 })).toEqual(forReads);
+});
+
+test("an upgrade adds DNS with both protocols, and stops members only once their removal is confirmed", async (context) => {
+  const { ask, caFile, folder, port } = await startKubernetes(context);
+  const env = {
+    PATH: process.env["PATH"],
+    HOME: folder,
+    HELM_KUBEAPISERVER: `https://127.0.0.1:${port}`,
+    HELM_KUBECAFILE: caFile,
+    HELM_KUBETOKEN: "admin-token",
+  };
+  const upgrade = (...values: readonly string[]): unknown =>
+    execFileSync(
+      "helm",
+      // Without server-side apply, Helm patches as Helm 3 does.
+      [
+        "upgrade",
+        "--install",
+        "--server-side=false",
+        "rollcall",
+        `${deploy}/chart`,
+        ...values.flatMap((one) => ["--set", one]),
+      ],
+      { env, stdio: "pipe" },
+    );
+  const replicas = async (): Promise<number> =>
+    (await ask("GET", "/apis/apps/v1/namespaces/default/statefulsets/rollcall")).spec.replicas;
+
+  upgrade("members=5");
+  upgrade("gateways={dns}", "backups.existingClaim=nfs");
+  const { spec } = await ask("GET", "/api/v1/namespaces/default/services/rollcall-dns");
+  expect(spec.ports).toMatchObject(
+    ["TCP", "UDP"].map((protocol) => ({ protocol, port: 53, targetPort: 8600 })),
+  );
+
+  const advice = "`rollcall member remove` for rollcall-3 and rollcall-4";
+  expect(() => upgrade("members=3")).toThrow(advice);
+  expect(() => upgrade("members=3", "removedMembers={rollcall-4}")).toThrow(advice);
+  expect(await replicas()).toBe(5);
+  const removed = "removedMembers={rollcall-3,rollcall-4}";
+  upgrade("members=3", removed);
+  expect(await replicas()).toBe(3);
+  expect(() => upgrade("members=5", removed)).toThrow("Delete its claim data-rollcall-3");
 });

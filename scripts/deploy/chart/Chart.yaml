@@ -3,3 +3,4 @@ name: rollcall
 description: "A Raft-replicated service registry: ask any member who is alive"
 type: application
 version: 0.1.0
+appVersion: 0.1.0

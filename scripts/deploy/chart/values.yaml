@@ -1,8 +1,16 @@
-# The image that scripts/docker/Dockerfile makes.
+# The image that scripts/docker/Dockerfile makes. Without a tag, it gets the chart's version.
 image: rollcall
+# As in a pod, such as [{ name: my-registry }].
+imagePullSecrets: []
 
 # Members that create the cluster together: 3 or 5.
 members: 5
+
+# Before you lower `members`, remove the surplus members from the cluster and name them here: src/manual/deployment.md.
+removedMembers: []
+
+# What a ready pod can serve: reads, also without a leader, or writes. Default: reads with 5 or more members, else writes.
+readyFor: ""
 
 # How many members keep their image in an upgrade. With 1 you can roll back without data loss: src/manual/upgrades.md.
 partition: 0
@@ -28,6 +36,24 @@ storageClass: ""
 resources:
   requests: { cpu: 500m, memory: 512Mi }
   limits: { memory: 2Gi }
+
+# Scheduled backups, off by default. Set `existingClaim` or `storage`.
+backups:
+  # A ReadWriteMany claim that all members share.
+  existingClaim: ""
+  # The size of a second volume for each member. Kubernetes allows this only at installation.
+  storage: ""
+  storageClass: ""
+
+# For the pods of members and of links.
+nodeSelector: {}
+tolerations: []
+podAnnotations: {}
+extraVolumes: []
+extraVolumeMounts: []
+
+# For the service that clients use.
+serviceAnnotations: {}
 
 # Whether a machine may run several members. For trials only.
 sharedMachines: false

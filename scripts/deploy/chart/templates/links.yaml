@@ -40,7 +40,11 @@ spec:
   template:
     metadata:
       labels: { app: {{ $name }} }
+{{- with $.Values.podAnnotations }}
+      annotations: {{ toJson . }}
+{{- end }}
     spec:
+{{- include "rollcall.placement" $ }}
 {{- if $link.kubernetes }}
       serviceAccountName: {{ $name }}
 {{- else }}
@@ -60,7 +64,7 @@ spec:
           labelSelector: { matchLabels: { app: {{ $name }} } }
       containers:
         - name: link
-          image: {{ $.Values.image }}
+          image: {{ include "rollcall.image" $ }}
           args:
             - link
             - run
@@ -77,7 +81,7 @@ spec:
 {{- end }}
             - --metrics-listen=0.0.0.0:7601
 {{- range $link.arguments }}
-            - {{ . | quote }}
+            - {{ include "rollcall.option" . }}
 {{- end }}
           ports: [{ name: metrics, containerPort: 7601 }]
           env:
@@ -108,10 +112,16 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: authority, mountPath: /etc/rollcall, readOnly: true }
+{{- range $.Values.extraVolumeMounts }}
+            - {{ toJson . }}
+{{- end }}
       volumes:
         # Without the members' key and their tokens.
         - name: authority
           secret:
             secretName: {{ $.Values.secret | default $.Release.Name }}
             items: [{ key: ca.crt, path: ca.crt }]
+{{- range $.Values.extraVolumes }}
+        - {{ toJson . }}
+{{- end }}
 {{- end }}

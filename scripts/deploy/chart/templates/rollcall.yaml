@@ -1,3 +1,5 @@
+{{- $hasBackups := or .Values.backups.existingClaim .Values.backups.storage }}
+{{- $readyFor := .Values.readyFor | default (ternary "reads" "writes" (ge (int .Values.members) 5)) -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -10,9 +12,25 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ .Release.Name }}
+{{- with .Values.serviceAnnotations }}
+  annotations: {{ toJson . }}
+{{- end }}
 spec:
   selector: { app: {{ .Release.Name }} }
   ports: [{ name: clients, port: 7401 }{{ include "rollcall.gatewayPorts" (dict "values" .Values "field" "port") }}]
+{{- if has "dns" .Values.gateways }}
+---
+# A patch merges ports by number, so an upgrade can drop TCP or UDP from an existing service. This one is created whole.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-dns
+spec:
+  selector: { app: {{ .Release.Name }} }
+  ports:
+    - { name: dns, port: 53, targetPort: {{ int .Values.ports.dns }}, protocol: TCP }
+    - { name: dns-udp, port: 53, targetPort: {{ int .Values.ports.dns }}, protocol: UDP }
+{{- end }}
 ---
 # Gives each member a name of its own. Members must find each other before they are ready.
 apiVersion: v1
@@ -39,7 +57,11 @@ spec:
   template:
     metadata:
       labels: { app: {{ .Release.Name }} }
+{{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+{{- end }}
     spec:
+{{- include "rollcall.placement" $ }}
       terminationGracePeriodSeconds: 15
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -59,7 +81,7 @@ spec:
 {{- end }}
       containers:
         - name: rollcall
-          image: {{ .Values.image }}
+          image: {{ include "rollcall.image" . }}
           ports: [{ name: clients, containerPort: 7401 }, { name: members, containerPort: 7501 }{{ include "rollcall.gatewayPorts" (dict "values" .Values "field" "containerPort") }}]
           env:
             - name: ROLLCALL_ID
@@ -85,16 +107,21 @@ spec:
 {{- range .Values.gateways }}
             - { name: ROLLCALL_{{ upper . }}_LISTEN, value: "0.0.0.0:{{ index $.Values.ports . | int }}" }
 {{- end }}
-{{- range $name, $value := .Values.environment }}
-            - { name: {{ $name }}, value: {{ $value | quote }} }
+{{- if $hasBackups }}
+            - { name: ROLLCALL_BACKUP_DIR, value: /backups }
 {{- end }}
-          # Without the header, the service would lose all members when the cluster loses its majority.
+{{- range $name, $value := .Values.environment }}
+            - { name: {{ $name }}, value: {{ include "rollcall.option" $value }} }
+{{- end }}
           readinessProbe:
             httpGet:
               path: /readyz
               port: clients
               scheme: HTTPS
+{{- if eq $readyFor "reads" }}
+              # Without the header, the service would lose all members when the cluster loses its majority.
               httpHeaders: [{ name: Rollcall-Ready-For, value: reads }]
+{{- end }}
             periodSeconds: 5
             timeoutSeconds: 5
           # Generous, because a busy member is not a dead one.
@@ -111,9 +138,21 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: secrets, mountPath: /etc/rollcall, readOnly: true }
+{{- if $hasBackups }}
+            - { name: backups, mountPath: /backups }
+{{- end }}
+{{- range $.Values.extraVolumeMounts }}
+            - {{ toJson . }}
+{{- end }}
       volumes:
         - name: secrets
           secret: { secretName: {{ .Values.secret | default .Release.Name }}, defaultMode: 0440 }
+{{- with .Values.backups.existingClaim }}
+        - { name: backups, persistentVolumeClaim: { claimName: {{ quote . }} } }
+{{- end }}
+{{- range $.Values.extraVolumes }}
+        - {{ toJson . }}
+{{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -123,3 +162,13 @@ spec:
         storageClassName: {{ .Values.storageClass }}
 {{- end }}
         resources: { requests: { storage: {{ .Values.storage }} } }
+{{- if .Values.backups.storage }}
+    - metadata:
+        name: backups
+      spec:
+        accessModes: [ReadWriteOnce]
+{{- with .Values.backups.storageClass }}
+        storageClassName: {{ . }}
+{{- end }}
+        resources: { requests: { storage: {{ .Values.backups.storage }} } }
+{{- end }}

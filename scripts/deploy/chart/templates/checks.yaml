@@ -1,0 +1,24 @@
+{{- /* Refuses values that would harm a running cluster. It creates nothing. */}}
+{{- $members := int .Values.members }}
+{{- range $i := until $members }}
+{{- $pod := printf "%s-%d" $.Release.Name $i }}
+{{- if has $pod $.Values.removedMembers }}
+{{- fail (printf "removedMembers names %s, but members=%d would start it. Delete its claim data-%s, and take it off the list." $pod $members $pod) }}
+{{- end }}
+{{- end }}
+
+{{- /* A voter whose pod is gone still counts for the quorum. */}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "replicas" 0 | int }}
+{{- $surplus := list }}
+{{- range $i := untilStep $members $running 1 }}
+{{- $surplus = append $surplus (printf "%s-%d" $.Release.Name $i) }}
+{{- end }}
+{{- range $surplus }}
+{{- if not (has . $.Values.removedMembers) }}
+{{- fail (printf "members=%d would stop voters, and the cluster could lose its quorum. First run `rollcall member remove` for %s. Then add --set 'removedMembers={%s}'." $members (join " and " $surplus) (join "," $surplus)) }}
+{{- end }}
+{{- end }}
+
+{{- if and .Values.backups.existingClaim .Values.backups.storage }}
+{{- fail "backups: set existingClaim or storage, not both." }}
+{{- end }}
