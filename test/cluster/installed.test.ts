@@ -65,7 +65,7 @@ async function install(): Promise<void> {
   symlinkSync(join(root, "node_modules"), join(clone, "node_modules"));
   utimesSync(join(clone, "package-lock.json"), 0, 0);
   await removeKnownFailures();
-  await run("./scripts/release", [version, "--tested"], clone);
+  await run("./scripts/release", [version, "--tested", "--no-image"], clone);
 
   mkdirSync(app);
   writeFileSync(join(app, "package.json"), `{ "name": "app", "private": true }`);
@@ -232,9 +232,18 @@ test("a release has its version everywhere, is tagged with what has changed, and
   expect(await run(join(app, "node_modules/.bin/rollcall"), ["--version"])).toContain(version);
   expect(readdirSync(join(clone, "release", version))).toEqual([
     `rollcall-${version}.tgz`,
+    `rollcall-chart-${version}.tgz`,
     `rollcall-client-${version}.tgz`,
-    `rollcall-image-${version}.tar.gz`,
   ]);
+  const packed = (name: string, file: string): Promise<string> =>
+    run("tar", ["-xzOf", `release/${version}/rollcall-${name}-${version}.tgz`, file], clone);
+  expect(await packed("chart", "rollcall/Chart.yaml")).toContain(
+    `version: ${version}\nappVersion: ${version}\n`,
+  );
+  expect(JSON.parse(await packed("client", "package/package.json"))).toMatchObject({ version });
+  expect(readFileSync(join(installed, "scripts/deploy/kubernetes.yaml"), "utf8")).toContain(
+    `image: rollcall:${version}\n`,
+  );
   const message = await run("git", ["tag", "--list", "--format=%(contents)", `v${version}`], clone);
   expect(message).toMatch(/^Rollcall 9\.8\.7\n\n- \w+/);
   expect(await run("git", ["status", "--porcelain"], clone)).toBe("");
