@@ -70,7 +70,7 @@ test("a backup of a running cluster can be restored as a new cluster, and a dama
   expect((await command("inspect", `${file}.piped`)).said).toContain("state: 3 instances");
 
   const data = join(cluster.folder, "m1");
-  const to = ["--data", data, "--id", "m1"];
+  const to = ["--data", `${data}/`, "--id", "m1"];
   const damaged = readFileSync(file);
   damaged[100] = (damaged[100] ?? 0) ^ 1;
   writeFileSync(`${file}.damaged`, damaged);

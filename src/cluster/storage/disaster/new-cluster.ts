@@ -6,8 +6,8 @@
 
 import { randomUUID } from "node:crypto";
 import * as fs from "node:fs/promises";
-import { existsSync, readdirSync } from "node:fs";
-import { dirname } from "node:path";
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import { must } from "../../raft/assert.ts";
 import type { LogBase, Member, Membership } from "../../raft/types.ts";
 import { checksumOf, RecordTotals, type StateRecord } from "../../../state/common/record-format.ts";
@@ -51,11 +51,12 @@ export async function createCluster({
   onWritten,
 }: NewCluster): Promise<CreatedCluster> {
   mustBeEmpty(dir);
+  mustBeRenamable(dir);
   const registry = Machine.load(records);
   const revisionBefore = registry.revision;
   continueAfterRestore(registry, restoration);
   const clusterId = randomUUID();
-  const unfinished = `${dir}.unfinished`;
+  const unfinished = `${resolve(dir)}.unfinished`;
   await fs.rm(unfinished, { recursive: true, force: true });
   const storage = await openMemberStorage({ dir: unfinished, memberId: member.id });
   try {
@@ -84,6 +85,13 @@ function mustBeEmpty(dir: string): void {
   if (!existsSync(dir) || readdirSync(dir).length === 0) return;
   throw new StorageRefusal(
     `${dir} is not empty, and a restore never overwrites data: name a folder that does not exist yet`,
+  );
+}
+
+function mustBeRenamable(dir: string): void {
+  if (!existsSync(dir) || statSync(dir).dev === statSync(dirname(resolve(dir))).dev) return;
+  throw new StorageRefusal(
+    `${dir} is a mount point, so it cannot be replaced in one step. Name a folder inside it, and then move that folder's files up`,
   );
 }
 
