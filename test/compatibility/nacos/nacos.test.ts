@@ -91,7 +91,8 @@ test("clients for Go and Java log in with a token, over TLS", async (context) =>
     "tls.client.authServer": "true",
     "tls.client.trustCertPath": authority,
     "nacos.remote.client.rpc.tls.enable": "true",
-    "nacos.remote.client.rpc.tls.trustCollectionChainPath": authority,
+    "nacos.remote.client.rpc.tls.trustAll": "false",
+    "nacos.remote.client.rpc.tls.trustCollectionChainPath": `file:${authority}`,
   };
   const forJava = Object.entries(options).map(([name, value]) => `-D${name}=${value}`);
   const clientForJava = `env TOKEN=secret JAVA_TOOL_OPTIONS='${forJava.join(" ")}' ${java}`;
