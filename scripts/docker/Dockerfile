@@ -30,8 +30,8 @@ FROM node:24-bookworm-slim AS system
 # Of Node, a member needs only the program: not npm, yarn and the headers.
 RUN find /usr/local/bin -mindepth 1 ! -name node -delete && \
     rm -rf /usr/local/lib/node_modules /usr/local/include /usr/local/share /opt/*
-# A named volume takes over the owner of the folder that it is mounted on, so /data must be there and belong to uid 1000.
-RUN mkdir --mode=0700 /data && chown 1000:1000 /data
+# A named volume takes over the owner of the folder that it is mounted on, so these must be there and belong to uid 1000.
+RUN mkdir --mode=0700 /data /backups && chown 1000:1000 /data /backups
 
 # One layer, so that what was removed takes no space.
 FROM scratch

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -25,9 +25,12 @@ test.each([
   expect(used.filter((name) => !known.has(name))).toEqual([]);
 });
 
-test("kubernetes.yaml sets what the chart sets", () => {
-  const variables = (file: string): unknown => read(file).match(/\bROLLCALL_\w+, value: .*/g);
-  expect(variables("kubernetes.yaml")).toEqual(variables("chart/templates/rollcall.yaml"));
+test("kubernetes.yaml sets what the chart sets, apart from the optional backups", () => {
+  const variables = (file: string): string[] => read(file).match(/\bROLLCALL_\w+, value: .*/g) ?? [];
+  expect(variables("chart/templates/rollcall.yaml")).toEqual([
+    ...variables("kubernetes.yaml"),
+    "ROLLCALL_BACKUP_DIR, value: /backups }",
+  ]);
 });
 
 test("a member takes rollcall.json as it is", () => {
@@ -35,20 +38,17 @@ test("a member takes rollcall.json as it is", () => {
   expect(readConfig({ flags: {}, env: {}, file }).insecure).toBe("no");
 });
 
-test("the commands in the manual make every certificate, key and token that it and compose.yml name", (context) => {
+test("the manual's commands make the files that Kubernetes and compose.yml read, and no others for the containers", (context) => {
   needs(context, "openssl");
   const folder = mkdtempSync(join(tmpdir(), "rollcall-deploy-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const readme = read("../../src/manual/security.md") + read("../../src/manual/deployment.md");
-  const commands = readme.match(/^\.\/scripts\/rollcall certificates .*/gm) ?? [];
-  expect(commands).toHaveLength(2);
-  const root = fileURLToPath(new URL("../..", import.meta.url));
-  for (const command of commands) {
-    const here = command.replace("./", root).replace("scripts/deploy/certificates", "certificates");
-    execFileSync("bash", ["-c", here], { cwd: folder, stdio: "pipe" });
-  }
-  const named =
-    `${readme}${read("compose.yml")}`.match(/\bcertificates\/[\w.]+\.(?:crt|key|json|token)\b/g) ?? [];
+  const manual = read("../../src/manual/deployment.md") + read("../../src/manual/security.md");
+  const commands = manual.match(/^(?:rollcall certificates|install|mv|ln) .*/gm) ?? [];
+  const env = { PATH: `${fileURLToPath(new URL("../../scripts", import.meta.url))}:${process.env["PATH"]}` };
+  execFileSync("bash", ["-e", "-c", commands.join("\n")], { cwd: folder, env, stdio: "pipe" });
+  const named = manual.match(/\bcertificates\/\w+\.(?:crt|key|json|token)\b/g) ?? [];
   expect(named.length).toBeGreaterThan(10);
   expect(named.filter((file) => !existsSync(join(folder, file)))).toEqual([]);
+  const mounted = new Set(read("compose.yml").match(/(?<=\/etc\/rollcall\/)\w+\.(?:crt|key|json)/g));
+  expect(new Set(readdirSync(join(folder, "certificates/members")))).toEqual(mounted);
 });
