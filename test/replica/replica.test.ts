@@ -84,24 +84,6 @@ test("writes that arrive together become one log entry", () => {
   expect(listed(leader)).toHaveLength(50);
 });
 
-test.each([
-  { latencyMs: 4, after: "the commit" },
-  { latencyMs: 100, after: "10 ms, on a slow network" },
-])("the leader collects writes while it waits for a commit, and appends them after $after", (given) => {
-  cluster = start({ latencyMs: given.latencyMs });
-  const leader = cluster.replica(cluster.waitForLeader());
-  cluster.waitForAgreement();
-  const before = leader.status.lastIndex;
-  for (let n = 0; n < 5; n += 1) {
-    leader.writes.submit(register(`a${n}`), { timeoutMs: 1000, idempotencyKey: null, by: null }, () => {});
-    cluster.time.runFor(1);
-  }
-  expect(leader.status.lastIndex - before).toBe(1);
-  cluster.time.runFor(10);
-  expect(leader.status.lastIndex - before).toBe(2);
-  cluster.time.runUntil(() => listed(leader.id).length === 5, 1000, "five instances");
-});
-
 test("a member without a majority refuses a write as not applied, and it never takes effect", () => {
   const leader = cluster.waitForLeader();
   const [alone] = others(leader);

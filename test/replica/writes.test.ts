@@ -126,8 +126,7 @@ test.each([
   for (const command of commands) submit(command);
   writes.send();
   const payload = encodeCommands({ version: commandVersion, envelopes: commands.map(envelopeOf) });
-  writes.takeForwarded({ kind: "propose", term: 2, budgetMs: 1_000, payload }, () => {});
-  writes.send();
+  writes.proposeForwarded({ kind: "propose", term: 2, budgetMs: 1_000, payload }, () => {});
   const proposal = { kinds: commands.map(({ kind }) => kind), priority };
   expect(proposed).toEqual([proposal, proposal]);
 });

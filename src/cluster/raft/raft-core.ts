@@ -377,12 +377,6 @@ export class RaftCore implements Transitions {
     return this.#node.log.hasMoreToApply;
   }
 
-  /** Whether this member leads, and has appended entries since its election that are not committed yet. */
-  get awaitsCommit(): boolean {
-    const { lastIndex, commitIndex } = this.#node.log;
-    return this.#role.role === "leader" && lastIndex > Math.max(commitIndex, this.#role.electionIndex);
-  }
-
   get term(): Term {
     return this.#node.term;
   }

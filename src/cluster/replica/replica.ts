@@ -56,7 +56,6 @@ import { backupBytes, backupFormat } from "./snapshots/backup.ts";
 import { SnapshotInstallation } from "./snapshots/snapshot-installation.ts";
 import { SnapshotOffers } from "./snapshots/snapshot-offers.ts";
 import { SnapshotWriter } from "./snapshots/snapshot-writer.ts";
-import { Collection } from "./writes/collection.ts";
 import { Expiry } from "./writes/expiry.ts";
 import { Proposals } from "./writes/proposals.ts";
 import { Renewals } from "./writes/renewals.ts";
@@ -83,7 +82,6 @@ export class Replica implements RegistryMember, PeerHandler {
   readonly #persistQueue: PersistQueue;
   readonly #proposals: Proposals;
   readonly #applier: Applier;
-  readonly #collection: Collection;
   readonly #expiry: Expiry;
   readonly #snapshotOffers: SnapshotOffers;
   readonly #snapshotInstallation: SnapshotInstallation;
@@ -135,7 +133,6 @@ export class Replica implements RegistryMember, PeerHandler {
       this.#upgrades,
     );
     this.renewals = new Renewals(options, applier, this.writes);
-    this.#collection = new Collection(options, driver);
     this.#expiry = new Expiry(options, driver, applier, proposals);
     this.reads = new Reads(options, driver, applier);
     this.admin = new Admin(options, driver, proposals);
@@ -198,15 +195,12 @@ export class Replica implements RegistryMember, PeerHandler {
     try {
       if (!this.#driver.beginTurn()) return;
       if (this.#driver.storageFailure !== null) this.#diskFailed();
+      this.writes.send();
+      // After the renewals that waited: a renewal that comes first in the log keeps its lease.
+      this.#expiry.tick();
       this.#upgrades.tick();
       this.reads.askGathered();
       this.#driver.stepInputs();
-      // After the inputs, which may bring the commit. Then one message has the commit and the next entries.
-      if (!this.#collection.holdsBack(this.writes.hasWaiting)) {
-        this.writes.send();
-        // After the renewals that waited: a renewal that comes first in the log keeps its lease.
-        this.#expiry.tick();
-      }
       // An effect may cause others: when a page of entries was applied, the next page follows.
       for (let effects = this.core.takeEffects(); effects.length > 0; effects = this.core.takeEffects()) {
         for (const effect of effects) this.#carryOut(effect);
@@ -532,7 +526,7 @@ export class Replica implements RegistryMember, PeerHandler {
   handleRequest(_from: NodeId, request: PeerRequest, respond: (response: PeerResponse) => void): void {
     switch (request.kind) {
       case "propose":
-        return this.writes.takeForwarded(request, respond);
+        return this.#driver.inTurn(() => this.writes.proposeForwarded(request, respond));
       case "changeMembership":
       case "transfer":
       case "clusterStatus":

@@ -70,8 +70,6 @@ export interface ReplicaSettings {
    * Raise it for larger batches, which cost less. Lower it for faster renewals under overload.
    */
   readonly ordinaryInFlightMax: number;
-  /** The longest time that the leader collects writes while it waits for a commit, as on a slow disk or network. */
-  readonly collectMsMax: number;
   /** Batches that may be on their way to the leader at once. */
   readonly forwardsInflightMax: number;
   /** How long a refused write or read waits before it is tried again. */
@@ -151,7 +149,6 @@ export const defaultReplicaSettings: ReplicaSettings = {
   pendingWritesMax: 20_000,
   pendingBytesMax: 64 * 1024 * 1024,
   ordinaryInFlightMax: 192,
-  collectMsMax: 10,
   forwardsInflightMax: 8,
   waitingReadsMax: 10_000,
   retryDelayMs: 20,

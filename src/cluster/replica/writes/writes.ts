@@ -45,14 +45,6 @@ export interface SubmitOptions extends WriteOptions {
   readonly isClientWrite?: boolean;
 }
 
-/** A batch from another member. */
-interface Forwarded {
-  readonly term: Term;
-  readonly payload: Uint8Array;
-  readonly deadlineMs: number;
-  readonly respond: (response: PeerResponse) => void;
-}
-
 export class Writes {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
@@ -64,8 +56,6 @@ export class Writes {
   readonly #queue: WriteQueue;
   /** Writes that were proposed or forwarded, and have no response yet. */
   readonly #sent = new Bag<PendingWrite>();
-  /** From other members, and not proposed yet. */
-  readonly #forwarded: Forwarded[] = [];
   #forwardsInflight = 0;
   /** After a refusal nothing is sent until then, so that retries do not flood the leader. */
   #pausedUntilMs = 0;
@@ -97,11 +87,6 @@ export class Writes {
   /** Writes that were accepted and have no response yet. */
   get openCount(): number {
     return this.#queue.openWrites;
-  }
-
-  /** Whether `send` has something to do. */
-  get hasWaiting(): boolean {
-    return this.#queue.length > 0 || this.#forwarded.length > 0;
   }
 
   /**
@@ -165,9 +150,8 @@ export class Writes {
 
   // ------------------------------------------------------------------ to the leader
 
-  /** Sends as many waiting writes as possible. Only from within a turn. */
+  /** Sends as many waiting writes as possible. Once a turn. */
   send(): void {
-    for (const forwarded of this.#forwarded.splice(0)) this.#proposeForwarded(forwarded);
     const { leader, term } = this.#driver.core;
     const nowMs = this.#options.ports.clock.monotonicMs();
     if (leader === null || nowMs < this.#pausedUntilMs) return;
@@ -213,28 +197,22 @@ export class Writes {
     return { version, envelopes: writes.map((write) => write.envelope) };
   }
 
-  /** A batch that another member has forwarded to this one. `send` proposes it. */
-  takeForwarded(
+  /** Proposes a batch that another member has forwarded to this one. Only from within a turn. */
+  proposeForwarded(
     { term, budgetMs, payload }: Extract<PeerRequest, { kind: "propose" }>,
     respond: (response: PeerResponse) => void,
   ): void {
-    const deadlineMs = this.#options.ports.clock.monotonicMs() + budgetMs;
-    this.#forwarded.push({ term, payload, deadlineMs, respond });
-    this.#driver.wake();
-  }
-
-  #proposeForwarded({ term, payload, deadlineMs, respond }: Forwarded): void {
     const { core, isLeader } = this.#driver;
     const { leader } = core;
     const reject = (reason: "notLeader" | "termChanged" | "expired" | "malformed"): void =>
       respond({ kind: "rejected", reason, leader });
     if (!isLeader) return reject("notLeader");
     if (core.term !== term) return reject("termChanged");
-    if (deadlineMs <= this.#driver.nowMs) return reject("expired");
+    if (budgetMs <= 0) return reject("expired");
     const batch = this.#decode(payload);
     if (batch === null) return reject("malformed");
     const ctx = this.#proposals.open({
-      deadlineMs,
+      deadlineMs: this.#options.ports.clock.monotonicMs() + budgetMs,
       decided: (outcome) => respond(responseTo(outcome, leader)),
     });
     this.#driver.step({ kind: "propose", ctx, payload, ifTerm: term, ...priorityOf(batch) });
@@ -325,8 +303,6 @@ export class Writes {
 
   /** Ends all writes. `why`: as in "this member is stopping". */
   close(why: string): void {
-    for (const { respond } of this.#forwarded.splice(0))
-      respond({ kind: "rejected", reason: "stopped", leader: null });
     for (const write of this.#queue.takeAll()) this.#respondUnapplied(write, closed(why));
     for (const write of this.#sent)
       this.#respondToSent(write, { kind: "error", error: unknownOutcome(write, why) });
