@@ -12,7 +12,7 @@ const quota = 16 * 1024;
 const factor = 6;
 
 /** The windows that count for no token: changes for watches with the histories, the audit trail, and Consul's events. */
-const shared = /^(event|trail)\/|^key\/members\//;
+const shared = /^(event|window|trail|trailblock)\/|^key\/members\//;
 
 async function aCluster(protocols: readonly Protocol[]) {
   const { leader } = await aWorld(protocols, [aToken("shop"), aToken("pay")], { usualToken: "shop" });
