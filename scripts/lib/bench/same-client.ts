@@ -20,7 +20,7 @@ export function sameClient({ protocol = "etcd", etcd = "etcd", ...options }: Opt
   const work = [protocol, `-rounds=${rounds}`, `-seconds=${seconds}`, ...(requests?.split(",") ?? [])];
   return withLoad((load, base) => {
     console.log(`Beside ${peer} ${versionOf(peer, etcd)}`);
-    return succeeds(join(sources, "run"), [load, base, ...work], { ETCD: etcd });
+    return succeeds(join(sources, "run"), [load, base, ...work], { ETCD: etcd, PACKAGE_BIN: build() });
   });
 }
 
@@ -29,8 +29,7 @@ export function footprint({ etcd = "etcd", ...options }: Options): Promise<boole
   const { rounds = "5", seconds = "10", count = "10000", requests } = options;
   const systems = requests?.split(",") ?? ["rollcall", "etcd", "zookeeper", "consul"];
   const titles = systems.map((system) => `${system} ${versionOf(system, etcd)}`);
-  if (systems.includes("rollcall")) execFileSync("npm", ["run", "build"], { cwd: project, stdio: "pipe" });
-  const environment = { ETCD: etcd, PACKAGE_BIN: join(project, manifest.bin.rollcall) };
+  const environment = { ETCD: etcd, PACKAGE_BIN: build() };
   const work = [`-kills=${rounds}`, `-rest=${seconds}s`, `-instances=${count}`, `-member=${sources}/member`];
   return withLoad((load, base, folder) =>
     systems.every((system, i) => {
@@ -42,6 +41,12 @@ export function footprint({ etcd = "etcd", ...options }: Options): Promise<boole
       );
     }),
   );
+}
+
+/** Returns the command of the built package. */
+function build(): string {
+  execFileSync("npm", ["run", "build"], { cwd: project, stdio: "pipe" });
+  return join(project, manifest.bin.rollcall);
 }
 
 /** `run` gets the compiled load, a port after which 18 are free, and a temporary folder. */
