@@ -9,7 +9,7 @@ test("src/manual/commands.md is what the commands say in their help", async () =
   const commands = program.commands.filter((command) => command.name() !== "complete");
   const page = [
     "# Commands",
-    "`rollcall help COMMAND` prints the same texts. [Command line](command-line.md) says which command to use when.",
+    "`rollcall help COMMAND` prints the same texts. [Command line](command-line.md) explains the grammar and the conventions.",
     helpOf(program),
     ...commands.flatMap((command) => sectionsOf(command, "##")),
   ];
