@@ -11,7 +11,7 @@ import { isInForce } from "../../state/common/versions.ts";
 import type { NodeWrite, TransactionResult } from "../../state/keyspace/commands.ts";
 import type { OperationResult } from "../../state/keyspace/model.ts";
 import { parentOf, resumedName } from "../../state/keyspace/node-names.ts";
-import { isUndecided, stepsToCreate, transactionOf, type Step } from "../../state/keyspace/node-writes.ts";
+import { endsCommand, stepsToCreate, transactionOf, type Step } from "../../state/keyspace/node-writes.ts";
 import { writerOf, type Client } from "./client.ts";
 import { toZooKeeperError } from "./errors.ts";
 import { operations } from "./operations.ts";
@@ -40,11 +40,6 @@ export class Pipeline {
   readonly #waiting: Waiting[] = [];
   #bytes = 0;
   #isRunning = false;
-  /**
-   * The most requests in one command. The writes after a refused one go to the log again, so this falls after a
-   * refusal, and doubles with each command that is carried out. Without space, a delete then still works beside creates.
-   */
-  #groupMax = Infinity;
   /** A write may be lost, so no later one may be committed. */
   #broken: { readonly error: unknown } | null = null;
 
@@ -65,54 +60,63 @@ export class Pipeline {
   }
 
   async #run(): Promise<void> {
+    let groupMax = Infinity;
     while (this.#waiting.length > 0) {
+      const { caller } = this.#waiting[0]!.request.by;
       try {
-        await this.#waiting[0]!.request.by.caller.update("ZooKeeper ACLs", () => this.#commit());
+        groupMax = await caller.update("ZooKeeper ACLs", this.#commit.bind(this, groupMax));
       } catch (error) {
-        if (toZooKeeperError(error) === null) this.#broken = { error };
-        do this.#shift().reject(error);
-        while (this.#broken !== null && this.#waiting.length > 0);
+        groupMax = 1;
+        if (toZooKeeperError(error) === null) this.#break(error);
+        else this.#shift().reject(error);
       }
     }
     this.#isRunning = false;
-    this.#groupMax = Infinity;
   }
 
-  /** Ends the first request or more. Throws the error of the first one. A later one with an error waits until it is first. */
-  async #commit(): Promise<void> {
-    const group = this.#readGroup();
+  /**
+   * Settles up to `groupMax` requests, and throws the error of the first one. A later one with an error waits until it
+   * is first.
+   *
+   * Resolves with the next `groupMax`. The writes after a refused one go to the log again, so it falls after a refusal,
+   * and doubles with each full command that is carried out. Without space, a delete then still works beside creates.
+   */
+  async #commit(groupMax: number): Promise<number> {
+    const group = this.#readGroup(groupMax);
     const { by } = this.#waiting[group.length - 1]!.request;
-    const groupMaxAfterSuccess = group.length === this.#groupMax ? 2 * group.length : this.#groupMax;
-    this.#groupMax = 1;
     let results: readonly TransactionResult[];
     try {
       results = await submit(by, group);
     } catch (error) {
       if (group.length === 1 || toZooKeeperError(error) === null) throw error;
-      return;
+      return 1;
     }
     for (const [i, result] of results.entries()) {
-      if (!result.ok || isUndecided(result)) {
+      if (!result.ok || endsCommand(result)) {
         if (i === 0) throw result.ok ? conflictOf(by) : errorOfFailure(result);
-        this.#groupMax = i + 1;
-        return;
+        return i + 1;
       }
       const { resolve, reject } = this.#shift();
       const [writes, session] = [group[i]!, by.session.name];
       if (result.failedCheck === null) resolve(withResults(writes, result.results, session));
       else reject(failureAt(writes, result.failedCheck, session));
     }
-    this.#groupMax = groupMaxAfterSuccess;
+    return group.length === groupMax ? 2 * groupMax : groupMax;
+  }
+
+  #break(error: unknown): void {
+    this.#broken = { error };
+    while (this.#waiting.length > 0) this.#shift().reject(error);
   }
 
   /** The writes of the first requests that can be committed together. */
-  #readGroup(): readonly (readonly Write[])[] {
+  #readGroup(groupMax: number): readonly (readonly Write[])[] {
     const { request: first } = this.#waiting[0]!;
     const group = [first.read()];
     if (!isInForce("nodeWrites", first.by.registry)) return group;
     const shown = new Map<string, number>();
     const deleted = new Set<string>();
-    for (const { request } of this.#waiting.slice(1, this.#groupMax)) {
+    for (const { request } of this.#waiting.slice(1, groupMax)) {
       for (const write of group.at(-1)!) {
         if (write.operation === operations.delete) deleted.add(write.path);
         if (showsStat.has(write.operation) && !isSequential(write)) shown.set(write.path, write.operation);

@@ -43,8 +43,8 @@ function partsOfCreate(
   };
 }
 
-/** Whether the write ends its command: see `NodeWrites`. */
-export function isUndecided(result: TransactionResult): boolean {
+/** Whether the later writes of its command are left out: see `NodeWrites`. */
+export function endsCommand(result: TransactionResult): boolean {
   return !result.ok || (!result.succeeded && result.failedCheck === null);
 }
 

@@ -15,7 +15,7 @@ import type { KeyspaceContext } from "../keyspace/keyspace.ts";
 import { deleteKeyOf } from "../keyspace/key-changes.ts";
 import { applyGrantLease, applyRenewLease, applyRevokeLease } from "../keyspace/leases.ts";
 import type { NodeWrites, TransactionResult } from "../keyspace/commands.ts";
-import { isUndecided, transactionOf, withFirstPutOnly } from "../keyspace/node-writes.ts";
+import { endsCommand, transactionOf, withFirstPutOnly } from "../keyspace/node-writes.ts";
 import { applyTransaction } from "../keyspace/transaction.ts";
 import { registryLimits } from "../registry/limits.ts";
 import { commandFingerprint, KeptResult } from "./idempotency.ts";
@@ -132,7 +132,7 @@ function applyNodeWrites(context: EntryContext, command: NodeWrites): CommandRes
   for (const write of command.writes) {
     const result = withAudit(context, () => applyTransaction(context, transactionOf(command, write)));
     results.push(write.kind === "create" ? withFirstPutOnly(result) : result);
-    if (isUndecided(result)) break;
+    if (endsCommand(result)) break;
   }
   return { ok: true, kind: "nodeWrites", results };
 }
