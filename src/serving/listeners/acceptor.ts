@@ -15,6 +15,7 @@ import { endpointsOf, type Connections } from "../../base/net/connections.ts";
 import { beginsWithTls, firstBytes, hasGivenUp } from "../../base/net/first-bytes.ts";
 import { remoteIp } from "../../base/net/ip-address.ts";
 import { endWith } from "../../base/net/slow-reader.ts";
+import { Handshakes } from "../overload/handshakes.ts";
 import { listenAtOnePort } from "./http/connections/listeners.ts";
 
 /** What a port speaks. Its sockets are plain or have finished their TLS handshake, and allow half-open connections. */
@@ -48,6 +49,7 @@ export class Acceptor {
   /** It does not listen. It only makes the handshakes. */
   readonly #tls: TlsServer | null;
   readonly #listeners: Server[] = [];
+  readonly #handshakes = new Handshakes();
   readonly #sockets = new Set<Socket>();
   /** The connections that the protocol does not have yet, by `endpointsOf`. */
   readonly #opening = new Map<string, Socket>();
@@ -116,9 +118,12 @@ export class Acceptor {
     if (begin === null || socket.destroyed) return;
     const isTls = this.#tls !== null && beginsWithTls(begin);
     const isHttp2 = begin.toString("latin1", 0, preface.length) === preface;
-    // When thousands connect at once, many give up while they wait in the kernel, and try again. If each of these cost a
-    // handshake, the member would never reach a client that still waits. Only HTTP/1.1 clients may close their side early.
-    if ((isTls || isHttp2) && (await hasGivenUp(socket))) return;
+    if (isTls || isHttp2) {
+      await this.#handshakes.enter();
+      // Many give up while they wait, and try again. If each of these cost a handshake, the member would never reach a
+      // client that still waits. Only HTTP/1.1 clients may close their side early.
+      if (await hasGivenUp(socket)) return;
+    }
     if (isTls) return void this.#tls.emit("connection", socket);
     if (mode === "tls") {
       const refusal = this.#protocol.refusalOfPlain?.(begin) ?? null;
