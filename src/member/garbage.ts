@@ -15,8 +15,12 @@ export const garbageTickMs = 1_000;
 /** A start that leaves a larger heap is followed by a collection, even if the member is busy. */
 const largeHeapBytes = 64 * 1024 * 1024;
 
-/** A member is calm when its event loop was busy for less than this in each of the last ticks. */
-const calm = { busyMs: 100, ticks: 2 };
+/**
+ * A member is calm when its event loop was busy for less than this in each of the last ticks. The collection also discards
+ * optimized code, so that the next burst of writes is a quarter slower. So it waits for longer than the 5 s between the
+ * heartbeats of many clients.
+ */
+export const calm = { busyMs: 100, ticks: 7 };
 
 /** Another collection is worth its pause when the process has grown by this share since the last one. */
 const growthShare = 0.2;
