@@ -1,5 +1,5 @@
 /**
- * Makes everything that a cluster with TLS and tokens needs, for trials. The certificates come from openssl.
+ * Makes everything that a cluster with TLS and tokens needs. The certificates come from openssl.
  */
 
 import { execFileSync } from "node:child_process";
@@ -17,7 +17,8 @@ export interface CertifiedMember {
   readonly hosts: readonly string[];
 }
 
-const days = "365";
+/** A new CA must reach every client, so it lasts much longer than the certificates. */
+const days = { ca: "3650", certificate: "365" };
 
 const requestConfig = `
 [req]
@@ -46,7 +47,7 @@ export function makeCertificates(folder: string, members: readonly CertifiedMemb
 
   if (!existsSync(file("ca.key"))) {
     newKey("ca");
-    request("ca", "-x509", "-days", days, "-out", file("ca.crt"));
+    request("ca", "-x509", "-days", days.ca, "-out", file("ca.crt"));
   }
   const certify = (name: string, extensions: readonly string[]): void => {
     newKey(name);
@@ -54,7 +55,7 @@ export function makeCertificates(folder: string, members: readonly CertifiedMemb
     writeFileSync(file("extensions"), ["basicConstraints = CA:FALSE", ...extensions].join("\n"));
     const serial = `0x${randomBytes(16).toString("hex")}`;
     const ca = ["-CA", file("ca.crt"), "-CAkey", file("ca.key"), "-set_serial", serial];
-    const output = ["-days", days, "-extfile", file("extensions"), "-out", file(`${name}.crt`)];
+    const output = ["-days", days.certificate, "-extfile", file("extensions"), "-out", file(`${name}.crt`)];
     openssl("x509", "-req", "-sha256", "-in", file("request"), ...ca, ...output);
   };
   for (const { id, hosts } of members) {
