@@ -10,6 +10,7 @@
  * - `example`: each line in the background. The next block begins like the output of the last line.
  * - `gateways`: not here, but in gateways-page.test.ts.
  * - `checkout`: not here. start.test.ts runs ./scripts/start.
+ * - `trial`: not here. scripts/docker/try runs the same block of the page on deployment.
  * - `install`: not here. installed.test.ts installs the package.
  * - `develop`: not run, because it would run this test. Everything that it names must exist.
  */
@@ -77,7 +78,12 @@ function shape(output: string): string[] {
 
 test("every block of commands says how it is run", () => {
   const kinds = new Set(blocks().map(({ kind }) => kind));
-  expect(kinds).toEqual(new Set(["checkout", "install", "start", "try", "gateways", "example", "develop"]));
+  expect(kinds).toEqual(new Set(["checkout", "trial", "install", "start", "try", "gateways", "example", "develop"]));
+});
+
+test("the README starts the containers with the command that is tried on the page on deployment", () => {
+  const deployment = readFileSync(join(root, "src/manual/deployment.md"), "utf8");
+  expect(deployment).toContain(`\`\`\`sh trial\n${ofKind("trial")[0]!.commands.join("\n")}\n\`\`\``);
 });
 
 test("what the README has people try does what it shows", async (context) => {
@@ -150,6 +156,6 @@ test("the program in the README and the manual is the one that the client's READ
   const program = (text: string): string => /^```ts\n(.*?)^```$/ms.exec(text)?.[1] ?? "";
   expect(program(readme)).not.toBe("");
   const tried = program(readFileSync(join(root, "src/client/README.md"), "utf8"));
-  expect(program(readme)).toBe(tried.replace("@rollcall/client", "rollcall"));
+  expect(program(readme)).toBe(tried);
   expect(program(readFileSync(join(root, "src/manual/node-client.md"), "utf8"))).toBe(tried);
 });
