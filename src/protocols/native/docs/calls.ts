@@ -113,7 +113,7 @@ function bodyFields({ requestBody }: Operation, schemas: Schemas): readonly Row[
 }
 
 function accessInWords({ right, priority }: Policy): string {
-  const needed = right === "any" ? "a valid token" : `the right to ${right}`;
+  const needed = right === "any" ? "a valid token" : `the right \`${right}\``;
   const token = right === "open" ? "Needs no token." : `If tokens are configured, needs ${needed}.`;
   return `${token} Priority under overload: ${priority}.`;
 }
