@@ -11,6 +11,7 @@ import {
 } from "../cluster/storage/disaster/new-cluster.ts";
 import { memberUrl } from "./arguments.ts";
 import { Progress } from "./progress.ts";
+import { counted } from "../base/lib/in-words.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 
 export interface NewMember {
@@ -52,7 +53,7 @@ export async function makeCluster(
 export function clusterInWords(founded: CreatedCluster, member: NewMember): string {
   const { data, id, clientUrl } = member;
   const { clusterId, instances, revision, revisionBefore } = founded;
-  return `The new cluster ${clusterId} has ${instances} instances. Its revision is ${revision}; it was ${revisionBefore}.
+  return `The new cluster ${clusterId} has ${counted(instances, "instance")}. Its revision is ${revision}; it was ${revisionBefore}.
 Start its first member:
   ${rollcall} serve --id ${id} --data ${data}${listenFlags(member)}
 Then start others with empty data folders and --join ${clientUrl}

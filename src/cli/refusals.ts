@@ -51,7 +51,12 @@ export function refusalInWords({ errors, detail }: RegistryError): string {
 export function detailInFlags(detail: string): string {
   if (detail.includes("Authorization: Bearer"))
     return "This needs a token. Give it with --token, or in ROLLCALL_TOKEN.";
-  return detail.replaceAll(/GET \/v1\/cluster(?![\w/])/g, `${rollcall} members`);
+  // The state machine stores its refusals for repeated writes, so members of all releases must word them alike.
+  const worded = detail.replace(
+    "has 1 instances; it can be removed when they are",
+    "has 1 instance; it can be removed when that is",
+  );
+  return worded.replaceAll(/GET \/v1\/cluster(?![\w/])/g, `${rollcall} members`);
 }
 
 /** For a command that goes on trying. */

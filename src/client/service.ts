@@ -4,6 +4,7 @@
  */
 
 import { EventEmitter } from "node:events";
+import { counted } from "../base/lib/in-words.ts";
 import type { TrafficSplit } from "../base/lib/traffic-split.ts";
 import type { Attempt } from "./attempt.ts";
 import { Balancer } from "./balancer.ts";
@@ -181,7 +182,7 @@ export class Service extends EventEmitter<ServiceEvents> {
     const why =
       this.#updater.source === "none"
         ? `no list after ${timeoutMs} ms; the registry does not answer${cause instanceof Error ? `: ${cause.message}` : ""}`
-        : `${this.#instances.length} instances after ${timeoutMs} ms, waiting for ${min}`;
+        : `${counted(this.#instances.length, "instance")} after ${timeoutMs} ms, waiting for ${min}`;
     throw new RegistryError("timeout", `${this.name}: ${why}`, { retryable: true, cause });
   }
 
@@ -273,8 +274,7 @@ export class Service extends EventEmitter<ServiceEvents> {
   }
 
   #nobody(): RegistryError {
-    const listed = this.#instances.length;
-    const why = listed === 0 ? "no instance is listed" : `all ${listed} instances have weight 0`;
+    const why = this.#instances.length === 0 ? "no instance is listed" : "every listed instance has weight 0";
     return new RegistryError("no_instances", `${this.name}: ${why}`, { retryable: true });
   }
 

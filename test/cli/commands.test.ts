@@ -591,7 +591,7 @@ test("services that were stopped are hidden, and those whose last instance expir
   expect(await listed("--all")).toBe("web ");
   const refused = await rollcall("forget", "web", "-s", url);
   expect(refused).toMatchObject({ status: 1, printed: "0 of 1 service forgotten.\n" });
-  expect(refused.noted).toContain("the service web has 1 instance");
+  expect(refused.noted).toContain("the service web has 1 instance; it can be removed when that is gone");
   expect((await rollcall("forget", "-s", url)).status).toBe(2);
 });
 

@@ -237,5 +237,5 @@ test("pick is synchronous, says where to go, and says why there is nobody", asyn
   expect(echo.ejected.map(({ id }) => id)).toEqual(["e1"]);
   fake.put("echo", "e1", { weight: 0 });
   await expect.poll(() => echo.instances[0]?.weight).toBe(0);
-  expect(() => echo.pick()).toThrow("echo: all 1 instances have weight 0");
+  expect(() => echo.pick()).toThrow("echo: every listed instance has weight 0");
 });

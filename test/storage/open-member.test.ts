@@ -386,7 +386,7 @@ test("inspect describes a folder and changes nothing in it", async () => {
   expect(contentsOf(dir)).toEqual(before);
   expect(lines[0]).toMatch(/^member n1 of cluster c1, incarnation [0-9a-f]{16}, folder format 4$/);
   expect(lines).toContain("hard state: term 4, voted for n3");
-  expect(lines.join("\n")).toMatch(/^state snapshot: state.1 at 2@4, 1 records, \d+ bytes$/m);
+  expect(lines.join("\n")).toMatch(/^state snapshot: state.1 at 2@4, 1 record, \d+ bytes$/m);
   expect(lines).toContain("the next start begins with the snapshot at 2@4 and 4 entries after 0@0");
   expect(lines).toContain("damage: none found");
   // The records and entries of this test are not those of a registry.

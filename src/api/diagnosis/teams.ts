@@ -1,7 +1,7 @@
 /** What will stop one team: a quota that fills up, or a token that expires. */
 
 import type { QuotaJson } from "../types.ts";
-import { bytesInWords, timeInWords } from "../../base/lib/in-words.ts";
+import { bytesInWords, counted, timeInWords } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { levelOf } from "./capacity.ts";
 import { expiresSoon } from "./member.ts";
@@ -30,7 +30,7 @@ export function problemsOfQuota(quota: QuotaJson): readonly Verdict[] {
   const isOfBytes = shareOf(quota, "bytes") > shareOf(quota, "instances");
   const amount = isOfBytes
     ? `${bytesInWords(used.bytes)} of the ${bytesInWords(bytes ?? 0)}`
-    : `${used.instances} of the ${instances} instances`;
+    : `${used.instances} of the ${counted(instances ?? 0, "instance")}`;
   const problem = `The ${scope} ${name} uses ${amount} of its quota${level === "full" ? ", so it cannot grow" : ""}.`;
   const advice = `Remove what is no longer needed, or raise the quota: ${rollcall} quotas set ${scope} ${name} ${isOfBytes ? "--bytes SIZE" : "--instances NUMBER"}`;
   return [verdict(level === "full" ? "quota_full" : "quota_low", { problem, advice })];

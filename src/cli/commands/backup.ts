@@ -51,5 +51,5 @@ async function toStandardOutput(api: Api): Promise<Backup> {
 }
 
 function inWords(name: string, { header: { member, clusterId, index }, size }: Backup): string {
-  return `${name} holds ${size.instances} instances and ${counted(size.keys, "key")} at revision ${size.revision} of cluster ${clusterId}, as ${member} had them after log entry ${index}.`;
+  return `${name} holds ${counted(size.instances, "instance")} and ${counted(size.keys, "key")} at revision ${size.revision} of cluster ${clusterId}, as ${member} had them after log entry ${index}.`;
 }

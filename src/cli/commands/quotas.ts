@@ -1,6 +1,6 @@
 import { Argument, type Command } from "commander";
 import type { QuotaJson } from "../../api/types.ts";
-import { bytesInWords } from "../../base/lib/in-words.ts";
+import { bytesInWords, counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { size, wholeNumber } from "../arguments.ts";
 import { contextOf } from "../context.ts";
@@ -55,11 +55,11 @@ export function define(quotas: Command): void {
         given[unit] === "none" ? null : (given[unit] ?? before?.[unit] ?? null);
       const limits = { instances: limit("instances"), bytes: limit("bytes") };
       const quota = await api.write<QuotaJson>("PUT", pathOf(scope, name), limits);
-      printDone(
-        `The ${scope} ${name} has ${instancesInWords(quota)} instances, and uses ${sizeInWords(quota)}.`,
-        quota,
-        [name],
-      );
+      const instances =
+        quota.instances === null
+          ? counted(quota.used.instances, "instance")
+          : `${quota.used.instances} of ${counted(quota.instances, "instance")}`;
+      printDone(`The ${scope} ${name} has ${instances}, and uses ${sizeInWords(quota)}.`, quota, [name]);
     });
 
   const remove = ofOne("remove", "removes a quota").action(async (scope: string, name: string) => {

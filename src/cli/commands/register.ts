@@ -1,6 +1,6 @@
 import { permanentMark } from "../../base/lib/reserved.ts";
 import type { Json } from "../../api/types.ts";
-import { timeInWords } from "../../base/lib/in-words.ts";
+import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { Option, type Command } from "commander";
 import { instancePath, namedNamespace } from "../../client/paths.ts";
 import { writeInstance } from "../../base/lib/written-names.ts";
@@ -105,8 +105,8 @@ async function registerFile(context: Context, file: string): Promise<void> {
     "detail" in result ? [`${nameIn(instances[index])}: ${result.detail}`] : [],
   );
   const names = instances.filter((_, index) => (results[index]?.status ?? 0) < 300).map(nameIn);
-  const count = `${results.length - refusals.length} of ${instances.length}`;
-  context.printDone(`${count} instances registered.`, { results }, names);
+  const count = `${results.length - refusals.length} of ${counted(instances.length, "instance")}`;
+  context.printDone(`${count} registered.`, { results }, names);
   if (refusals.length > 0) throw new CommandFailure(exitCodes.failed, refusals.join("\n"));
 }
 

@@ -6,6 +6,7 @@
 
 import * as fs from "node:fs";
 import { join } from "node:path";
+import { counted } from "../../../base/lib/in-words.ts";
 import { decodeEntry } from "../../../state/machine/command-codec.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { Command } from "../../../state/machine/commands.ts";
@@ -57,7 +58,7 @@ export async function inspectBackup(path: string): Promise<string[]> {
   const { member, clusterId, version } = header;
   return [
     `backup of cluster ${clusterId}, by member ${member}, written by version ${version}`,
-    `state: ${size.instances} instances and ${size.keys} keys at revision ${size.revision}, at ${nameOf(base.last)}, ${records.length} records`,
+    `state: ${counted(size.instances, "instance")} and ${counted(size.keys, "key")} at revision ${size.revision}, at ${nameOf(base.last)}, ${counted(records.length, "record")}`,
     "damage: none found",
   ];
 }
@@ -88,10 +89,10 @@ function logLines(scan: WalScan): string[] {
   const bytes = scan.segments.reduce((sum, segment) => sum + segment.fileBytes, 0);
   return [
     `hard state: ${voteInWords(hardState)}`,
-    `log: after ${nameOf(base.last)} up to ${nameOf(end)}, ${scan.segments.length} segments, ${bytes} bytes`,
+    `log: after ${nameOf(base.last)} up to ${nameOf(end)}, ${counted(scan.segments.length, "segment")}, ${bytes} bytes`,
     ...scan.segments.map(
       ({ number, fileBytes, groups, indexBefore }) =>
-        `  ${segmentPath(number)}: ${fileBytes} bytes, ${groups} groups, begins after index ${indexBefore}`,
+        `  ${segmentPath(number)}: ${fileBytes} bytes, ${counted(groups, "group")}, begins after index ${indexBefore}`,
     ),
     ...(scan.tail === null
       ? []
@@ -111,7 +112,7 @@ function snapshotLines(dir: string, { snapshot }: SnapshotSearch): string[] {
     kinds.set(kind, (kinds.get(kind) ?? 0) + 1);
   }
   return [
-    `state snapshot: state.${number} at ${nameOf(summary.base.last)}, ${summary.totals.count} records, ${sizeOf(join(dir, `state.${number}`))} bytes${received}`,
+    `state snapshot: state.${number} at ${nameOf(summary.base.last)}, ${counted(summary.totals.count, "record")}, ${sizeOf(join(dir, `state.${number}`))} bytes${received}`,
     ...[...kinds].map(([kind, count]) => `  ${kind}: ${count}`),
   ];
 }
@@ -141,7 +142,7 @@ function damageLines(folder: FolderContents): string[] {
     startInWords(recovery, search),
     typeof state === "string"
       ? `after the whole log: ${state}`
-      : `after the whole log: ${state.instances} instances at revision ${state.revision}`,
+      : `after the whole log: ${counted(state.instances, "instance")} at revision ${state.revision}`,
   ];
 }
 
@@ -151,7 +152,7 @@ function startInWords(
 ): string {
   const at = usesSnapshot ? snapshot?.summary.base.last : undefined;
   const state = at === undefined ? "no state" : `the snapshot at ${nameOf(at)}`;
-  const what = `${state} and ${entries.length} entries after ${nameOf(base.last)}`;
+  const what = `${state} and ${entries.length} ${entries.length === 1 ? "entry" : "entries"} after ${nameOf(base.last)}`;
   if (recovering === null) return `the next start begins with ${what}`;
   return `the next start begins with ${what}; the member does not vote until it has recovered`;
 }
@@ -197,7 +198,7 @@ function commandsInWords(payload: Uint8Array): string {
 function commandInWords(command: Command): string {
   if ("id" in command && "service" in command)
     return `${command.kind} ${command.namespace}/${command.service}/${command.id}`;
-  if (command.kind === "renew") return `renew ${command.incarnations.length} leases`;
+  if (command.kind === "renew") return `renew ${counted(command.incarnations.length, "lease")}`;
   if (command.kind === "batch") return `batch of ${command.operations.length}`;
   return command.kind;
 }
