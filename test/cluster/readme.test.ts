@@ -78,7 +78,9 @@ function shape(output: string): string[] {
 
 test("every block of commands says how it is run", () => {
   const kinds = new Set(blocks().map(({ kind }) => kind));
-  expect(kinds).toEqual(new Set(["checkout", "trial", "install", "start", "try", "gateways", "example", "develop"]));
+  expect(kinds).toEqual(
+    new Set(["checkout", "trial", "install", "start", "try", "gateways", "example", "develop"]),
+  );
 });
 
 test("the README starts the containers with the command that is tried on the page on deployment", () => {
