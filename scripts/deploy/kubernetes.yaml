@@ -60,7 +60,7 @@ spec:
               labelSelector: { matchLabels: { app: rollcall } }
       containers:
         - name: rollcall
-          image: rollcall:0.1.0
+          image: rollcall:1.0.0
           ports: [{ name: clients, containerPort: 7401 }, { name: members, containerPort: 7501 }]
           env:
             - name: ROLLCALL_ID

@@ -94,7 +94,7 @@ const member = {
   lastContactMs: 0,
   matchIndex: 810,
   appliedIndex: 810,
-  version: "0.1.0",
+  version: "1.0.0",
   diskWriteMs: 0.9,
   eventLoopLagMs: 0,
   peerTls: { mode: "plain" as const, reached: [] },
