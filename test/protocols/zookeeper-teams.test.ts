@@ -134,6 +134,20 @@ test("a member that lags checks a write against the newest ACL", async () => {
   await lateA.set("/shared/2", "");
 });
 
+test("a member that lags takes a write that only the newest ACL permits", async () => {
+  const { a, connect, follower } = await twoTeams();
+  const lateB = await (await connect(undefined, "follower")).authenticate("any:b");
+  await a.create("/shared");
+  await a.createWith("/shared/1", "auth", "");
+  await expect(lateB.set("/shared/1", "")).rejects.toThrow("noAuth");
+  follower.member.isLagging = true;
+  await a.ask("setAcl", (request) =>
+    request.text("/shared/1").int(1).int(31).text("world").text("anyone").int(-1),
+  );
+  await lateB.set("/shared/1", "from b");
+  expect(await a.data("/shared/1")).toBe("from b");
+});
+
 test("a session continues only with its own token, also after a rotation", async () => {
   const { a, as, connect } = await twoTeams();
   await expect(as("any:b", a)).rejects.toThrow("authFailed");

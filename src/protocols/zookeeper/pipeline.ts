@@ -6,6 +6,7 @@
 
 import { RollcallError } from "../../base/lib/errors.ts";
 import { writerLimitsOf } from "../../serving/lease-owners.ts";
+import { timeouts } from "../../serving/limits.ts";
 import { Conflict, errorOfFailure } from "../../serving/update.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import type { NodeWrite, TransactionResult } from "../../state/keyspace/commands.ts";
@@ -13,7 +14,7 @@ import type { OperationResult } from "../../state/keyspace/model.ts";
 import { parentOf, resumedName } from "../../state/keyspace/node-names.ts";
 import { endsCommand, stepsToCreate, transactionOf, type Step } from "../../state/keyspace/node-writes.ts";
 import { writerOf, type Client } from "./client.ts";
-import { toZooKeeperError } from "./errors.ts";
+import { toZooKeeperError, ZooKeeperError } from "./errors.ts";
 import { operations } from "./operations.ts";
 import { WriteFailed, type Write } from "./writes.ts";
 
@@ -82,7 +83,7 @@ export class Pipeline {
    * and doubles with each full command that is carried out. Without space, a delete then still works beside creates.
    */
   async #commit(groupMax: number): Promise<number> {
-    const group = this.#readGroup(groupMax);
+    const group = await this.#readPermittedGroup(groupMax);
     const { by } = this.#waiting[group.length - 1]!.request;
     let results: readonly TransactionResult[];
     try {
@@ -107,6 +108,18 @@ export class Pipeline {
   #break(error: unknown): void {
     this.#broken = { error };
     while (this.#waiting.length > 0) this.#shift().reject(error);
+  }
+
+  /** This member may lack the ACL that permits the first write. So it catches up before it refuses the write. */
+  async #readPermittedGroup(groupMax: number): Promise<readonly (readonly Write[])[]> {
+    try {
+      return this.#readGroup(groupMax);
+    } catch (error) {
+      if (!(error instanceof ZooKeeperError && error.name === "noAuth")) throw error;
+    }
+    const { caller } = this.#waiting[0]!.request.by;
+    await caller.read({ consistency: "linearizable", waitMs: timeouts.writeMsDefault });
+    return this.#readGroup(groupMax);
   }
 
   /** The writes of the first requests that can be committed together. */
