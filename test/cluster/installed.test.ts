@@ -147,6 +147,8 @@ test("the built program serves an instance in every protocol", async () => {
     ["api", "/text/web", "10.1.2.3"],
     // An empty ZIP.
     ["api", "/v1/configurations/export", "PK\u0005\u0006"],
+    // A check that the bundler could take for dead code.
+    ["api", "/v1/services/%ff/instances", "is not percent-encoded UTF-8"],
     ["api", "/metrics", "process_cpu_seconds_total"],
     ["api", "/openapi.json", "/v1/services/{service}/instances"],
     ["consul", '/v1/health/service/web?filter=Service.Service matches "^we[a-z]"', "10.1.2.3"],

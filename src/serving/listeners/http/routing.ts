@@ -64,9 +64,15 @@ export function checkPath(target: string): void {
   // Proxies get absolute URLs, and `OPTIONS *` is about no path at all.
   if (!path.startsWith("/"))
     throw invalidArgument([{ pointer: "path", detail: "must begin with /, without a host before it" }]);
-  try {
-    decodeURIComponent(path);
-  } catch {
+  if (decodedOrNull(path) === null)
     throw invalidArgument([{ pointer: "path", detail: "is not percent-encoded UTF-8" }]);
+}
+
+/** The bundler removes a call of `decodeURIComponent` whose result is unused, although the call can throw. */
+function decodedOrNull(path: string): string | null {
+  try {
+    return decodeURIComponent(path);
+  } catch {
+    return null;
   }
 }
