@@ -27,7 +27,7 @@ const nouns: Readonly<Record<string, Noun>> = {
   namespaces: { list: "namespaces" },
   keys: { list: "keys list", get: "keys get", delete: "keys delete", nameWords: 2 },
   configurations: { list: "configurations list", get: "configurations get", delete: "configurations delete" },
-  members: { list: "members list", delete: "members remove" },
+  members: { list: "members list", get: "members list", delete: "members remove" },
   clients: { list: "clients" },
   tokens: { list: "tokens list", delete: "tokens remove" },
   quotas: { list: "quotas list", delete: "quotas remove" },
@@ -81,6 +81,9 @@ export function preferredWords(words: readonly string[]): readonly string[] {
   if (second === undefined) return commandFor(plural, "list", []);
   const noun = nouns[plural]!;
   const verb = verbs.get(second);
+  // `services` has no commands of its own, so any other word is a name. Completion passes an empty word.
+  if (plural === "services" && verb === undefined && second !== "")
+    return commandFor(plural, "get", [second, ...names]);
   const isName = noun.takesService === true && names.length === 0;
   if (verb === undefined || isName || noun[verb] === `${plural} ${second}`) return [plural, second, ...names];
   return commandFor(plural, verb, names);
@@ -98,6 +101,11 @@ function commandFor(plural: string, verb: Verb, names: readonly string[]): reado
   // After a verb, `list` can only be a service. Escaped, it is not taken for the verb.
   if (command === "instances" && names.join() === "list") return [command, "%6Cist"];
   return [...command.split(" "), ...names];
+}
+
+/** The command that shows one, for the error after `NOUN NAME`. There, a name cannot be told from a misspelt verb. */
+export function commandThatShows(plural: string): string | undefined {
+  return nouns[plural]?.get;
 }
 
 function pluralOf(word: string): string | undefined {

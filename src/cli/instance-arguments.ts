@@ -2,6 +2,13 @@
 
 import type { Command } from "commander";
 import { readName } from "../base/lib/written-names.ts";
+import { CommandFailure, exitCodes } from "./exit-codes.ts";
+
+/** Throws a CommandFailure for an empty word, which usually is a shell variable that is not set. */
+export function serviceName(word: string): string {
+  if (word === "") throw new CommandFailure(exitCodes.usage, "The name of the service is empty.");
+  return readName(word);
+}
 
 /** For commands that need an instance. */
 export function addInstanceArguments(command: Command): Command {
@@ -22,10 +29,9 @@ export function namedInstance(
   first: string | undefined,
   second: string | undefined,
 ): Named {
-  const { service, id } = serviceAndId(first ?? "", second);
-  if (id !== undefined) return { service, id };
-  const missing = first === undefined ? "SERVICE/ID is missing" : `the id is missing: ${first}/ID`;
-  return command.error(`error: ${missing}`);
+  if (first === undefined) return command.error("error: SERVICE/ID is missing");
+  const { service, id } = serviceAndId(first, second);
+  return id === undefined ? command.error(`error: the id is missing: ${first}/ID`) : { service, id };
 }
 
 /** For commands that take a service alone too. */
@@ -33,7 +39,7 @@ export function serviceAndId(
   first: string,
   second: string | undefined,
 ): { readonly service: string; readonly id?: string } {
-  if (second !== undefined) return { service: readName(first), id: readName(second) };
+  if (second !== undefined) return { service: serviceName(first), id: readName(second) };
   const [, service = first, id] = /^([^/]+)\/(.+)$/s.exec(first) ?? [];
-  return { service: readName(service), ...(id !== undefined && { id: readName(id) }) };
+  return { service: serviceName(service), ...(id !== undefined && { id: readName(id) }) };
 }

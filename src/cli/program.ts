@@ -9,7 +9,7 @@ import { nearestName } from "../base/lib/nearest-name.ts";
 import { RegistryError } from "../client/errors.ts";
 import { addGlobalOptions, trustCa, type GlobalOptions } from "./global-options.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
-import { nounNames, preferredArguments, preferredWords, verbs } from "./grammar.ts";
+import { commandThatShows, nounNames, preferredArguments, preferredWords, verbs } from "./grammar.ts";
 import { note, print } from "./output.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 
@@ -189,7 +189,7 @@ const occasional: Groups = {
       load: () => import("./commands/serve.ts"),
     },
     certificates: {
-      summary: "creates certificates and tokens, to try out TLS",
+      summary: "creates certificates and the administrator's token",
       ignores: clusterOptions,
       load: () => import("./commands/certificates.ts"),
     },
@@ -353,6 +353,11 @@ export async function wholeProgram(): Promise<Command> {
 async function defineOptions(command: Command): Promise<void> {
   const file = await entries.get(command.name())?.load();
   file?.define(command);
+  const shows = commandThatShows(command.name());
+  if (shows !== undefined && command.commands.length > 0)
+    command.showHelpAfterError(
+      `To show one, use ${rollcall} ${shows}. All verbs: ${rollcall} help ${command.name()}`,
+    );
 }
 
 /** `defaults` are the default values of the global options, including values from the environment. */

@@ -11,10 +11,11 @@ import { hostAndPort, withoutBrackets } from "../base/lib/host-and-port.ts";
 import { counted } from "../base/lib/in-words.ts";
 import { compareText } from "../base/lib/names.ts";
 import { remarkOn } from "../api/diagnosis/service.ts";
-import { readName, writeInstance, writeName } from "../base/lib/written-names.ts";
+import { writeInstance, writeName } from "../base/lib/written-names.ts";
 import { collect, once } from "./arguments.ts";
 import type { Context } from "./context.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
+import { serviceName } from "./instance-arguments.ts";
 import { changeEach, mustAgree, mustHaveWorked, parallelMax } from "./many.ts";
 import { asText, forPeople, note, type Column } from "./output.ts";
 import { instancesOf, namespaceNames, servicesIn } from "./registry.ts";
@@ -91,7 +92,8 @@ export async function changeSelected<Result extends object>(
     throw new CommandFailure(exitCodes.usage, "Name one instance, or a host, a zone or a tag: not both.");
   if (options.all === true && service === undefined)
     throw new CommandFailure(exitCodes.usage, "--all needs the name of a service.");
-  const all = await instancesIn(context, service && readName(service), options.allNamespaces === true);
+  const onlyService = service === undefined ? undefined : serviceName(service);
+  const all = await instancesIn(context, onlyService, options.allNamespaces === true);
   const selected = all.filter(({ instance }) => isSelected(instance, options));
   const targets = selected.filter(({ instance }) => change.concerns(instance));
   if (targets.length === 0) {

@@ -21,6 +21,8 @@ test.each([
   ["-ojson --server=list list tokens --file get", "tokens list -ojson --server=list --file get"],
   ["get service web", "instances web"],
   ["get service/web", "instances web"],
+  ["services web -o json", "instances web -o json"],
+  ["describe member n1", "members list n1"],
   ["describe instance web/a1", "instances web/a1"],
   ["instances get web/a1", "instances web/a1"],
   ["instances list web", "instances web"],
@@ -138,6 +140,31 @@ test("a needless -A or a host that is given twice selects the same instances as 
   expect(await names("deregister --host 10.0.0.1 --host 10.0.0.1 --yes")).toEqual(["web/a1"]);
   expect(await names("instances -A")).toEqual(["web/b1"]);
 });
+
+test("a name in the place of a verb is answered with the command that shows one", async () => {
+  expect(await rollcall("configurations", "app.yaml")).toMatchObject({
+    status: 2,
+    noted: expect.stringMatching(/To show one, use \S*rollcall configurations get\./),
+  });
+});
+
+test("one member is shown by its id", async () => {
+  const { ask, names } = await cluster();
+  const [id] = await names("members");
+  expect(await names(`describe member ${id}`)).toEqual([id]);
+  expect(await ask("describe member other")).toMatchObject({ status: 3, printed: "" });
+});
+
+test.each(["drain", "deregister", "instances"])(
+  "%s refuses an empty service, as from a variable that is not set",
+  async (command) => {
+    const { ask } = await cluster();
+    expect(await ask(`${command}  --host 10.0.0.1`)).toMatchObject({
+      status: 2,
+      noted: "rollcall: The name of the service is empty.\n",
+    });
+  },
+);
 
 test("tokens create is tokens add", async () => {
   expect((await rollcall("tokens", "create", "--help")).printed).toContain("makes a token");

@@ -35,12 +35,12 @@ function membersIn(members: string, names: string): Parameters<typeof makeCertif
 }
 
 const help = `
-For trials: in production, use your own certificate authority. Needs openssl.
+Needs openssl. The certificates are valid for a year, and the certificate authority for ten.
 
   ca.crt, ca.key          the certificate authority
   ID.crt, ID.key          for each member, for both ports
-  client.crt, client.key  for clients
-  client.token            a token for clients that have no certificate
+  client.crt, client.key  the administrator's certificate, with all rights
+  client.token            the administrator's token, with all rights
   tokens.json             what clients may do, for --auth-tokens-file
 
 A second call makes new certificates, and keeps the certificate authority and the token.`;

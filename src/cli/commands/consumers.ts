@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { servicePath } from "../../client/paths.ts";
 import { limitOption, printClients } from "../client-table.ts";
 import { contextOf } from "../context.ts";
+import { serviceName } from "../instance-arguments.ts";
 
 export function define(command: Command): void {
   command
@@ -9,7 +10,7 @@ export function define(command: Command): void {
     .addOption(limitOption())
     .addHelpText("after", help)
     .action((service: string) => {
-      const path = `${servicePath(contextOf(command).namespace, service)}/consumers`;
+      const path = `${servicePath(contextOf(command).namespace, serviceName(service))}/consumers`;
       return printClients(command, path, [{ title: "READS", of: ({ reads }) => reads }]);
     });
 }

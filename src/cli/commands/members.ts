@@ -22,12 +22,20 @@ export function define(member: Command): void {
   const list = member
     .command("list")
     .description("lists the members")
+    .argument("[member]", "only this member")
     .addOption(watchOption())
-    .action(async (options: WatchOptions) => {
+    .action(async (id: string | undefined, options: WatchOptions) => {
       const context = contextOf(list);
       await show(context, options, async () => {
         const { cluster, problems } = await examine(context.connection);
-        return memberTable(cluster, problems);
+        if (id === undefined) return memberTable(cluster, problems);
+        const members = cluster.members.filter((one) => one.id === id);
+        if (members.length === 0)
+          throw new CommandFailure(
+            exitCodes.notFound,
+            `The cluster has no member ${id}. ${rollcall} members lists all.`,
+          );
+        return memberTable({ ...cluster, members }, problems);
       });
     });
   const add = member
