@@ -130,6 +130,7 @@ test("backups go to a shared claim or to a volume of each member", (context) => 
     });
   }
   expect(() => made({ backups: { existingClaim: "nfs", storage: "5Gi" } })).toThrow("not both");
+  expect(() => made({ backups: { storageClass: "nfs" } })).toThrow("without storage");
 });
 
 test("an unknown value is refused by its name", (context) => {

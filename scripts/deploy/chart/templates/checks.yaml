@@ -22,3 +22,6 @@
 {{- if and .Values.backups.existingClaim .Values.backups.storage }}
 {{- fail "backups: set existingClaim or storage, not both." }}
 {{- end }}
+{{- if and .Values.backups.storageClass (not .Values.backups.storage) }}
+{{- fail "backups: storageClass has no effect without storage. Set the size of the volume, such as backups.storage=10Gi." }}
+{{- end }}
