@@ -8,9 +8,7 @@
 
 x-member: &member
   image: rollcall
-  build:
-    context: .
-    dockerfile: scripts/docker/Dockerfile
+  pull_policy: never
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
@@ -40,6 +38,10 @@ x-joiner: &joiner
 services:
   n1:
     <<: *member
+    # Only here, because parallel builds of one tag can fail with "image already exists".
+    build:
+      context: .
+      dockerfile: scripts/docker/Dockerfile
     environment:
       <<: *founder
       ROLLCALL_ID: n1

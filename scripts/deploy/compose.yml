@@ -1,5 +1,6 @@
 # Three members with TLS, tokens, every gateway and hourly backups. src/manual/deployment.md sets them up.
 # n1 has the usual port of each protocol, n2 has that port + 1, and so on. DNS has no tokens, so it stays on loopback.
+# Set these variables in the file .env, so that every `docker compose` command uses them:
 #
 #   HOST_NAME    the name by which clients reach this machine. Default: localhost
 #   PUBLISH_ON   the address of this machine at which the ports are published. Default: all
@@ -10,9 +11,6 @@
 
 x-member: &member
   image: rollcall
-  build:
-    context: ../..
-    dockerfile: scripts/docker/Dockerfile
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
@@ -63,6 +61,10 @@ x-joiner: &joiner
 services:
   n1:
     <<: *member
+    # Only here, because parallel builds of one tag can fail with "image already exists".
+    build:
+      context: ../..
+      dockerfile: scripts/docker/Dockerfile
     environment:
       <<: *founder
       ROLLCALL_ID: n1
