@@ -70,7 +70,7 @@ test("a member whose data folder was wiped does not vote, and names the command 
     { what: "the wiped member names the command" },
   );
   const command = /rollcall (members replace n3 --server http:\S+)/.exec(text)?.[1] ?? "";
-  expect(wiped.log).toContain(command);
+  await expect.poll(() => wiped.log).toContain(command);
   expect((await cluster.request(wiped, "GET", "/livez")).status).toBe(200);
   expect((await cluster.request(wiped, "GET", "/v1/services")).status).toBe(503);
 
