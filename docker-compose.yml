@@ -30,7 +30,7 @@ x-founder: &founder
   <<: *environment
   ROLLCALL_MEMBERS: n1=http://n1:7501,n2=http://n2:7501,n3=http://n3:7501
 
-# The members of the profile `five` join as learners. `rollcall member promote` makes them voters.
+# The members of the profile `five` join as learners. `rollcall members promote` makes them voters.
 x-joiner: &joiner
   <<: *environment
   ROLLCALL_JOIN: http://n1:7401

@@ -183,7 +183,7 @@ test("an upgrade adds DNS with both protocols, and stops members only once their
     ["TCP", "UDP"].map((protocol) => ({ protocol, port: 53, targetPort: 8600 })),
   );
 
-  const advice = "`rollcall member remove` for rollcall-3 and rollcall-4";
+  const advice = "`rollcall members remove` for rollcall-3 and rollcall-4";
   expect(() => upgrade("members=3")).toThrow(advice);
   expect(() => upgrade("members=3", "removedMembers={rollcall-4}")).toThrow(advice);
   expect(await replicas()).toBe(5);

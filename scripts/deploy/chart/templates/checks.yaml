@@ -15,7 +15,7 @@
 {{- end }}
 {{- range $surplus }}
 {{- if not (has . $.Values.removedMembers) }}
-{{- fail (printf "members=%d would stop voters, and the cluster could lose its quorum. First run `rollcall member remove` for %s. Then add --set 'removedMembers={%s}'." $members (join " and " $surplus) (join "," $surplus)) }}
+{{- fail (printf "members=%d would stop voters, and the cluster could lose its quorum. First run `rollcall members remove` for %s. Then add --set 'removedMembers={%s}'." $members (join " and " $surplus) (join "," $surplus)) }}
 {{- end }}
 {{- end }}
 
