@@ -140,6 +140,17 @@ test("an unknown value is refused by its name", (context) => {
   expect(() => made({ ports: { consol: 8500 } })).toThrow("consol");
 });
 
+test("a size that Kubernetes cannot read, and two users of one port, are refused", (context) => {
+  needs(context, "helm");
+  expect(() => made({ storage: "10GB" })).toThrow("storage");
+  expect(() => made({ backups: { storage: "10GB" } })).toThrow("storage");
+  expect(() => made({ gateways: ["consul"], ports: { consul: 7401 } })).toThrow("both need port 7401");
+  expect(() => made({ gateways: ["nacos", "xds"], ports: { xds: 9848 } })).toThrow(
+    "nacos and xds both need port 9848",
+  );
+  expect(made({ storage: "1.5Ti", gateways: ["nacos"], ports: { xds: 9848 } }).kind).toBe("StatefulSet");
+});
+
 test("of three members, one that is cut off is not ready, so that a drain evicts no second one", (context) => {
   needs(context, "helm");
   const headers = (values: object): unknown =>

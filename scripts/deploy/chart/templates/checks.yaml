@@ -25,3 +25,15 @@
 {{- if and .Values.backups.storageClass (not .Values.backups.storage) }}
 {{- fail "backups: storageClass has no effect without storage. Set the size of the volume, such as backups.storage=10Gi." }}
 {{- end }}
+
+{{- /* Kubernetes would take the pods, and every member would end at its start. */}}
+{{- $userOf := dict "7401" "the HTTP API" "7501" "the traffic between members" }}
+{{- range $name := .Values.gateways }}
+{{- $port := index $.Values.ports $name | required (printf "ports: %s has no port" $name) | int }}
+{{- range $one := ternary (list $port (add $port 1000)) (list $port) (eq $name "nacos") }}
+{{- with get $userOf (toString $one) }}
+{{- fail (printf "ports: %s and %s both need port %d. Change ports.%s." . $name $one $name) }}
+{{- end }}
+{{- $_ := set $userOf (toString $one) $name }}
+{{- end }}
+{{- end }}
