@@ -59,7 +59,8 @@ Start its first member:
 Then start others with empty data folders and --join ${clientUrl}
 Members of the old cluster are refused, and clients resynchronize.
 
-Later writes are lost. Instances with heartbeats or a session register again by themselves. These do not come back:
+Later writes are lost. Instances with heartbeats or a session register again by themselves.
+These are missing if they were added later, and have their old values if they were changed later:
   Consul services whose checks are HTTP, TCP or gRPC, or that have none: register them again, or restart their programs
   Nacos' persistent instances, Consul's catalog registrations, and other instances without heartbeats
   keys, configurations, settings, overrides, drains, tokens and quotas

@@ -205,7 +205,7 @@ async function patiently(
       const waitedMs = performance.now() - startedAt;
       if (!isEarly || waitedMs > longestMs) throw error;
       if (!isReported && waitedMs > reportAfterMs) {
-        note(`Waiting: ${error.message}`);
+        note(`Retrying for up to ${longestMs / 1_000} s. The last answer was: ${error.message}`);
         isReported = true;
       }
       await sleep(200);
