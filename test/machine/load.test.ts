@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { decode } from "../../src/base/lib/message-pack.ts";
 import { takeSteps } from "../../src/base/lib/steps.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
 import { Machine } from "../../src/state/machine/machine.ts";
 import type { Instance } from "../../src/state/registry/model.ts";
 import { encodeRecord, fieldsOf } from "../../src/state/common/record-format.ts";
@@ -247,7 +248,7 @@ test.each(damages)("a snapshot with %s is refused, and the message says where", 
   expect(() => Machine.load(harness.records())).toThrow(message);
 });
 
-test.each([3, 7])(
+test.each([3, 7, commandVersion - 1])(
   "a state that was upgraded from version %i begins with a record that stops older releases, and a new one has none",
   (version) => {
     const [upgraded, fresh] = [new Harness(version), new Harness()];
@@ -257,7 +258,11 @@ test.each([3, 7])(
       harness.ok(register("b"), { idempotencyKey: "kept" });
       harness.restart();
     }
-    expect(upgraded.records()[0]?.[0]).toBe("advice/run the release that the other members run");
+    const keys = upgraded.records().map(([key]) => key);
+    const firstData = keys.findIndex((key) => !key.includes("run the release"));
+    expect(keys.slice(0, firstData)).toContain(
+      `advice-${commandVersion}/run the release that the other members run`,
+    );
     expect(fresh.records().filter(([key]) => key.includes("run the release"))).toEqual([]);
   },
 );

@@ -140,7 +140,7 @@ test(
   () => {
     const withRestarts = fc.tuple(log, fc.array(fc.nat(59), { maxLength: 6 }), fc.nat(59));
     checkProperty("machine/replay", 40, withRestarts, ([entries, restarts, upgradedAt]) => {
-      const from = upgradedAt % 2 === 0 ? 4 : commandVersion - 1;
+      const from = [4, 7, commandVersion - 1][upgradedAt % 3]!;
       const [steady, restarted] = [new Harness(from), new Harness(from)];
       entries.forEach((one, i) => {
         for (const harness of [steady, restarted]) if (i === upgradedAt) harness.version = commandVersion;

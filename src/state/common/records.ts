@@ -5,7 +5,7 @@
  *
  * | Key | Holds |
  * |---|---|
- * | `advice/...`, `barrier/...` | nothing: they stop older releases |
+ * | `advice-<version>/...`, `advice/...`, `barrier/...` | nothing: they stop older releases |
  * | `meta` | counters: revision, cluster time, connections, ... |
  * | `service/<namespace>/<service>` | revision, settings, the protection window |
  * | `registration/<namespace>/<service>/<id>` | a registration without its lease, and the change that made it what it is |

@@ -7,7 +7,7 @@
  */
 
 /** The newest version that this release knows. Raise it with the first new rule after a release. */
-export const commandVersion = 8;
+export const commandVersion = 9;
 
 /** Each rule, and the version that brought it. */
 export const ruleVersions = {
@@ -123,6 +123,9 @@ export const ruleVersions = {
   blocks: 8,
   /** As `barrier`, for the release that knows that record. */
   secondBarrier: 8,
+
+  /** As `barrier`, for release 1.0.0. */
+  thirdBarrier: 9,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -9,10 +9,11 @@
 import { Recorded } from "../common/records.ts";
 import { isInForce, type Rule } from "../common/versions.ts";
 
-/** The kind of record that each rule adds. */
+/** The kind of record that each rule adds. Each new version needs a new kind, which sorts before all data. */
 const kinds = [
   ["barrier", "barrier"],
   ["secondBarrier", "advice"],
+  ["thirdBarrier", "advice-9"],
 ] as const satisfies readonly (readonly [Rule, string])[];
 
 export class Barrier extends Recorded {

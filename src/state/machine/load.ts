@@ -146,6 +146,7 @@ class Loading {
         state.registry.backlog.load(followUp);
         return followUp;
       }
+      case "advice-9":
       case "advice":
       case "barrier":
         return new Barrier(kind);
