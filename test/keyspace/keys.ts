@@ -1,6 +1,6 @@
 /** Short ways to write transactions in tests. */
 
-import type { Transaction } from "../../src/state/keyspace/commands.ts";
+import type { NewNode, Transaction } from "../../src/state/keyspace/commands.ts";
 import type { Comparison, Key, Operation, Put } from "../../src/state/keyspace/model.ts";
 
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -15,6 +15,20 @@ export function transaction(
   failure: readonly Operation[] = [],
 ): Transaction {
   return { kind: "transaction", compare, success, failure };
+}
+
+/** An open, persistent node of ZooKeeper. */
+export function aNode(path: string, more: Partial<NewNode> = {}): NewNode {
+  const kind = { isSequential: false, isEphemeral: false, isContainer: false };
+  return {
+    path,
+    data: bytes(""),
+    ...kind,
+    accessList: null,
+    replacesLease: null,
+    instance: undefined,
+    ...more,
+  };
 }
 
 export const isMissing = (name: string): Comparison => ({ name, target: "version", is: "=", value: 0 });

@@ -151,8 +151,8 @@ export function writeStat(
     .long(node.createdAt)
     .long(node.modifiedAt)
     .int(node.version - 1)
-    // Counts the children that were created and those that were deleted.
-    .int(2 * (created?.version ?? 0) - children)
+    // Counts the children that were created and those that were deleted. It wraps around, as in ZooKeeper.
+    .int((2 * (created?.version ?? 0) - children) | 0)
     .int(accessListVersion(registry, node))
     .long(sessionOf(node.lease))
     .int(dataBytes)

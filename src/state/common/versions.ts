@@ -126,6 +126,8 @@ export const ruleVersions = {
 
   /** As `barrier`, for release 1.0.0. */
   thirdBarrier: 9,
+  /** A sequential node gets a number above those of the nodes that were copied beside it. */
+  sequencesSkip: 9,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -41,6 +41,7 @@ export class KeyChanges {
     name: string,
     { value, lease }: Pick<Key, "value" | "lease">,
     described: DescribedInstance | "none" | "same",
+    versionMin = 1,
   ): StoredKey {
     const { state, envelope } = this.#context;
     const present = this.#keyspace.keys.get(name);
@@ -54,7 +55,7 @@ export class KeyChanges {
         lease,
         createRevision: present?.createRevision ?? revision,
         modRevision: revision,
-        version: (present?.version ?? 0) + 1,
+        version: Math.max(versionMin, (present?.version ?? 0) + 1),
         createdAt: present?.createdAt ?? envelope.at,
         modifiedAt: envelope.at,
       },

@@ -83,7 +83,7 @@ export interface Put {
   readonly name: string;
   /**
    * Adds ten digits to the name: the version of this other key at that moment, 0 if it is missing. For
-   * ZooKeeper's sequential nodes.
+   * ZooKeeper's sequential nodes: sequence-numbers.ts says when numbers are skipped.
    */
   readonly numberedBy?: string | undefined;
   /** Absent: the key keeps its value. Then it must exist. */

@@ -23,6 +23,7 @@ import type {
   ReadRange,
   TransactionParts,
 } from "./model.ts";
+import { SequenceNumbers, withNumber } from "./sequence-numbers.ts";
 import type { StoredKey } from "./stored-key.ts";
 import { transactionFault } from "./transaction-fault.ts";
 import { isInForce } from "../common/versions.ts";
@@ -81,6 +82,7 @@ class Run {
   readonly #limits: WriterLimits | undefined;
   /** Which branches are taken. */
   readonly #succeeded = new Map<TransactionParts, boolean>();
+  readonly #numbers: SequenceNumbers | null;
   #visits = 0;
   #resultBytes = 0;
 
@@ -89,6 +91,8 @@ class Run {
     this.#keyspace = context.keyspace;
     this.#changes = changes;
     this.#limits = limits;
+    const skips = isInForce("sequencesSkip", context.state.counters);
+    this.#numbers = skips ? new SequenceNumbers((range) => this.#range(range)) : null;
   }
 
   start(branch: TransactionParts): Extract<OperationResult, { kind: "branch" }> {
@@ -130,7 +134,7 @@ class Run {
   }
 
   #put(put: Put): OperationResult {
-    const name = put.numberedBy === undefined ? put.name : put.name + this.#number(put.numberedBy);
+    const name = this.#nameOf(put);
     const before = this.#keyspace.keys.get(name);
     if (before === null && put.value === undefined)
       throw new Refused(failure("precondition_failed", "a key without a value must exist already"));
@@ -148,7 +152,8 @@ class Run {
     const value = put.value === undefined ? before!.value : new Uint8Array(put.value);
     const keepsInstance = put.value === undefined && put.lease === undefined;
     const described = put.instance ?? (keepsInstance ? "same" : "none");
-    const key = this.#changes.put(name, { value, lease }, described);
+    if (before === null && put.numberedBy === undefined) this.#numbers?.noteCreated(name);
+    const key = this.#changes.put(name, { value, lease }, described, this.#numbers?.versionFor(name));
     return { kind: "put", key: factsOf(key), before: shown };
   }
 
@@ -165,9 +170,10 @@ class Run {
     throw new Refused(failure("forbidden", reason));
   }
 
-  /** Formatted like the numbers of ZooKeeper's sequential nodes. */
-  #number(counter: string): string {
-    return String(this.#keyspace.keys.get(counter)?.version ?? 0).padStart(10, "0");
+  #nameOf({ name, numberedBy: counter }: Put): string {
+    if (counter === undefined) return name;
+    const version = this.#keyspace.keys.get(counter)?.version ?? 0;
+    return this.#numbers?.take(name, counter, version) ?? withNumber(name, version);
   }
 
   #delete(operation: DeleteRange): OperationResult {
