@@ -14,7 +14,7 @@ import type { NamespaceSummary } from "../view.ts";
 
 class Namespace {
   readonly services = new Map<string, Service>();
-  /** The names of services by their lower-case form. */
+  /** The names of services by their lower-case form. Sorted, because a loaded state meets them in another order. */
   readonly spellings = new Map<string, readonly string[]>();
   /** By name; null after a change, until the next query. */
   sorted: readonly Service[] | null = null;
@@ -71,7 +71,7 @@ export class Catalog {
     }
     namespace.services.set(service.name, service);
     const folded = service.name.toLowerCase();
-    namespace.spellings.set(folded, [...(namespace.spellings.get(folded) ?? []), service.name]);
+    namespace.spellings.set(folded, [...(namespace.spellings.get(folded) ?? []), service.name].sort());
     namespace.sorted = null;
   }
 
