@@ -266,3 +266,11 @@ test.each([3, 7, commandVersion - 1])(
     expect(fresh.records().filter(([key]) => key.includes("run the release"))).toEqual([]);
   },
 );
+
+test("a state with a lease that is due at cluster time 0 can be loaded", () => {
+  const harness = new Harness();
+  const instances = [harness.ok(register("a")).instance];
+  harness.ok({ kind: "presence", change: "break", instances, connection: 0, lingerMs: 0 });
+  harness.restart();
+  expect(harness.registry.nextDeadline()).toBe(0);
+});

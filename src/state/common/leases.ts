@@ -125,7 +125,8 @@ export class Leases {
     for (let slot = 0; slot < this.#end; slot += 1) {
       const holder = this.holderOf(slot);
       if (holder === null) this.#free.set(slot, slot);
-      else if (holder.dueAt > 0) this.#due.set(slot, holder.dueAt);
+      // A connection that breaks at cluster time 0 leaves a lease that is due at 0.
+      else if (holder.dueAt > 0 || holder.via > 0) this.#due.set(slot, holder.dueAt);
       else throw new Error(`the state snapshot has no lease for ${holder.recordKey}`);
       yield;
     }
