@@ -112,7 +112,7 @@ export function servicesBeside(
   const { view } = core.own;
   const isListed = view
     .instances(namespace, service.name)
-    .some((one) => parentOf(view.keyNameOf(one) ?? "") === parent);
+    .some((one) => view.keyNamesOf(one).some((other) => parentOf(other) === parent));
   return isListed ? [service] : [];
 }
 

@@ -332,8 +332,8 @@ export class View implements MachineView {
     return this.#all.instanceOf(key);
   }
 
-  keyNameOf(instance: Instance): string | null {
-    return this.#all.keyNameOf(instance);
+  keyNamesOf(instance: Instance): readonly string[] {
+    return this.#all.keyNamesOf(instance);
   }
 
   lease(id: string): LeaseState | null {

@@ -2,6 +2,8 @@
 
 import { expect, test } from "vitest";
 import type { Put } from "../../src/state/keyspace/model.ts";
+import { commandVersion, versionBefore } from "../../src/state/common/versions.ts";
+import { keyspaceLimits } from "../../src/state/keyspace/limits.ts";
 import { aDeclaration, aKey, deregister, register } from "../support/commands.ts";
 import { Harness } from "../machine/harness.ts";
 import { bytes, inWords, put, transaction } from "./keys.ts";
@@ -132,4 +134,106 @@ test("before version 4 mass-expiry protection keeps the keys of the instances th
     harness.ok({ kind: "renewLease", id: "new" });
   }
   expect([harness.ids(), keysOf(harness)]).toEqual([["a"], ["p/a=1"]]);
+});
+
+/** A key that announces the instance "a". */
+function announcing(name: string, lease = "l", declared: Parameters<typeof aDeclaration>[0] = {}): Put {
+  return put(name, "", { lease, instance: { ...aKey("a"), declared: aDeclaration(declared) } });
+}
+
+const removal = (name: string) => ({ kind: "delete", name }) as const;
+
+test.for([
+  ["stable", "canary"],
+  ["canary", "stable"],
+] as const)("an instance outlasts its key %s, and goes with its last key", ([first, last]) => {
+  const harness = withLeases("l");
+  harness.ok(transaction([announcing("stable"), announcing("canary")]));
+  harness.ok(transaction([removal(first)]));
+  expect([kinds(harness), harness.ids()]).toEqual([["keys"], ["a"]]);
+  harness.ok(transaction([removal(last)]));
+  expect(harness.ids()).toEqual([]);
+});
+
+test("an instance stays when one transaction moves it to another key", () => {
+  const harness = withLeases("l");
+  harness.ok(transaction([announcing("canary")]));
+  harness.ok(transaction([removal("canary"), announcing("stable")]));
+  expect([kinds(harness), harness.ids()]).toEqual([["keys"], ["a"]]);
+});
+
+test("when the newest key expires, the instance has the declaration, the TTL and the owner of the other", () => {
+  const harness = withLeases("short");
+  harness.ok({ kind: "grantLease", id: "l", ttlMs: 3 * ttlMs, atEnd: "delete", data: bytes("") });
+  harness.ok(transaction([announcing("stable", "l", { weight: 7 })]), { by: "shop" });
+  const { keyBytes } = harness.registry;
+  harness.ok(transaction([announcing("canary", "short", { weight: 2 })]), { by: "trial" });
+  expect(harness.find(aKey("a")).declared.weight).toBe(2);
+  harness.restart();
+  harness.pass(ttlMs);
+  expect(kinds(harness)).toEqual(["keys", "put"]);
+  expect(harness.find(aKey("a")).declared).toMatchObject({ weight: 7, ttlMs: 3 * ttlMs });
+  expect([harness.registry.ownerOf(aKey("a")), harness.registry.keyBytes]).toEqual(["shop", keyBytes]);
+  harness.pass(2 * ttlMs);
+  expect([harness.ids(), keysOf(harness)]).toEqual([[], []]);
+});
+
+test("a deregistration deletes all keys of the instance, but none of another address with its id", () => {
+  const harness = withLeases("l");
+  harness.ok(
+    transaction([
+      announcing("other", "l", { port: 1 }),
+      announcing("x"),
+      announcing("y", "l", { weight: 2 }),
+    ]),
+  );
+  harness.ok(deregister("a"));
+  expect(keysOf(harness)).toEqual(["other="]);
+});
+
+test("beyond the limit of keys, the oldest one stays as an ordinary key", () => {
+  const harness = withLeases("l");
+  for (let i = 0; i <= keyspaceLimits.keysPerInstance; i += 1) harness.ok(transaction([announcing(`k${i}`)]));
+  harness.ok(deregister("a"));
+  expect(keysOf(harness)).toEqual(["k0="]);
+});
+
+test("after an upgrade, an instance lasts as long as the lease of a key that did not count before", () => {
+  const harness = grantLeases(new Harness(versionBefore("severalKeys")), ["l", "dead"]);
+  harness.ok(transaction([announcing("stable"), announcing("canary", "dead")]));
+  harness.pass(ttlMs - 1);
+  harness.ok({ kind: "renewLease", id: "l" });
+  harness.version = commandVersion;
+  harness.pass(ttlMs - 1);
+  expect([harness.ids(), keysOf(harness)]).toEqual([["a"], ["stable="]]);
+  harness.pass(1);
+  expect(harness.ids()).toEqual([]);
+});
+
+test("before version 9 only the key that was written last counts, also after a restart", () => {
+  const harness = grantLeases(new Harness(versionBefore("severalKeys")), ["l"]);
+  harness.ok(transaction([announcing("stable"), announcing("canary")]));
+  harness.restart();
+  expect([...harness.registry.upgradeWrites()]).toMatchObject([
+    { success: [{ success: [{ name: "canary" }] }] },
+  ]);
+  harness.ok(transaction([removal("canary")]));
+  expect([harness.ids(), keysOf(harness)]).toEqual([[], ["stable="]]);
+});
+
+test("before version 9 an earlier key does not renew a protected instance, also after a restart", () => {
+  const harness = grantLeases(new Harness(versionBefore("severalKeys")), ["l", "dead"]);
+  harness.ok({
+    kind: "setSettings",
+    namespace: "default",
+    service: "web",
+    changes: { protectionMinInstances: 1 },
+  });
+  harness.ok(transaction([announcing("stable"), announcing("canary", "dead")]));
+  harness.pass(ttlMs - 1);
+  harness.ok({ kind: "renewLease", id: "l" });
+  harness.pass(1);
+  harness.restart();
+  harness.ok({ kind: "renewLease", id: "l" });
+  expect(harness.find(aKey("a")).suspect).toBe(true);
 });

@@ -21,6 +21,7 @@ import type { Machine } from "../../state/machine/machine.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import { Admin } from "./members/admin.ts";
 import { ClusterClients, type ClientsByMember, type LocalClients } from "./members/clients.ts";
+import { UpgradeWrites } from "./members/upgrade-writes.ts";
 import { OwnAddresses } from "./members/own-addresses.ts";
 import { Upgrades } from "./members/upgrades.ts";
 import { ClusterWatchProgress, type WatchProgress } from "./members/watch-progress.ts";
@@ -90,6 +91,7 @@ export class Replica implements RegistryMember, PeerHandler {
   readonly #health: Health;
   readonly #ownAddresses: OwnAddresses;
   readonly #upgrades: Upgrades;
+  readonly #upgradeWrites: UpgradeWrites;
   readonly #watches: ClusterWatchProgress;
   readonly #clients: ClusterClients;
   #isStopping = false;
@@ -137,6 +139,7 @@ export class Replica implements RegistryMember, PeerHandler {
     this.reads = new Reads(options, driver, applier);
     this.admin = new Admin(options, driver, proposals);
     this.#ownAddresses = new OwnAddresses(options, driver, this.admin);
+    this.#upgradeWrites = new UpgradeWrites(driver, applier, this.writes);
     this.#watches = new ClusterWatchProgress(options, driver);
     this.#clients = new ClusterClients(options, driver);
   }
@@ -158,6 +161,7 @@ export class Replica implements RegistryMember, PeerHandler {
     if (this.#measurements.isDiskHanging && !this.isLeader) this.#driver.wake();
     else this.#driver.enqueue({ kind: "tick", leasesExist: this.registry.hasLeases });
     this.#ownAddresses.tick();
+    this.#upgradeWrites.tick();
     this.capacity.measure();
   }
 

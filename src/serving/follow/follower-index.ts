@@ -46,9 +46,9 @@ export class FollowerIndex<Follower extends { readonly selection: Selection<unkn
     const found = new Set<Group<Follower>>();
     if (isOfService(event)) this.#byService.collect(servicePath(serviceOf(event)), found);
     else for (const { before, after } of event.changes) this.#byKey.collect((after ?? before)!.name, found);
-    // A drain takes the key that announces the instance out of lists.
-    const announcing = event.type === "put" ? view.keyNameOf(event.instance) : null;
-    if (announcing !== null) this.#byKey.collect(announcing, found);
+    // A drain takes the keys that announce the instance out of lists.
+    if (event.type === "put")
+      for (const name of view.keyNamesOf(event.instance)) this.#byKey.collect(name, found);
     return found;
   }
 }

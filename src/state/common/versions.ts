@@ -128,6 +128,8 @@ export const ruleVersions = {
   thirdBarrier: 9,
   /** A sequential node gets a number above those of the nodes that were copied beside it. */
   sequencesSkip: 9,
+  /** An instance stays while any of the keys that announce it is left. */
+  severalKeys: 9,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -1,25 +1,28 @@
 /**
  * Instances that are described by keys with a lease. Such an instance is registered, renewed, changed and
  * removed together with its key, whichever of the two is removed.
+ *
+ * Several keys may announce one instance. It stays while any of them is left, and declares what the newest one says.
  */
 
 import type { KeyspaceContext } from "./keyspace.ts";
 import { removeInstance } from "../registry/apply/change.ts";
 import { keepAlive } from "../registry/apply/keep-alive.ts";
 import { applyRegister } from "../registry/apply/register.ts";
-import type { DeleteReason } from "../registry/commands.ts";
 import { Registration } from "../registry/data/registration.ts";
+import { addressOf } from "../registry/silence.ts";
 import type { KeyLease } from "./key-lease.ts";
+import { keyspaceLimits } from "./limits.ts";
 import type { DescribedInstance, Lease } from "./model.ts";
 import type { StoredKey } from "./stored-key.ts";
 
 /** The instance that the key has registered, unless it is gone or another client has registered it since. */
 export function instanceOf(
   { state, keyspace }: Pick<KeyspaceContext, "state" | "keyspace">,
-  { name, incarnation }: StoredKey,
+  key: StoredKey,
 ): Registration | null {
-  if (incarnation === 0 || keyspace.keyOf(incarnation) !== name) return null;
-  const holder = state.leases.find(incarnation);
+  if (key.incarnation === 0 || !keyspace.announcing.has(key)) return null;
+  const holder = state.leases.find(key.incarnation);
   return holder instanceof Registration ? holder : null;
 }
 
@@ -30,7 +33,7 @@ export function instanceOf(
 export function registerDescribed(
   context: KeyspaceContext,
   { declared, ...name }: DescribedInstance,
-  { ttlMs }: Lease,
+  { ttlMs }: Pick<Lease, "ttlMs">,
 ): number {
   const result = applyRegister(context, {
     kind: "register",
@@ -43,10 +46,47 @@ export function registerDescribed(
   return result.ok && result.kind === "register" ? result.instance.incarnation : 0;
 }
 
-export function removeDescribed(context: KeyspaceContext, key: StoredKey, reason: DeleteReason): void {
-  const registration = instanceOf(context, key);
-  if (registration === null) return;
-  removeInstance(context, registration, reason, { type: reason, reason: "its key was deleted" });
+/** Registers what a stored key describes. The instance keeps its other keys, unless its address changes. */
+export function announce(
+  context: KeyspaceContext,
+  key: StoredKey,
+  described: DescribedInstance,
+  lease: Pick<Lease, "ttlMs">,
+): void {
+  const { state, keyspace } = context;
+  const before = state.catalog.find(described)?.instance;
+  const incarnation = registerDescribed(context, described, lease);
+  keyspace.attach(key, incarnation);
+  if (incarnation === 0 || before === undefined) return;
+  if (addressOf(before.declared) !== addressOf(described.declared)) return;
+  const others = newestFirst(keyspace.keysOf(before.incarnation)).filter((other) => other !== key);
+  for (const surplus of others.splice(keyspaceLimits.keysPerInstance - 1)) keyspace.attach(surplus, 0);
+  if (incarnation === before.incarnation) return;
+  for (const other of others) keyspace.attach(other, incarnation, other.displaced ?? before.declared);
+}
+
+/** After one of its keys was deleted or written anew: the instance goes, or declares what the other keys say. */
+export function followRemainingKeys(context: KeyspaceContext, registration: Registration): void {
+  const keys = newestFirst(context.keyspace.keysOf(registration.incarnation));
+  if (keys.some(({ displaced }) => displaced === null)) return;
+  const [newest] = keys;
+  if (newest === undefined) return removeDescribed(context, registration);
+  const { namespace, service, id } = registration.instance;
+  const declared = newest.displaced!;
+  // The instance counts for the token that wrote the key, and an `expire` has none.
+  const envelope = { ...context.envelope, by: newest.owner };
+  announce({ ...context, envelope }, newest, { namespace, service, id, declared }, declared);
+}
+
+function newestFirst(keys: readonly StoredKey[]): StoredKey[] {
+  return keys.toSorted((left, right) => right.modRevision - left.modRevision);
+}
+
+export function removeDescribed(context: KeyspaceContext, registration: Registration): void {
+  removeInstance(context, registration, "deregistered", {
+    type: "deregistered",
+    reason: "its key was deleted",
+  });
 }
 
 /** Renews the instances that its keys describe, too. */

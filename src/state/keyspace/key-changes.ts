@@ -6,7 +6,14 @@
  */
 
 import { failure, type Failure } from "../common/failure.ts";
-import { instanceOf, registerDescribed, removeDescribed, renewKeyLease } from "./described-instance.ts";
+import {
+  announce,
+  followRemainingKeys,
+  instanceOf,
+  registerDescribed,
+  removeDescribed,
+  renewKeyLease,
+} from "./described-instance.ts";
 import { bytesOf, holderOf, type Keyspace, type KeyspaceContext } from "./keyspace.ts";
 import { keyspaceLimits } from "./limits.ts";
 import { keyRoots, type DescribedInstance, type Key } from "./model.ts";
@@ -61,7 +68,7 @@ export class KeyChanges {
       },
       owner,
     );
-    if (described === "same") key.incarnation = present?.incarnation ?? 0;
+    if (described === "same" && present !== null) key.announce(present.incarnation, present.displaced);
     if (typeof described === "string") this.#described.delete(name);
     else this.#described.set(name, described);
     this.#remember(name, present, key);
@@ -135,7 +142,8 @@ export class KeyChanges {
       growth.push({ ...holder, ...growthBy(bytesOfInstance(described), present?.instance ?? null) });
     }
     const former = before === null ? null : instanceOf(this.#context, before);
-    if (former !== null && former !== present && former.incarnation !== after?.incarnation) {
+    const isOnlyKey = former !== null && this.#keyspace.announcing.namesOf(former.incarnation).length === 1;
+    if (isOnlyKey && former !== present && former.incarnation !== after?.incarnation) {
       const { instance, owner: token } = former;
       growth.push({ namespace: instance.namespace, token, instances: -1, bytes: -bytesOfInstance(instance) });
     }
@@ -153,19 +161,34 @@ export class KeyChanges {
     if (changes.length === 0) return;
     const event = { type: "keys", revision: state.nextRevision(), changes } as const;
     events.push(event);
+    if (isInForce("severalKeys", state.counters)) return this.#changeInstances(changes);
     for (const change of changes) {
-      this.#changeInstance(change);
+      this.#changeInstanceOfSoleKey(change);
       this.#keyspace.noteChange(change);
     }
   }
 
-  #changeInstance({ before, after }: Change): void {
-    const described = after === null ? undefined : this.#described.get(after.name);
-    const lease = after === null ? null : this.#keyspace.lease(after.lease);
-    if (after !== null && described !== undefined && lease !== null)
-      after.incarnation = registerDescribed(this.#context, described, lease.lease);
-    if (before !== null && before.incarnation !== after?.incarnation)
-      removeDescribed(this.#context, before, "deregistered");
+  /** Removals come last, so that an instance stays when a transaction moves it to another key. */
+  #changeInstances(changes: readonly Change[]): void {
+    const former = new Set(changes.map(({ before }) => before && instanceOf(this.#context, before)));
+    for (const change of changes) this.#keyspace.noteChange(change);
+    for (const { after } of changes) {
+      const described = after && this.#described.get(after.name);
+      const held = described && this.#keyspace.lease(after.lease);
+      if (held) announce(this.#context, after, described, held.lease);
+    }
+    for (const registration of former)
+      if (registration !== null) followRemainingKeys(this.#context, registration);
+  }
+
+  /** Before the rule `severalKeys`. */
+  #changeInstanceOfSoleKey({ before, after }: Change): void {
+    const described = after && this.#described.get(after.name);
+    const held = described && this.#keyspace.lease(after.lease);
+    if (held) after.announce(registerDescribed(this.#context, described, held.lease));
+    if (before === null || before.incarnation === after?.incarnation) return;
+    const former = instanceOf(this.#context, before);
+    if (former !== null) removeDescribed(this.#context, former);
   }
 
   undo(): void {
@@ -186,13 +209,11 @@ export class KeyChanges {
   }
 }
 
-/** The instance with this incarnation was removed, so its key goes too. */
-export function deleteKeyOf(context: KeyspaceContext, incarnation: number): void {
-  const { keyspace } = context;
-  const name = keyspace.keyOf(incarnation);
-  const key = name === null ? null : keyspace.keys.get(name);
-  if (key === null) return;
-  const changes = new KeyChanges(context);
-  changes.delete(key);
-  changes.commit();
+/** The instance with this incarnation was removed, so its keys go too. Each has its own event, which bounds its size. */
+export function deleteKeysOf(context: KeyspaceContext, incarnation: number): void {
+  for (const key of context.keyspace.keysOf(incarnation)) {
+    const changes = new KeyChanges(context);
+    changes.delete(key);
+    changes.commit();
+  }
 }

@@ -5,6 +5,9 @@ import type { Holder, Usage } from "../common/usage.ts";
 import type { Context } from "../registry/apply/change.ts";
 import type { ServiceEvent } from "../registry/commands.ts";
 import type { ServiceChange } from "../registry/data/service-change.ts";
+import type { Declaration } from "../registry/model.ts";
+import { bytesOfInstance } from "../registry/size.ts";
+import { AnnouncingKeys } from "./announcing-keys.ts";
 import type { KeysEvent } from "./commands.ts";
 import type { KeyLease } from "./key-lease.ts";
 import { keyRoots, type Key, type KeyChange, type KeyRange, type KeyRoot, type Lease } from "./model.ts";
@@ -26,8 +29,7 @@ export class Keyspace {
   readonly #leases = new Map<string, KeyLease>();
   /** The leases by the root of their ids, so that a protocol can list its own without a search. */
   readonly #leasesByRoot = new Map<string, Set<KeyLease>>();
-  /** The names of keys that describe instances, by incarnation. */
-  readonly #describing = new Map<number, string>();
+  readonly announcing: AnnouncingKeys;
   /** The size of all keys, as `bytesOf` counts it. */
   bytes = 0;
   /** The part of it that is in the heap. V8 keeps all but the smallest values outside. */
@@ -36,6 +38,7 @@ export class Keyspace {
   constructor(changed: ChangedRecords, usage: Usage) {
     this.#usage = usage;
     this.#changed = changed;
+    this.announcing = new AnnouncingKeys(changed);
   }
 
   get leaseCount(): number {
@@ -62,14 +65,17 @@ export class Keyspace {
     this.#changed.remove(lease);
   }
 
-  /** The name of the key that has registered this instance. */
-  keyOf(incarnation: number): string | null {
-    return this.#describing.get(incarnation) ?? null;
+  /** The keys that announce the instance with this incarnation, in order of their names. */
+  keysOf(incarnation: number): readonly StoredKey[] {
+    return this.announcing.namesOf(incarnation).map((name) => this.keys.get(name)!);
   }
 
-  /** From now on the instance stays when its key goes. */
-  detach(incarnation: number): void {
-    this.#describing.delete(incarnation);
+  /** Changes which instance a stored key announces. Clients see no change of the key. */
+  attach(key: StoredKey, incarnation: number, displaced: Declaration | null = null): void {
+    this.#unindex(key);
+    key.announce(incarnation, displaced);
+    this.#index(key);
+    this.#changed.put(key);
   }
 
   *range({ name, end }: KeyRange): Generator<StoredKey> {
@@ -102,11 +108,7 @@ export class Keyspace {
   }): void {
     if (before !== null) {
       this.#changed.remove(before);
-      this.#count(before, -1);
-      const lease = this.lease(before.lease);
-      lease?.keys.delete(before.name);
-      lease?.describing.delete(before.name);
-      if (this.keyOf(before.incarnation) === before.name) this.#describing.delete(before.incarnation);
+      this.#unindex(before);
     }
     if (after !== null) {
       this.#changed.put(after);
@@ -133,11 +135,20 @@ export class Keyspace {
     lease?.keys.add(key.name);
     if (key.incarnation === 0) return;
     lease?.describing.add(key.name);
-    this.#describing.set(key.incarnation, key.name);
+    this.announcing.add(key);
+  }
+
+  #unindex(key: StoredKey): void {
+    this.#count(key, -1);
+    const lease = this.lease(key.lease);
+    lease?.keys.delete(key.name);
+    lease?.describing.delete(key.name);
+    this.announcing.delete(key);
   }
 
   #count(key: StoredKey, sign: 1 | -1): void {
-    const bytes = sign * bytesOf(key);
+    const { displaced: declared } = key;
+    const bytes = sign * (bytesOf(key) + (declared === null ? 0 : bytesOfInstance({ declared })));
     this.bytes += bytes;
     this.heapBytes += bytes - sign * key.value.length;
     if (isDeletedConfiguration(key.name))

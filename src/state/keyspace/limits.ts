@@ -18,6 +18,8 @@ export const keyspaceLimits = {
   /** How many keys they may look at. */
   keysVisited: 1_000_000,
   branchesNested: 8,
+  /** Beyond this, the oldest key no longer announces the instance. */
+  keysPerInstance: 64,
   leases: 500_000,
   /**
    * A token may hold this many leases for each one that is free. So one token gets 95 % of them, and the next one 95 %

@@ -3,6 +3,8 @@
 import type { FieldReader } from "../../base/lib/message-pack.ts";
 import { Recorded } from "../common/records.ts";
 import type { Usage } from "../common/usage.ts";
+import { declarationFields, readDeclaration } from "../registry/codec.ts";
+import type { Declaration } from "../registry/model.ts";
 import { keyFields, readKey } from "./codec.ts";
 import type { Key } from "./model.ts";
 
@@ -19,6 +21,7 @@ export class StoredKey extends Recorded implements Key {
   readonly value: Uint8Array;
   /** See `incarnation`. Private, because events show keys as they are in the model. */
   #incarnation = 0;
+  #displaced: Declaration | null = null;
   readonly #owner: string | null;
 
   constructor(key: Key, owner: string | null) {
@@ -39,8 +42,14 @@ export class StoredKey extends Recorded implements Key {
     return this.#incarnation;
   }
 
-  set incarnation(incarnation: number) {
+  /** What it declares, if another key has changed the instance since. Otherwise null: the instance has it. */
+  get displaced(): Declaration | null {
+    return this.#displaced;
+  }
+
+  announce(incarnation: number, displaced: Declaration | null = null): void {
     this.#incarnation = incarnation;
+    this.#displaced = displaced;
   }
 
   /** The name of the token that wrote its value. */
@@ -54,6 +63,8 @@ export class StoredKey extends Recorded implements Key {
   }
 
   override recordValue(): readonly unknown[] {
+    if (this.#displaced !== null)
+      return [this.incarnation, keyFields(this), this.#owner, declarationFields(this.#displaced)];
     return [this.incarnation, keyFields(this), ...(this.#owner === null ? [] : [this.#owner])];
   }
 
@@ -62,9 +73,9 @@ export class StoredKey extends Recorded implements Key {
     const incarnation = fields.integer();
     const key = new StoredKey(
       share(fields.nested("key", readKey)),
-      fields.hasMore() ? usage.sharedName(fields.text()) : null,
+      fields.hasMore() ? usage.sharedName(fields.textOrNull()) : null,
     );
-    key.incarnation = incarnation;
+    key.announce(incarnation, fields.hasMore() ? fields.nested("declaration", readDeclaration) : null);
     return key;
   }
 }

@@ -52,8 +52,8 @@ export interface KeyspaceView {
   keys(range: KeyRange, options?: KeyQuery): KeysFound | null;
   /** The instance that the key has registered, and null if another client has registered it since. */
   instanceOf(key: Key): Instance | null;
-  /** The name of the key that has registered the instance. */
-  keyNameOf(instance: Instance): string | null;
+  /** The names of the keys that announce the instance, in order. */
+  keyNamesOf(instance: Instance): readonly string[];
   lease(id: string): LeaseState | null;
   /** The leases whose ids begin with the root. Their order differs between members. */
   leases(root: KeyRoot): readonly LeaseState[];

@@ -12,7 +12,7 @@ import type {
   RegistryEvent,
 } from "./commands.ts";
 import type { KeyspaceContext } from "../keyspace/keyspace.ts";
-import { deleteKeyOf } from "../keyspace/key-changes.ts";
+import { deleteKeysOf } from "../keyspace/key-changes.ts";
 import { applyGrantLease, applyRenewLease, applyRevokeLease } from "../keyspace/leases.ts";
 import type { NodeWrites, TransactionResult } from "../keyspace/commands.ts";
 import { endsCommand, transactionOf, withFirstPutOnly } from "../keyspace/node-writes.ts";
@@ -230,13 +230,13 @@ function applyOperations(context: KeyspaceContext, { operations }: Batch): Comma
   return { ok: true, kind: "batch", results, revision: context.state.counters.revision };
 }
 
-/** The key that has announced the instance is deleted with it. */
+/** The keys that have announced the instance are deleted with it. */
 function deregister(context: KeyspaceContext, command: Deregister): RegistryResult {
   const { catalog, counters } = context.state;
   const { incarnation = 0 } = catalog.find(command) ?? {};
   const result = applyDeregister(context, command);
   if (!result.ok) return result;
-  deleteKeyOf(context, incarnation);
+  deleteKeysOf(context, incarnation);
   return { ok: true, kind: "deregister", revision: counters.revision };
 }
 

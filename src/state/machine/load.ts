@@ -25,6 +25,7 @@ import type { RegistryEvent } from "./commands.ts";
 import { readEvent } from "./event-codec.ts";
 import { EventBlock, SingleEvent, type KeptEvent } from "./event-records.ts";
 import { Originals } from "./originals.ts";
+import { findSoleKeys } from "./sole-key.ts";
 import { MachineState } from "./state.ts";
 import { UnknownCommandError } from "./command-codec.ts";
 import { fieldsOf, type StateRecord } from "../common/record-format.ts";
@@ -192,6 +193,7 @@ class Loading {
     }
     yield* state.registry.leases.loaded();
     yield* this.#readChangesAndResults(records);
+    yield* findSoleKeys(state);
     const empty = [...state.registry.catalog.services()].filter((service) => service.emptySince !== null);
     for (const service of empty.sort(byEmptiness)) state.registry.catalog.queueIfEmpty(service);
   }

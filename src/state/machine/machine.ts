@@ -11,7 +11,7 @@ import { takeSteps } from "../../base/lib/steps.ts";
 import { addressOf } from "../registry/silence.ts";
 import { applyBatch, type AppliedBatch } from "./apply.ts";
 import { firstDue } from "./renew-and-expire.ts";
-import type { CommandBatch } from "./commands.ts";
+import type { Command, CommandBatch } from "./commands.ts";
 import { selectHistory } from "../registry/data/history.ts";
 import { loadState } from "./load.ts";
 import { instanceOf } from "../keyspace/described-instance.ts";
@@ -30,6 +30,7 @@ import type { StateRecord } from "../common/record-format.ts";
 import type { UsageView } from "../common/usage.ts";
 import type { StateChanges } from "../common/records.ts";
 import { hasChecks } from "../registry/data/service.ts";
+import { confirmationsOfSoleKeys } from "./sole-key.ts";
 import { MachineState } from "./state.ts";
 import type { KeyQuery, KeysFound, KeyspaceUse, LeaseState } from "../keyspace/view.ts";
 import type {
@@ -325,8 +326,13 @@ export class Machine implements MachineView {
     return stored === null ? null : (instanceOf({ state, keyspace }, stored)?.instance ?? null);
   }
 
-  keyNameOf({ incarnation }: Instance): string | null {
-    return this.#state.keyspace.keyOf(incarnation);
+  keyNamesOf({ incarnation }: Instance): readonly string[] {
+    return this.#state.keyspace.announcing.namesOf(incarnation);
+  }
+
+  /** Writes that keep members of earlier releases from differing during an upgrade. Usually none. */
+  upgradeWrites(): Iterable<Command> {
+    return confirmationsOfSoleKeys(this.#state);
   }
 
   lease(id: string): LeaseState | null {

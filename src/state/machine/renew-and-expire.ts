@@ -5,7 +5,7 @@
 
 import type { KeyspaceContext } from "../keyspace/keyspace.ts";
 import { instanceOf, renewKeyLease } from "../keyspace/described-instance.ts";
-import { deleteKeyOf } from "../keyspace/key-changes.ts";
+import { deleteKeysOf } from "../keyspace/key-changes.ts";
 import { KeyLease } from "../keyspace/key-lease.ts";
 import { endLease } from "../keyspace/leases.ts";
 import { applyBacklog } from "../registry/apply/backlog.ts";
@@ -50,9 +50,10 @@ export function applyExpire(context: KeyspaceContext): CommandResult {
       // Each of its keys counts, but a lease ends in one entry.
       if (isInForce("boundedEntries", state.counters)) acted += Math.max(0, due.lease.keys.size - 1);
       expireKeyLease(context, due.lease);
-    } else if (endOf(due)(context, due.registration)) {
+    } else if (due.kind === "lease" && waitsForKeys(context, due.registration)) continue;
+    else if (endOf(due)(context, due.registration)) {
       expired += 1;
-      deleteKeyOf(context, due.registration.incarnation);
+      deleteKeysOf(context, due.registration.incarnation);
     } else suspected += 1;
   }
   applyBacklog(context);
@@ -93,6 +94,17 @@ function firstLeaseOrOverride(state: RegistryState): Due | null {
   throw new Error(`the lease of ${lease.recordKey} belongs to neither an instance nor keys`);
 }
 
+/** An instance lasts as long as the leases of its keys. Returns whether its deadline was moved for that. */
+function waitsForKeys({ state, keyspace }: KeyspaceContext, registration: Registration): boolean {
+  if (!isInForce("severalKeys", state.counters)) return false;
+  const dueAt = keyspace
+    .keysOf(registration.incarnation)
+    .reduce((latest, key) => Math.max(latest, keyspace.lease(key.lease)?.dueAt ?? 0), 0);
+  if (dueAt <= registration.dueAt) return false;
+  state.leases.move(registration, dueAt, registration.via);
+  return true;
+}
+
 /**
  * The keys are deleted with their lease, even when mass-expiry protection keeps the instances that they have
  * announced.
@@ -101,9 +113,11 @@ function expireKeyLease(context: KeyspaceContext, lease: KeyLease): void {
   const kept = new Set<string>();
   for (const name of lease.sortedKeys()) {
     const registration = instanceOf(context, context.keyspace.keys.get(name)!);
-    if (registration === null || expireOne(context, registration)) continue;
+    if (registration === null) continue;
+    const keys = context.keyspace.keysOf(registration.incarnation);
+    if (keys.some((key) => key.lease !== lease.lease.id) || expireOne(context, registration)) continue;
     if (isInForce("keysEndWithLease", context.state.counters))
-      context.keyspace.detach(registration.incarnation);
+      context.keyspace.announcing.detach(registration.incarnation);
     else kept.add(name);
   }
   endLease(context, lease, kept);

@@ -16,7 +16,7 @@ import type { MachineView } from "../../../state/machine/view.ts";
 import type { Consumed } from "../../../serving/clients.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { describedByKey } from "./described-instance.ts";
-import { isDrained, listChange, type ListChange } from "./drained-providers.ts";
+import { isDrained, listChanges, type ListChange } from "./drained-providers.ts";
 import { areApart, environmentIn, environmentName } from "./environments.ts";
 import { frameworks, type Consumers } from "./frameworks.ts";
 import { seesService } from "./visible-keys.ts";
@@ -110,8 +110,8 @@ function isElsewhere(registry: MachineView, { environment }: Listing, instance: 
   const own = environmentIn(instance.declared);
   if (own !== undefined) return areApart(environment, own);
   // Earlier releases did not write it into the metadata.
-  const name = registry.keyNameOf(instance);
-  const key = name === null ? null : registry.key(name);
+  const [name] = registry.keyNamesOf(instance);
+  const key = name === undefined ? null : registry.key(name);
   const described = key === null ? undefined : describedByKey(key);
   return described !== undefined && areApart(environment, environmentIn(described.declared));
 }
@@ -134,7 +134,7 @@ export function changesForConsumers(
 ): readonly ListChange[] {
   const { namespace: changedIn, service } = event.type === "put" ? event.instance : event;
   if (event.type === "service" || changedIn !== namespace) return [];
-  const ofKey = event.type === "put" ? listChange(registry, range, event.instance) : null;
+  const changes = event.type === "put" ? listChanges(registry, range, event.instance) : [];
   const listing = listingOf(range);
   let made: ListChange | null = null;
   if (listing !== null && event.type === "put") made = changeOfPut(registry, listing, event.instance);
@@ -143,7 +143,6 @@ export function changesForConsumers(
   if (listing !== null && event.type === "delete" && !areApart(listing.environment, environmentOf(event)))
     made = { before: removedKey(listing, event), after: null };
   const name = (made?.after ?? made?.before)?.name;
-  const changes = ofKey === null ? [] : [ofKey];
   if (made === null || name === undefined || !isWithin(range, name)) return changes;
   // `keys` leaves out what a limited token does not cover, where `key` would throw.
   return registry.keys({ name })?.count === 0 ? [...changes, { ...made, madeFor: service }] : changes;

@@ -7,7 +7,7 @@
 import type { DescribedInstance, Key, KeyChange, KeyRange } from "../../../state/keyspace/model.ts";
 import { isWithin } from "../../../state/keyspace/keys-before.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
-import { effective, type Instance } from "../../../state/registry/model.ts";
+import { statusOf, type Instance } from "../../../state/registry/model.ts";
 import { describedByKey } from "./described-instance.ts";
 
 /** A change as consumers see it. */
@@ -20,7 +20,19 @@ export interface ListChange extends KeyChange {
 
 export function isDrained(registry: MachineView, key: Key): boolean {
   const instance = registry.instanceOf(key);
-  return instance !== null && effective(instance).status !== "up" && saysUp(key);
+  return instance !== null && !isUpForKeys(registry, instance) && saysUp(key);
+}
+
+/** A provider that calls itself inactive in one of its keys means only that key. */
+function isUpForKeys(registry: MachineView, instance: Instance): boolean {
+  if (statusOf(instance) === "up") return true;
+  if (statusOf({ ...instance, declared: { ...instance.declared, status: "up" } }) !== "up") return false;
+  return !keysOf(registry, instance).every(saysUp);
+}
+
+/** `keys` leaves out what a limited token does not cover, where `key` would throw. */
+function keysOf(registry: MachineView, instance: Instance): readonly Key[] {
+  return registry.keyNamesOf(instance).flatMap((name) => registry.keys({ name })?.keys ?? []);
 }
 
 /** Consumers of rpcx read in the key itself that its provider is inactive, and its own pages list it. */
@@ -29,21 +41,26 @@ function saysUp(key: Key): boolean {
 }
 
 /**
- * What a change of the instance means for the lists in the range; null for nothing. If something else than the status
+ * What a change of the instance means for the lists in the range. If something else than the status
  * has changed, it repeats the key, which does no harm.
  */
-export function listChange(registry: MachineView, range: KeyRange, instance: Instance): ListChange | null {
+export function listChanges(
+  registry: MachineView,
+  range: KeyRange,
+  instance: Instance,
+): readonly ListChange[] {
   const { revision, incarnation } = instance;
-  const isUp = effective(instance).status === "up";
+  const isUp = isUpForKeys(registry, instance);
   // A new registration comes with an event of its key.
-  if (isUp && revision === incarnation) return null;
-  const name = registry.keyNameOf(instance);
-  if (name === null || range.end === undefined || !isWithin(range, name)) return null;
-  const key = registry.key(name);
-  if (key === null || !saysUp(key)) return null;
-  const shown = { ...key, createRevision: revision, modRevision: revision, version: 1 };
-  const change = isUp ? { before: null, after: shown } : { before: key, after: null };
-  return { ...change, isOnlyInLists: true };
+  if ((isUp && revision === incarnation) || range.end === undefined) return [];
+  const names = registry.keyNamesOf(instance).filter((name) => isWithin(range, name));
+  return names.flatMap((name) => {
+    const key = registry.key(name);
+    if (key === null || !saysUp(key)) return [];
+    const shown = { ...key, createRevision: revision, modRevision: revision, version: 1 };
+    const change = isUp ? { before: null, after: shown } : { before: key, after: null };
+    return { ...change, isOnlyInLists: true } as const;
+  });
 }
 
 /** Providers of rpcx write their key every minute. Such a write does not end a drain. */
@@ -55,6 +72,8 @@ export function stillDrained(
   if (described?.declared.status !== "up") return described;
   const key = registry.key(name);
   if (key === null || !isDrained(registry, key)) return described;
-  const { status } = registry.instanceOf(key)!.declared;
+  const instance = registry.instanceOf(key)!;
+  if (!keysOf(registry, instance).every(saysUp)) return described;
+  const { status } = instance.declared;
   return { ...described, declared: { ...described.declared, status } };
 }

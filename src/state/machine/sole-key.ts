@@ -1,0 +1,65 @@
+/**
+ * Before the rule `severalKeys`, an instance belongs only to the key that was written last, and no record says which.
+ * A member that loads such a state works out the choice of the members that kept running.
+ *
+ * The records do not tell in two cases: one transaction wrote the keys and its event is gone, or the last key has
+ * expired while protection kept the instance, and `isLeftBehind` does not show it.
+ */
+
+import { isInForce } from "../common/versions.ts";
+import type { Transaction } from "../keyspace/commands.ts";
+import type { Branch } from "../keyspace/model.ts";
+import type { StoredKey } from "../keyspace/stored-key.ts";
+import { Registration } from "../registry/data/registration.ts";
+import type { MachineState } from "./state.ts";
+
+/** After everything else is loaded. */
+export function* findSoleKeys(state: MachineState): Generator<undefined> {
+  const { keys, announcing } = state.keyspace;
+  if (isInForce("severalKeys", state.registry.counters)) return;
+  for (const [incarnation, names] of announcing.entries()) {
+    const last = names
+      .map((name) => keys.get(name)!)
+      .reduce((left, right) => (isWrittenLater(state, left, right) ? left : right));
+    if (isLeftBehind(state, last)) announcing.setSole(incarnation, null);
+    else if (names.length > 1) announcing.setSole(incarnation, last.name);
+    yield;
+  }
+}
+
+/** The order within one transaction is known only while its event is kept. */
+function isWrittenLater({ events }: MachineState, key: StoredKey, other: StoredKey): boolean {
+  if (key.modRevision !== other.modRevision) return key.modRevision > other.modRevision;
+  const event = events.find(key.modRevision);
+  const names = event?.type === "keys" ? event.changes.map(({ after }) => after?.name) : [];
+  return names.indexOf(key.name) > names.indexOf(other.name);
+}
+
+/** The key's lease was renewed without the instance. So a later key has expired, and protection keeps the instance. */
+function isLeftBehind({ registry, keyspace }: MachineState, key: StoredKey): boolean {
+  const [holder, held] = [registry.leases.find(key.incarnation), keyspace.lease(key.lease)];
+  if (!(holder instanceof Registration) || holder.suspicion === null || held === null) return false;
+  return held.dueAt - held.lease.ttlMs > holder.suspicion.lastRenewal;
+}
+
+const keysPerWrite = 100;
+
+/**
+ * An earlier release that has restarted may count another key, and would differ when one of them is deleted. But all
+ * releases count a key that is written again. These writes do that, with the same value and lease.
+ */
+export function* confirmationsOfSoleKeys({ registry, keyspace }: MachineState): Generator<Transaction> {
+  if (isInForce("severalKeys", registry.counters)) return;
+  const writes = keyspace.announcing
+    .entries()
+    .filter(([incarnation, names]) => names.length > 1 && registry.leases.find(incarnation) !== null)
+    .flatMap(([incarnation]) => keyspace.keysOf(incarnation).map(writeAgain))
+    .toArray();
+  while (writes.length > 0)
+    yield { kind: "transaction", compare: [], success: writes.splice(0, keysPerWrite), failure: [] };
+}
+
+function writeAgain({ name, modRevision }: StoredKey): Branch {
+  const isUnchanged = { name, target: "modRevision", is: "=", value: modRevision } as const;
+  return { kind: "branch", compare: [isUnchanged], success: [{ kind: "put", name }], failure: [] };
+}
