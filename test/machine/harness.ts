@@ -14,6 +14,7 @@ import type {
 import type { Failure } from "../../src/state/common/failure.ts";
 import type { Instance, InstanceKey } from "../../src/state/registry/model.ts";
 import { compareText } from "../../src/base/lib/names.ts";
+import { takeSteps } from "../../src/base/lib/steps.ts";
 import { Machine } from "../../src/state/machine/machine.ts";
 import type { StateRecord, Totals } from "../../src/state/common/record-format.ts";
 import type { InstanceFilter } from "../../src/state/registry/view.ts";
@@ -125,10 +126,10 @@ export class Harness {
     return [...this.snapshot].sort(([left], [right]) => compareText(left, right));
   }
 
-  /** Goes on as a member that was restarted. */
-  restart(): void {
+  /** Goes on as a member that was restarted. `earlier`: the machine to share memory with. */
+  restart(earlier?: Machine): void {
     this.save();
-    this.registry = Machine.load(this.records());
+    this.registry = takeSteps(Machine.loadInSteps(this.records(), earlier), Infinity)!;
   }
 }
 

@@ -3,17 +3,16 @@
 import fc from "fast-check";
 import { unpack } from "msgpackr";
 import { expect, test } from "vitest";
-import type { Command } from "../../src/state/machine/commands.ts";
 import { FingerprintSum, fingerprint } from "../../src/state/common/hash.ts";
 import { fieldsOf, totalsOf } from "../../src/state/common/record-format.ts";
-import { keyRoots } from "../../src/state/keyspace/model.ts";
 import type { Machine } from "../../src/state/machine/machine.ts";
 import type { HistoryEvent } from "../../src/state/registry/view.ts";
 import { effective, nodesPlace } from "../../src/state/registry/model.ts";
 import { isSuspect } from "../../src/state/registry/status.ts";
 import { checkProperty } from "../support/property.ts";
 import { everything, Harness } from "./harness.ts";
-import { entry, machineEntry, type RandomEntry } from "./random-commands.ts";
+import { entry, machineEntry } from "./random-commands.ts";
+import { answers, apply } from "./random-logs.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
 
 /** Long enough for things to run out; a failure is shrunk to a short one. */
@@ -23,79 +22,8 @@ const log = fc.oneof(
   { weight: 1, arbitrary: fc.array(machineEntry, length) },
 );
 
-function apply(harness: Harness, one: RandomEntry): unknown {
-  harness.now += one.passMs;
-  return harness.entry(
-    ...one.envelopes.map((envelope) => ({ ...envelope, command: aimed(harness, envelope.command) })),
-  );
-}
-
-/** Lets most incarnations, incarnations and connections of a random command meet what there is. */
-function aimed(harness: Harness, command: Command): Command {
-  const { registry } = harness;
-  const listed = registry
-    .namespaces()
-    .flatMap(({ name }) =>
-      ["web", "api"].flatMap((service) => registry.instances(name, service, everything)),
-    );
-  if (command.kind === "renew") {
-    const incarnations = command.incarnations.map((incarnation) =>
-      incarnation % 3 === 0
-        ? incarnation
-        : (listed[incarnation % (listed.length + 1)]?.incarnation ?? incarnation),
-    );
-    return { ...command, incarnations };
-  }
-  if (command.kind !== "presence") return command;
-  const instances = command.instances.map((key) => {
-    const isAimed = key.incarnation % 4 !== 0;
-    return { ...key, incarnation: (isAimed ? registry.instance(key)?.incarnation : null) ?? key.incarnation };
-  });
-  const newest = harness.connections;
-  return { ...command, instances, connection: Math.max(0, newest - (command.connection >> 1)) };
-}
-
 /** The machine may be busy with other tests. */
 const timeout = 60_000;
-
-const byName = (left: { readonly name: string }, right: { readonly name: string }): number =>
-  left.name.localeCompare(right.name);
-
-/** Everything that a member can be asked. */
-function answers(registry: Machine): unknown {
-  return {
-    revision: registry.revision,
-    clusterTime: registry.clusterTime,
-    instanceCount: registry.instanceCount,
-    nextDeadline: registry.nextDeadline(),
-    events: registry.eventsSince(0),
-    namespaces: registry.namespaces(),
-    services: ["default", "blue"].flatMap((namespace) =>
-      registry.services(namespace, { prefix: "", after: null, limit: 99 }).map((summary) => {
-        const instances = registry.instances(namespace, summary.name, everything);
-        return {
-          summary,
-          instances,
-          deadlines: instances.map((instance) => registry.deadline(instance)),
-          settings: registry.settings(namespace, summary.name),
-          history: registry.history(namespace, summary.name, { id: null, beforeRevision: null, limit: 999 }),
-        };
-      }),
-    ),
-    tokens: [...registry.administration.tokens.all()].toSorted(byName),
-    quotas: registry.quotas().toSorted(byName),
-    audit: registry.administration.audit({ limit: 999 }),
-    accounts: [...registry.usage.accounts("token")].toSorted(byName),
-    heapBytes: registry.heapBytes,
-    unknown: registry.service("default", "unknown"),
-    keys: registry.keys({ name: "", end: "~" }),
-    leases: new Map(
-      Object.values(keyRoots)
-        .flatMap((root) => registry.leases(root))
-        .map((lease) => [lease.id, { ...lease, keys: lease.keys() }]),
-    ),
-  };
-}
 
 test(
   "two members that apply the same log have the same results, events, records and hash at every step",
