@@ -239,6 +239,46 @@ const onTokens = fc.oneof<fc.Arbitrary<Command>[]>(
   }),
 );
 
+const protection = fc.record({
+  kind: pick("setSettings"),
+  namespace: pick("default"),
+  service: pick("web"),
+  changes: settings,
+});
+const keyOfOne = provider.filter(({ instance }) => instance?.service === "web" && instance.id === "h:1");
+
+/** One gRPC provider in a protected service. */
+const onOneProvider = fc.oneof<fc.Arbitrary<Command>[]>(
+  protection,
+  fc.record({
+    kind: pick("grantLease"),
+    id: etcdLease,
+    ttlMs: pick(3_000),
+    atEnd: pick("delete"),
+    data: pick(bytes("")),
+  }),
+  fc.array(keyOfOne, { minLength: 1, maxLength: 2 }).map((puts) => transaction(puts)),
+  fc.record({ kind: pick("renew"), incarnations: fc.subarray([-1, -2, -4, -5]) }),
+  changes.map((changes) => ({ kind: "patch", ...aKey("h:1"), changes, incarnation: null, ifRevision: null })),
+  onKeys,
+);
+
+/** The probes of one protected service. */
+const onOneService = fc.oneof<fc.Arbitrary<Command>[]>(
+  protection,
+  registration,
+  fc.tuple(pick("a", "b", "c"), pick("passing", "silent", "silent")).map(([id, outcome]) => {
+    const reports = ["p", serviceCheckId].map((check) => ({
+      ...aKey(id),
+      incarnation: null,
+      check,
+      outcome,
+      output: "",
+    }));
+    return { kind: "reportChecks", reports, voters: ["n1"] };
+  }),
+);
+
 function entryOf(command: fc.Arbitrary<Command>): fc.Arbitrary<RandomEntry> {
   const envelope = fc.record({
     command: weighted<Command>([20, command], [4, pick({ kind: "expire" })], [1, onTokens], [3, anyCommand]),
@@ -255,4 +295,10 @@ function entryOf(command: fc.Arbitrary<Command>): fc.Arbitrary<RandomEntry> {
 }
 
 /** Each log keeps to one of these, or else few of its commands would meet. */
-export const collidingEntries = [onKeys, onInstances, fc.oneof(onKeys, onInstances)].map(entryOf);
+export const collidingEntries = [
+  onKeys,
+  onInstances,
+  fc.oneof(onKeys, onInstances),
+  onOneProvider,
+  onOneService,
+].map(entryOf);
