@@ -50,8 +50,8 @@ async function run(command: string, args: readonly string[], cwd = app): Promise
 
 let installation: Promise<void> | undefined;
 beforeEach((context) => {
-  // The release lists the changes since then.
-  needsCommits(context, releases.first);
+  // The release lists the changes since the last of them.
+  needsCommits(context, ...Object.values(releases));
   needs(context, "ps");
   return (installation ??= install());
 }, 600_000);
@@ -248,6 +248,9 @@ test("a release has its version everywhere, is tagged with what has changed, and
   );
   const message = await run("git", ["tag", "--list", "--format=%(contents)", `v${version}`], clone);
   expect(message).toMatch(/^Rollcall 9\.8\.7\n\n- \w+/);
+  const tested: unknown = JSON.parse(readFileSync(join(clone, "test/release/releases.json"), "utf8"));
+  const commit = (await run("git", ["rev-parse", `v${version}^{commit}`], clone)).trim();
+  expect(tested, "the upgrade tests run it from now on").toEqual({ ...releases, [version]: commit });
   expect(await run("git", ["status", "--porcelain"], clone)).toBe("");
   await expect(run("./scripts/release", [version], clone)).rejects.toMatchObject({
     stderr: `release: there is a tag v${version} already.\n`,

@@ -6,8 +6,16 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeEach, expect, test } from "vitest";
 import type * as Client from "../../src/client/registry.ts";
+import { commandVersion } from "../../src/state/common/versions.ts";
 import { mustStillWork, readAll, storeOneOfEach, type Addresses } from "../release/contents.ts";
-import { releases, unpackRelease, type Release } from "../release/releases.ts";
+import {
+  releaseNames,
+  releases,
+  releasesSince,
+  unpackRelease,
+  type Release,
+  type ReleaseName,
+} from "../release/releases.ts";
 import { run, untilUpgraded } from "../release/members.ts";
 import { Load } from "../release/load.ts";
 import { steadyLeader, TestCluster, type Answer, type ClusterSettings } from "../support/cluster.ts";
@@ -22,9 +30,6 @@ const today = {
   client: fileURLToPath(new URL("../../src/client/registry.ts", import.meta.url)),
 };
 
-type ReleaseName = keyof typeof releases;
-
-const releaseNames = Object.keys(releases) as ReleaseName[];
 const unpacked = new Map<ReleaseName, Release>();
 beforeEach(async (context) => {
   needsCommits(context, ...Object.values(releases));
@@ -33,7 +38,7 @@ beforeEach(async (context) => {
 }, 300_000);
 afterAll(() => unpacked.forEach(({ remove }) => remove()));
 
-/** For each release a write that it does not know. The last one knows all. */
+/** A write that the release does not know. */
 const news: Partial<Record<ReleaseName, { readonly path: string; readonly body: object }>> = {
   first: { path: "/v1/services/Größe/instances/a", body: { host: "10.0.0.1", port: 1 } },
   second: { path: "/v1/quotas/namespace/staging", body: { instances: 100 } },
@@ -74,6 +79,13 @@ async function startRelease(
 async function startLoad({ members }: TestCluster, client: string): Promise<Load> {
   const { Registry } = (await import(client)) as typeof Client;
   return new Load(new Registry({ servers: members.map(({ clientUrl }) => clientUrl) }));
+}
+
+/** True from a release until the next command version is opened. So long, members can always go back to it. */
+async function knowsAllCommands(name: ReleaseName): Promise<boolean> {
+  if (!releasesSince("1.0.0").includes(name)) return false;
+  const file = join(unpacked.get(name)!.program, "../../state/common/versions.ts");
+  return ((await import(file)) as { readonly commandVersion: number }).commandVersion === commandVersion;
 }
 
 /** So few that a member that was away for a moment needs a snapshot. */
@@ -145,8 +157,13 @@ test.each(releaseNames)(
     const last = await readAll(addressesOf(n1), holders);
     await n1.kill("SIGTERM");
     run(n1, earlier.program);
-    expect(await n1.ended(), "it is too late to go back").toMatchObject({ code: 1 });
-    expect(n1.log.slice(-2_000)).toContain("run the release that the other members run");
+    if (await knowsAllCommands(name)) {
+      await cluster.ready();
+      await n1.kill("SIGTERM");
+    } else {
+      expect(await n1.ended(), "it is too late to go back").toMatchObject({ code: 1 });
+      expect(n1.log.slice(-2_000)).toContain("run the release that the other members run");
+    }
     run(n1);
     await cluster.ready();
     expect(await readAll(addressesOf(n1), holders), "the earlier release has changed nothing").toEqual(last);
@@ -161,14 +178,15 @@ async function command(program: string, ...args: readonly string[]): Promise<str
   return stdout;
 }
 
-test.each([
-  { clients: "first", members: "today" },
-  { clients: "today", members: "first" },
-  { clients: "second", members: "today" },
-  { clients: "today", members: "second" },
-  { clients: "last", members: "today" },
-  { clients: "today", members: "last" },
-] as const)(
+test.each(
+  releaseNames.flatMap(
+    (name) =>
+      [
+        { clients: name, members: "today" },
+        { clients: "today", members: name },
+      ] as const,
+  ),
+)(
   "command line and client of release $clients work with members of release $members",
   async ({ clients, members }) => {
     const { cluster } =

@@ -9,12 +9,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import commits from "./releases.json" with { type: "json" };
 
-export const releases = {
-  first: "4a5cbc3710f4899692347c624acd9b4326123066",
-  second: "e047a1e8361c1fa1f2841d5362660d441202cd72",
-  last: "b311610cbafa28616b2f2e89d361e3287d22c5c3",
-} as const;
+/** The commit of each release, oldest first. `./scripts/release` adds to them. The first three are all called 0.1.0. */
+export const releases = commits;
+export type ReleaseName = keyof typeof releases;
+export const releaseNames = Object.keys(releases) as readonly ReleaseName[];
+
+export function releasesSince(name: ReleaseName): readonly ReleaseName[] {
+  return releaseNames.slice(releaseNames.indexOf(name));
+}
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -26,11 +30,13 @@ export interface Release {
   readonly remove: () => void;
 }
 
-/** Needs git and npm, and takes some seconds. */
-export async function unpackRelease(commit: string): Promise<Release> {
+function run(command: string, cwd: string): Promise<unknown> {
+  return promisify(execFile)("bash", ["-c", `set -o pipefail; ${command}`], { cwd });
+}
+
+/** Returns a temporary folder with the sources, and without dependencies. Needs git. */
+export async function unpackSources(commit: string): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "rollcall-release-"));
-  const run = (command: string, cwd: string): Promise<unknown> =>
-    promisify(execFile)("bash", ["-c", `set -o pipefail; ${command}`], { cwd });
   // In a container the checkout may belong to another user.
   const git = "git -c safe.directory='*'";
   await run(`${git} cat-file -e ${commit}`, root).catch(() => {
@@ -42,8 +48,17 @@ export async function unpackRelease(commit: string): Promise<Release> {
     `${git} archive ${commit} package.json package-lock.json scripts/node src | tar x -C ${folder}`,
     root,
   );
+  return folder;
+}
+
+/** Needs git and npm, and takes some seconds. */
+export async function unpackRelease(commit: string): Promise<Release> {
+  const folder = await unpackSources(commit);
+  // A release that bundles its libraries has them in devDependencies. The optional packages are binaries of tools.
+  const isUnbundled = [releases.first, releases.second, releases.third].includes(commit);
+  const packages = isUnbundled ? "--omit=dev" : "--include=dev --omit=optional";
   await run(
-    "npm ci --omit=dev --workspaces=false --ignore-scripts --no-audit --no-fund --prefer-offline",
+    `npm ci ${packages} --workspaces=false --ignore-scripts --no-audit --no-fund --prefer-offline`,
     folder,
   );
   return {
