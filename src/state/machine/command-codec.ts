@@ -263,7 +263,7 @@ function commandFields(command: Command): readonly unknown[] {
   }
 }
 
-function readCommand(fields: FieldReader): Command {
+export function readCommand(fields: FieldReader): Command {
   const number = fields.integer();
   switch (number) {
     case kindNumbers.register:

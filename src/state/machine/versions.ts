@@ -1,8 +1,10 @@
 /** Which version of the commands a command needs. The table of versions is in state/common/versions.ts. */
 
+import type { Grant } from "../../base/lib/access-token.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
+import type { AuditAction } from "../../base/lib/audit.ts";
 import type { Command, CommandKind } from "./commands.ts";
-import { withoutProbeDetails } from "../registry/checks.ts";
+import { withoutProbeDetails, type DeclaredCheck } from "../registry/checks.ts";
 import type { Patch } from "../registry/commands.ts";
 import {
   declarationDefaults,
@@ -11,82 +13,120 @@ import {
   patchedDeclaration,
 } from "../registry/declaration.ts";
 import { limitsOf } from "../registry/limits.ts";
-import type { Declaration } from "../registry/model.ts";
-import { ruleVersions, versionBefore } from "../common/versions.ts";
-import { isAdministration } from "../administration/commands.ts";
+import type { Declaration, InstanceKey } from "../registry/model.ts";
+import { ruleVersions, versionBefore, type Rule } from "../common/versions.ts";
 
-/**
- * The version that added the command. It may be written once every member knows that version. Renewals are never
- * refused: before version 2 they leave the load out.
- */
+/** The rules that a command may need, in any order. Each has a test of whether this command needs it. */
+type Needs<Of> = { readonly [Name in Rule]?: (command: Of) => boolean };
+
+const always = (): boolean => true;
+
+const ofGrants: Needs<{ readonly grants: readonly Grant[] | null }> = {
+  administration: always,
+  auditByToken: ({ grants }) => grants?.some(({ on }) => on === "audit") === true,
+  exactGrants: ({ grants }) => grants?.some(({ isExact }) => isExact) === true,
+};
+
+const actionsSince8: readonly AuditAction[] = [
+  "key.acl",
+  "configuration.purge",
+  "namespace.write",
+  "namespace.delete",
+  "link.reverse",
+  "cluster.restore",
+];
+
+const needs: { readonly [Kind in CommandKind]: Needs<Extract<Command, { kind: Kind }>> } = {
+  register: {
+    healthRules: ({ health }) => health !== undefined,
+    printableNames: hasPrintableNames,
+    wideLimits: ({ declared }) => isTooWide(declared),
+    typedChecks: ({ monitoring }) => monitoring !== undefined,
+    probeDetails: ({ monitoring }) => monitoring?.checks.some(hasProbeDetails) === true,
+    checksWithReach: ({ monitoring }) =>
+      monitoring?.checks.some(({ definition }) => definition.reach) === true,
+  },
+  // Renewals are never refused: before version 2 they leave the load out.
+  renew: {},
+  renewOne: {},
+  patch: {
+    wideLimits: ({ changes }) => isTooWidePatch(changes),
+    lastingDrains: ({ changes }) => changes.drained !== undefined,
+  },
+  deregister: { lastingDrains: ({ isDisconnect }) => isDisconnect === true },
+  expire: {},
+  setOverride: {
+    wideLimits: ({ override }) =>
+      override !== null && isTooWidePatch({ weight: override.weight, tags: override.tags }),
+  },
+  setSettings: {
+    printableNames: ({ service }) => hasPrintableNames({ service }),
+    trafficSplits: ({ changes }) => changes.trafficSplit !== undefined,
+    typedChecks: ({ changes }) => changes.check !== undefined,
+    probeDetails: ({ changes: { check = null } }) => check !== null && hasProbeDetails({ definition: check }),
+    checksWithReach: ({ changes }) => changes.check?.reach !== undefined,
+  },
+  presence: {},
+  batch: {},
+  removeService: { serviceRemoval: always },
+  reportChecks: {
+    typedChecks: always,
+    allVotersConfirm: ({ reports }) =>
+      reports.some(({ outcome }) => outcome === "refused" || outcome === "skipped"),
+  },
+  transaction: {
+    keys: always,
+    transactionSessions: ({ session }) => session !== undefined,
+    writerLimits: ({ limits }) => limits !== undefined,
+    exactGrants: ({ limits }) => limits?.serviceNames !== undefined,
+  },
+  nodeWrites: { nodeWrites: always },
+  grantLease: { keys: always },
+  renewLease: { keys: always },
+  revokeLease: { keys: always, writerLimits: ({ owners }) => owners !== undefined },
+  addToken: ofGrants,
+  rotateToken: { administration: always },
+  changeToken: ofGrants,
+  removeToken: { administration: always },
+  setAnonymous: { ...ofGrants, anonymousGrants: always },
+  setQuota: { administration: always, anonymousGrants: ({ name }) => name === anonymousName },
+  recordAction: { administration: always, auditByToken: ({ action }) => actionsSince8.includes(action) },
+};
+
+/** The newest rule comes first, so that the slow tests of names and limits are often left out. */
+const rulesByKind = new Map(
+  Object.entries(needs).map(([kind, rules]) => [
+    kind,
+    Object.entries(rules as Needs<Command>)
+      .map(([rule, isNeededBy]) => ({ version: ruleVersions[rule as Rule], isNeededBy }))
+      .sort((left, right) => right.version - left.version),
+  ]),
+);
+
+/** The highest version among the rules that the command needs. It may be written once every member knows that version. */
 export function versionOf(command: Command): number {
-  if (command.kind === "batch") return Math.max(1, ...command.operations.map(versionOf));
-  if (command.kind === "nodeWrites") return ruleVersions.nodeWrites;
-  if (command.kind === "setAnonymous" || (command.kind === "setQuota" && command.name === anonymousName))
-    return ruleVersions.anonymousGrants;
-  if ("grants" in command && command.grants?.some(({ on }) => on === "audit"))
-    return ruleVersions.auditByToken;
-  if ("grants" in command && command.grants?.some(({ isExact }) => isExact)) return ruleVersions.exactGrants;
-  if (command.kind === "transaction" && command.limits?.serviceNames) return ruleVersions.exactGrants;
-  if (command.kind === "register" && command.monitoring?.checks.some(({ definition }) => definition.reach))
-    return ruleVersions.checksWithReach;
-  if (isAdministration(command)) return ruleVersions.administration;
-  if (
-    command.kind === "register" &&
-    command.monitoring?.checks.some((one) => withoutProbeDetails(one) !== one)
-  )
-    return ruleVersions.probeDetails;
-  if (
-    command.kind === "reportChecks" &&
-    command.reports.some(({ outcome }) => outcome === "refused" || outcome === "skipped")
-  )
-    return ruleVersions.allVotersConfirm;
-  if (usesTypedChecks(command)) return ruleVersions.typedChecks;
-  if (usesDrains(command)) return ruleVersions.lastingDrains;
-  if (command.kind === "setSettings" && command.changes.trafficSplit !== undefined)
-    return ruleVersions.trafficSplits;
-  if (needsWideLimits(command)) return ruleVersions.wideLimits;
-  if (command.kind === "transaction" && command.limits !== undefined) return ruleVersions.writerLimits;
-  if (command.kind === "revokeLease" && command.owners !== undefined) return ruleVersions.writerLimits;
-  if (command.kind === "transaction" && command.session !== undefined)
-    return ruleVersions.transactionSessions;
-  if (command.kind === "register" && command.health !== undefined) return ruleVersions.healthRules;
-  return laterVersions[command.kind] ?? 1;
+  let highest = command.kind === "batch" ? Math.max(1, ...command.operations.map(versionOf)) : 1;
+  for (const { version, isNeededBy } of rulesByKind.get(command.kind)!)
+    if (version > highest && isNeededBy(command)) highest = version;
+  return highest;
 }
 
-function usesTypedChecks(command: Command): boolean {
-  if (command.kind === "register") return command.monitoring !== undefined;
-  if (command.kind === "setSettings") return command.changes.check !== undefined;
-  return command.kind === "reportChecks";
+function hasProbeDetails(check: DeclaredCheck): boolean {
+  return withoutProbeDetails(check) !== check;
 }
 
-function usesDrains(command: Command): boolean {
-  if (command.kind === "patch") return command.changes.drained !== undefined;
-  return command.kind === "deregister" && command.isDisconnect === true;
+function hasPrintableNames(names: Partial<InstanceKey>): boolean {
+  return nameFault(names, versionBefore("printableNames")) !== null;
 }
 
-/** Whether members that know version 3 at most would refuse the names, tags or metadata. */
-function needsWideLimits(command: Command): boolean {
-  const limits = limitsOf(versionBefore("wideLimits"));
-  const plainNames = versionBefore("printableNames");
-  const isTooWide = (changes: Patch["changes"]): boolean =>
-    declarationFault(patchedDeclaration(plainDeclaration, changes), limits) !== null;
-  if (command.kind === "register")
-    return nameFault(command, plainNames) !== null || declarationFault(command.declared, limits) !== null;
-  if (command.kind === "patch") return isTooWide(command.changes);
-  if (command.kind === "setOverride" && command.override !== null) {
-    const { weight, tags } = command.override;
-    return isTooWide({ weight, tags });
-  }
-  return command.kind === "setSettings" && nameFault({ service: command.service }, plainNames) !== null;
+const narrowLimits = limitsOf(versionBefore("wideLimits"));
+
+function isTooWide(declared: Declaration): boolean {
+  return declarationFault(declared, narrowLimits) !== null;
 }
 
 const plainDeclaration: Declaration = { ...declarationDefaults, host: "any", port: 0 };
 
-const laterVersions: { readonly [Kind in CommandKind]?: number } = {
-  removeService: ruleVersions.serviceRemoval,
-  transaction: ruleVersions.keys,
-  grantLease: ruleVersions.keys,
-  renewLease: ruleVersions.keys,
-  revokeLease: ruleVersions.keys,
-};
+function isTooWidePatch(changes: Patch["changes"]): boolean {
+  return isTooWide(patchedDeclaration(plainDeclaration, changes));
+}
