@@ -1,5 +1,5 @@
 /**
- * Records a log of random commands for the newest command version, unless it has one. `./scripts/release` runs it.
+ * Records the logs, texts and limits of the newest command version, unless it has them. `./scripts/release` runs it.
  *
  * Usage: node test/release/record-log.ts [FOLDER]. The folder has `harness.ts` and `random-commands.ts` of the release
  * that is recorded, by default test/machine of this checkout.
@@ -7,29 +7,44 @@
 
 import { join, resolve } from "node:path";
 import fc from "fast-check";
-import { decodeCommands } from "../../src/state/machine/command-codec.ts";
+import { decodeEntry, encodeCommands } from "../../src/state/machine/command-codec.ts";
 import type * as Harnesses from "../machine/harness.ts";
 import type * as RandomCommands from "../machine/random-commands.ts";
-import { outcomesOf, recordedVersions, writeLog, type RecordedEntry } from "./recorded-log.ts";
+import { directedEntries } from "./directed-entries.ts";
+import { freeze, frozenVersions, textsAndLimitsOf } from "./frozen-literals.ts";
+import { outcomesOf, recordedLogs, writeLog, type RecordedEntry } from "./recorded-log.ts";
 
 const folder = resolve(process.argv[2] ?? join(import.meta.dirname, "../machine"));
 const { Harness } = (await import(join(folder, "harness.ts"))) as typeof Harnesses;
 const { entry } = (await import(join(folder, "random-commands.ts"))) as typeof RandomCommands;
 
-const harness = new Harness();
-const entries = fc
-  .sample(entry, { seed: 1, numRuns: 1_500 })
-  .map(({ passMs, envelopes }, i): RecordedEntry => {
-    harness.now += passMs;
-    // A kept result is part of the state, with the words of its error.
-    const kept = envelopes.map((one, j) => ({ ...one, idempotencyKey: one.idempotencyKey ?? `${i}-${j}` }));
-    const results = harness.entry(...(i % 2 === 0 ? kept : envelopes));
+const { version } = new Harness();
+
+function record(name: string, entries: readonly RandomCommands.RandomEntry[]): void {
+  if (recordedLogs().includes(name)) return;
+  const { registry } = new Harness();
+  let clusterTime = 0;
+  const log = entries.map(({ passMs, envelopes }): RecordedEntry => {
+    clusterTime += passMs;
+    const commands = encodeCommands({ version, envelopes });
+    const { results } = registry.apply(decodeEntry(commands), clusterTime);
     return {
-      clusterTime: harness.now,
-      commands: Buffer.from(harness.log.at(-1)!.commands).toString("base64"),
+      clusterTime,
+      commands: commands.toString("base64"),
       outcomes: outcomesOf(results),
-      hash: harness.registry.stateHash(),
+      hash: registry.stateHash(),
     };
   });
-const { version } = decodeCommands(harness.log[0]!.commands);
-if (!recordedVersions().includes(version)) writeLog(version, entries);
+  writeLog(name, log);
+}
+
+const randomEntries = fc.sample(entry, { seed: 1, numRuns: 1_500 }).map(({ passMs, envelopes }, i) => {
+  // A kept result is part of the state, with the words of its error.
+  const kept = envelopes.map((one, j) => ({ ...one, idempotencyKey: one.idempotencyKey ?? `${i}-${j}` }));
+  return { passMs, envelopes: i % 2 === 0 ? kept : envelopes };
+});
+record(`commands-${version}`, randomEntries);
+record(`directed-${version}`, directedEntries(version));
+// A later release has the texts and limits of the earlier ones too.
+if (frozenVersions().every((one) => one < version))
+  freeze(version, await textsAndLimitsOf(join(folder, "../..")));

@@ -14,22 +14,23 @@ export interface RecordedEntry {
 }
 
 const folder = new URL("../fixtures/logs/", import.meta.url);
-const fileOf = (version: number): URL => new URL(`commands-${version}.json.gz`, folder);
+const fileOf = (name: string): URL => new URL(`${name}.json.gz`, folder);
 
 /** `ok` or the error code, for each command. */
 export function outcomesOf(results: readonly CommandResult[]): string {
   return results.map((result) => (result.ok ? "ok" : result.code)).join(" ");
 }
 
-export function recordedVersions(): readonly number[] {
-  return readdirSync(folder).map((name) => Number(/\d+/.exec(name)));
+/** `commands-<version>` has random commands, and `directed-<version>` has those of directed-entries.ts. */
+export function recordedLogs(): readonly string[] {
+  return readdirSync(folder).map((file) => file.replace(".json.gz", ""));
 }
 
-export function readLog(version: number): readonly RecordedEntry[] {
-  return JSON.parse(gunzipSync(readFileSync(fileOf(version))).toString()) as RecordedEntry[];
+export function readLog(name: string): readonly RecordedEntry[] {
+  return JSON.parse(gunzipSync(readFileSync(fileOf(name))).toString()) as RecordedEntry[];
 }
 
-/** Throws if this version has a log: a release does not change afterwards. */
-export function writeLog(version: number, entries: readonly RecordedEntry[]): void {
-  writeFileSync(fileOf(version), gzipSync(JSON.stringify(entries), { level: 9 }), { flag: "wx" });
+/** Throws if the log exists: a release does not change afterwards. */
+export function writeLog(name: string, entries: readonly RecordedEntry[]): void {
+  writeFileSync(fileOf(name), gzipSync(JSON.stringify(entries), { level: 9 }), { flag: "wx" });
 }

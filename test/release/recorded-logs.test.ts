@@ -5,25 +5,37 @@
  */
 
 import { expect, test } from "vitest";
-import { decodeCommands } from "../../src/state/machine/command-codec.ts";
+import { decodeEntry } from "../../src/state/machine/command-codec.ts";
 import { Harness } from "../machine/harness.ts";
-import { outcomesOf, readLog, recordedVersions } from "./recorded-log.ts";
+import { outcomesOf, readLog, recordedLogs } from "./recorded-log.ts";
 
 test("the command versions of all releases have a recorded log", () => {
-  expect(recordedVersions()).toEqual(expect.arrayContaining([3, 6, 7]));
+  expect(recordedLogs()).toEqual(
+    expect.arrayContaining([
+      "commands-3",
+      "commands-6",
+      "commands-7",
+      "commands-8",
+      "directed-7",
+      "directed-8",
+    ]),
+  );
 });
 
-test.each(recordedVersions())(
-  "a log of command version %i has the outcomes and state hashes that it had in its release, also across restarts",
-  (version) => {
+test.each(recordedLogs())(
+  "the log %s has the outcomes and state hashes that it had in its release, also across restarts",
+  (name) => {
     const harness = new Harness();
-    readLog(version).forEach(({ clusterTime, commands, outcomes, hash }, index) => {
-      if (index % 100 === 99) harness.restart();
-      const batch = decodeCommands(Buffer.from(commands, "base64"));
+    readLog(name).forEach(({ clusterTime, commands, outcomes, hash }, index) => {
+      if (index % 100 === 99 || index === 50) harness.restart();
+      const batch = decodeEntry(Buffer.from(commands, "base64"));
       const { results } = harness.registry.apply(batch, clusterTime);
       const now = { outcomes: outcomesOf(results), hash: harness.registry.stateHash() };
       if (now.outcomes === outcomes && now.hash === hash) return;
-      expect(now, `entry ${index}: ${JSON.stringify({ batch, results })}`).toEqual({ outcomes, hash });
+      expect(now, `entry ${index}: ${JSON.stringify({ batch, results }).slice(0, 10_000)}`).toEqual({
+        outcomes,
+        hash,
+      });
     });
   },
 );

@@ -16,7 +16,10 @@ export interface Failure {
     | "too_large"
     | "forbidden"
   >;
-  /** One sentence for the client. */
+  /**
+   * One sentence for the client. It is kept for repeated writes, so the state hash covers it: rewording a released
+   * sentence takes a new rule in versions.ts, or an upgraded member differs from the others and exits.
+   */
   readonly detail: string;
   /** The present revision of the instance or service, if it exists. */
   readonly revision: number | null;
