@@ -81,11 +81,22 @@ async function startLoad({ members }: TestCluster, client: string): Promise<Load
   return new Load(new Registry({ servers: members.map(({ clientUrl }) => clientUrl) }));
 }
 
-/** True from a release until the next command version is opened. So long, members can always go back to it. */
+/** True from a release until the next command version is opened. Until then, members can always go back to it. */
 async function knowsAllCommands(name: ReleaseName): Promise<boolean> {
   if (!releasesSince("1.0.0").includes(name)) return false;
   const file = join(unpacked.get(name)!.program, "../../state/common/versions.ts");
   return ((await import(file)) as { readonly commandVersion: number }).commandVersion === commandVersion;
+}
+
+/** Stops the member afterwards. */
+async function mustRun(cluster: TestCluster, member: MemberProcess): Promise<void> {
+  await cluster.ready();
+  await member.kill("SIGTERM");
+}
+
+async function mustRefuseToRun(member: MemberProcess): Promise<void> {
+  expect(await member.ended(), "it is too late to go back").toMatchObject({ code: 1 });
+  expect(member.log.slice(-2_000)).toContain("run the release that the other members run");
 }
 
 /** So few that a member that was away for a moment needs a snapshot. */
@@ -157,13 +168,7 @@ test.each(releaseNames)(
     const last = await readAll(addressesOf(n1), holders);
     await n1.kill("SIGTERM");
     run(n1, earlier.program);
-    if (await knowsAllCommands(name)) {
-      await cluster.ready();
-      await n1.kill("SIGTERM");
-    } else {
-      expect(await n1.ended(), "it is too late to go back").toMatchObject({ code: 1 });
-      expect(n1.log.slice(-2_000)).toContain("run the release that the other members run");
-    }
+    await ((await knowsAllCommands(name)) ? mustRun(cluster, n1) : mustRefuseToRun(n1));
     run(n1);
     await cluster.ready();
     expect(await readAll(addressesOf(n1), holders), "the earlier release has changed nothing").toEqual(last);

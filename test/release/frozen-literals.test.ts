@@ -11,7 +11,10 @@ import { frozenVersions, readFrozen, textsAndLimitsOf } from "./frozen-literals.
  * Literals that are gone although every entry has the same effect: two copies became one, a constant has another name,
  * or the literal never reached a record. Give the reason above each. `after`: the last released version that had it.
  */
-const harmless: readonly { readonly after: number; readonly literal: string }[] = [];
+const harmless: readonly { readonly after: number; readonly literal: string }[] = [
+  // The digits of a sequence number have another name, in keyspace/sequence-numbers.ts.
+  { after: 8, literal: "number = 10" },
+];
 
 const advice =
   "A release has put these into the state hash. Keep them for its entries, and put the change behind a new rule in " +

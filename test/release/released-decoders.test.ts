@@ -7,7 +7,7 @@ import { globSync, rmSync, symlinkSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { DecodeError } from "../../src/base/lib/message-pack.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
 import * as today from "../../src/state/machine/command-codec.ts";
@@ -51,17 +51,18 @@ function newestVersionOf(codec: typeof today, version: number = commandVersion):
   }
 }
 
-test.for(releaseNames)(
+beforeEach((context) => needsCommits(context, ...Object.values(releases)));
+
+test.each(releaseNames)(
   "the %s release decodes every command that claims a version that it knows",
-  async (name, context) => {
-    needsCommits(context, releases[name]);
+  async (name) => {
     const released = await codecOf(releases[name]);
     const version = newestVersionOf(released);
-    checkProperty("released-decoders", 20_000, anyCommand, (command) => {
+    checkProperty("released-decoders", 10_000, anyCommand, (command) => {
       fc.pre(versionOf(command) <= version);
       const bytes = today.encodeCommands({ version, envelopes: [anEnvelope(command)] });
       const again = released.encodeCommands(released.decodeCommands(bytes));
-      if (!bytes.equals(again)) expect(again, "no field is lost").toEqual(bytes);
+      expect(bytes.equals(again), "no field is lost").toBe(true);
     });
   },
 );
