@@ -52,8 +52,13 @@ export interface CallerHost {
   readonly tokens: Tokens;
   /** Throws `unavailable` until the member runs. */
   running(): RunningMember;
-  /** Checks the token and the rate limits. */
-  callerOf(request: IncomingRequest, policy: Policy, slot: Slot | null, token?: string): AdmittedCaller;
+  /** Checks the token and the rate limits. Only an unknown token waits. */
+  callerOf(
+    request: IncomingRequest,
+    policy: Policy,
+    slot: Slot | null,
+    token?: string,
+  ): AdmittedCaller | Promise<AdmittedCaller>;
   readonly retries: Retries;
   readonly refusals: RefusalLog;
   /** Records the refusal, and returns the error. */
@@ -85,7 +90,8 @@ export class AdmittedCaller implements Caller {
 
   async admit(policy: Policy, token?: string | null): Promise<Caller> {
     await this.#slot?.take(policy.priority);
-    const caller = this.#host.callerOf(this.request, policy, this.#slot, token ?? undefined);
+    const found = this.#host.callerOf(this.request, policy, this.#slot, token ?? undefined);
+    const caller = found instanceof Promise ? await found : found;
     if (caller.mustWaitForStart) await caller.read();
     return caller;
   }

@@ -182,7 +182,7 @@ export interface Core {
 
   /** The member itself, without limits, for what many clients share. The linter keeps it out of handlers. */
   readonly own: Caller;
-  /** The caller of a connection, which takes no slot. Throws a RollcallError. */
+  /** The caller of a connection, which takes no slot. Throws a RollcallError. A login uses `admit`, which waits for a new token. */
   identify(request: IncomingRequest, policy: Policy): Caller;
   /** The one object of this class for this member, such as an index of a gateway. It is made at its first use. */
   shared<Part>(Part: new (core: Core) => Part): Part;

@@ -8,7 +8,7 @@ import { RollcallError } from "../base/lib/errors.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
 import { RecentPause } from "../cluster/runtime/recent-pause.ts";
-import { noOutput, type IncomingRequest, type ServedRequest } from "./request.ts";
+import { clientGone, noOutput, type IncomingRequest, type ServedRequest } from "./request.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
 import { Clients } from "./clients.ts";
 import type { Caller, Core, ServingCore } from "./contract.ts";
@@ -23,9 +23,9 @@ import { Overload, type OverloadOptions } from "./overload/overload.ts";
 import { policies, type Policy } from "./policy.ts";
 import { RunningMember } from "./running-member.ts";
 import { Slot } from "./slot.ts";
-import { nobody, unlimited, reader, type Identity } from "./identity.ts";
+import { nobody, unlimited, reader, type Credentials, type Identity } from "./identity.ts";
 import type { Rights } from "./rights.ts";
-import { Tokens, stillStarting } from "./tokens.ts";
+import { Tokens, cannotJudge, stillStarting } from "./tokens.ts";
 import { RefusalLog, notAllowed } from "./refusals.ts";
 import { Retries } from "./update.ts";
 import { WatchedNames } from "./watched-names.ts";
@@ -112,7 +112,8 @@ export class MemberCore implements ServingCore {
     if (request.endsWithHandler !== true) request.output.on("close", end);
     try {
       await slot.take(policy.priority);
-      const caller = this.#callerOf(request, request.hasLateToken === true ? policies.probe : policy, slot);
+      const found = this.#callerOf(request, request.hasLateToken === true ? policies.probe : policy, slot);
+      const caller = found instanceof Promise ? await found : found;
       if (request.choosesFreshness !== true && caller.mustWaitForStart) await caller.read();
       await handle(caller);
     } catch (thrown) {
@@ -123,12 +124,35 @@ export class MemberCore implements ServingCore {
   }
 
   identify(request: IncomingRequest, policy: Policy): Caller {
-    return this.#callerOf(request, policy, null);
+    return this.#admit(request, policy, null, this.#judge(request, policy));
   }
 
-  /** `token`: from the message of the request. It wins over what the transport has. */
-  #callerOf(request: IncomingRequest, policy: Policy, slot: Slot | null, token?: string): AdmittedCaller {
-    const identity = this.#tokens.isOpen ? unlimited : this.#identityOf(request, policy, token?.trim());
+  /** `token`: from the message of the request. It wins over what the transport has. A known token never waits. */
+  #callerOf(
+    request: IncomingRequest,
+    policy: Policy,
+    slot: Slot | null,
+    token?: string,
+  ): AdmittedCaller | Promise<AdmittedCaller> {
+    const identity = this.#identityOf(request, policy, token);
+    if (identity !== null && !isRefusedCertificate(identity, policy))
+      return this.#admit(request, policy, slot, identity);
+    return this.#callerAfterCatchUp(request, policy, slot, token);
+  }
+
+  async #callerAfterCatchUp(
+    request: IncomingRequest,
+    policy: Policy,
+    slot: Slot | null,
+    token?: string,
+  ): Promise<AdmittedCaller> {
+    if (!(await this.#mustRun().catchUp.attempt())) throw cannotJudge();
+    const identity = this.#judge(request, policy, token);
+    if (request.output.destroyed) throw clientGone();
+    return this.#admit(request, policy, slot, identity);
+  }
+
+  #admit(request: IncomingRequest, policy: Policy, slot: Slot | null, identity: Identity): AdmittedCaller {
     const caller = new AdmittedCaller(this.#host, request, identity, policy, slot);
     if (isPublic(caller, policy)) this.clients.probed(request);
     else this.clients.requested(caller);
@@ -149,15 +173,20 @@ export class MemberCore implements ServingCore {
     return this.#running?.turnsAway(address) ?? false;
   }
 
-  #identityOf(request: IncomingRequest, { right }: Policy, given = ""): Identity {
+  /** Null for a token that this member does not know. */
+  #identityOf(request: IncomingRequest, { right }: Policy, token?: string): Identity | null {
+    if (this.#tokens.isOpen) return unlimited;
     if (right === "open") return nobody;
-    const shown = given ? { token: given, certificateName: null } : request.credentials();
-    if (shown === null) return reader;
-    try {
-      return this.#tokens.identify(shown, request.address);
-    } catch (error) {
-      throw this.#refused(request, null, error as RollcallError);
-    }
+    const shown = shownBy(request, token);
+    return shown === null ? reader : this.#tokens.identify(shown, request.address);
+  }
+
+  /** Refuses a token that this member does not know. */
+  #judge(request: IncomingRequest, policy: Policy, token?: string): Identity {
+    const identity = this.#identityOf(request, policy, token);
+    if (identity !== null) return identity;
+    const refusal = this.#tokens.refusalOf(shownBy(request, token)?.token ?? "", request.address);
+    throw this.#refused(request, null, refusal);
   }
 
   #mustHaveRight(caller: Caller, policy: Policy): void {
@@ -176,8 +205,7 @@ export class MemberCore implements ServingCore {
   }
 
   #refused(request: IncomingRequest, token: AccessToken | null, error: RollcallError): RollcallError {
-    if (error.code !== "unavailable")
-      this.#host.refusals.add(request, token?.name ?? null, error.code, error.message);
+    this.#host.refusals.add(request, token?.name ?? null, error.code, error.message);
     return error;
   }
 
@@ -303,6 +331,16 @@ export class MemberCore implements ServingCore {
     const reason = this.#waiting.length === 0 ? "it is starting" : this.#waiting.join("; ");
     throw new RollcallError("unavailable", `This member does not serve requests yet: ${reason}.`);
   }
+}
+
+function shownBy(request: IncomingRequest, given?: string): Credentials | null {
+  const token = given?.trim();
+  return token ? { token, certificateName: null } : request.credentials();
+}
+
+/** A certificate whose name is no known token, where the request cannot go on without one. */
+function isRefusedCertificate({ shown, rights }: Identity, { tokenless }: Policy): boolean {
+  return typeof shown?.certificateName === "string" && rights.isEmpty && tokenless === undefined;
 }
 
 /** Whether the request would work after the anonymous grants were closed. */

@@ -1,6 +1,7 @@
 /** A running member, with its subscribers. It notices when it has lost the majority, and sends them elsewhere. */
 
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
+import { CatchUp } from "./catch-up.ts";
 import { Cursor } from "./follow/cursor.ts";
 import type { ServingCore } from "./contract.ts";
 import { whenSent } from "./propagation.ts";
@@ -14,6 +15,7 @@ export class RunningMember {
   readonly member: RegistryMember;
   readonly subscriptions: Subscriptions;
   readonly cursor: Cursor;
+  readonly catchUp: CatchUp;
   readonly #core: ServingCore;
   readonly #tokens: Tokens;
   readonly #timer: NodeJS.Timeout;
@@ -29,7 +31,12 @@ export class RunningMember {
     this.member = member;
     this.subscriptions = new Subscriptions(core.limits, core.metrics, tokens);
     this.cursor = new Cursor(core, member);
-    this.#stopEvents = member.onEvents((events) => this.cursor.wake(events.length));
+    this.catchUp = new CatchUp(member);
+    this.#stopEvents = member.onEvents((events) => {
+      this.cursor.wake(events.length);
+      // Open connections get a new grant before their next request, but outside the turn of Raft.
+      if (events.length === 0) queueMicrotask(() => this.#reviewTokens());
+    });
     member.setWatchProgress((revision, budgetMs, done) => whenSent(this, { revision, budgetMs }, done));
     member.setLocalClients((query) => core.clients.report(query, core.hasTokens));
     const startedAtMs = performance.now();
@@ -61,13 +68,17 @@ export class RunningMember {
     this.subscriptions.stop();
   }
 
+  #reviewTokens(): void {
+    if (this.#tokens.haveChanged()) this.subscriptions.reviewTokens();
+  }
+
   /**
    * This member cannot know whether the others have a majority. So it sends its clients away, and refuses them for a
    * moment. Clients that find no better member come back, read what this one has, and are sent away again later.
    */
   #check(): void {
     this.cursor.wake();
-    if (this.#tokens.haveChanged()) this.subscriptions.reviewTokens();
+    this.#reviewTokens();
     const nowMs = performance.now();
     const { withoutLeaderMsMax, turnedAwayMs } = this.#core.limits.watch;
     if (this.member.leader() !== null) this.#sendAwayAtMs = nowMs + withoutLeaderMsMax;

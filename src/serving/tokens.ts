@@ -71,24 +71,24 @@ export class Tokens {
     return member === null || member.staleMs() === unknownStaleMs;
   }
 
-  /**
-   * Without a token the identity is the anonymous one, perhaps without any grant. For a wrong token it throws
-   * `unauthenticated`, or `rate_limited` after too many from the address.
-   */
-  identify(shown: Credentials, address: string): Identity {
+  /** Null for a token that this member does not know. Without a token the identity may be anonymous, and have no grant. */
+  identify(shown: Credentials, address: string): Identity | null {
     const { token, certificateName } = shown;
     const found = token === null ? this.withoutSecret(shown, address) : this.#withSecret(token);
     const isMissing =
       found === undefined || (certificateName !== null && found.token?.name === anonymousName);
     if (isMissing && this.areUnknown) throw stillStarting();
-    if (found !== undefined) return found;
-    this.#countFailure(address);
-    const expired = this.#storedTokens?.withDigest(hash("sha256", token!)) ?? null;
+    return found ?? null;
+  }
+
+  /** Counts a wrong token. Returns `unauthenticated`, or `rate_limited` after too many from the address. */
+  refusalOf(token: string, address: string): RollcallError {
+    const expired = this.#storedTokens?.withDigest(hash("sha256", token)) ?? null;
     const why =
       expired === null
         ? "This cluster does not know the token."
         : `This secret of the token "${expired.name}" has expired.`;
-    throw new RollcallError("unauthenticated", why);
+    return this.#countFailure(address) ?? new RollcallError("unauthenticated", why);
   }
 
   /** By its certificate, or else anonymous. */
@@ -201,7 +201,7 @@ export class Tokens {
     return find("") ?? find("\n") ?? find("\r\n");
   }
 
-  #countFailure(address: string): void {
+  #countFailure(address: string): RollcallError | null {
     const nowMs = performance.now();
     if (nowMs >= this.#windowEndsMs) {
       this.#failures = new Map();
@@ -209,18 +209,25 @@ export class Tokens {
     }
     const failures = this.#failures.get(address) ?? 0;
     if (failures >= failureLimits.failuresMax)
-      throw new RollcallError("rate_limited", `Too many wrong tokens came from ${address}.`, {
+      return new RollcallError("rate_limited", `Too many wrong tokens came from ${address}.`, {
         retryAfterMs: Math.ceil(this.#windowEndsMs - nowMs),
       });
     // Further addresses are not counted, so that the map cannot grow without bound.
     if (failures > 0 || this.#failures.size < failureLimits.addressesMax)
       this.#failures.set(address, failures + 1);
+    return null;
   }
 }
 
 /** Clients give up after a refusal, so a member that cannot judge a token sends them elsewhere. */
 export function stillStarting(): RollcallError {
   const message = "This member is starting, and does not know all tokens yet. Ask another member.";
+  return new RollcallError("unavailable", message, { outcome: "not_applied" });
+}
+
+export function cannotJudge(): RollcallError {
+  const message =
+    "This member does not know the token, and cannot ask a leader now whether it is new. Check the token, or ask another member.";
   return new RollcallError("unavailable", message, { outcome: "not_applied" });
 }
 

@@ -93,6 +93,14 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     caughtBy: "Nacos gRPC",
     error: /the subscription has ended: expected true/,
   },
+  newToken: {
+    name: "a member that is behind calls a new token wrong",
+    file: "serving/catch-up.ts",
+    find: 'consistency: "linearizable"',
+    replace: 'consistency: "local"',
+    caughtBy: "Nacos HTTP",
+    error: /a new token: expected 'denied'/,
+  },
   withoutToken: {
     name: "a wrong token gets the anonymous grants",
     file: "serving/tokens.ts",

@@ -57,6 +57,7 @@ export type Guarantee =
   | "endsSubscribers"
   | "endsProviders"
   | "changedGrants"
+  | "newToken"
   | "withoutToken"
   | "namespaces"
   | "tokenNamespace"

@@ -350,6 +350,27 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
     },
   },
 
+  newToken: {
+    sentence: "a member that is behind takes a new secret, or sends its client to another member",
+    needs: ["list"],
+    check: async (driver, protocol) => {
+      const { leader, follower } = await worldOf(driver, protocol);
+      commit(leader.member, 1);
+      follower.member.isLagging = true;
+      const outcomeAfter = async (path: string, body: object): Promise<string> => {
+        const { token } = (await (await leader.ask("POST", path, body)).json()) as { token: string };
+        return outcomeOf(driver, driver.list(follower.at(protocol, token), "web"));
+      };
+      const job = { name: "job", grants: teamGrants(driver, "web") };
+      expect(await outcomeAfter("/v1/tokens", job), "a new token").toBe("accepted");
+      expect(await outcomeAfter("/v1/tokens/job/rotate", {}), "a rotated token").toBe("accepted");
+      follower.member.cutOff();
+      expect(await outcomeAfter("/v1/tokens", { ...job, name: "late" }), "without a leader").toBe(
+        "unavailable",
+      );
+    },
+  },
+
   withoutToken: {
     sentence: "a client without a token has the anonymous grants, until they are closed",
     needs: ["list"],
@@ -363,6 +384,10 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       if (can(driver, "store")) await driver.store.put(at, "web-key", "value");
       const wrong = driver.list(leader.at(protocol, "wrong"), "web");
       expect(await outcomeOf(driver, wrong), "a wrong token").toBe("denied");
+      for (const odd of ["x".repeat(2_049), "two words"]) {
+        const malformed = driver.list(leader.at(protocol, odd), "web");
+        expect(await outcomeOf(driver, malformed), "a malformed token").toBe("denied");
+      }
       const subscriber = can(driver, "subscribe") ? await driver.subscribe(at, "web") : null;
       const withoutToken = (): readonly SeenClient[] =>
         leader.core.clients.list(null).filter(({ token }) => token === "@anonymous");

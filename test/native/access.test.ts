@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { failureLimits } from "../../src/serving/tokens.ts";
 import { endpoints, pathsOf } from "../../src/protocols/native/endpoints.ts";
 import { accessRights, type AccessToken } from "../../src/base/lib/access-token.ts";
@@ -108,6 +108,8 @@ test("a wrong or malformed token is refused, and appears neither in the log nor 
 
 test("too many wrong tokens from an address get 429, but a valid token from there still works", async () => {
   const { as } = await serveWithTokens();
+  const clock = vi.spyOn(performance, "now").mockReturnValue(Math.ceil(performance.now()));
+  onTestFinished(() => clock.mockRestore());
   for (let i = 0; i < failureLimits.failuresMax; i += 1)
     expect((await as(`guess-${i}`, "GET", instance)).status).toBe(401);
   const { status, json, headers } = await as("one-more-guess", "GET", instance);

@@ -266,6 +266,7 @@ test("a member that is cut off accepts a removed token until it is back", async 
   follower.member.cutOff();
   await leader.ask("DELETE", "/v1/tokens/shop");
   expect(await status()).toBe(200);
+  follower.member.leaderId = leader.member.id;
   follower.member.catchUp(leader.member);
   expect(await status()).toBe(401);
 });

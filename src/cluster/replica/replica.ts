@@ -22,6 +22,7 @@ import { isInForce } from "../../state/common/versions.ts";
 import { Admin } from "./members/admin.ts";
 import { ClusterClients, type ClientsByMember, type LocalClients } from "./members/clients.ts";
 import { UpgradeWrites } from "./members/upgrade-writes.ts";
+import { appliedEverywhere, mayGiveRights } from "./members/new-rights.ts";
 import { OwnAddresses } from "./members/own-addresses.ts";
 import { Upgrades } from "./members/upgrades.ts";
 import { ClusterWatchProgress, type WatchProgress } from "./members/watch-progress.ts";
@@ -372,10 +373,18 @@ export class Replica implements RegistryMember, PeerHandler {
 
   submit(command: Command, options: WriteOptions): Promise<CommandResult> {
     if (this.#stateHashes.isWrong) return Promise.reject(stateDiffers());
-    return new Promise((resolve, reject) => {
+    const written = new Promise<CommandResult>((resolve, reject) => {
       this.writes.submit(command, options, (response) =>
         response.kind === "result" ? resolve(response.result) : reject(response.error),
       );
+    });
+    if (!mayGiveRights(command)) return written;
+    const { ports } = this.#options;
+    const deadlineMs = ports.clock.monotonicMs() + options.timeoutMs;
+    return written.then(async (result) => {
+      const budgetMs = deadlineMs - ports.clock.monotonicMs();
+      if (result.ok) await appliedEverywhere(this, ports, { index: this.#applier.base.last.index, budgetMs });
+      return result;
     });
   }
 

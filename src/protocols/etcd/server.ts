@@ -25,5 +25,5 @@ export function etcdServer(shared: SharedServer, monitoring: readonly Route[]): 
 /** From `Authenticate`. In JSON's requests it is all that `authorization` says. */
 function tokenOf({ token, authorization }: IncomingHttpHeaders): string | undefined {
   if (typeof token === "string") return token;
-  return authorization?.includes(" ") === true ? undefined : authorization;
+  return /^(?:Basic|Bearer)\s/i.test(authorization ?? "") ? undefined : authorization;
 }

@@ -79,7 +79,7 @@ export class Connection implements Watcher {
     this.#socket = socket;
     this.#watches = port.core.shared(Watches);
     this.#login = new Login(port, socket);
-    this.#caller = this.#login.callerFor(policies.connect);
+    this.#caller = this.#login.newcomer;
     this.#subscription = this.#caller.subscribe();
     this.#subscription.waitInDrains({ mark: () => 0, hasFlushed: () => !socket.writableNeedDrain });
     // Each request is checked by itself. A lost connection would make clients give up their locks for a moment.
@@ -240,7 +240,7 @@ export class Connection implements Watcher {
       password: request.buffer(),
       timeoutMs,
     });
-    if (session !== null) await this.#claim(session, this.#login.withoutPassword());
+    if (session !== null) await this.#claim(session, await this.#login.withoutPassword());
     // A timeout of 0 means that the session has expired.
     const response = new JuteWriter()
       .int(protocol)
@@ -297,14 +297,14 @@ export class Connection implements Watcher {
     response: JuteWriter,
   ): Promise<void> {
     if (!session.isClaimed && operation !== operations.auth && operation !== operations.sasl)
-      await this.#claim(session, this.#login.withoutToken());
+      await this.#claim(session, await this.#login.withoutToken());
     switch (operation) {
       case operations.ping:
         return session.ping();
       case operations.auth: {
         const request = new JuteReader(bytes);
         request.int();
-        return this.#claim(session, this.#login.add(request.text(), request.text()));
+        return this.#claim(session, await this.#login.add(request.text(), request.text()));
       }
       case operations.sasl: {
         const step = this.#sasl.step(new JuteReader(bytes).buffer());
@@ -312,7 +312,7 @@ export class Connection implements Watcher {
         response.text(step.reply);
         return this.#claim(
           session,
-          step.password === null ? null : this.#login.add("digest", `sasl:${step.password}`),
+          step.password === null ? null : await this.#login.add("digest", `sasl:${step.password}`),
         );
       }
       case operations.closeSession:

@@ -29,9 +29,12 @@ export class Login {
   identities: Identities;
   /** What all requests of the connection have in common. */
   readonly request: IncomingRequest;
+  /** The caller of the connection before any login. It has no rights. */
+  readonly newcomer: Caller;
   readonly #core: Core;
   #token: string | null = null;
 
+  /** Throws a RollcallError. */
   constructor({ core, protocol }: SharedServer, socket: Socket) {
     const address = clientAddress(socket);
     this.#core = core;
@@ -43,20 +46,16 @@ export class Login {
       credentials: () => credentialsOf(socket, undefined, this.#token),
     };
     this.identities = { all: [{ scheme: "ip", id: address }], creator: [], isSuper: false };
-  }
-
-  /** The caller of the connection. Throws a RollcallError. */
-  callerFor(policy: Policy): Caller {
-    return this.#core.identify(this.request, policy);
+    this.newcomer = core.identify(this.request, policies.connect);
   }
 
   /** The client, if it needs no `addAuth`: the cluster has no tokens, or a certificate stands for one. */
-  withoutPassword(): Caller | null {
+  async withoutPassword(): Promise<Caller | null> {
     return this.#core.withoutSecret(this.request).token?.name === anonymousName ? null : this.#logIn(null);
   }
 
   /** The client, if anonymous grants apply to it. A token can only be ruled out by a request that comes without one. */
-  withoutToken(): Caller | null {
+  async withoutToken(): Promise<Caller | null> {
     const mayLogIn = this.#token === null && !this.#core.withoutSecret(this.request).rights.isEmpty;
     return mayLogIn ? this.#logIn(null) : null;
   }
@@ -65,12 +64,12 @@ export class Login {
    * `addAuth`. The first token counts, with any scheme: it is the whole text, or the password in `USER:PASSWORD`. Later
    * passwords are only identities for ACLs. Returns the client if this was its token. Throws `authFailed`.
    */
-  add(scheme: string, credentials: string): Caller | null {
+  async add(scheme: string, credentials: string): Promise<Caller | null> {
     const isToken = this.#core.hasTokens && this.#token === null;
     const hadCertificate = this.identities.all.some((identity) => identity.scheme === "token");
     const colon = credentials.indexOf(":");
     const caller = isToken
-      ? this.#logIn(credentials.slice(colon + 1), credentials.slice(0, colon + 1))
+      ? await this.#logIn(credentials.slice(colon + 1), credentials.slice(0, colon + 1))
       : null;
     const isPassword = (scheme === "digest" || scheme === "ip") && (!isToken || hadCertificate);
     if (caller === null && !isPassword) throw new ZooKeeperError("authFailed");
@@ -87,11 +86,11 @@ export class Login {
     return caller;
   }
 
-  /** Null for a wrong token. */
-  #logIn(token: string | null, user = ""): Caller | null {
+  /** Null for a wrong token. Rejects if this member cannot tell, so that the client tries another one. */
+  async #logIn(token: string | null, user = ""): Promise<Caller | null> {
     this.#token = token;
     try {
-      const caller = this.callerFor(policies.session);
+      const caller = await this.newcomer.admit(policies.session);
       if (caller.name === null || caller.name === anonymousName) return caller;
       const ofToken = tokenIdentities(caller);
       const all = [...this.identities.all.filter(({ scheme }) => scheme !== "token"), ...ofToken];
@@ -101,7 +100,7 @@ export class Login {
       return caller;
     } catch (error) {
       this.#token = null;
-      if (error instanceof RollcallError) return null;
+      if (error instanceof RollcallError && error.code !== "unavailable") return null;
       throw error;
     }
   }

@@ -63,7 +63,8 @@ async function subscribe(at: Endpoint, service: string): Promise<Subscriber> {
 function refusalOf(error: Error): Refusal | null {
   if (!(error instanceof StatusError)) return null;
   if (error.status === 403) return "denied";
-  const hasNoLeader = /^500 (?:No cluster leader$|This member has not heard from a leader since it started)/;
+  const hasNoLeader =
+    /^500 (?:No cluster leader$|This member has not heard from a leader since it started|.* cannot ask a leader now)/;
   return hasNoLeader.test(error.message) ? "unavailable" : null;
 }
 

@@ -32,6 +32,12 @@ export const drivers: readonly Driver[] = [
       },
     },
     refusalOf: (error) => ((error as NodeJS.ErrnoException).code === "ESERVFAIL" ? "unavailable" : null),
-    exceptions: { tokenNamespace: noTokens, teams: noTokens, exhaustion: noTokens, withoutToken: noTokens },
+    exceptions: {
+      tokenNamespace: noTokens,
+      teams: noTokens,
+      exhaustion: noTokens,
+      newToken: noTokens,
+      withoutToken: noTokens,
+    },
   },
 ];

@@ -24,6 +24,12 @@ export const drivers: readonly Driver[] = [
     store: noKeys,
     members: noMembers,
     refusalOf: (error) => (error === silence ? "unavailable" : null),
-    exceptions: { tokenNamespace: noTokens, teams: noTokens, exhaustion: noTokens, withoutToken: noTokens },
+    exceptions: {
+      tokenNamespace: noTokens,
+      teams: noTokens,
+      exhaustion: noTokens,
+      newToken: noTokens,
+      withoutToken: noTokens,
+    },
   },
 ];

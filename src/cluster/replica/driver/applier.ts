@@ -22,7 +22,10 @@ import type { RaftDriver } from "./raft-driver.ts";
 /** After an installation, listeners get at most this many events. The registry has the others. */
 const eventsAtOnceMax = 1_000;
 
-/** Gets the events of one entry. If it throws or rejects, the error is reported, and it still gets later events. */
+/**
+ * Gets the events of one entry, or none after a change that events do not describe: of a token, or by a snapshot. If it
+ * throws or rejects, the error is reported, and it still gets later events.
+ */
 export type EventListener = (events: readonly RegistryEvent[]) => unknown;
 
 export class Applier {
@@ -124,6 +127,7 @@ export class Applier {
     this.#appliedBytes += entry.payload.length;
     const { results, events, audited } = this.#applyCommands(entry);
     if (events.length > 0) this.#publish(events);
+    if (audited.some(({ action }) => action === "token.change")) this.#publish([]);
     // Only the member that took the request logs it, so that collected logs have each change once.
     for (const one of audited)
       if (one.member === this.#options.self.id && !this.#driver.isReplaying)

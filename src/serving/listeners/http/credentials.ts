@@ -1,24 +1,27 @@
 /** Reads what a client has shown on a connection: a token, or a certificate. */
 
 import type { Socket } from "node:net";
-import { TLSSocket } from "node:tls";
+import { TLSSocket, type PeerCertificate } from "node:tls";
 import type { Credentials } from "../../identity.ts";
 
 /** `token`: from a place that only this protocol has. It wins over the header `Authorization`, unless it is empty. */
 export function credentialsOf(socket: Socket, authorization?: string, token?: string | null): Credentials {
   const shown = token?.trim() || tokenIn(authorization);
-  // `authorized` means that the certificate comes from the CA in --tls-ca-file.
+  // `authorized` means that the certificate comes from the CA in --tls-ca-file. Node 22 also sets it for a resumed
+  // TLS 1.3 session without any certificate (nodejs/node#35317).
   const isCertified = shown === null && socket instanceof TLSSocket && socket.authorized;
-  const name = isCertified ? socket.getPeerCertificate().subject.CN : null;
+  const name = isCertified
+    ? (socket.getPeerCertificate() as Partial<PeerCertificate> | null)?.subject?.CN
+    : null;
   return { token: shown, certificateName: typeof name === "string" ? name : null };
 }
 
 /**
  * The token, or the password of Basic authentication: clients that know only an address can have the token in it, as
- * `http://any:TOKEN@HOST:PORT`.
+ * `http://any:TOKEN@HOST:PORT`. Any text counts, so that a malformed token is wrong and does not get the anonymous grants.
  */
 function tokenIn(header = ""): string | null {
-  const [, scheme = "", credentials = ""] = /^(Basic|Bearer) +([\x21-\x7e]{1,2048})\s*$/i.exec(header) ?? [];
+  const [, scheme = "", credentials = ""] = /^(Basic|Bearer)\s+(.*)/is.exec(header.trimEnd()) ?? [];
   if (scheme.toLowerCase() !== "basic") return credentials || null;
   const userAndPassword = Buffer.from(credentials, "base64").toString().trimEnd();
   return userAndPassword.replace(/^[^:]*:?/, "") || null;
