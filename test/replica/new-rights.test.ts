@@ -29,14 +29,12 @@ function aCluster() {
   cluster.waitForAgreement();
   /** Resolves with the milliseconds until the acknowledgement. */
   const acknowledged = async (command: Command): Promise<number> => {
-    const written = cluster
-      .replica(asked)
-      .submit(command, {
-        timeoutMs: 5_000,
-        idempotencyKey: null,
-        by: null,
-        origin: { protocol: "native", address: "10.0.0.9" },
-      });
+    const written = cluster.replica(asked).submit(command, {
+      timeoutMs: 5_000,
+      idempotencyKey: null,
+      by: null,
+      origin: { protocol: "native", address: "10.0.0.9" },
+    });
     let ms = 0;
     for (; (await Promise.race([written, nextTurn(null)])) === null; ms += 5) cluster.time.runFor(5);
     expect(await written).toMatchObject({ ok: true });

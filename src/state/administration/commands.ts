@@ -98,10 +98,6 @@ export const administrationKinds = [
   "recordAction",
 ] as const satisfies readonly AdministrationCommand["kind"][];
 
-export function isAdministration(command: { readonly kind: string }): command is AdministrationCommand {
-  return (administrationKinds as readonly string[]).includes(command.kind);
-}
-
 export type AdministrationSuccess = {
   [Kind in AdministrationCommand["kind"]]: { readonly ok: true; readonly kind: Kind };
 }[AdministrationCommand["kind"]];
