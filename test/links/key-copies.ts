@@ -11,8 +11,9 @@ import { seededRandom } from "../support/random.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";
 
-export async function serveKeys(protocol: "etcd" | "zookeeper") {
+export async function serveKeys(protocol: "etcd" | "zookeeper", commandVersion?: number) {
   const served = await serve();
+  if (commandVersion !== undefined) served.member.commandVersion = commandVersion;
   served.member.commit({ kind: "expire" });
   const port = await served.server.openProtocol(
     { host: "127.0.0.1", port: 0 },

@@ -13,11 +13,11 @@ import { serveConsul } from "../protocols/serve-consul.ts";
 import { serve } from "../native/harness.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";
-import { serveKeys } from "./key-copies.ts";
+import { serveKeys, zooKeeperAt } from "./key-copies.ts";
 import { protocols } from "./protocols.ts";
 
-async function serveBoth(protocol: "etcd" | "zookeeper") {
-  const [home, old] = await Promise.all([serveKeys(protocol), serveKeys(protocol)]);
+async function serveBoth(protocol: "etcd" | "zookeeper", oldVersion?: number) {
+  const [home, old] = await Promise.all([serveKeys(protocol), serveKeys(protocol, oldVersion)]);
   return { home, old, context: linkContext(home.url, "old") };
 }
 
@@ -248,4 +248,26 @@ test("a link that was refused its secret during an upgrade keys its digests afte
   await storedAt(30_000);
   expect(await storedAt(150_000)).toEqual([expect.not.stringContaining(digest)]);
   expect(ledger.has(digest)).toBe(true);
+});
+
+test.each(["in", "out"] as const)("a queue that is copied %s goes on in order", async (keysDirection) => {
+  // As ZooKeeper does, this version only counts the children that were created.
+  const { home, old, context } = await serveBoth("zookeeper", versionBefore("sequencesSkip"));
+  const [here, there] = await Promise.all([zooKeeperAt(home.at), zooKeeperAt(old.at)]);
+  const [from, to] = keysDirection === "in" ? [there, here] : [here, there];
+  const add = (client: ZooKeeperClient) => client.create("/jobs/job-", "work", flags.sequential);
+  await from.create("/jobs");
+  const jobs = await Promise.all(Array.from({ length: 300 }, () => add(from)));
+  await Promise.all(jobs.slice(0, -3).map((path) => from.delete(path)));
+  const settings = {
+    ...defaultSettings,
+    url: `zookeeper://${old.at}`,
+    gateway: `zookeeper://${home.at}`,
+    keys: ["/jobs"],
+  };
+  const record = { settings, mark: "old@c-test", keysDirection, hasExported: false };
+  await createRecord(context.registry, "old", record, new AbortController().signal);
+  startLink(context, settings);
+  await expect.poll(() => to.children("/jobs")).toEqual(await from.children("/jobs"));
+  expect(await add(to)).toBe("/jobs/job-0000000300");
 });

@@ -30,12 +30,17 @@ interface Stat {
   readonly version: number;
   /** 0 for a persistent node. */
   readonly session: bigint;
+  /** The number of its next sequential child. */
+  readonly nextNumber: number;
 }
 
 const notFollowed = ["/zookeeper", linkSessionsPath];
 const allRights = 31;
 /** The `facts` of a node without data. Java's clients tell that from empty data. */
 const withoutData = "null";
+
+/** Each skipped number costs ZooKeeper two writes. A name that is further ahead may well end in a time or an id. */
+const skippedNumbers = { max: 100_000, perTransaction: 200 };
 
 export class ZooKeeperSide implements Target<Key> {
   readonly name: string;
@@ -119,13 +124,8 @@ export class ZooKeeperSide implements Target<Key> {
 
   /** The errors of creating and deleting a child. The second deletion fails, so the transaction changes nothing. */
   #tryChild(connection: Connection, parent: string): Promise<readonly number[]> {
-    const path = `${parent === "/" ? "" : parent}/rollcall-trial`;
-    const remove = ["delete", (request: JuteWriter) => request.text(path).int(-1)] as const;
-    return transact(connection, [
-      ["create", (request) => writeCreate(request, path, null, false)],
-      remove,
-      remove,
-    ]);
+    const [create, remove] = trialChild(parent);
+    return transact(connection, [create, remove, remove]);
   }
 
   #noteCopy(path: string, isCopy: boolean): void {
@@ -250,6 +250,7 @@ export class ZooKeeperSide implements Target<Key> {
   async put(puts: readonly Put<Key>[]): Promise<readonly Refusal[]> {
     const connection = await this.#session.connection();
     if (puts.some(({ copy }) => copy.value.provider !== null)) await this.#markSession(connection);
+    if (!this.isHome) await this.#raiseCounters(connection, puts);
     const refusals = await inParallel(puts, async ({ copy: { value }, present }) => {
       if (present === undefined)
         return refusalFor(await this.#create(connection, value.name, dataOf(value), value.provider !== null));
@@ -269,6 +270,31 @@ export class ZooKeeperSide implements Target<Key> {
       for (const path of [parentOf(copy.id), copy.id]) this.#reread(path);
     }
     return refusals;
+  }
+
+  /**
+   * ZooKeeper numbers a sequential node by how many children its parent has had. It has not seen the items that a queue
+   * consumed before they were copied, so it would put new items ahead of the copies, and then fail with `NodeExists`.
+   */
+  async #raiseCounters(connection: Connection, puts: readonly Put<Key>[]): Promise<void> {
+    const numbered = puts
+      .filter(({ copy, present }) => present === undefined && isPersistent(copy.value))
+      .flatMap(({ copy }) => (/0\d{9}$/.test(copy.id) ? [copy.id] : []));
+    await inParallel([...Map.groupBy(numbered, parentOf)], async ([parent, paths]) => {
+      const { error, body } = await connection.ask("exists", (request) =>
+        request.text(parent).boolean(false),
+      );
+      const next = error === errors.none ? readStat(body).nextNumber : 0;
+      const gaps = paths.map((path) => Number(path.slice(-10)) + 1 - next - paths.length);
+      const gap = Math.max(...gaps.filter((one) => one <= skippedNumbers.max));
+      if (gap > 0 && error === errors.noNode) await this.#create(connection, parent, Buffer.alloc(0), false);
+      for (let left = gap; left > 0; left -= skippedNumbers.perTransaction) {
+        const length = Math.min(left, skippedNumbers.perTransaction);
+        const failed = await transact(connection, Array.from({ length }, () => trialChild(parent)).flat());
+        // `missingRights` reports a parent in which the link may not create and delete.
+        if (failed.length > 0) return;
+      }
+    });
   }
 
   async remove(copies: readonly KeyEntry[]): Promise<readonly Refusal[]> {
@@ -351,6 +377,15 @@ export class ZooKeeperSide implements Target<Key> {
   }
 }
 
+/** The steps that create a child and delete it again. No reader ever finds it. */
+function trialChild(parent: string) {
+  const path = `${parent === "/" ? "" : parent}/rollcall-trial`;
+  return [
+    ["create", (request: JuteWriter) => writeCreate(request, path, null, false)],
+    ["delete", (request: JuteWriter) => request.text(path).int(-1)],
+  ] as const;
+}
+
 /** Returns the error of each step, or nothing if all have succeeded. */
 async function transact(
   connection: Connection,
@@ -393,8 +428,10 @@ function writeCreate(
 
 function readStat(body: JuteReader): Stat {
   const [, modifiedZxid] = [body.long(), body.long(), body.long(), body.long()];
-  const [version] = [body.int(), body.int(), body.int()];
-  return { modifiedZxid, version, session: body.long() };
+  const [version, childChanges] = [body.int(), body.int(), body.int()];
+  const [session, , children] = [body.long(), body.int(), body.int()];
+  // `cversion` counts creations and deletions, and wraps around.
+  return { modifiedZxid, version, session, nextNumber: (childChanges + children) >>> 1 };
 }
 
 function refusalFor(error: number): Refusal {
