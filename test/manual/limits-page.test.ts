@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { flagOf, optionNames, options } from "../../src/base/config/options.ts";
+import { readLimits } from "../../src/protocols/common/read-budget.ts";
 import { keyspaceLimits as keys } from "../../src/state/keyspace/limits.ts";
 import { nameRule, serviceNameRule } from "../../src/base/lib/names.ts";
 import { eventLimits } from "../../src/state/machine/events.ts";
@@ -63,6 +64,12 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Leases and sessions": count(keys.leases),
     "Leases and sessions of one token": `${(100 * keys.leasesPerFreeLease) / (keys.leasesPerFreeLease + 1)} % of what the other tokens have left: see [Shares](teams.md#shares)`,
     "All keys of one lease": size(keys.leaseBytes),
+  },
+  "Batches of reads": {
+    "Data after which a further read fails the request: ZooKeeper's `multi`, etcd's and Consul's transactions, the instances in the results of `/v1/batch`":
+      size(readLimits.bytes),
+    "Visited keys or instances after which it does: ZooKeeper's `multi`, etcd's transactions, the endpoints of an xDS stream":
+      count(readLimits.visits),
   },
   Teams: {
     "Stored tokens": count(administration.tokens),

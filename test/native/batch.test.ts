@@ -81,3 +81,19 @@ test("a batch that is repeated with the same Idempotency-Key is applied once", a
   const again = await ask("POST", "/v1/batch", { body, headers });
   expect(again.json.results[0]).toMatchObject({ status: 201, created: true, revision: first.json.revision });
 });
+
+test("a batch whose results repeat a large instance too often is refused before it writes", async () => {
+  const { ask, member } = await serve();
+  const key = { service: "web", id: "large" };
+  const tags = Array.from({ length: 8 }, (_, i) => String(i).repeat(16_000));
+  const small = { op: "register", ...key, host: "h", port: 1 };
+  const patches = Array.from({ length: 400 }, (_, weight) => ({ op: "patch", ...key, weight }));
+  const statusOf = async (...operations: object[]) =>
+    (await ask("POST", "/v1/batch", { body: { operations } })).status;
+  expect(await statusOf(small, ...patches)).toBe(200);
+  expect(await statusOf({ ...small, tags }, ...patches)).toBe(413);
+  expect(await statusOf({ ...small, tags })).toBe(200);
+  const { revision } = member.registry;
+  expect(await statusOf(...patches)).toBe(413);
+  expect(member.registry.revision).toBe(revision);
+});

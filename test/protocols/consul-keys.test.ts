@@ -263,16 +263,19 @@ test("a transaction may name a key several times, and each operation sees those 
   expect((await ask("GET", "/kv/a?keys")).json).toEqual(["a/2"]);
 });
 
-test("a transaction that reads one tree again and again is refused before it writes", async () => {
-  const { ask } = await serveConsul();
-  await ask("PUT", "/kv/a/1", "x".repeat(500_000));
-  const read = { KV: { Verb: "get-tree", Key: "a/" } };
-  const write = { KV: { Verb: "set", Key: "b", Value: "" } };
-  expect((await ask("PUT", "/txn", [read, read])).json.Results).toHaveLength(2);
-  const refused = await ask("PUT", "/txn", [write, ...Array.from({ length: 100 }, () => read)]);
-  expect(refused.text).toContain("Read them in several requests");
-  expect((await ask("GET", "/kv/b")).status).toBe(404);
-});
+test.each(["get-tree", "get", "get-or-empty"])(
+  "a transaction that repeats a large %s is refused before it writes",
+  async (Verb) => {
+    const { ask } = await serveConsul();
+    await ask("PUT", "/kv/a/1", "x".repeat(500_000));
+    const read = { KV: { Verb, Key: "a/1" } };
+    const write = { KV: { Verb: "set", Key: "b", Value: "" } };
+    expect((await ask("PUT", "/txn", [read, read])).json.Results).toHaveLength(2);
+    const refused = await ask("PUT", "/txn", [write, ...Array.from({ length: 100 }, () => read)]);
+    expect(refused.text).toContain("Ask for less at a time");
+    expect((await ask("GET", "/kv/b")).status).toBe(404);
+  },
+);
 
 test("those who watch the sessions hear of a new one", async () => {
   const { ask } = await serveConsul();

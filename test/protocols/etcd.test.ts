@@ -550,3 +550,12 @@ test("a member without keys reports a size that etcdctl can divide by", async ()
   const { post } = await serveEtcd();
   expect((await post("/v3/maintenance/status", {})).json).toMatchObject({ dbSize: "1", dbSizeInUse: "1" });
 });
+
+test("a transaction that reads one long key again and again is refused, also without values", async () => {
+  const { post } = await serveEtcd();
+  await post("/v3/kv/put", { key: btoa("a".repeat(500_000)) });
+  const read = { request_range: { key: btoa("a"), range_end: btoa("b"), keys_only: true } };
+  expect((await post("/v3/kv/txn", { success: [read, read] })).json.responses).toHaveLength(2);
+  const refused = await post("/v3/kv/txn", { success: Array.from({ length: 100 }, () => read) });
+  expect(refused.json.message).toContain("larger than 32 MiB");
+});

@@ -381,3 +381,15 @@ test("a host name whose DNS server hangs does not hold up names of other domains
   expect(names.addressOf("a.works.example")).toBe("10.0.0.15");
   expect(names.addressOf("a.hangs.example")).toBeNull();
 });
+
+test("a stream that asks for one large service under hundreds of names is refused", async () => {
+  const { xdsPort, member } = await serveXds();
+  for (let port = 1; port <= 2_500; port += 1)
+    member.commit(register(`a${port}`, { host: "10.0.0.1", port }, "web"));
+  const client = new XdsClient(xdsPort);
+  client.ask(
+    "endpoints",
+    Array.from({ length: 450 }, (_, i) => `web;namespace=default;namespace=${i}`),
+  );
+  await expect(client.next().then(({ type }) => type)).rejects.toThrow("Ask for less at a time");
+});

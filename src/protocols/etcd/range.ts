@@ -1,6 +1,6 @@
 /** Reads keys: filters, sorts and cuts off as etcd does. */
 
-import { keyspaceLimits } from "../../state/keyspace/limits.ts";
+import { ReadBudget, readLimits } from "../common/read-budget.ts";
 import type { Key } from "../../state/keyspace/model.ts";
 import type { KeysFound } from "../../state/keyspace/view.ts";
 import { etcdError } from "./errors.ts";
@@ -9,27 +9,12 @@ import { keyValueOf } from "./names.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
 import { filterInSteps, forEachInSteps, sortInSteps, type Steps } from "../../base/lib/steps.ts";
 
-/** A larger response would keep this member from its other work for too long. */
-const responseBytesMax = 32 * 1024 * 1024;
-
 /** The body of a response, without its header. */
 export type RangeResult = Omit<Sendable<RangeResponse>, "header">;
 
 /** Counts what one request reads, in all its ranges. */
-export class ReadBudget {
-  #keys = 0;
-  #bytes = 0;
-
-  visited(keys: number): void {
-    // One range may have any size, as in etcd.
-    if (this.#keys > keyspaceLimits.keysVisited) throw etcdError("tooLarge");
-    this.#keys += keys;
-  }
-
-  returned(bytes: number): void {
-    this.#bytes += bytes;
-    if (this.#bytes > responseBytesMax) throw etcdError("responseTooLarge");
-  }
+export function rangeBudget(): ReadBudget {
+  return new ReadBudget((_, limit) => etcdError(limit === "bytes" ? "responseTooLarge" : "tooLarge"));
 }
 
 type Compare = (a: Key, b: Key) => number;
@@ -66,7 +51,7 @@ export function readLimitOf(request: RangeRequest): number | undefined {
 export function rangeResult(
   request: RangeRequest,
   found: KeysFound,
-  budget = new ReadBudget(),
+  budget = rangeBudget(),
 ): Steps<RangeResult> {
   budget.visited(found.count);
   return resultInSteps(request, found, budget);
@@ -85,7 +70,13 @@ function* resultInSteps(
   const found = yield* sorted(request, yield* filterInSteps(keys, isWithin(request)));
   const more = limit > 0 && found.length > limit;
   const shown = more ? found.slice(0, limit) : found;
-  if (!keysOnly) yield* forEachInSteps(shown, ({ value }) => budget.returned(value.length));
+  let [nameBytes, valueBytes] = [0, 0];
+  yield* forEachInSteps(shown, ({ name, value }) => {
+    nameBytes += name.length;
+    if (!keysOnly) valueBytes += value.length;
+  });
+  if (valueBytes > readLimits.bytes) throw etcdError("responseTooLarge");
+  budget.returned(nameBytes + valueBytes);
   const itemOf = keysOnly ? withoutValue : keyValueOf;
   return { count, more, kvs: shown.length > keysPerTurn ? shown.values().map(itemOf) : shown.map(itemOf) };
 }

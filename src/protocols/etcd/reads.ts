@@ -5,6 +5,7 @@ import type { Caller } from "../../serving/contract.ts";
 import { LongResponse, type GrpcCall } from "../../serving/listeners/grpc/method.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
 import { consumedBy, readKeys, recordConsumer } from "../common/keys/consumer-keys.ts";
+import type { ReadBudget } from "../common/read-budget.ts";
 import { ResponseCache } from "../../serving/response-cache.ts";
 import { type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
@@ -19,7 +20,7 @@ import {
   type TxnResponse,
 } from "./messages.ts";
 import { latin1, rangeOf } from "./names.ts";
-import { checkRange, rangeResult, ReadBudget, readLimitOf, type RangeResult } from "./range.ts";
+import { checkRange, rangeBudget, rangeResult, readLimitOf, type RangeResult } from "./range.ts";
 import { mustSeeRange } from "./rights.ts";
 import { comparisonOf } from "./transaction.ts";
 
@@ -35,7 +36,7 @@ export async function range(
   const known = cache.find(caller, name);
   if (known !== null) return known;
   const [header, consumed] = [headerOf(caller), consumedBy(caller, rangeOf(request))];
-  const response = { header, ...(await inTurns(readRange(caller, request, new ReadBudget()), caller)) };
+  const response = { header, ...(await inTurns(readRange(caller, request, rangeBudget()), caller)) };
   if (!(response.kvs instanceof Iterator))
     return cache.keep(caller, name, header.revision, { consumed, encoded: rangeResponse.encode(response) });
   if (consumed !== null) caller.discovers(consumed, header.revision);
@@ -90,7 +91,7 @@ export async function readOnlyTransaction(
   for (const read of ranges) recordConsumer(caller, rangeOf(read));
   const header = headerOf(caller);
   return new LongResponse<TxnResponse>({
-    ...(await inTurns(readBranch(caller, request, new ReadBudget()), caller)),
+    ...(await inTurns(readBranch(caller, request, rangeBudget()), caller)),
     header,
   });
 }

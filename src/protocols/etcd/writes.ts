@@ -19,7 +19,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "./messages.ts";
-import { ReadBudget } from "./range.ts";
+import { rangeBudget } from "./range.ts";
 import { isReadOnly, rangesIn, readOnlyTransaction, readRange, untilReadable } from "./reads.ts";
 import { policies } from "./rights.ts";
 import {
@@ -93,7 +93,7 @@ async function transact(caller: Caller, request: TxnRequest): Promise<Transactio
  */
 async function readPast(caller: Caller, ranges: readonly RangeRequest[]): Promise<PastReads> {
   await untilReadable(caller, ranges);
-  const budget = new ReadBudget();
+  const budget = rangeBudget();
   return new Map(ranges.map((range) => [range, finish(readRange(caller, range, budget))]));
 }
 

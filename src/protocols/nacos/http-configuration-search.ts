@@ -3,6 +3,7 @@
 import { configurationKeyName } from "../../state/keyspace/configuration-keys.ts";
 import type { Key } from "../../state/keyspace/model.ts";
 import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
+import { readLimits } from "../common/read-budget.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { longJson } from "../../serving/listeners/http/long-response.ts";
 import { exportArchive, readArchive } from "./configuration-archive.ts";
@@ -84,9 +85,6 @@ function itemOf(call: NacosCall, listed: Listed & Configuration) {
   };
 }
 
-/** A page is in memory as a whole. */
-const pageBytesMax = 32 * 1024 * 1024;
-
 /** Nacos' `Page`. */
 export function pageIn<Item>({ parameters }: NacosCall, all: readonly Item[]) {
   const pageNumber = Math.max(parameters.number("pageNo") ?? 1, 1);
@@ -100,8 +98,11 @@ export async function search(call: NacosCall): Promise<HttpResponse> {
   const kind = call.parameters.text("search") || "blur";
   if (kind !== "blur" && kind !== "accurate") throw invalidParameter("search", "must be accurate or blur");
   const page = pageIn(call, await select(call, kind === "blur"));
-  if (page.pageItems.reduce((sum, { key }) => sum + key.value.length, 0) > pageBytesMax)
-    throw new RollcallError("too_large", `A page can have ${pageBytesMax} bytes. Choose a smaller pageSize.`);
+  if (page.pageItems.reduce((sum, { key }) => sum + key.value.length, 0) > readLimits.bytes)
+    throw new RollcallError(
+      "too_large",
+      `A page can have ${readLimits.bytes} bytes. Choose a smaller pageSize.`,
+    );
   const pageItems = [];
   for await (const found of decoded(page.pageItems)) pageItems.push(itemOf(call, found));
   return longJson(call, 200, { ...page, pageItems: pageItems.values() });

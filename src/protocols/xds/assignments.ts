@@ -139,7 +139,7 @@ const instancesPerTurn = 1_000;
 /** The endpoints of one name at one moment. */
 export class Assignment {
   readonly name: string;
-  readonly isEmpty: boolean;
+  readonly instanceCount: number;
   /**
    * Some host names are being looked up, and another assignment follows. This one must not be sent: it could be empty,
    * and gRPC fails calls at once on an empty list.
@@ -156,7 +156,7 @@ export class Assignment {
 
   constructor(shared: Shared, content: Content) {
     this.name = content.name;
-    this.isEmpty = content.instances.length + content.far.length === 0;
+    this.instanceCount = content.instances.length + content.far.length;
     this.isHeld = content.isHeld;
     this.#shared = shared;
     this.#content = content;
@@ -164,10 +164,7 @@ export class Assignment {
 
   /** If not, wait for `encodeFor` before asking for the resource or the response. */
   isQuickFor(callerZone: string): boolean {
-    const { instances, far } = this.#content;
-    return (
-      instances.length + far.length <= instancesPerTurn || this.#resources.has(this.#groupOf(callerZone))
-    );
+    return this.instanceCount <= instancesPerTurn || this.#resources.has(this.#groupOf(callerZone));
   }
 
   encodeFor(callerZone: string): Promise<void> {

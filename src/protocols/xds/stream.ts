@@ -16,6 +16,7 @@ import { drained, isBlocked } from "../../base/net/slow-reader.ts";
 import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
 import { holderOf, type Holder } from "../../serving/shares.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
+import { ReadBudget } from "../common/read-budget.ts";
 import { ResponseEncoder, type EncodedResponse } from "./responses.ts";
 import { encodeAssignment, type Assignment, type Assignments } from "./assignments.ts";
 import { servicesTopic, type ServiceNames } from "./clusters.ts";
@@ -247,12 +248,19 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
   /** In several responses if there are many, so that other work gets its turn. */
   async #respondWithEndpoints(names: ReadonlySet<string>, added: readonly string[]): Promise<void> {
     this.#unfollow((name) => !names.has(name));
+    // Any number of names can stand for one large service.
+    const budget = new ReadBudget((detail) => new GrpcError("resourceExhausted", detail));
+    if (added.length > 0)
+      for (const { value } of this.#followed.values()) budget.visited(value.instanceCount);
     for (let start = 0; start < added.length; start += servicesPerTurn) {
       if (start > 0) await nextTurn();
       await drained(this.#stream);
       if (this.#hasLeft) return;
       const part = added.slice(start, start + servicesPerTurn);
-      for (const name of part) this.#follow(name);
+      for (const name of part) {
+        this.#follow(name);
+        budget.visited(this.#followed.get(name)?.value.instanceCount ?? 0);
+      }
       this.#sendEndpoints(part);
     }
   }
@@ -275,7 +283,7 @@ class Client implements FeedSubscriber<Assignment>, TrackedStream {
         this,
       );
       this.#followed.set(name, feed);
-      if (feed.value.isEmpty) this.#caller.requireCaughtUp();
+      if (feed.value.instanceCount === 0) this.#caller.requireCaughtUp();
     } catch (error) {
       if (!(error instanceof RollcallError && error.code === "forbidden")) throw error;
       // It must not end the stream, which all channels of the program share.

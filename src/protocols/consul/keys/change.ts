@@ -13,6 +13,7 @@ import {
 } from "../../../state/keyspace/model.ts";
 import { describedInstance } from "../../common/keys/described-instance.ts";
 import { stillDrained } from "../../common/keys/drained-providers.ts";
+import { ReadBudget } from "../../common/read-budget.ts";
 import { compareText } from "../../../base/lib/names.ts";
 import { fromIndex } from "../blocking.ts";
 import { entriesOf, entryOf, keysIn, nameText, packContent, type Content, type Entry } from "./entry.ts";
@@ -123,8 +124,6 @@ function at(revision: number): (entry: Entry) => Entry {
   });
 }
 
-/** Once the `get-tree` operations of a transaction have read this much, a further one is refused. */
-const treeBytesMax = 32 * 1024 * 1024;
 /** Added for each key, so that many small keys use up the budget too. */
 const bytesPerKey = 256;
 
@@ -133,7 +132,7 @@ class Draft {
   readonly #caller: Caller;
   readonly #changed = new Map<string, Entry | null>();
   readonly #removedTrees: string[] = [];
-  #treeBytes = 0;
+  readonly #budget = new ReadBudget();
 
   constructor(caller: Caller) {
     this.#caller = caller;
@@ -153,33 +152,33 @@ class Draft {
       if (changed.startsWith(name)) this.#changed.set(changed, null);
   }
 
-  /** Written keys are returned without their values. */
+  /** Written keys are returned without their values. Throws `too_large` beyond the budget of the transaction. */
   shown({ verb, name }: Change): Iterable<Entry> {
     if (verb === "get-tree") {
-      const stored = entriesOf(this.#readTree(name));
+      const keys = keysIn(this.#caller.view, treeOf(name));
+      const added = [...this.#changed.keys()].filter((changed) => changed.startsWith(name));
+      const written = added
+        .flatMap((one) => this.key(one) ?? [])
+        .filter((one) => one.modRevision === pending);
+      this.#count([...keys, ...written]);
+      const stored = entriesOf(keys);
       if (this.#changed.size === 0 && this.#removedTrees.length === 0) return stored;
       const names = stored.map((entry) => entry.name);
-      const added = [...this.#changed.keys()].filter((changed) => changed.startsWith(name));
       const all = [...new Set([...names, ...added])].toSorted(compareText);
       return all.map((one) => this.key(one)).filter((entry) => entry !== null);
     }
     if (verb.startsWith("delete")) return [];
     const entry = this.key(name);
+    if (verb.startsWith("get") && entry !== null) this.#count([entry]);
     if (verb === "get-or-empty") return [entry ?? { ...nothing, name }];
     if (entry === null) return [];
     return [verb === "get" ? entry : { ...entry, value: Buffer.alloc(0) }];
   }
 
-  /** Throws `too_large` if the trees before this one have used up the transaction's budget. */
-  #readTree(prefix: string): readonly Key[] {
-    if (this.#treeBytes > treeBytesMax)
-      throw new RollcallError(
-        "too_large",
-        `The trees of this transaction take more than ${treeBytesMax} bytes. Read them in several requests.`,
-      );
-    const keys = keysIn(this.#caller.view, treeOf(prefix));
-    for (const { name, value } of keys) this.#treeBytes += bytesPerKey + name.length + value.length;
-    return keys;
+  #count(read: readonly Pick<Key, "name" | "value">[]): void {
+    this.#budget.returned(
+      read.reduce((sum, { name, value }) => sum + bytesPerKey + name.length + value.length, 0),
+    );
   }
 }
 

@@ -8,6 +8,7 @@ import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
 import { keyRoots, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
 import { readKeys, shownService } from "../../common/keys/consumer-keys.ts";
+import { readLimits } from "../../common/read-budget.ts";
 import { toIndex } from "../blocking.ts";
 
 export interface Entry {
@@ -73,13 +74,10 @@ export function keysIn(registry: MachineView, range: KeyRange): readonly Key[] {
   });
 }
 
-/** The most bytes of values in one response. More would keep the member from its other work for too long. */
-const responseBytesMax = 32 * 1024 * 1024;
-
 /** Decodes keys for a response, as they are read. Throws `too_large`. */
 export function entriesOf(keys: readonly Key[]): IteratorObject<Entry> {
   const bytes = keys.reduce((sum, { value }) => sum + value.length, 0);
-  if (bytes <= responseBytesMax) return keys.values().map(entryOf);
+  if (bytes <= readLimits.bytes) return keys.values().map(entryOf);
   throw new RollcallError("too_large", `These keys take ${bytes} bytes. Ask for a longer prefix.`);
 }
 

@@ -12,8 +12,9 @@ import { changedJson, registeredJson, renewedJson, type RenderContext } from "..
 import { batch, inNamespace, toChanges, type BatchOperation } from "../schema/request-schemas.ts";
 import { toDeclaration } from "../../../serving/input/registration.ts";
 import type { Caller, SuccessOf } from "../../../serving/contract.ts";
+import { ReadBudget } from "../../common/read-budget.ts";
 import { toMonitoring } from "../schema/checks.ts";
-import { completePatch } from "./patches.ts";
+import { completePatch, storedBytes } from "./patches.ts";
 
 export const applyBatch: Endpoint = write({
   id: "applyBatch",
@@ -28,11 +29,36 @@ export const applyBatch: Endpoint = write({
   ],
   errors: ["storage_full"],
   handle: async (call) => {
-    const operations = call.body.operations.map((one) => toCommand(call.caller, inNamespace(call, one)));
+    const given = call.body.operations.map((one) => inNamespace(call, one));
+    checkResponseSize(call.caller, given);
+    const operations = given.map((one) => toCommand(call.caller, one));
     const { results, revision } = await call.write({ kind: "batch", operations });
     return json(200, { results: results.map((result) => resultJson(result, call)), revision });
   },
 });
+
+type Operation = BatchOperation & { readonly namespace: string };
+
+/** The result of a small patch has the whole instance. Throws `too_large`, before anything is written. */
+function checkResponseSize(caller: Caller, operations: readonly Operation[]): void {
+  const budget = new ReadBudget();
+  const shown = operations.filter((one) => one.op === "register" || one.op === "patch");
+  const byInstance = Map.groupBy(shown, ({ namespace, service, id }) => `${namespace}\n${service}\n${id}`);
+  for (const writes of byInstance.values()) {
+    let bytes = storedBytes(caller, writes[0]!);
+    // The batch itself may enlarge the instance. Each field and each key of metadata counts with its largest value.
+    const sizes = new Map<string, number>();
+    for (const { metadata, ...fields } of writes) {
+      for (const [name, value] of [...Object.entries(fields), ...Object.entries(metadata ?? {})]) {
+        const before = sizes.get(name) ?? 0;
+        const size = Math.max(before, JSON.stringify([name, value]).length);
+        sizes.set(name, size);
+        bytes += size - before;
+      }
+      budget.returned(bytes);
+    }
+  }
+}
 
 /** The status and the body that a request of its own would have got. */
 function resultJson(
@@ -62,10 +88,7 @@ function resultJson(
   throw new Error(`a batch of our API has no operation of kind ${result.kind}`);
 }
 
-function toCommand(
-  caller: Caller,
-  operation: BatchOperation & { readonly namespace: string },
-): Batch["operations"][number] {
+function toCommand(caller: Caller, operation: Operation): Batch["operations"][number] {
   const { namespace, service, id } = operation;
   const key = { namespace, service, id };
   switch (operation.op) {

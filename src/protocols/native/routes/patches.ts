@@ -5,6 +5,7 @@
 
 import { isProbe, serviceCheckId } from "../../../state/registry/checks.ts";
 import type { Patch } from "../../../state/registry/commands.ts";
+import type { InstanceKey } from "../../../state/registry/model.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import { serviceResource } from "../../../serving/rights.ts";
 import { isInForce } from "../../../state/common/versions.ts";
@@ -27,4 +28,11 @@ export function completePatch(caller: Caller, patch: Patch): Patch {
   if (isProbed === true && (host ?? port) !== undefined) caller.must("check", serviceResource(patch));
   const endsDrain = status !== undefined && status !== "draining" && isOperators(caller, patch);
   return endsDrain ? { ...patch, changes: { ...patch.changes, drained: false } } : patch;
+}
+
+/** About how much of the present instance a write returns. A token may write a service that it cannot read. */
+export function storedBytes(caller: Caller, key: InstanceKey): number {
+  const stored = caller.unrestricted.view.instance(key);
+  if (stored === null || !caller.rights.may("write", serviceResource(key))) return 0;
+  return JSON.stringify([stored.declared, stored.override, stored.checks]).length;
 }
