@@ -152,8 +152,8 @@ export interface Caller extends Identity {
    */
   subscribe(options?: SubscriptionOptions): Subscription;
   /**
-   * Resolves when all followers of keys at this member have been given every change. Code that awaits it continues before
-   * the next change is applied.
+   * Resolves when the followers of keys at this member, other than quick sinks, have been given every change. Code that
+   * awaits it continues before the next change is applied.
    */
   keysDelivered(): Promise<void>;
 }

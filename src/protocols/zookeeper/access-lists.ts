@@ -37,7 +37,7 @@ export interface Identities {
 
 export const anyone: Identity = { scheme: "world", id: "anyone" };
 
-const open: readonly Entry[] = [{ permissions: permissions.all, ...anyone }];
+export const open: readonly Entry[] = [{ permissions: permissions.all, ...anyone }];
 
 /** `credentials`: `USER:PASSWORD`. */
 export function digestIdentity(credentials: string): Identity {
@@ -118,7 +118,7 @@ export function hasPermission(
   return isPermitted(accessListOf(registry, path), wanted, identities);
 }
 
-function isPermitted(list: readonly Entry[], wanted: number, { all, isSuper }: Identities): boolean {
+export function isPermitted(list: readonly Entry[], wanted: number, { all, isSuper }: Identities): boolean {
   return isSuper || list.some((entry) => (entry.permissions & wanted) !== 0 && isFor(entry, all));
 }
 

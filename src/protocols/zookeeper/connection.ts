@@ -15,6 +15,7 @@ import type { Caller, Subscription, ServingCore } from "../../serving/contract.t
 import type { Policy } from "../../serving/policy.ts";
 import { timeouts } from "../../serving/limits.ts";
 import { drained } from "../../base/net/slow-reader.ts";
+import { ReadBudget, readLimits } from "../common/read-budget.ts";
 import { hasPermission, permissions } from "./access-lists.ts";
 import { clientOf, unscopedView, type Client } from "./client.ts";
 import { runCommand, type Figures } from "./commands.ts";
@@ -29,14 +30,15 @@ import { serveRead } from "./reads.ts";
 import { SaslExchange, SaslRefusals } from "./sasl.ts";
 import { Session } from "./session.ts";
 import { pathOf } from "../../state/keyspace/node-names.ts";
-import { Watches, type Watcher, type WatchEvent } from "./watches.ts";
+import { Watches, type Watcher } from "./watches.ts";
+import type { WatchEvent } from "./node-events.ts";
 import { readWrite, type Write } from "./writes.ts";
 
 /** A member without a leader serves reads for this long, milliseconds. Then clients have to find another one. */
 const staleMsMax = 5_000;
 
-/** A client that does not read what it gets is disconnected, bytes. */
-const unsentBytesMax = 16 * 1024 * 1024;
+/** A client that does not read what it gets is disconnected, bytes. Events may wait behind a large response. */
+const unsentBytesMax = readLimits.bytes + 16 * 1024 * 1024;
 
 /** The `xid` of a watch event. */
 const eventNumber = -1;
@@ -171,8 +173,9 @@ export class Connection implements Watcher {
     );
   }
 
+  /** A further response would tell the client that it has seen the lost changes. */
   lost(): void {
-    this.end();
+    this.#disconnect();
   }
 
   #disconnect(): void {
@@ -195,8 +198,8 @@ export class Connection implements Watcher {
       socket.cork();
       process.nextTick(uncork, socket);
     }
-    socket.write(message.frame());
     if (socket.writableLength > unsentBytesMax) socket.destroy();
+    else socket.write(message.frame());
   }
 
   /** Resolves with what was thrown; undefined for a success. */
@@ -282,8 +285,8 @@ export class Connection implements Watcher {
     if (code === zooKeeperErrors.sessionExpired || code === zooKeeperErrors.authFailed) this.#isEnding = true;
     if (!(await before)) throw new StreamClosed("an earlier request has no response");
     // ZooKeeper promises that a client is notified of a change before it can read it.
-    await this.#caller.keysDelivered();
-    const response = new JuteWriter().int(number).long(this.#caller.view.revision).int(code);
+    const revision = await this.#watches.catchUp(this);
+    const response = new JuteWriter().int(number).long(revision).int(code);
     // Java's client reads a SASL message from this response even after an error.
     if (code !== 0 && operation === operations.sasl) response.buffer(null);
     this.#send(code === 0 ? response.append(body) : response);
@@ -332,8 +335,9 @@ export class Connection implements Watcher {
     const consistency = operation === operations.sync ? "linearizable" : "local";
     await client.caller.read({ consistency, waitMs: timeouts.writeMsDefault, maxStaleMs: staleMsMax });
     // A new watch is only for changes that the client does not see now.
-    await this.#caller.keysDelivered();
-    const reader = { ...client, watches: this.#watches, watcher: this };
+    let notified = -1;
+    while (notified < this.#caller.view.revision) notified = await this.#watches.catchUp(this);
+    const reader = { ...client, watches: this.#watches, watcher: this, budget: new ReadBudget() };
     if (operation === operations.multiRead) readTogether(reader, new JuteReader(bytes), response);
     else serveRead(reader, operation, new JuteReader(bytes), response);
   }

@@ -1,5 +1,7 @@
 /** Several requests in one: either writes, all of which take effect or none, or reads, each with its own result. */
 
+import { RollcallError } from "../../base/lib/errors.ts";
+import type { Entry } from "./access-lists.ts";
 import type { Client } from "./client.ts";
 import { toZooKeeperError, zooKeeperErrors } from "./errors.ts";
 import { JuteReader, JuteWriter } from "../../base/lib/jute.ts";
@@ -38,9 +40,10 @@ export async function writeTogether(
 }
 
 function readWrites(request: JuteReader, by: Client): readonly (Write | WriteFailed)[] {
+  const writer = { ...by, newLists: new Map<string, readonly Entry[]>() };
   return Array.from(operationsIn(request), (operation, position) => {
     try {
-      return readWrite(operation, request, by);
+      return readWrite(operation, request, writer);
     } catch (thrown) {
       const error = toZooKeeperError(thrown);
       if (error === null || error.code === zooKeeperErrors.unimplemented) throw thrown;
@@ -49,15 +52,17 @@ function readWrites(request: JuteReader, by: Client): readonly (Write | WriteFai
   });
 }
 
+/** Throws `too_large` beyond the budget: the request then fails as a whole. */
 export function readTogether(reader: Reader, request: JuteReader, response: JuteWriter): void {
   for (const operation of operationsIn(request)) {
     const result = new JuteWriter();
     try {
       serveRead(reader, operation, request, result);
+      reader.budget.returned(result.bytes().length);
       writeHeader(response, operation, 0).append(result);
     } catch (thrown) {
       const error = toZooKeeperError(thrown);
-      if (error === null) throw thrown;
+      if (error === null || (thrown instanceof RollcallError && thrown.code === "too_large")) throw thrown;
       writeError(response, error.code);
     }
   }

@@ -12,11 +12,11 @@ import { isInForce } from "../../state/common/versions.ts";
 import type { NodeWrite, TransactionResult } from "../../state/keyspace/commands.ts";
 import type { OperationResult } from "../../state/keyspace/model.ts";
 import { parentOf, resumedName } from "../../state/keyspace/node-names.ts";
-import { endsCommand, stepsToCreate, transactionOf, type Step } from "../../state/keyspace/node-writes.ts";
+import { endsCommand, stepsToCreate, transactionOf } from "../../state/keyspace/node-writes.ts";
 import { writerOf, type Client } from "./client.ts";
 import { toZooKeeperError, ZooKeeperError } from "./errors.ts";
 import { operations } from "./operations.ts";
-import { WriteFailed, type Write } from "./writes.ts";
+import { WriteFailed, type Step, type Write } from "./writes.ts";
 
 /** With this many requests or bytes waiting, the connection reads no further request. */
 const waitingMax = { requests: 256, bytes: 1024 * 1024 };

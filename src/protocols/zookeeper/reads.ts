@@ -4,6 +4,7 @@ import { isWithin } from "../../state/keyspace/keys-before.ts";
 import type { Key } from "../../state/keyspace/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import { changesForConsumers, consumedBy } from "../common/keys/consumer-keys.ts";
+import type { ReadBudget } from "../common/read-budget.ts";
 import { ResponseCache } from "../../serving/response-cache.ts";
 import { hasPermission, permissions, shownAccessList, writeAccessList } from "./access-lists.ts";
 import type { Client } from "./client.ts";
@@ -23,11 +24,13 @@ import {
   rpcxRange,
   writeStat,
 } from "./tree.ts";
-import { watched, watchEvents, type Watcher, type Watches } from "./watches.ts";
+import { watchEvents } from "./node-events.ts";
+import { watched, type Watcher, type Watches } from "./watches.ts";
 
 export interface Reader extends Client {
   readonly watches: Watches;
   readonly watcher: Watcher;
+  readonly budget: ReadBudget;
 }
 
 /** More would take more memory than a client should have. */
@@ -48,6 +51,7 @@ export function serveRead(reader: Reader, operation: number, request: JuteReader
       const prefix = request.text().trim();
       const lease = registry.lease(session.name);
       const paths = lease === null ? [] : ephemeralsOf(lease);
+      reader.budget.visited(paths.length);
       const found = paths.filter((path) => path.startsWith(prefix));
       return void writer.list(found, (path) => writer.text(path));
     }
@@ -70,7 +74,7 @@ export function serveRead(reader: Reader, operation: number, request: JuteReader
 }
 
 function readNode(reader: Reader, operation: number, request: JuteReader, writer: JuteWriter): void {
-  const { caller, registry, identities } = reader;
+  const { caller, registry, identities, budget } = reader;
   const path = request.text();
   const what = watchedBy.get(operation);
   const isWatched = what !== undefined && request.boolean();
@@ -101,23 +105,29 @@ function readNode(reader: Reader, operation: number, request: JuteReader, writer
     case operations.getAcl:
       writeAccessList(writer, shownAccessList(registry, path, identities));
       break;
-    case operations.getAllChildrenNumber:
-      return void writer.int(descendantCount(registry, path));
+    case operations.getAllChildrenNumber: {
+      const count = descendantCount(registry, path);
+      budget.visited(count);
+      return void writer.int(count);
+    }
   }
-  writeStat(writer, registry, node, node.value.length);
+  budget.visited(writeStat(writer, registry, node, node.value.length));
 }
 
 function encodeChildren(
-  { caller, registry }: Client,
+  { caller, registry, budget }: Reader,
   operation: number,
   node: Key,
   path: string,
 ): Uint8Array {
   const writer = new JuteWriter();
-  writer.list(
-    childNames(registry, path, (child) => seesNode(caller, child)),
-    (name) => writer.text(name),
-  );
+  let visits = 0;
+  const names = childNames(registry, path, (child) => {
+    visits += 1;
+    return seesNode(caller, child);
+  });
+  budget.visited(visits);
+  writer.list(names, (name) => writer.text(name));
   if (operation === operations.getChildren2) writeStat(writer, registry, node, node.value.length);
   // A copy, or the cache would keep the larger buffer that Node has taken these bytes from.
   return new Uint8Array(writer.bytes());
@@ -172,6 +182,7 @@ function watchAgain(reader: Reader, operation: number, request: JuteReader): voi
   const readPaths = (): readonly string[] => request.list(() => request.text());
   const [ofData, ofExistence, ofChildren] = [readPaths(), readPaths(), readPaths()];
   const [ofBoth, ofTree] = operation === operations.setWatches2 ? [readPaths(), readPaths()] : [[], []];
+  reader.budget.visited(registry.revision - seen);
   const haveChildrenChanged = childrenChangedSince(registry, seen);
 
   for (const path of ofData) {

@@ -1,5 +1,6 @@
 /** ZooKeeper's tree of nodes, read from their keys. `state/keyspace/node-names.ts` has the names of these keys. */
 
+import { linkSessionsPath } from "../../base/lib/link-marks.ts";
 import { isWithin } from "../../state/keyspace/keys-before.ts";
 import { keyRoots, type Key, type KeyFacts, type KeyRange } from "../../state/keyspace/model.ts";
 import {
@@ -42,6 +43,17 @@ export function ephemeralsOf({ keys }: Pick<LeaseState, "keys">): readonly strin
   return keys()
     .filter((name) => isWithin(allNodes, name))
     .map(pathOf);
+}
+
+/** The name of the link whose session this is. Its node is called `NAME@CLUSTER-SESSION`. */
+export function linkOfSession(registry: MachineView, lease: string): string | null {
+  const node = registry.keys(childrenOf(linkSessionsPath))?.keys.find((key) => key.lease === lease);
+  return node === undefined
+    ? null
+    : pathOf(node.name)
+        .slice(linkSessionsPath.length + 1)
+        .split("@", 1)[0]!
+        .slice(0, 32);
 }
 
 export function childrenOf(path: string): KeyRange {
@@ -135,13 +147,14 @@ function rpcxName(path: string): string {
   return root + toByteString(path);
 }
 
-/** Writes ZooKeeper's `Stat` of a node. */
+/** Writes ZooKeeper's `Stat` of a node. Returns the number of children that it had to count. */
 export function writeStat(
   writer: JuteWriter,
   registry: MachineView,
   node: KeyFacts,
   dataBytes: number,
-): void {
+  aclVersion = accessListVersion(registry, node),
+): number {
   const path = pathOf(node.name);
   const children = readKeys(registry, childrenOf(path), { limit: 0 })?.count ?? 0;
   const created = registry.key(createdName(path));
@@ -153,11 +166,12 @@ export function writeStat(
     .int(node.version - 1)
     // Counts the children that were created and those that were deleted. It wraps around, as in ZooKeeper.
     .int((2 * (created?.version ?? 0) - children) | 0)
-    .int(accessListVersion(registry, node))
+    .int(aclVersion)
     .long(sessionOf(node.lease))
     .int(dataBytes)
     .int(children + (ownChildren.get(path)?.length ?? 0))
     .long(created?.modRevision ?? node.createRevision);
+  return children;
 }
 
 /** Counts the changes since the node was created. */

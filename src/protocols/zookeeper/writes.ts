@@ -1,11 +1,11 @@
 /** Reads the requests that change nodes, and checks their rights. pipeline.ts commits them. */
 
 import { isUnchanged } from "../../serving/update.ts";
-import type { Comparison, KeyFacts, OperationResult } from "../../state/keyspace/model.ts";
+import type { Comparison, KeyFacts, Operation, OperationResult } from "../../state/keyspace/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
 import type { NewNode } from "../../state/keyspace/commands.ts";
-import { check, mustExist, noData, type Step } from "../../state/keyspace/node-writes.ts";
-import { linkSessionsPath } from "../../base/lib/link-marks.ts";
+import { check, mustExist, noData } from "../../state/keyspace/node-writes.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
 import { announcedBy } from "../../serving/provider-keys.ts";
 import { withOrigin } from "../common/keys/copied-keys.ts";
 import { describedInstance } from "../common/keys/described-instance.ts";
@@ -13,6 +13,8 @@ import { stillDrained } from "../common/keys/drained-providers.ts";
 import {
   hasPermission,
   isOpen,
+  isPermitted,
+  open,
   permissions,
   readAccessList,
   resolved,
@@ -32,7 +34,18 @@ import {
   pathOf,
   removalOf,
 } from "../../state/keyspace/node-names.ts";
-import { checkPath, childrenOf, nodeAt, writeStat } from "./tree.ts";
+import { checkPath, childrenOf, linkOfSession, nodeAt, writeStat } from "./tree.ts";
+
+export interface Step {
+  readonly operation: Operation;
+  /** For a check that does not hold. */
+  readonly error?: ZooKeeperErrorName;
+}
+
+interface Writer extends Client {
+  /** In a `multi`: the ACLs that its earlier writes leave behind, by path. */
+  readonly newLists?: Map<string, readonly Entry[]>;
+}
 
 /** One write. A `multi` has several. */
 export interface Write {
@@ -46,7 +59,30 @@ export interface Write {
 }
 
 /** Throws for a request that cannot be carried out, after it has read all of it. */
-export function readWrite(operation: number, request: JuteReader, by: Client): Write {
+export function readWrite(operation: number, request: JuteReader, by: Writer): Write {
+  try {
+    return readPermitted(operation, request, by);
+  } catch (error) {
+    if (!(error instanceof DeniedByNewList)) throw error;
+    // The earlier write may fail first, such as with `nodeExists`. So the transaction decides which error counts.
+    const permit = isUnchanged(by.registry, accessListName(error.path));
+    const never = { name: permit.name, target: "version", is: "<", value: 0 } as const;
+    const step = { operation: { kind: "check", comparisons: [never] }, error: "noAuth" } as const;
+    return { operation, path: error.path, permit, change: [step], writeResponse: () => {} };
+  }
+}
+
+/** An earlier write of the same `multi` gives this node an ACL that forbids the write. */
+class DeniedByNewList extends Error {
+  readonly path: string;
+
+  constructor(path: string) {
+    super(path);
+    this.path = path;
+  }
+}
+
+function readPermitted(operation: number, request: JuteReader, by: Writer): Write {
   switch (operation) {
     case operations.create:
     case operations.create2:
@@ -75,9 +111,12 @@ export class WriteFailed extends ZooKeeperError {
   }
 }
 
-/** Throws `noAuth` unless the ACL of the node gives the client this permission. */
-function permitOf({ registry, identities }: Client, path: string, wanted: number): Write["permit"] {
-  if (!hasPermission(registry, path, wanted, identities)) throw new ZooKeeperError("noAuth");
+/** Throws unless the ACL of the node gives the client this permission. */
+function permitOf({ registry, identities, newLists }: Writer, path: string, wanted: number): Write["permit"] {
+  const newList = newLists?.get(path);
+  if (newList !== undefined && !isPermitted(newList, wanted, identities)) throw new DeniedByNewList(path);
+  if (newList === undefined && !hasPermission(registry, path, wanted, identities))
+    throw new ZooKeeperError("noAuth");
   return isUnchanged(registry, accessListName(path));
 }
 
@@ -93,7 +132,7 @@ const kinds = { ephemeral: 1, sequential: 2, container: 4 } as const;
 /** Refused, as by default in ZooKeeper. */
 const withTtl: readonly number[] = [5, 6];
 
-function readCreate(operation: number, request: JuteReader, by: Client): Write {
+function readCreate(operation: number, request: JuteReader, by: Writer): Write {
   const path = request.text();
   const data = request.bufferOrNull();
   const wishedList = readAccessList(request);
@@ -113,7 +152,7 @@ function readCreate(operation: number, request: JuteReader, by: Client): Write {
   const name = nodeName(path);
   const described = describedInstance(path.slice(1), data ?? noData, lease !== "");
   const instance = withOrigin(announcedBy(by.caller, { name, lease, instance: described }), () =>
-    linkOfSession(by, lease),
+    linkOfSession(by.registry, lease),
   );
   // Other teams may need the same parent, so it must stay, and be open.
   const isPlain = !isSequential && lease === "" && instance === undefined && isOpen(accessList);
@@ -122,6 +161,7 @@ function readCreate(operation: number, request: JuteReader, by: Client): Write {
   if (lease !== "" || !isOpen(accessList)) mustControl(by.caller, path);
   // Curator puts its address into parents. Other teams must not take that for their own data.
   const isEmptied = data !== null && isSharedParent && !mayWrite(by.caller, path);
+  if (!isSequential) by.newLists?.set(path, accessList);
   return {
     operation,
     path,
@@ -150,18 +190,9 @@ function readCreate(operation: number, request: JuteReader, by: Client): Write {
  */
 function leaseOfCopy(name: string, by: Client): string | null {
   const lease = by.registry.key(name)?.lease ?? "";
-  return lease === "" || lease === by.session.name || linkOfSession(by, lease) === null ? null : lease;
-}
-
-/** The name of the link whose session this is. Its node is called `NAME@CLUSTER-SESSION`. */
-function linkOfSession({ registry }: Client, lease: string): string | null {
-  const node = registry.keys(childrenOf(linkSessionsPath))?.keys.find((key) => key.lease === lease);
-  return node === undefined
+  return lease === "" || lease === by.session.name || linkOfSession(by.registry, lease) === null
     ? null
-    : pathOf(node.name)
-        .slice(linkSessionsPath.length + 1)
-        .split("@", 1)[0]!
-        .slice(0, 32);
+    : lease;
 }
 
 function bytesOfList(list: readonly Entry[]): Uint8Array {
@@ -174,11 +205,12 @@ function writtenBy(results: readonly OperationResult[]): KeyFacts {
   return put.key;
 }
 
-function readDelete(request: JuteReader, by: Client): Write {
+function readDelete(request: JuteReader, by: Writer): Write {
   const [path, version] = [request.text(), request.int()];
   if (checkPath(path) === "/") throw new ZooKeeperError("badArguments");
   mustWrite(by.caller, path);
   const permit = permitOf(by, parentOf(path), permissions.delete);
+  by.newLists?.set(path, open);
   return {
     operation: operations.delete,
     path,
@@ -193,7 +225,7 @@ function readDelete(request: JuteReader, by: Client): Write {
   };
 }
 
-function readSetData(request: JuteReader, by: Client): Write {
+function readSetData(request: JuteReader, by: Writer): Write {
   const [path, data, version] = [request.text(), request.bufferOrNull(), request.int()];
   const permit = permitOf(by, checkPath(path), permissions.write);
   // A node that this member has not seen yet may be ephemeral.
@@ -202,7 +234,7 @@ function readSetData(request: JuteReader, by: Client): Write {
   const described = announcedBy(by.caller, { name: nodeName(path), instance: recognised });
   mustWrite(by.caller, path, described);
   const instance = withOrigin(stillDrained(by.registry, nodeName(path), described), () =>
-    linkOfSession(by, by.session.name),
+    linkOfSession(by.registry, by.session.name),
   );
   return {
     operation: operations.setData,
@@ -221,13 +253,15 @@ function readSetData(request: JuteReader, by: Client): Write {
   };
 }
 
-function readSetAcl(request: JuteReader, by: Client): Write {
+function readSetAcl(request: JuteReader, by: Writer): Write {
   const [path, wishedList, version] = [request.text(), readAccessList(request), request.int()];
   const permit = permitOf(by, checkPath(path), permissions.admin);
   mustWrite(by.caller, path);
   mustControl(by.caller, path);
   const name = accessListName(path);
-  const put = { kind: "put", name, value: bytesOfList(resolved(wishedList, path, by.identities)) } as const;
+  const accessList = resolved(wishedList, path, by.identities);
+  by.newLists?.set(path, accessList);
+  const put = { kind: "put", name, value: bytesOfList(accessList) } as const;
   // An open node has none, which counts as the first one.
   const isFirst = { name, target: "version", is: "=", value: 0 } as const;
   const isVersion =
@@ -244,14 +278,18 @@ function readSetAcl(request: JuteReader, by: Client): Write {
       { operation: { kind: "branch", compare: [isFirst], success: [put], failure: [] } },
       { operation: put },
     ],
-    writeResponse: (writer, _results, registry) => {
-      const node = nodeAt(registry, path);
-      if (node !== null) writeStat(writer, registry, node, node.value.length);
+    writeResponse: (writer, results, registry) => {
+      const list = writtenBy(results);
+      // Another session may have changed or deleted the node since.
+      const then = registry.keys({ name: nodeName(path) }, { at: list.modRevision });
+      const node = then?.keys[0] ?? nodeAt(registry, path);
+      if (node === null) throw new RollcallError("unavailable", "The node's Stat is no longer known.");
+      writeStat(writer, registry, node, node.value.length, list.version - 1);
     },
   };
 }
 
-function readCheck(request: JuteReader, by: Client): Write {
+function readCheck(request: JuteReader, by: Writer): Write {
   const [path, version] = [request.text(), request.int()];
   const permit = permitOf(by, checkPath(path), permissions.read);
   mustSee(by.caller, path);

@@ -40,26 +40,29 @@ interface Found {
 type Start = Pick<Follower, "selection" | "sink" | "reader" | "from">;
 
 /**
- * Followers with and without batches are served apart, each at their own pace. So ZooKeeper's responses never wait for
- * thousands of streams, and the consumers of services never wait for thousands of watches of keys.
+ * Quick sinks, and followers with and without batches, are served apart, each at their own pace. So ZooKeeper's responses
+ * never wait for thousands of streams, and the consumers of services never wait for thousands of watches of keys.
  */
 export class Cursor {
+  readonly #quick: Reader;
   readonly #batched: Reader;
   readonly #unbatched: Reader;
 
   constructor(core: Core, member: Pick<RegistryMember, "registry">) {
+    this.#quick = new Reader(core, member, false);
     this.#batched = new Reader(core, member, true);
     this.#unbatched = new Reader(core, member, false);
   }
 
   /** `Caller.follow`, after its checks. Each of `atClose` is called once, however following ends. */
   follow(start: Start, atClose: readonly (() => void)[]): Following {
-    return (start.selection.isBatched ? this.#batched : this.#unbatched).follow(start, atClose);
+    if (start.selection.isBatched) return this.#batched.follow(start, atClose);
+    return (start.sink.isQuick ? this.#quick : this.#unbatched).follow(start, atClose);
   }
 
   /** For drains: whether every sink has passed on every change up to this revision. */
   hasDelivered(revision: number): boolean {
-    return this.#batched.hasDelivered(revision) && this.#unbatched.hasDelivered(revision);
+    return [this.#quick, this.#batched, this.#unbatched].every((reader) => reader.hasDelivered(revision));
   }
 
   /** See `Caller.keysDelivered`. */
@@ -72,6 +75,7 @@ export class Cursor {
    * plans the work, so the member may still be applying entries.
    */
   wake(applied = 0): void {
+    this.#quick.wake(applied);
     this.#unbatched.wake(applied);
     this.#batched.wake(applied);
   }
@@ -117,7 +121,7 @@ class Reader {
       this.#current.add(follower);
     else this.#joining.add(follower);
     if (this.#joining.has(follower)) this.wake();
-    return { close, deliveredRevision: () => this.#deliveredRevision };
+    return { close, deliveredRevision: () => this.#deliveredRevision, whenDelivered: () => this.whenDone() };
   }
 
   hasDelivered(revision: number): boolean {

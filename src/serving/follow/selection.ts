@@ -25,6 +25,8 @@ export interface Selection<Change> {
 }
 
 export interface Sink<Change> {
+  /** It only takes note of each revision, however many clients it has. Such sinks never wait for the others. */
+  readonly isQuick?: true;
   /**
    * The changes up to `revision`, in order. Long work returns its steps, and later changes wait for them. A sink that
    * passes the changes on later returns a promise, and only drains wait for it.
@@ -43,6 +45,8 @@ export interface Sink<Change> {
 export interface Following {
   /** The sink has been given every change from the call of `follow` up to this revision. */
   readonly deliveredRevision: () => number;
+  /** Resolves when the sink has been given every change. Code that awaits it continues before the next one is applied. */
+  readonly whenDelivered: () => Promise<void>;
   readonly close: () => void;
 }
 
