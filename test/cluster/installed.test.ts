@@ -13,15 +13,18 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
+import { Agent, get } from "node:https";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import type { TLSSocket } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeEach, expect, test } from "vitest";
 import { gatewaysWithPort } from "../../src/base/config/gateways.ts";
 import { releases } from "../release/releases.ts";
+import { certificatesFor } from "../support/certificates.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 import { freePortRun } from "../support/free-ports.ts";
 import { needs, needsCommits } from "../support/needs.ts";
@@ -172,6 +175,89 @@ test("the built program serves an instance in every protocol", async () => {
   expect(await text(zooKeeper)).toBe("imok");
 });
 
+/** Such as "22.12". */
+function neededNode(): string {
+  const { engines } = JSON.parse(readFileSync(join(installed, "package.json"), "utf8")) as {
+    engines: { node: string };
+  };
+  return engines.node.slice(2);
+}
+
+/** Installs the first version that `engines` allows from npm. Resolves with the path of the program. */
+async function oldestNode(): Promise<string> {
+  const oldest = `${neededNode()}.0`;
+  const platform = `${process.platform}-${process.arch}`;
+  const name = platform === "darwin-arm64" ? `node-bin-${platform}` : `node-${platform}`;
+  const prefix = join(folder, "oldest-node");
+  await run("npm", [
+    "install",
+    "--prefix",
+    prefix,
+    "--prefer-offline",
+    "--no-audit",
+    "--no-fund",
+    `${name}@${oldest}`,
+  ]);
+  const node = join(prefix, "node_modules", name, "bin/node");
+  expect(await run(node, ["--version"])).toBe(`v${oldest}\n`);
+  return node;
+}
+
+test("on the oldest supported Node a cluster runs with TLS, and judges a resumed session like a new one", async () => {
+  const { folder: certificates, file, of } = certificatesFor();
+  const [node, main] = [await oldestNode(), join(installed, "dist/cli/main.js")];
+  const base = await freePortRun([1, 2, 11, 12]);
+  const at = (offset: number): string => `127.0.0.1:${base + offset}`;
+  const list = `n1=https://${at(11)},n2=https://${at(12)}`;
+  await run(node, [main, "certificates", certificates, "--members", list]);
+  const members = [1, 2].map((n) => {
+    const tls = ["tls", "peer-tls"].map(
+      (port) =>
+        `--${port}-cert-file ${file(`n${n}.crt`)} --${port}-key-file ${file(`n${n}.key`)} --${port}-ca-file ${file("ca.crt")}`,
+    );
+    const addresses = `--listen ${at(n)} --peer-listen ${at(10 + n)} --members ${list}`;
+    return new ShellProcess(
+      `${node} ${main} serve --id n${n} --data ${app}/tls${n} ${addresses} ${tls.join(" ")} --auth-tokens-file ${file("tokens.json")}`,
+    );
+  });
+  const { ca } = of("client");
+  /** The outcomes of two connections. The second offers the session of the first. */
+  const twice = async (url: string, certificate?: string): Promise<readonly string[]> => {
+    const agent = new Agent(certificate === undefined ? { ca } : of(certificate));
+    const ask = () =>
+      new Promise<string>((resolve) => {
+        get(`https://${url}`, { agent }, (response) => {
+          const outcome = `${response.statusCode}${(response.socket as TLSSocket).isSessionReused() ? " resumed" : ""}`;
+          response.resume().on("end", () => resolve(outcome));
+        }).on("error", () => resolve("closed"));
+      });
+    return [await ask(), await ask()];
+  };
+  await waitFor(async () => (await twice(`${at(1)}/readyz`))[0] === "200", { what: "n1 is ready" });
+  const token = readFileSync(file("client.token"), "utf8").trim();
+  const access = ["--server", `https://${at(1)}`, `--token=${token}`];
+  await run("env", [
+    `NODE_EXTRA_CA_CERTS=${file("ca.crt")}`,
+    node,
+    main,
+    "anonymous",
+    "set",
+    "--read",
+    "services",
+    "--networks",
+    "127.0.0.0/8",
+    ...access,
+  ]);
+
+  expect(await twice(`${at(1)}/v1/services`)).toEqual(["200", "200 resumed"]);
+  expect(await twice(`${at(1)}/v1/tokens`)).toEqual(["403", "403 resumed"]);
+  expect(await twice(`${at(1)}/v1/tokens`, "client")).toEqual(["200", "200 resumed"]);
+  expect(await twice(at(11), "n2")).toEqual(["404", "404 resumed"]);
+  expect(await twice(at(11), "client")).toEqual(["closed", "closed"]);
+  expect(await twice(at(11))).toEqual(["closed", "closed"]);
+  for (const { output } of members) expect(output).not.toContain("TypeError");
+});
+
 test("the example services of the built program register themselves", async () => {
   const base = await freePortRun([1, 101]);
   const cluster = new ShellProcess(
@@ -220,13 +306,10 @@ test("there are no tests and no second Node in it, and the README's links lead t
 test("a Node that is too old is told so in one sentence", async () => {
   const old = `Object.defineProperty(process.versions, "node", { value: "20.19.0" });`;
   writeFileSync(join(app, "old.cjs"), old);
-  const { engines } = JSON.parse(readFileSync(join(installed, "package.json"), "utf8")) as {
-    engines: { node: string };
-  };
   const main = join(installed, "dist/cli/main.js");
   await expect(run(process.execPath, ["--require", "./old.cjs", main, "status"])).rejects.toMatchObject({
     code: 1,
-    stderr: `rollcall: needs Node ${engines.node.slice(2)} or newer, and this is 20.19.0.\n`,
+    stderr: `rollcall: needs Node ${neededNode()} or newer, and this is 20.19.0.\n`,
   });
 });
 
