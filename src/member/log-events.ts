@@ -44,6 +44,7 @@ export class LogEvents implements ReplicaObserver {
   readonly #id: NodeId;
   readonly #logger: Logger;
   readonly #metrics: Metrics;
+  readonly #onWrongState: (disagreement: Disagreement) => void;
   readonly #onFatal: (error: unknown) => void;
   readonly #elections: Elections;
   #leader: NodeId | null = null;
@@ -58,6 +59,8 @@ export class LogEvents implements ReplicaObserver {
     readonly id: NodeId;
     readonly logger: Logger;
     readonly metrics: Metrics;
+    /** Must keep this member from ever serving its state again. */
+    readonly onWrongState: (disagreement: Disagreement) => void;
     /** Must end the process with a non-zero status. */
     readonly onFatal: (error: unknown) => void;
   }) {
@@ -65,6 +68,7 @@ export class LogEvents implements ReplicaObserver {
     this.#logger = options.logger;
     this.#metrics = options.metrics;
     this.#elections = new Elections(options.metrics.activity);
+    this.#onWrongState = options.onWrongState;
     this.#onFatal = options.onFatal;
   }
 
@@ -210,7 +214,9 @@ export class LogEvents implements ReplicaObserver {
     this.#logger.info({ peerUrl, clientUrl }, "announced new addresses to the cluster");
   }
 
-  stateDiffers({ index, own, others, members, isOddOneOut }: Disagreement): void {
+  stateDiffers(disagreement: Disagreement): void {
+    const { index, own, others, members, isOddOneOut } = disagreement;
+    if (isOddOneOut) this.#onWrongState(disagreement);
     const message = isOddOneOut
       ? "this member's state differs from the majority's"
       : "the state of another member differs from this member's";

@@ -22,8 +22,9 @@ import type { Logger } from "../base/observability/logger.ts";
 import { Metrics } from "../base/observability/metrics.ts";
 import { Bootstrap, type BootstrapState } from "../cluster/replica/bootstrap/bootstrap.ts";
 import { foreignCluster } from "../cluster/replica/bootstrap/foreign-cluster.ts";
-import { JoinClient } from "../cluster/replica/bootstrap/join-client.ts";
-import { Replica } from "../cluster/replica/replica.ts";
+import { formerCluster, JoinClient } from "../cluster/replica/bootstrap/join-client.ts";
+import type { Disagreement } from "../cluster/replica/observer.ts";
+import { Replica, stateDiffers } from "../cluster/replica/replica.ts";
 import { defaultReplicaSettings, type ReplicaSettings } from "../cluster/replica/settings.ts";
 import { loadRegistry } from "../cluster/replica/snapshots/load-registry.ts";
 import { eventLoop } from "../cluster/runtime/event-loop.ts";
@@ -32,6 +33,7 @@ import { every, nodeClock, nodeScheduler } from "../cluster/runtime/node-runtime
 import { NodeDiskVolume } from "../cluster/storage/disk/disk-space.ts";
 import { openMemberStorage, type OpenedStorage } from "../cluster/storage/open-member.ts";
 import { StorageRefusal } from "../cluster/storage/refusal.ts";
+import { keptInWords, markWrongState } from "../cluster/storage/wrong-state.ts";
 import { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 import { CertificateExpiry } from "./certificate-expiry.ts";
 import { CredentialFiles, readCredentials, type Credentials } from "./credentials.ts";
@@ -81,6 +83,8 @@ export class Member {
   #stopTicks: () => void = () => {};
   /** Entering the cluster, which may take until other members are up. Never rejects. */
   #entering: Promise<void> = Promise.resolve();
+  /** Its state is wrong and its folder has no mark, so a restart by a supervisor would serve that state. */
+  #mustStayUp = false;
   #stopping: Promise<void> | null = null;
 
   /**
@@ -199,11 +203,14 @@ export class Member {
         "started",
       );
       logRecovery(this.#storage, this.#logger);
+      const { kept } = this.#storage;
+      const toJoin = join === null ? null : new JoinClient(join, joinToken);
       this.#bootstrap = new Bootstrap({
         memberId: id,
         ...urls,
-        list: members,
-        join: join === null ? null : new JoinClient(join, joinToken),
+        // With a list that names only itself, a member that waits to be replaced would create an empty cluster.
+        list: kept === null ? members : [],
+        join: kept === null ? toJoin : formerCluster([...kept.peers, ...members], toJoin),
         store: this.#storage,
         client: this.#network.bootstrap,
         scheduler: nodeScheduler,
@@ -259,7 +266,10 @@ export class Member {
       id,
       logger: this.#logger.child({ component: "raft" }),
       metrics: this.#metrics,
-      onFatal: () => this.#end.reject(new StartError(cannotContinue)),
+      onWrongState: (disagreement) => this.#withdraw(replica, disagreement),
+      onFatal: () => {
+        if (!this.#mustStayUp) this.#end.reject(new StartError(cannotContinue));
+      },
     });
     const ports = {
       log,
@@ -273,7 +283,7 @@ export class Member {
       memory: new ProcessMemoryGauge(ownMemory()),
     };
     const self = { id, incarnation, ...urls };
-    const replica = new Replica(
+    const replica: Replica = new Replica(
       { self, clusterId, version: this.#version, ports, settings, observer },
       { boot: recovered.boot, base: recovered.snapshot.base, registry },
     );
@@ -303,6 +313,19 @@ export class Member {
     };
   }
 
+  #withdraw(replica: Replica, disagreement: Disagreement): void {
+    try {
+      markWrongState(this.#config.data, disagreement, replica.status.membership.members);
+    } catch (error) {
+      this.#mustStayUp = true;
+      this.#logger.error(
+        { err: error },
+        "could not mark the data folder, so this member stays up and serves nothing: start it with an empty folder",
+      );
+    }
+    this.#core.refuseAll(stateDiffers());
+  }
+
   #scheduleBackups(replica: Replica): void {
     const { backupDir: dir, backupIntervalMs: intervalMs, backupKeep: keep } = this.#config;
     if (dir === null) return;
@@ -312,15 +335,17 @@ export class Member {
   }
 
   /** Reports why this member does not serve yet: in `/readyz` and in the log. */
-  #reportWaiting({ kind, why, serverUrl }: BootstrapState, { peerUrl, clientUrl }: Urls): void {
+  #reportWaiting({ kind, why: found, serverUrl }: BootstrapState, { peerUrl, clientUrl }: Urls): void {
     const { id, join } = this.#config;
+    const { kept } = this.#storage;
+    const why = kept === null ? found : `${keptInWords(kept)}; ${found}`;
     const server = serverUrl === null ? "" : ` --server ${serverUrl}`;
     const command = {
       waiting: null,
       wiped: `${rollcall} members replace ${id}${server}`,
       // With --join, this member asks for it itself.
       notMember:
-        join === null
+        join === null || kept !== null
           ? `${rollcall} members add ${id} --peer-url ${peerUrl} --client-url ${clientUrl}${server}`
           : null,
     }[kind];
@@ -382,7 +407,8 @@ async function openStorage(config: MemberConfig): Promise<OpenedStorage> {
     if (error instanceof StorageRefusal) throw new StartError(asSentence(error.message), { cause: error });
     throw folderError(data, error as NodeJS.ErrnoException) ?? error;
   }
-  if (storage.identity.clusterId !== null || members.length > 0 || join !== null) return storage;
+  if (storage.identity.clusterId !== null || storage.kept !== null || members.length > 0 || join !== null)
+    return storage;
   await storage.close();
   throw new StartError(
     `The data folder ${data} is new: give --members to create a cluster, or --join to be added to one.`,

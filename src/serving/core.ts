@@ -73,6 +73,8 @@ export class MemberCore implements ServingCore {
   /** While no member runs: what it waits for, one line each. */
   #waiting: readonly string[] = [];
   #isStopping = false;
+  /** The response to every request but probes, once the state must not be served. */
+  #refusal: RollcallError | null = null;
 
   constructor(options: CoreOptions) {
     this.memberId = options.memberId;
@@ -175,6 +177,7 @@ export class MemberCore implements ServingCore {
 
   /** Null for a token that this member does not know. */
   #identityOf(request: IncomingRequest, { right }: Policy, token?: string): Identity | null {
+    if (this.#refusal !== null && right !== "open") throw this.#refusal;
     if (this.#tokens.isOpen) return unlimited;
     if (right === "open") return nobody;
     const shown = shownBy(request, token);
@@ -305,6 +308,12 @@ export class MemberCore implements ServingCore {
   /** The member is not ready from now on, but still serves everything. */
   setStopping(): void {
     this.#isStopping = true;
+  }
+
+  /** Ends the subscriptions, and refuses every request but probes from now on. */
+  refuseAll(refusal: RollcallError): void {
+    this.#refusal = refusal;
+    this.#running?.stop();
   }
 
   onStop(end: () => void): void {

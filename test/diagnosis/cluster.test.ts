@@ -211,7 +211,7 @@ test("a member that has exited because its state differs is reported once, and i
   const views = [answers("n1", { checks }), answers("n2", { checks }), refusesConnections("n3")];
   const problems = problemsOf({ views, cluster: { ...cluster, members } });
   expect(problems.map(({ code }) => code)).toEqual(["one_failure_left", "state_differs"]);
-  expect(problems[1]?.advice).toMatch(/keep a copy of its data folder.*members replace n3/);
+  expect(problems[1]?.advice).toMatch(/keeps its data in wrong-state.*members replace n3/);
 });
 
 test("closing the peer ports is called safe only when every member has reached every other with TLS", () => {

@@ -24,7 +24,12 @@ function observed(): {
   };
   const metrics = new Metrics({ member: "n1", version: "0" });
   const onFatal = (error: unknown): void => void fatal.push(error);
-  return { events: new LogEvents({ id: "n1", logger, metrics, onFatal }), lines, fatal, metrics };
+  return {
+    events: new LogEvents({ id: "n1", logger, metrics, onFatal, onWrongState: () => {} }),
+    lines,
+    fatal,
+    metrics,
+  };
 }
 
 test("each step of an election is logged once", () => {

@@ -27,5 +27,5 @@ export function stateChecks({ id, differing, isWithMajority }: StateFacts): read
 export function adviceOnDifference(odd: string | undefined): string {
   const recover = `stop all members, and continue from one data folder: ${rollcall} recover --help`;
   if (odd === undefined) return `If no majority agrees, ${recover}`;
-  return `${odd} exits for this reason. If it has led, it may hold acknowledged writes that the others lack, so keep a copy of its data folder. To continue with the majority's data, start ${odd} with an empty folder, then: ${rollcall} members replace ${odd}. To continue with the data of ${odd}, ${recover}`;
+  return `${odd} serves nothing for this reason. If it has led, it may hold acknowledged writes that the others lack, so its next start keeps its data in wrong-state.N, inside its data folder. To continue with the majority's data, start ${odd} unless it runs (with an empty folder if it has version 1.0.0 or earlier), then: ${rollcall} members replace ${odd}. To continue with the data of ${odd}, ${recover}`;
 }

@@ -490,6 +490,7 @@ export class Replica implements RegistryMember, PeerHandler {
   }
 
   async backup(): Promise<AsyncIterable<Uint8Array>> {
+    if (this.#stateHashes.isWrong) throw stateDiffers();
     await this.#syncSnapshot();
     return new Promise((resolve, reject) => {
       this.#options.ports.state.openSnapshot((failure, source) => {
@@ -562,6 +563,7 @@ export class Replica implements RegistryMember, PeerHandler {
   }
 
   readSnapshot(id: string, position: number, done: (chunk: Uint8Array | null | undefined) => void): void {
+    if (this.#stateHashes.isWrong) return done(undefined);
     this.#snapshotOffers.read(id, position, done);
   }
 }
@@ -573,7 +575,7 @@ export function failuresTolerated(membership: Membership, reachable: ReadonlySet
   return Math.max(0, Math.min(...spare));
 }
 
-function stateDiffers(): RollcallError {
+export function stateDiffers(): RollcallError {
   const detail = "this member's state differs from the majority's; ask another member";
   return new RollcallError("unavailable", detail, { retryAfterMs: 100 });
 }

@@ -15,6 +15,7 @@ import { StorageRefusal } from "./refusal.ts";
 import { LevelStores } from "./snapshot/level-stores.ts";
 import { promiseOf } from "./steps.ts";
 import { defaultWalLimits, type WalLimits } from "./wal/write-ahead-log.ts";
+import { keptStateIn, setWrongStateAside, type KeptState } from "./wrong-state.ts";
 
 export interface OpenMemberOptions {
   /** The data folder; it is created if it is missing. */
@@ -34,6 +35,7 @@ export async function openMemberStorage(options: OpenMemberOptions): Promise<Ope
   await makeDurablePath(dir);
   const lock = await lockFolder(dir);
   try {
+    await setWrongStateAside(dir);
     const storage = await promiseOf(
       openStorage({
         disk: disk ?? new NodeDisk(dir),
@@ -45,7 +47,8 @@ export async function openMemberStorage(options: OpenMemberOptions): Promise<Ope
         newIncarnation: randomBytes(8).toString("hex"),
       }),
     );
-    return new OpenedStorage(storage, lock, performance.now() - startedMs);
+    const kept = storage.identity.clusterId === null ? keptStateIn(dir) : null;
+    return new OpenedStorage(storage, lock, performance.now() - startedMs, kept);
   } catch (error) {
     await lock.release();
     if (!(error instanceof DiskError)) throw error;
@@ -56,10 +59,13 @@ export async function openMemberStorage(options: OpenMemberOptions): Promise<Ope
 /** An open data folder. */
 export class OpenedStorage {
   readonly report: StorageReport & { readonly tookMs: number };
+  /** Set if the member begins empty because its state was wrong. It has to be replaced. */
+  readonly kept: KeptState | null;
   readonly #storage: Storage;
   readonly #lock: FolderLock;
 
-  constructor(storage: Storage, lock: FolderLock, tookMs: number) {
+  constructor(storage: Storage, lock: FolderLock, tookMs: number, kept: KeptState | null) {
+    this.kept = kept;
     this.#storage = storage;
     this.#lock = lock;
     this.report = { ...storage.report, tookMs };

@@ -54,3 +54,15 @@ export class JoinClient implements JoinTarget {
     return json;
   }
 }
+
+/**
+ * The cluster of a member that waits for an operator to replace it. `known`: where the other members were, the latest
+ * address last. `join` is asked first, but its member or its token may be long gone.
+ */
+export function formerCluster(known: readonly BootstrapPeer[], join: JoinTarget | null): JoinTarget {
+  const peers = [...new Map(known.map((peer) => [peer.id, peer])).values()];
+  return {
+    members: () => join?.members().catch(() => peers) ?? Promise.resolve(peers),
+    add: () => Promise.resolve(),
+  };
+}

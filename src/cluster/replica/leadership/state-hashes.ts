@@ -13,7 +13,7 @@
 import type { ReadinessCheck } from "../../../api/types.ts";
 import { stateChecks } from "../../../api/diagnosis/states.ts";
 import { quorumSize } from "../../raft/quorum.ts";
-import type { Entry, Index, NodeId } from "../../raft/types.ts";
+import type { Entry, Index, Member, NodeId } from "../../raft/types.ts";
 import type { Machine } from "../../../state/machine/machine.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { Disagreement } from "../observer.ts";
@@ -127,7 +127,7 @@ export class StateHashes {
     // It no longer leads or applies anything, but still sends its reports.
     this.#driver.stop();
     ports.scheduler.after(intervalsBeforeEnd * settings.reportIntervalMs, () =>
-      this.#driver.fail(wrongState(self.id, disagreement)),
+      this.#driver.fail(wrongState(self.id, disagreement, members)),
     );
   }
 
@@ -141,9 +141,10 @@ export class StateHashes {
   }
 }
 
-function wrongState(id: NodeId, { index, own, members }: Disagreement): Error {
+function wrongState(id: NodeId, { index, own, members }: Disagreement, all: readonly Member[]): Error {
+  const servers = all.filter((one) => members.includes(one.id)).map(({ clientUrl }) => clientUrl);
   return new Error(
-    `the state after entry ${index} has the hash ${own} here, and another one at ${members.join(" and ")}: this member differs from the majority. If it has led, it may hold acknowledged writes that the others lack, so keep a copy of its data folder. Then start it with an empty one, and run: ${rollcall} members replace ${id}`,
+    `the state after entry ${index} has the hash ${own} here, and another one at ${members.join(" and ")}: this member differs from the majority. Its next start sets its data aside for inspection. Start it, and run: ${rollcall} members replace ${id} --server ${servers.join(",")}`,
   );
 }
 

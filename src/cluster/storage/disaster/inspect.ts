@@ -19,6 +19,7 @@ import { segmentPath } from "../wal/format.ts";
 import { nameOf } from "../wal/log-shape.ts";
 import type { WalScan } from "../wal/scan.ts";
 import type { WatermarkReading } from "../watermark.ts";
+import { hasWrongState, keptInWords, keptStateIn, wrongStateInWords } from "../wrong-state.ts";
 import { type FolderContents, readFolder, replayedState } from "./read-folder.ts";
 
 export interface InspectOptions {
@@ -41,13 +42,15 @@ export async function inspectFolder({
   const isEmpty = !watermark.exists && scan.segments.length === 0 && search.snapshot === null;
   if (identity.kind === "missing" && isEmpty)
     throw new StorageRefusal(`${dir} is not a member's data folder: it has no identity, log or snapshot`);
+  const kept = keptStateIn(dir);
   return [
     ...identityLines(identity),
     ...watermarkLines(watermark),
     ...logLines(scan),
     ...snapshotLines(dir, search),
     ...otherLines(dir),
-    ...damageLines(folder),
+    ...(kept === null ? [] : [keptInWords(kept)]),
+    ...damageLines(folder, hasWrongState(dir)),
     ...entryLines(scan.entries, entriesMax),
   ];
 }
@@ -132,14 +135,16 @@ function sizeOf(path: string): number {
   return fs.readdirSync(path).reduce((sum, name) => sum + sizeOf(join(path, name)), 0);
 }
 
-function damageLines(folder: FolderContents): string[] {
+function damageLines(folder: FolderContents, isWrong: boolean): string[] {
   const { identity, recovery, search } = folder;
   if (identity.kind === "read" && identity.identity.clusterId === null) return ["damage: none found"];
-  const problems = [...recovery.damage, ...search.damage];
+  const problems = [...(isWrong ? [wrongStateInWords] : []), ...recovery.damage, ...search.damage];
   const state = replayedState(folder);
   return [
     ...(problems.length === 0 ? ["damage: none found"] : problems.map((problem) => `damage: ${problem}`)),
-    startInWords(recovery, search),
+    isWrong
+      ? "the next start sets this data aside, and waits to be replaced"
+      : startInWords(recovery, search),
     typeof state === "string"
       ? `after the whole log: ${state}`
       : `after the whole log: ${counted(state.instances, "instance")} at revision ${state.revision}`,

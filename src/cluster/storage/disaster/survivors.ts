@@ -11,6 +11,7 @@ import { lockFolder } from "../disk/folder-lock.ts";
 import { findOwner, type Owner } from "../identity.ts";
 import { StorageRefusal } from "../refusal.ts";
 import { watermarkPath } from "../watermark.ts";
+import { hasWrongState, keptInWords, keptStateIn, wrongStateInWords } from "../wrong-state.ts";
 import { type FolderContents, readFolder, replayedState, type StateSize } from "./read-folder.ts";
 
 export interface Survivor {
@@ -25,6 +26,8 @@ export interface Survivor {
   readonly appliedIndex: number;
   /** At its last entry; null when it does not hold a whole state. */
   readonly state: StateSize | null;
+  /** Whether its member has found that its state differs from the majority's. */
+  readonly isWrong: boolean;
   /** Sentences about damaged or missing data in it. */
   readonly damage: readonly string[];
   /**
@@ -48,6 +51,7 @@ export async function readSurvivor(dir: string, skipped: readonly Index[] = []):
     const { identity, search, recovery } = folder;
     const { term, index } = recovery.entries.at(-1) ?? recovery.base.last;
     const state = replayedState(folder, skipped);
+    const isWrong = hasWrongState(dir);
     return {
       dir,
       memberId,
@@ -56,7 +60,9 @@ export async function readSurvivor(dir: string, skipped: readonly Index[] = []):
       writtenAtMs: statSync(join(dir, watermarkPath), { throwIfNoEntry: false })?.mtimeMs ?? Date.now(),
       appliedIndex: recovery.usesSnapshot ? (search.snapshot?.summary.base.last.index ?? 0) : 0,
       state: typeof state === "string" ? null : { instances: state.instances, revision: state.revision },
+      isWrong,
       damage: [
+        ...(isWrong ? [`${wrongStateInWords}, so it is used only if it is named alone`] : []),
         ...(identity.kind === "read" ? [] : [`identity.json is ${identity.kind}`]),
         ...recovery.damage,
         ...search.damage,
@@ -75,7 +81,7 @@ export async function readSurvivor(dir: string, skipped: readonly Index[] = []):
 /**
  * The survivor whose last entry has the highest term, and in it the highest index: by Raft's rules the others
  * could have elected it. Null when none holds a state. Throws StorageRefusal when they are not of one
- * cluster.
+ * cluster. A wrong state counts only if it is the only survivor.
  */
 export function mostKnowing(survivors: readonly Survivor[]): Survivor | null {
   const clusters = new Set(survivors.map(({ clusterId }) => clusterId));
@@ -84,7 +90,7 @@ export function mostKnowing(survivors: readonly Survivor[]): Survivor | null {
     throw new StorageRefusal(`the folders are not of one cluster: ${list}`);
   }
   const ordered = survivors
-    .filter(({ state }) => state !== null)
+    .filter(({ state, isWrong }) => state !== null && (!isWrong || survivors.length === 1))
     .toSorted((a, b) => b.last.term - a.last.term || b.last.index - a.last.index);
   return ordered[0] ?? null;
 }
@@ -117,7 +123,8 @@ function ownerOf(dir: string, { identity, watermark, scan, search }: FolderConte
     throw new StorageRefusal(`${dir} holds no member of a cluster: no file in it names its owner`);
   const owner = findOwner({ memberId, identity, others, isEmpty: false, newIncarnation: "" }).identity;
   const { clusterId, incarnation } = owner;
-  if (clusterId === null)
-    throw new StorageRefusal(`${dir} holds no member of a cluster: ${memberId} has not joined one yet`);
-  return { clusterId, memberId, incarnation };
+  if (clusterId !== null) return { clusterId, memberId, incarnation };
+  const kept = keptStateIn(dir);
+  const why = kept === null ? `${memberId} has not joined one yet` : keptInWords(kept);
+  throw new StorageRefusal(`${dir} holds no member of a cluster: ${why}`);
 }
