@@ -9,6 +9,7 @@ import { nameRule, serviceNameRule } from "../../src/base/lib/names.ts";
 import { eventLimits } from "../../src/state/machine/events.ts";
 import { bodySizes } from "../../src/serving/listeners/http/body.ts";
 import { registryLimits as registry } from "../../src/state/registry/limits.ts";
+import { catchUpLimits } from "../../src/serving/catch-up.ts";
 import { clientLimits } from "../../src/serving/clients.ts";
 import { administrationLimits as administration } from "../../src/state/administration/commands.ts";
 import { framedBytesMax } from "../../src/protocols/native/watch/frames.ts";
@@ -174,6 +175,11 @@ const local = [
     "Indexes of the gateways, and the schedule of checks",
     `a few entries for each instance, so ${guard}`,
     "protocols/common/instance-feed.ts",
+  ],
+  [
+    "Requests with an unknown token that wait for the leader",
+    `${catchUpLimits.waitingMax}, which share at most ${1_000 / catchUpLimits.pauseMs} reads a second. Further requests get 503`,
+    "serving/catch-up.ts",
   ],
   [
     "Tables by address or name: rate limits, wrong tokens, lock delays, round-robin turns, looked-up hosts, problems with peers",
