@@ -115,6 +115,13 @@ test("before version 4 an identical put only renews", () => {
   expect(keysOf(harness)).toEqual(["p/a=1"]);
 });
 
+test("before version 4 one transaction may repeat a put and delete its key", () => {
+  const harness = grantLeases(new Harness(3), ["l"]);
+  harness.ok(transaction([provider("a")]));
+  harness.ok(transaction([provider("a"), { kind: "delete", name: "p/a" }]));
+  expect([keysOf(harness), harness.ids()]).toEqual([[], []]);
+});
+
 test("before version 4 mass-expiry protection keeps the keys of the instances that it keeps", () => {
   const harness = new Harness(3);
   massExpiry(harness);

@@ -94,7 +94,9 @@ export function renewKeyLease(context: KeyspaceContext, lease: KeyLease): void {
   const { state, keyspace, envelope } = context;
   state.leases.move(lease, state.now + lease.lease.ttlMs, state.memberNumber(envelope.member));
   for (const name of [...lease.describing].sort()) {
-    const registration = instanceOf(context, keyspace.keys.get(name)!);
+    // Before the rule `everyPutCounts`, a transaction may renew the lease of a key that it deletes.
+    const key = keyspace.keys.get(name);
+    const registration = key && instanceOf(context, key);
     if (registration !== null) keepAlive(context, registration);
   }
 }
