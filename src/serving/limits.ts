@@ -25,7 +25,7 @@ export interface WatchLimits {
   readonly reconnectWithinMs: number;
   /** If more changes than this are missing at once, watches get a snapshot instead. */
   readonly missedChangesMax: number;
-  /** The sum of the bytes that wait for clients that read nothing. Beyond it, the longest silent are disconnected. */
+  /** The sum of the bytes that wait for clients that read nothing. Beyond it, some of these clients are disconnected. */
   readonly unreadBytesMax: number;
   /** After this long without a leader, connected clients are sent to other members. An election takes less. */
   readonly withoutLeaderMsMax: number;

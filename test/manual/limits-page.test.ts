@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { flagOf, optionNames, options } from "../../src/base/config/options.ts";
 import { readLimits } from "../../src/protocols/common/read-budget.ts";
+import { uncountedBytes } from "../../src/protocols/zookeeper/output.ts";
 import { keyspaceLimits as keys } from "../../src/state/keyspace/limits.ts";
 import { nameRule, serviceNameRule } from "../../src/base/lib/names.ts";
 import { eventLimits } from "../../src/state/machine/events.ts";
@@ -67,9 +68,9 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "All keys of one lease": size(keys.leaseBytes),
   },
   "Batches of reads": {
-    "Data after which a further read fails the request: ZooKeeper's `multi`, etcd's and Consul's transactions, the instances in the results of `/v1/batch`":
+    "Data that a ZooKeeper `multi`, an etcd or Consul transaction, or `/v1/batch` returns before its last read":
       size(readLimits.bytes),
-    "Visited keys or instances after which it does: ZooKeeper's `multi`, etcd's transactions, the endpoints of an xDS stream":
+    "Keys or instances that a ZooKeeper `multi`, an etcd transaction or an xDS stream visits before its last read":
       count(readLimits.visits),
   },
   Teams: {
@@ -153,7 +154,21 @@ const local = [
     "a quarter of the heap, at about 300 bytes each",
     "serving/watched-names.ts",
   ],
-  ["Responses that clients have not read", size(defaultWatchLimits.unreadBytesMax), "serving/limits.ts"],
+  [
+    "Data that watches of the HTTP API have not read",
+    size(defaultWatchLimits.unreadBytesMax),
+    "serving/limits.ts",
+  ],
+  [
+    "Other HTTP responses that clients have not read",
+    "60 s each. Their total size has no bound",
+    "serving/listeners/http/response.ts",
+  ],
+  [
+    "Responses and events that ZooKeeper clients have not read",
+    `${size(uncountedBytes)} for each connection, and ${size(defaultWatchLimits.unreadBytesMax)} more for all. Then the client with the most is disconnected`,
+    "protocols/zookeeper/output.ts",
+  ],
   [
     "Changes that wait for delivery to watches",
     "those from which a watch resumes",

@@ -9,11 +9,11 @@ import { operations } from "../../src/protocols/zookeeper/operations.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
 import { nodeName, removalOf } from "../../src/state/keyspace/node-names.ts";
 import { put, transaction } from "../keyspace/keys.ts";
-import { serve } from "../native/harness.ts";
+import { serve, type ServeOptions } from "../native/harness.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 
-async function serveZooKeeper() {
-  const { member, server } = await serve();
+async function serveZooKeeper(options: ServeOptions = {}) {
+  const { member, server } = await serve(options);
   const port = await server.openProtocol({ host: "127.0.0.1", port: 0 }, zooKeeperServer);
   const connect = () => new ZooKeeperClient(port).start(300_000);
   return { member, connect, client: await connect() };
@@ -51,6 +51,16 @@ test("reads of 17 MB are served, and reads of 100 MB are refused on a connection
   await client.create("/large", "x".repeat(1e6));
   await expect(client.ask("multiRead", together(reads("/large", 100)))).rejects.toThrow("badArguments");
   expect((await client.askForBytes("multiRead", together(reads("/large", 17)))).length).toBeGreaterThan(17e6);
+});
+
+test("the responses that wait for all clients have one bound, and a response that was read no longer counts", async () => {
+  const { client, connect } = await serveZooKeeper({ watchLimits: { unreadBytesMax: 12e6 } });
+  await client.create("/large", "x".repeat(1e6));
+  const read = (one: ZooKeeperClient) => one.ask("multiRead", together(reads("/large", 12)));
+  const clients = [client, await connect()];
+  for (const one of clients) await read(one);
+  const outcomes = await Promise.allSettled(clients.map(read));
+  expect(outcomes.map(({ status }) => status).toSorted()).toEqual(["fulfilled", "rejected"]);
 });
 
 test("small reads that count the same children again and again are refused", async () => {

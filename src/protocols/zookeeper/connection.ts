@@ -12,10 +12,11 @@ import { JuteError, JuteReader, JuteWriter } from "../../base/lib/jute.ts";
 import { StreamClosed } from "../../base/net/frame-reader.ts";
 import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
 import type { Caller, Subscription, ServingCore } from "../../serving/contract.ts";
+import type { BodyMemory } from "../../serving/overload/body-memory.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { timeouts } from "../../serving/limits.ts";
 import { drained } from "../../base/net/slow-reader.ts";
-import { ReadBudget, readLimits } from "../common/read-budget.ts";
+import { ReadBudget } from "../common/read-budget.ts";
 import { hasPermission, permissions } from "./access-lists.ts";
 import { clientOf, unscopedView, type Client } from "./client.ts";
 import { runCommand, type Figures } from "./commands.ts";
@@ -25,6 +26,7 @@ import { Login, policies } from "./login.ts";
 import { readTogether, writeTogether } from "./multi.ts";
 import { seesNode } from "./node-rights.ts";
 import { operationName, operations } from "./operations.ts";
+import { Output } from "./output.ts";
 import { Pipeline } from "./pipeline.ts";
 import { serveRead } from "./reads.ts";
 import { SaslExchange, SaslRefusals } from "./sasl.ts";
@@ -37,9 +39,6 @@ import { readWrite, type Write } from "./writes.ts";
 /** A member without a leader serves reads for this long, milliseconds. Then clients have to find another one. */
 const staleMsMax = 5_000;
 
-/** A client that does not read what it gets is disconnected, bytes. Events may wait behind a large response. */
-const unsentBytesMax = readLimits.bytes + 16 * 1024 * 1024;
-
 /** The `xid` of a watch event. */
 const eventNumber = -1;
 
@@ -50,12 +49,15 @@ export interface ZooKeeperPort extends SharedServer {
   /** The connections that have a session, by its name. */
   readonly sessions: Map<string, Connection>;
   readonly figures: Figures;
+  /** The responses and events that clients have not read. */
+  readonly unread: BodyMemory;
 }
 
 export class Connection implements Watcher {
   readonly #port: ZooKeeperPort;
   readonly #core: ServingCore;
   readonly #socket: Socket;
+  readonly #output: Output;
   readonly #watches: Watches;
   readonly #login: Login;
   readonly #sasl = new SaslExchange();
@@ -79,6 +81,7 @@ export class Connection implements Watcher {
     this.#port = port;
     this.#core = port.core;
     this.#socket = socket;
+    this.#output = new Output(socket, port.unread);
     this.#watches = port.core.shared(Watches);
     this.#login = new Login(port, socket);
     this.#caller = this.#login.newcomer;
@@ -158,7 +161,7 @@ export class Connection implements Watcher {
   notify(event: WatchEvent, path: string, revision: number): void {
     const isConnected = 3;
     const head = new JuteWriter().int(eventNumber).long(revision).int(0);
-    this.#send(head.int(event).int(isConnected).text(path));
+    this.#output.send(head.int(event).int(isConnected).text(path));
   }
 
   get holder(): Holder {
@@ -189,17 +192,6 @@ export class Connection implements Watcher {
     const [connections, watches] = [sessions.size, this.#watches.count];
     const clientPort = this.#socket.localPort ?? 0;
     return runCommand(command, { member, registry: view, figures, connections, watches, clientPort });
-  }
-
-  /** Everything that is sent before the event loop goes on leaves in one write. */
-  #send(message: JuteWriter): void {
-    const socket = this.#socket;
-    if (socket.writableCorked === 0) {
-      socket.cork();
-      process.nextTick(uncork, socket);
-    }
-    if (socket.writableLength > unsentBytesMax) socket.destroy();
-    else socket.write(message.frame());
   }
 
   /** Resolves with what was thrown; undefined for a success. */
@@ -252,7 +244,7 @@ export class Connection implements Watcher {
     response.buffer(session?.password ?? Buffer.alloc(16));
     // Old clients do not ask for a session that can only read.
     if (request.hasMore) response.boolean(false);
-    this.#send(response);
+    this.#output.send(response);
     if (session === null) return this.end();
     this.#session = session;
     this.#port.sessions.get(session.name)?.end();
@@ -289,7 +281,7 @@ export class Connection implements Watcher {
     const response = new JuteWriter().int(number).long(revision).int(code);
     // Java's client reads a SASL message from this response even after an error.
     if (code !== 0 && operation === operations.sasl) response.buffer(null);
-    this.#send(code === 0 ? response.append(body) : response);
+    this.#output.send(code === 0 ? response.append(body) : response);
   }
 
   async #carryOut(
@@ -381,10 +373,6 @@ async function write(
 /** 0 for a request that is too short, which is refused when it is read. */
 function operationOf(request: Buffer): number {
   return request.length < requestHeaderBytes ? 0 : request.readInt32BE(4);
-}
-
-function uncork(socket: Socket): void {
-  socket.uncork();
 }
 
 /** Everything else is the fault of the client, or of the network, or sends the client to another member. */

@@ -3,6 +3,7 @@
 import type { Socket } from "node:net";
 import type { ProtocolServer } from "../../serving/listeners/acceptor.ts";
 import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
+import { BodyMemory } from "../../serving/overload/body-memory.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { Figures } from "./commands.ts";
 import { removeEmptyContainers } from "./containers.ts";
@@ -13,7 +14,8 @@ const containersEveryMs = 60_000;
 
 export function zooKeeperServer(shared: SharedServer): ProtocolServer {
   const { core } = shared;
-  const port: ZooKeeperPort = { ...shared, sessions: new Map(), figures: new Figures() };
+  const unread = new BodyMemory(core.limits.watch.unreadBytesMax);
+  const port: ZooKeeperPort = { ...shared, sessions: new Map(), figures: new Figures(), unread };
   const connections = new Set<Connection>();
   const serve = (socket: Socket): void => {
     // The client has gone. `close` follows, and ends everything that belongs to it.

@@ -1,7 +1,7 @@
 /**
  * Bounds the bytes of all request bodies that this member holds at a time. When they are too many, the
  * largest body that is still arriving is refused. So many clients with large or unfinished bodies cannot keep
- * out a small one.
+ * out a small one. ZooKeeper's port bounds its unread responses in the same way.
  */
 
 import type { Writable } from "node:stream";
