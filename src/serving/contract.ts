@@ -48,8 +48,6 @@ export interface ServingCore extends Core {
   readonly memberId: string;
   /** Null until the member has found or formed its cluster. */
   readonly member: MemberFacts | null;
-  /** Throws `unavailable` until the member runs, with what it waits for. */
-  mustBeRunning(): void;
   /** Whether the member should get requests. */
   readiness(): readonly ReadinessCheck[];
   readonly isStopping: boolean;
@@ -179,6 +177,8 @@ export interface Core {
   readonly recentPauseMs: number;
   /** What the member's operator should know. Empty until the member runs. */
   checks(): readonly ReadinessCheck[];
+  /** Throws `unavailable` until the member runs, with what it waits for, and after it has found its state wrong. */
+  mustBeRunning(): void;
 
   /** The member itself, without limits, for what many clients share. The linter keeps it out of handlers. */
   readonly own: Caller;

@@ -148,7 +148,7 @@ export class MemberCore implements ServingCore {
     slot: Slot | null,
     token?: string,
   ): Promise<AdmittedCaller> {
-    if (!(await this.#mustRun().catchUp.attempt())) throw cannotJudge();
+    if (!(await this.#mustRun().catchUp.attempt())) throw this.#refused(request, null, cannotJudge());
     const identity = this.#judge(request, policy, token);
     if (request.output.destroyed) throw clientGone();
     return this.#admit(request, policy, slot, identity);
@@ -332,6 +332,7 @@ export class MemberCore implements ServingCore {
   }
 
   mustBeRunning(): void {
+    if (this.#refusal !== null) throw this.#refusal;
     this.#mustRun();
   }
 

@@ -21,7 +21,10 @@ export interface Wait {
  */
 export type WaitEnd = "met" | "timeout" | "sentAway" | "clientGone";
 
-/** Resolves when `isMet`, without it at the first change, or with why it ends earlier. Throws if the token is removed. */
+/**
+ * Resolves when `isMet`, without it at the first change, or with why it ends earlier. Throws if the token is removed, or
+ * if the member finds its state wrong.
+ */
 export async function waitFor(caller: Caller, wait: Wait, isMet?: () => boolean): Promise<WaitEnd> {
   const { awaited, waitMs, lookEveryMs } = wait;
   if (isMet?.() === true) return "met";
@@ -54,6 +57,7 @@ export async function waitFor(caller: Caller, wait: Wait, isMet?: () => boolean)
     const end = await promise;
     // Behind a load balancer, only a new connection can reach another member.
     if (end === "sentAway") caller.request.output.shouldKeepAlive = false;
+    caller.core.mustBeRunning();
     // The client reads now, however long it has waited. A drain must await it until it has sent its next request.
     if (end !== "clientGone")
       for (const one of awaited) if ("service" in one && one.service !== "") caller.discovers(one);

@@ -1,7 +1,7 @@
 // What unknown tokens cost the leader, and what their clients are told.
 
 import { hash } from "node:crypto";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { parseGrants } from "../../src/base/lib/access-token.ts";
 import { RollcallError } from "../../src/base/lib/errors.ts";
 import { catchUpLimits } from "../../src/serving/catch-up.ts";
@@ -64,4 +64,13 @@ test("if the leader does not respond, the client is sent to another member", asy
   const { member, logIn } = aMember();
   vi.spyOn(member, "read").mockRejectedValueOnce(new RollcallError("no_leader", "not confirmed"));
   expect([await logIn("job"), await logIn("job")]).toEqual(["unavailable", "unauthenticated"]);
+});
+
+test("an unknown token is logged with its address, also without a leader", async () => {
+  const { core, member, logIn } = aMember();
+  vi.spyOn(member, "leader").mockReturnValue(null);
+  const logged = vi.spyOn(core.logger, "info");
+  onTestFinished(() => logged.mockRestore());
+  expect(await logIn("wrong")).toBe("unavailable");
+  expect(logged).toHaveBeenCalledWith(expect.objectContaining({ address: "10.0.0.9" }), "audit: refused");
 });

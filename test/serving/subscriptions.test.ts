@@ -1,7 +1,9 @@
 import { PassThrough } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { stateDiffers } from "../../src/cluster/replica/replica.ts";
 import type { Core, SubscriptionOptions, SubscriptionEnd } from "../../src/serving/contract.ts";
 import { policies } from "../../src/serving/policy.ts";
+import { waitFor } from "../../src/serving/wait.ts";
 import { aToken } from "../guarantees/world.ts";
 import { aRequest, localCore } from "../support/local-core.ts";
 
@@ -84,4 +86,12 @@ test("an election sends nobody away; a member that stays without a leader does, 
   expect(returned).toEqual([]);
   vi.advanceTimersByTime(1_000);
   expect(returned).toEqual(["cutOff"]);
+});
+
+test("a long poll is refused, and not answered, when the member finds its state wrong", async () => {
+  const { core } = localCore();
+  const caller = core.identify(aRequest(new PassThrough()), policies.discover);
+  const poll = waitFor(caller, { awaited: [{ namespace: "default", service: "web" }], waitMs: 60_000 });
+  core.refuseAll(stateDiffers());
+  await expect(poll).rejects.toThrow("differs from the majority");
 });
