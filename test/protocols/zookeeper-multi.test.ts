@@ -7,13 +7,15 @@ import { Connection } from "../../src/protocols/zookeeper/connection.ts";
 import { zooKeeperErrors } from "../../src/protocols/zookeeper/errors.ts";
 import { operations } from "../../src/protocols/zookeeper/operations.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
+import { versionBefore } from "../../src/state/common/versions.ts";
 import { nodeName, removalOf } from "../../src/state/keyspace/node-names.ts";
 import { put, transaction } from "../keyspace/keys.ts";
 import { serve, type ServeOptions } from "../native/harness.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 
-async function serveZooKeeper(options: ServeOptions = {}) {
+async function serveZooKeeper(options: ServeOptions = {}, commandVersion?: number) {
   const { member, server } = await serve(options);
+  if (commandVersion !== undefined) member.commandVersion = commandVersion;
   const port = await server.openProtocol({ host: "127.0.0.1", port: 0 }, zooKeeperServer);
   const connect = () => new ZooKeeperClient(port).start(300_000);
   return { member, connect, client: await connect() };
@@ -23,9 +25,9 @@ type Part = readonly [operation: number, write: (request: JuteWriter) => JuteWri
 
 const writeAcl = (request: JuteWriter, rights: number) =>
   request.int(1).int(rights).text("world").text("anyone");
-const create = (path: string, rights = 31): Part => [
+const create = (path: string, rights = 31, kind = 0): Part => [
   operations.create,
-  (request) => writeAcl(request.text(path).text(""), rights).int(0),
+  (request) => writeAcl(request.text(path).text(""), rights).int(kind),
 ];
 const remove = (path: string): Part => [operations.delete, (request) => request.text(path).int(-1)];
 const reads = (path: string, length: number): Part[] =>
@@ -133,4 +135,15 @@ test("a response waits for the events of its own session, and for no others", as
     expect(client.events).toEqual(paths.map((path) => `created ${path}`));
   }
   expect(idle.events).toEqual([]);
+});
+
+test("during an upgrade from 1.0.0, a sequential create gets NodeExists at a copied node", async () => {
+  const { client } = await serveZooKeeper({}, versionBefore("sequencesSkip"));
+  await multi(client, create("/q"), create("/q/é-0000000003"), create("/q/é-0000000002.tmp"));
+  const item = create("/q/é-", 31, flags.sequential);
+  expect(await multi(client, item, item)).toEqual([0, zooKeeperErrors.nodeExists]);
+  const add = () => client.create("/q/é-", "", flags.sequential).catch(({ message }: Error) => message);
+  expect(await Promise.all([add(), add()])).toEqual(["/q/é-0000000002", "nodeExists"]);
+  await client.delete("/q/é-0000000003");
+  expect(await add()).toBe("/q/é-0000000003");
 });
