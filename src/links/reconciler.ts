@@ -116,9 +116,10 @@ export class Reconciler<Value> {
     const isReplaced = (value: Value): boolean => beaten(value) || places.has(rules.placeOf(value) ?? "");
     const held = this.#held(orphans, isReplaced, copies.length, now);
     const removals = orphans.filter((copy) => !held.has(copy) && isDue(copy.id, null));
-    const incomplete = [...wanted.values()].flatMap(({ id, omitted }) =>
-      omitted ? [{ id, why: omitted }] : [],
-    );
+    const incomplete = [...wanted.values()].flatMap(({ id, omitted }) => {
+      const why = omitted ?? entries.get(id)?.warning;
+      return why ? [{ id, why }] : [];
+    });
     return {
       puts: puts.sort((left, right) => compareText(left.copy.id, right.copy.id)),
       removals: removals.sort((left, right) => compareText(right.id, left.id)),

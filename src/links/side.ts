@@ -17,6 +17,8 @@ export interface Entry<Value> {
   readonly mark?: string | undefined;
   /** For a copy: the `digest` of the `Copy` that was written. */
   readonly digest: string;
+  /** Why it would not work like its original, although its content is equal. Reported only for a copy. */
+  readonly warning?: string | undefined;
   /** Changes whenever anything else in the entry does. Conditional writes name it. */
   readonly version: string;
 }

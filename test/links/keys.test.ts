@@ -11,6 +11,7 @@ import { versionBefore } from "../../src/state/common/versions.ts";
 import { aToken } from "../guarantees/world.ts";
 import { serveConsul } from "../protocols/serve-consul.ts";
 import { serve } from "../native/harness.ts";
+import { rollcall } from "../support/command.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
 import { linkContext, startLink, statusOf } from "./in-process.ts";
 import { serveKeys, zooKeeperAt } from "./key-copies.ts";
@@ -250,15 +251,13 @@ test("a link that was refused its secret during an upgrade keys its digests afte
   expect(ledger.has(digest)).toBe(true);
 });
 
-test.each(["in", "out"] as const)("a queue that is copied %s goes on in order", async (keysDirection) => {
+/** Two registries with a queue at `from`. `copy` starts a link, and waits until `to` has the items. */
+async function serveQueue(keysDirection: "in" | "out") {
   // As ZooKeeper does, this version only counts the children that were created.
   const { home, old, context } = await serveBoth("zookeeper", versionBefore("sequencesSkip"));
   const [here, there] = await Promise.all([zooKeeperAt(home.at), zooKeeperAt(old.at)]);
   const [from, to] = keysDirection === "in" ? [there, here] : [here, there];
-  const add = (client: ZooKeeperClient) => client.create("/jobs/job-", "work", flags.sequential);
   await from.create("/jobs");
-  const jobs = await Promise.all(Array.from({ length: 300 }, () => add(from)));
-  await Promise.all(jobs.slice(0, -3).map((path) => from.delete(path)));
   const settings = {
     ...defaultSettings,
     url: `zookeeper://${old.at}`,
@@ -267,7 +266,42 @@ test.each(["in", "out"] as const)("a queue that is copied %s goes on in order", 
   };
   const record = { settings, mark: "old@c-test", keysDirection, hasExported: false };
   await createRecord(context.registry, "old", record, new AbortController().signal);
-  startLink(context, settings);
-  await expect.poll(() => to.children("/jobs")).toEqual(await from.children("/jobs"));
+  const copy = async (): Promise<void> => {
+    startLink(context, settings);
+    await expect.poll(() => to.children("/jobs")).toEqual(await from.children("/jobs"));
+  };
+  return { home, from, to, context, copy };
+}
+
+test.each(["in", "out"] as const)("a queue that is copied %s goes on in order", async (keysDirection) => {
+  const { from, to, copy } = await serveQueue(keysDirection);
+  const add = (client: ZooKeeperClient) => client.create("/jobs/job-", "work", flags.sequential);
+  const jobs = await Promise.all(Array.from({ length: 300 }, () => add(from)));
+  await Promise.all(jobs.slice(0, -3).map((path) => from.delete(path)));
+  await copy();
   expect(await add(to)).toBe("/jobs/job-0000000300");
+});
+
+test("a link is incomplete while a copied queue is too far ahead of ZooKeeper's counter", async () => {
+  const { from, context, copy } = await serveQueue("out");
+  for (const name of ["job-0000000007", "job-0000200000", "at-1790123456789"])
+    await from.create(`/jobs/${name}`);
+  await copy();
+  const items = [{ id: "/jobs", why: expect.stringContaining("200000") as string }];
+  await expect
+    .poll(() => statusOf(context))
+    .toMatchObject({ state: "incomplete", report: { notes: { items } } });
+  await from.delete("/jobs/job-0000200000");
+  await expect.poll(() => statusOf(context)).toMatchObject({ state: "in sync" });
+});
+
+test("`links reverse` warns of a queue that would not go on in order", async () => {
+  const { home, from, context, copy } = await serveQueue("out");
+  await from.create("/jobs/job-0000200000");
+  await copy();
+  await expect
+    .poll(() => statusOf(context))
+    .toMatchObject({ state: "incomplete", report: { missingRights: [] } });
+  const { status, stderr } = await rollcall(["links", "reverse", "old", "--server", home.url]);
+  expect([status, stderr]).toEqual([0, expect.stringContaining("warning: /jobs: ")]);
 });

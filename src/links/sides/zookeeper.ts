@@ -23,6 +23,7 @@ interface Node {
   readonly stat: Stat;
   readonly isProtected: boolean;
   readonly children: readonly string[];
+  readonly warning: string | undefined;
 }
 
 interface Stat {
@@ -209,6 +210,7 @@ export class ZooKeeperSide implements Target<Key> {
       stat,
       isProtected: rights?.includes(`${allRights} world:anyone`) === false,
       children: children.filter((child) => !notFollowed.includes(child)),
+      warning: this.isHome ? undefined : await counterWarning(connection, path, children),
     };
   }
 
@@ -227,24 +229,24 @@ export class ZooKeeperSide implements Target<Key> {
     }
   }
 
-  #entryOf(name: string, { data, stat, isProtected }: Node): KeyEntry {
+  #entryOf(name: string, { data, stat, isProtected, warning }: Node): KeyEntry {
     const [bytes, facts] = data === null ? [Buffer.alloc(0), withoutData] : [data, ""];
     const isLeased = stat.session !== 0n;
     const entry = keyEntry(
       { name, bytes, facts, isLeased, isBareNode: !isLeased && bytes.length === 0 },
       {
-        version: `${stat.modifiedZxid} ${isProtected}`,
+        version: `${stat.modifiedZxid} ${isProtected} ${warning ?? ""}`,
         owner: this.#owners.get(stat.session) ?? "original",
         mayAnnounce: true,
       },
     );
-    if (!isProtected) return entry;
+    if (!isProtected) return { ...entry, warning };
     // A protected value may be a secret. But consumers cannot do without the nodes that providers write.
     const loss =
       isPersistent(entry.value) && !isShared(entry.value)
         ? { unsupported: "it has an ACL, which a copy would not have" }
         : { omitted: "it has an ACL, which its copy does not have" };
-    return { ...entry, value: { ...entry.value, ...loss } };
+    return { ...entry, warning, value: { ...entry.value, ...loss } };
   }
 
   async put(puts: readonly Put<Key>[]): Promise<readonly Refusal[]> {
@@ -281,17 +283,15 @@ export class ZooKeeperSide implements Target<Key> {
       .filter(({ copy, present }) => present === undefined && isPersistent(copy.value))
       .flatMap(({ copy }) => (/0\d{9}$/.test(copy.id) ? [copy.id] : []));
     await inParallel([...Map.groupBy(numbered, parentOf)], async ([parent, paths]) => {
-      const { error, body } = await connection.ask("exists", (request) =>
-        request.text(parent).boolean(false),
-      );
-      const next = error === errors.none ? readStat(body).nextNumber : 0;
+      const stat = await statOf(connection, parent);
+      const next = stat?.nextNumber ?? 0;
       const gaps = paths.map((path) => Number(path.slice(-10)) + 1 - next - paths.length);
       const gap = Math.max(...gaps.filter((one) => one <= skippedNumbers.max));
-      if (gap > 0 && error === errors.noNode) await this.#create(connection, parent, Buffer.alloc(0), false);
+      if (gap > 0 && stat === null) await this.#create(connection, parent, Buffer.alloc(0), false);
       for (let left = gap; left > 0; left -= skippedNumbers.perTransaction) {
         const length = Math.min(left, skippedNumbers.perTransaction);
         const failed = await transact(connection, Array.from({ length }, () => trialChild(parent)).flat());
-        // `missingRights` reports a parent in which the link may not create and delete.
+        // `counterWarning` reports a counter that stays behind.
         if (failed.length > 0) return;
       }
     });
@@ -371,10 +371,26 @@ export class ZooKeeperSide implements Target<Key> {
 
   /** A node that was deleted and created again starts at the same version, so only its zxid identifies it. */
   async #statIfUnchanged(connection: Connection, { id, version }: KeyEntry): Promise<Stat | null> {
-    const { error, body } = await connection.ask("exists", (request) => request.text(id).boolean(false));
-    const stat = error === errors.none ? readStat(body) : null;
+    const stat = await statOf(connection, id);
     return stat !== null && version.startsWith(`${stat.modifiedZxid} `) ? stat : null;
   }
+}
+
+async function statOf(connection: Connection, path: string): Promise<Stat | null> {
+  const { error, body } = await connection.ask("exists", (request) => request.text(path).boolean(false));
+  return error === errors.none ? readStat(body) : null;
+}
+
+/** For a parent whose next sequential child would not sort last. The counter is read after the children, as it only grows. */
+async function counterWarning(
+  connection: Connection,
+  parent: string,
+  children: readonly string[],
+): Promise<string | undefined> {
+  const last = children.reduce((max, path) => Math.max(max, Number(/\D(0\d{9})$/.exec(path)?.[1] ?? -1)), -1);
+  const stat = last < 0 ? null : await statOf(connection, parent);
+  if (stat === null || stat.nextNumber > last) return undefined;
+  return `ZooKeeper would put new sequential children before number ${last}. If this is a queue, empty it before it moves back`;
 }
 
 /** The steps that create a child and delete it again. No reader ever finds it. */
