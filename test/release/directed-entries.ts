@@ -1,9 +1,12 @@
 /** Entries for the rules that small random commands never reach. Each release records what it makes of them. */
 
 import { isInForce, type Rule } from "../../src/state/common/versions.ts";
+import { keyspaceLimits } from "../../src/state/keyspace/limits.ts";
+import { stepsToCreate } from "../../src/state/keyspace/node-writes.ts";
 import type { Command } from "../../src/state/machine/commands.ts";
 import { serviceCheckId } from "../../src/state/registry/checks.ts";
 import { registryLimits as limits } from "../../src/state/registry/limits.ts";
+import { aNode, bytes, put, transaction } from "../keyspace/keys.ts";
 import { anEnvelope } from "../machine/harness.ts";
 import type { RandomEntry } from "../machine/random-commands.ts";
 import { checked, report, tcpCheck } from "../support/checks.ts";
@@ -32,10 +35,22 @@ function largeLease(id: string): readonly Command[] {
     limits.expiriesPerEntry,
     (i) => ({ kind: "put", name: `${id}/${i}`, value, lease: id }) as const,
   );
-  return [
-    { kind: "grantLease", id, ttlMs: 1_000, atEnd: "delete", data: value },
-    { kind: "transaction", compare: [], success, failure: [] },
-  ];
+  return [grant(id, 1_000), { kind: "transaction", compare: [], success, failure: [] }];
+}
+
+function grant(id: string, ttlMs: number): Command {
+  return { kind: "grantLease", id, ttlMs, atEnd: "delete", data: bytes("") };
+}
+
+function announce(id: string, prefix: string, lease: string, weight = 1): Command {
+  const instance = { ...aKey(id), declared: register(id, { weight }).declared };
+  return transaction([put(`etcd/${prefix}/${id}`, "", { lease, instance })]);
+}
+
+/** Sequential if the path ends in a dash. */
+function createNode(path: string): Command {
+  const steps = stepsToCreate(aNode(path, { isSequential: path.endsWith("-"), data: null }), "");
+  return transaction(steps.map(({ operation }) => operation));
 }
 
 export function directedEntries(commandVersion: number): readonly RandomEntry[] {
@@ -70,6 +85,21 @@ export function directedEntries(commandVersion: number): readonly RandomEntry[] 
       const operations = times(limits.historyPerService, (weight) => register("a", { weight }, `busy${i}`));
       return entry([{ kind: "batch", operations }], { by: "t".repeat(8_000) });
     }),
+    sequencesSkip: [
+      entry(["/q", "/q/job-0000000001", "/q/job-"].map(createNode)),
+      entry(["/q/other-0000000040", "/q/backup-1700000000", "/q/job-"].map(createNode)),
+      entry(["/q/job-1000000000", "/q/job-9999999999", "/q/job-"].map(createNode)),
+    ],
+    severalKeys: [
+      entry([grant("etcd/long", 60_000), grant("etcd/short", 1_000)]),
+      ...["withdrawn", "expired", "removed"].map((id) =>
+        entry([announce(id, "stable", "etcd/long"), announce(id, "canary", "etcd/short", 2)]),
+      ),
+      entry([transaction([{ kind: "delete", name: "etcd/canary/withdrawn" }]), deregister("removed")]),
+      entry([{ kind: "expire" }], { passMs: 1_000 }),
+      entry(times(keyspaceLimits.keysPerInstance + 1, (i) => announce("many", `p${i}`, "etcd/long"))),
+      entry([deregister("many")]),
+    ],
   };
   return Object.values(byRule).flat();
 }
