@@ -72,6 +72,8 @@ function needsOfSubject(command: Command, onServices: AccessRight, by: Writer): 
     case "recordAction":
     case "renew":
     case "expire":
+    case "noteTrouble":
+    case "changeHolds":
       return [["operate", clusterResource]];
   }
 }

@@ -1,8 +1,8 @@
 /**
  * A connection as a sign of life. While it is open, this member renews the client's instances.
  *
- * When the client is gone or silent, or its token is removed, the instances leave at once. When the member stops or has
- * lost the majority, or when only a secret or a grant has ended, they keep the rest of their lease, so that the client can
+ * When the client is gone or silent, or its token is removed, the instances leave, unless expiry is held. When the
+ * member stops or has lost the majority, or when only a secret or a grant has ended, they keep the rest of their lease, so that the client can
  * continue with a new connection.
  */
 
@@ -12,6 +12,9 @@ import type { Subscription } from "./contract.ts";
 import { serviceResource, type Resource } from "./rights.ts";
 
 export type PresentInstance = InstanceKey & { readonly incarnation: number };
+
+/** Why a client is gone: its connection broke, or its token was removed. */
+export type Departure = "broken" | "revoked";
 
 /** What a protocol does for its client. */
 export interface PresentClient {
@@ -32,8 +35,11 @@ export interface PresentClient {
   /** Called once, when the presence is over. `isGone`: the client is not expected at another member. */
   disconnect(reason: string, isGone: boolean): void;
   /** Takes away the instances of a client that is gone, with `core.own`. Resolves with their number, for the log. */
-  leave(): Promise<number>;
+  leave(departure: Departure): Promise<number>;
 }
+
+/** Renewals that follow a sign of life wait for the next multiple of this time, so that they share entries of the log. */
+const renewTogetherMs = 1_000;
 
 export class Presence {
   readonly #subscription: Subscription;
@@ -43,6 +49,7 @@ export class Presence {
   /** The renewal that is under way. It never rejects. */
   #renewing: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
+  #renewTimer: NodeJS.Timeout | undefined;
   #isOver = false;
 
   constructor(subscription: Subscription, client: PresentClient) {
@@ -56,7 +63,7 @@ export class Presence {
     });
     subscription.onEnd((end) => {
       if (end.cause === "closed") this.broke("the connection broke");
-      else this.#finish(end.error.message, end.cause === "revoked" && end.isRemoved);
+      else this.#finish(end.error.message, end.cause === "revoked" && end.isRemoved ? "revoked" : null);
     });
   }
 
@@ -65,29 +72,38 @@ export class Presence {
   }
 
   heard(): void {
-    this.#heardAtMs = performance.now();
+    const nowMs = performance.now();
+    this.#heardAtMs = nowMs;
+    if (this.#renewTimer !== undefined || this.#isOver) return;
+    const renew = (): void => {
+      this.#renewTimer = undefined;
+      if (this.#owesRenewal()) this.#renewAll();
+    };
+    this.#renewTimer = setTimeout(renew, renewTogetherMs - (Math.ceil(nowMs) % renewTogetherMs));
   }
 
   /** The client has closed the connection, or is silent. */
   broke(reason: string): void {
-    this.#finish(reason, this.#client.mayHaveMoved?.() !== true);
+    this.#finish(reason, this.#client.mayHaveMoved?.() === true ? null : "broken");
   }
 
-  #finish(reason: string, isGone: boolean): void {
+  /** `departure`: null if the client is expected at another member. */
+  #finish(reason: string, departure: Departure | null): void {
     if (this.#isOver) return;
     this.#isOver = true;
     clearTimeout(this.#timer);
-    this.#client.disconnect(reason, isGone);
-    if (isGone) void this.#leave(reason);
+    clearTimeout(this.#renewTimer);
+    this.#client.disconnect(reason, departure !== null);
+    if (departure !== null) void this.#leave(reason, departure);
   }
 
-  async #leave(reason: string): Promise<void> {
+  async #leave(reason: string, departure: Departure): Promise<void> {
     const { core, request } = this.#subscription.caller;
     const fields = { protocol: request.protocol, reason };
     // A renewal that came later in the log would bring the instances of a dead client back.
     await this.#renewing;
     try {
-      const instances = await this.#client.leave();
+      const instances = await this.#client.leave(departure);
       if (instances > 0) core.logger.info({ ...fields, instances }, "presence connection broke");
     } catch (error) {
       core.logger.warn(
@@ -116,12 +132,27 @@ export class Presence {
       return;
     }
     this.#client.checked?.(nowMs - heardAtMs);
-    const instances = this.#client.instances();
-    if (this.#renewing !== null || instances.length === 0) return;
     // At the last check before the renewal is due.
     const isDue = nowMs + this.#client.checkEveryMs - this.#renewedAtMs > this.#renewEveryMs();
-    if (isDue || !instances.every((one) => isRegistered(this.#subscription, one)))
-      this.#renewing = this.#renew(instances, nowMs).finally(() => (this.#renewing = null));
+    const isLost = !this.#client.instances().every((one) => isRegistered(this.#subscription, one));
+    if (isLost || (isDue && this.#owesRenewal())) this.#renewAll();
+  }
+
+  /**
+   * The leases must last for as long as the client may be silent. Beyond that, they are renewed only right after a sign
+   * of life: the leader learns from renewals whether the fleet is heard.
+   */
+  #owesRenewal(): boolean {
+    const everyMs = this.#renewEveryMs();
+    const endsTooSoon =
+      this.#renewedAtMs + 3 * everyMs < this.#heardAtMs + this.#client.silenceMsMax + renewTogetherMs;
+    return endsTooSoon || this.#heardAtMs - this.#renewedAtMs > everyMs;
+  }
+
+  #renewAll(): void {
+    const instances = this.#client.instances();
+    if (this.#renewing === null && instances.length > 0)
+      this.#renewing = this.#renew(instances, performance.now()).finally(() => (this.#renewing = null));
   }
 
   /** A third of the shortest TTL. */

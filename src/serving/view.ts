@@ -139,6 +139,10 @@ export class View implements MachineView {
     return this.#all.keyspaceUse;
   }
 
+  get expiry() {
+    return this.#forCluster.expiry;
+  }
+
   get usage() {
     const { usage, instanceCount, keyBytes } = this.#forCluster;
     this.#ifAbsent(instanceCount + keyBytes === 0);

@@ -281,7 +281,13 @@ const onOneService = fc.oneof<fc.Arbitrary<Command>[]>(
 
 function entryOf(command: fc.Arbitrary<Command>): fc.Arbitrary<RandomEntry> {
   const envelope = fc.record({
-    command: weighted<Command>([20, command], [4, pick({ kind: "expire" })], [1, onTokens], [3, anyCommand]),
+    command: weighted<Command>(
+      [20, command],
+      [4, pick({ kind: "expire" })],
+      [1, pick({ kind: "noteTrouble", cause: "member", member: "n1" })],
+      [1, onTokens],
+      [3, anyCommand],
+    ),
     member: pick("n1", "n1", "n2"),
     at: fc.nat(1_000),
     idempotencyKey: pick(null, null, null, null, null, null, null, null, "k1", "k2"),

@@ -4,6 +4,7 @@
 
 import { declarationDefaults } from "../../src/state/registry/declaration.ts";
 import fc from "fast-check";
+import { holdCauses } from "../../src/base/lib/hold-causes.ts";
 import type { Command, CommandKind, Envelope } from "../../src/state/machine/commands.ts";
 import {
   grantLease,
@@ -182,6 +183,7 @@ const deregister = fc.record(
     key,
     incarnation: rarely(revision),
     isDisconnect: fc.constant(true as const),
+    afterMs: fc.constantFrom(0, 250),
   },
   { requiredKeys: ["kind", "key", "incarnation"] },
 );
@@ -228,6 +230,15 @@ const byKind: { readonly [Kind in CommandKind]: fc.Arbitrary<Extract<Command, { 
     { requiredKeys: ["kind", "incarnations"] },
   ),
   expire: fc.constant({ kind: "expire" as const }),
+  noteTrouble: fc.record({
+    kind: fc.constant("noteTrouble" as const),
+    cause: fc.constantFrom(...holdCauses),
+    member: fc.constantFrom(null, "n1", "n2"),
+  }),
+  changeHolds: fc.record({
+    kind: fc.constant("changeHolds" as const),
+    change: fc.constantFrom("end", "off", "on"),
+  }),
   setSettings: fc.record({
     kind: fc.constant("setSettings" as const),
     namespace: fc.constant("default"),
@@ -283,6 +294,8 @@ const weights: Record<CommandKind, number> = {
   patch: 3,
   deregister: 2,
   expire: 4,
+  noteTrouble: 2,
+  changeHolds: 1,
   setOverride: 5,
   setSettings: 1,
   presence: 3,

@@ -138,7 +138,7 @@ test("the random logs reach every kind of change", { timeout }, () => {
   const see = (what: string): void => {
     seen.set(what, (seen.get(what) ?? 0) + 1);
   };
-  for (const entries of fc.sample(log, { seed: 1, numRuns: 200 })) {
+  for (const entries of fc.sample(log, { seed: 1, numRuns: 400 })) {
     const harness = new Harness();
     for (const one of entries) {
       const before = harness.registry.revision;
@@ -155,6 +155,7 @@ test("the random logs reach every kind of change", { timeout }, () => {
   }
   const wanted = [
     "record override",
+    "record holds",
     "record token",
     "record quota",
     "record trailblock",

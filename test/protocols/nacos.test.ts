@@ -143,7 +143,7 @@ test("a connection that repeats its registration causes no write, unless somethi
   expect(writes()).toBe(2);
 });
 
-test("instances leave at once when their clients die, however many", async () => {
+test("the instances of one service leave when their clients die, however many", async () => {
   const { connect, member } = await serveNacos();
   const clients = Array.from({ length: 10 }, connect);
   await Promise.all(clients.map((client, i) => register(client, instance(8000 + i))));
@@ -229,6 +229,7 @@ test.each(experiences)(
     member.release();
     // A removal would come before this registration.
     await register(connect(), instance(8082));
+    member.advance(500);
     expect(member.registry.instanceCount).toBe(stays ? 2 : 1);
   },
 );

@@ -5,7 +5,8 @@ import { decodeCommands } from "../../src/state/machine/command-codec.ts";
 import { defaultRaftConfig } from "../../src/cluster/raft/config.ts";
 import type { Applier } from "../../src/cluster/replica/driver/applier.ts";
 import type { RaftDriver, TimelessInput } from "../../src/cluster/replica/driver/raft-driver.ts";
-import { Expiry } from "../../src/cluster/replica/writes/expiry.ts";
+import { Expiry } from "../../src/cluster/replica/expiry/expiry.ts";
+import type { OwnTrouble } from "../../src/cluster/replica/expiry/own-trouble.ts";
 import { Proposals } from "../../src/cluster/replica/writes/proposals.ts";
 import { aKey, register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
@@ -20,7 +21,7 @@ function leaderAt(clusterTime: number) {
   const proposed: number[] = [];
   let turns = 0;
   const driver = {
-    core: { clusterTime: () => clusterTime },
+    core: { clusterTime: () => clusterTime, term: 1 },
     get isLeader() {
       return facts.isLeader;
     },
@@ -28,12 +29,13 @@ function leaderAt(clusterTime: number) {
     step: (input: TimelessInput) => void (input.kind === "propose" && proposed.push(input.ctx)),
     wake: () => void (turns += 1),
   };
-  const applier = { registry: { nextDeadline: () => facts.deadline } };
+  const applier = { registry: { nextDeadline: () => facts.deadline }, base: { last: { term: 1 } } };
   const expiry = new Expiry(
     replicaOptions(new VirtualProcess(new VirtualTime())),
     driver as unknown as RaftDriver,
     applier as unknown as Applier,
     proposals,
+    { look: () => [] } as unknown as OwnTrouble,
   );
   return { expiry, facts, proposals, proposed, turns: () => turns };
 }
@@ -101,12 +103,13 @@ test("a renewed lease does not expire, even when nothing could be committed for 
   expect([registry.instance(aKey("a")), registry.instance(aKey("b"))]).not.toContain(null);
 });
 
-test("an instance expires in time, even when the queue and the log are full of other writes", () => {
+test("with holds off, an instance expires in time, even when the queue and the log are full of other writes", () => {
   const settings = { raft: { ...defaultRaftConfig, uncommittedBytesMax: 500 }, pendingWritesMax: 5 };
   const cluster = new VirtualCluster({ members: 3, random: seededRandom(5), settings });
   const leader = cluster.waitForLeader();
   const replica = cluster.replica(leader);
   cluster.mustSubmit(leader, register("a", { ttlMs: 4_000 }));
+  cluster.mustSubmit(leader, { kind: "changeHolds", change: "off" });
   const deadline = replica.registry.nextDeadline()!;
 
   // Heartbeats arrive, but no entries: the writes reach the limit of uncommitted entries, and then fill the

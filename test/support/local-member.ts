@@ -103,6 +103,11 @@ export class LocalMember implements RegistryMember {
       const deadline = this.registry.nextDeadline();
       if (deadline === null || deadline >= end) break;
       this.#clusterTime = Math.max(this.#clusterTime, deadline + 1);
+      if (this.registry.expiry.next(this.#clusterTime) === null && !this.registry.expiry.hasBacklog) {
+        // A hold keeps what is due.
+        if (this.#clusterTime >= end) break;
+        this.#clusterTime = Math.min(end, this.#clusterTime + 100);
+      }
       this.#apply({ kind: "expire" }, null);
     }
     this.#clusterTime = end;
@@ -329,7 +334,14 @@ export class LocalMember implements RegistryMember {
     };
     // Encoded and decoded, as between members.
     const payload = encodeCommands({ version: this.commandVersion, envelopes: [envelope] });
+    if (command.kind === "deregister" && command.afterMs !== undefined) this.#passByItself(command.afterMs);
     return this.#applyEntry(payload);
+  }
+
+  /** The moment after a disconnect passes in real time, since other connections may take over meanwhile. */
+  #passByItself(ms: number): void {
+    const end = this.#clusterTime + ms + 1;
+    setTimeout(() => this.advance(Math.max(0, end - this.#clusterTime)), ms).unref();
   }
 
   #applyEntry(payload: Uint8Array): CommandResult {

@@ -26,6 +26,7 @@ export const kindOfAction = {
   "namespace.write": "settings",
   "namespace.delete": "settings",
   "link.reverse": "settings",
+  "holds.change": "settings",
   "member.add": "membership",
   "member.promote": "membership",
   "member.remove": "membership",

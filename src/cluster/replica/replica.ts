@@ -58,7 +58,8 @@ import { backupBytes, backupFormat } from "./snapshots/backup.ts";
 import { SnapshotInstallation } from "./snapshots/snapshot-installation.ts";
 import { SnapshotOffers } from "./snapshots/snapshot-offers.ts";
 import { SnapshotWriter } from "./snapshots/snapshot-writer.ts";
-import { Expiry } from "./writes/expiry.ts";
+import { Expiry } from "./expiry/expiry.ts";
+import { OwnTrouble } from "./expiry/own-trouble.ts";
 import { Proposals } from "./writes/proposals.ts";
 import { Renewals } from "./writes/renewals.ts";
 import { Writes } from "./writes/writes.ts";
@@ -136,7 +137,8 @@ export class Replica implements RegistryMember, PeerHandler {
       this.#upgrades,
     );
     this.renewals = new Renewals(options, applier, this.writes);
-    this.#expiry = new Expiry(options, driver, applier, proposals);
+    const ownTrouble = new OwnTrouble(driver, applier, this.#health, this.writes);
+    this.#expiry = new Expiry(options, driver, applier, proposals, ownTrouble);
     this.reads = new Reads(options, driver, applier);
     this.admin = new Admin(options, driver, proposals);
     this.#ownAddresses = new OwnAddresses(options, driver, this.admin);

@@ -7,7 +7,12 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { connectionSession, type Declaration } from "../../state/registry/model.ts";
 import type { Caller, Core, Subscription } from "../../serving/contract.ts";
-import { Presence, type PresentClient, type PresentInstance } from "../../serving/presence.ts";
+import {
+  Presence,
+  type Departure,
+  type PresentClient,
+  type PresentInstance,
+} from "../../serving/presence.ts";
 import { GrpcError } from "../../serving/listeners/grpc/errors.ts";
 import { frameOf } from "../../serving/listeners/grpc/framing.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
@@ -22,8 +27,8 @@ import { RequestOutcomes } from "./request-outcomes.ts";
 import type { Wanted } from "./service-info.ts";
 import { gatherMs, ServiceLists, type ServiceList } from "./service-lists.ts";
 
-/** Clients send something every 5 s. After this much silence a client is probed, and has until the next check. */
-const probeAfterMs = 20_000;
+/** Clients send something every 5 s. After this much silence a client is probed at each check. */
+const probeAfterMs = 10_000;
 const probe = frameOf(
   messageOf("ClientDetectionRequest", { headers: {}, requestId: "0", module: "internal" }),
 );
@@ -39,7 +44,7 @@ const servicesMax = 10_000;
 
 export class Client implements PresentClient {
   readonly checkEveryMs = 5_000;
-  readonly silenceMsMax = probeAfterMs + this.checkEveryMs;
+  readonly silenceMsMax = 25_000;
   readonly presence: Presence;
   readonly pushes: Pushes;
   readonly requests: RequestOutcomes;
@@ -193,8 +198,8 @@ export class Client implements PresentClient {
     this.#end(reason);
   }
 
-  async leave(): Promise<number> {
-    const counts = await Promise.all(this.#provided.values().map((service) => service.leave()));
+  async leave(departure: Departure): Promise<number> {
+    const counts = await Promise.all(this.#provided.values().map((service) => service.leave(departure)));
     return counts.reduce((sum, count) => sum + count, 0);
   }
 }

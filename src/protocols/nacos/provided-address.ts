@@ -9,17 +9,21 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { isCopy } from "../../base/lib/link-marks.ts";
+import { isInForce } from "../../state/common/versions.ts";
 import { keyText } from "../../state/registry/data/registration.ts";
 import type { RegistryEvent } from "../../state/machine/commands.ts";
 import type { Declaration, Instance, InstanceKey } from "../../state/registry/model.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { selectServices } from "../../serving/follow/selection.ts";
-import type { PresentInstance } from "../../serving/presence.ts";
+import type { Departure, PresentInstance } from "../../serving/presence.ts";
 import { factOf, facts } from "./instances.ts";
 import { deregister, isOfConnection, register } from "./registrations.ts";
 
 /** How long the owner of a shared instance waits for another connection to take over. */
 const handOverMs = 1_000;
+
+/** How long an instance outlasts its connection, so that the leader sees whether many broke together. */
+const breakMs = 250;
 
 /** The values of the fact `shared`. */
 const [shared, leaving] = ["true", "leaving"];
@@ -107,18 +111,21 @@ export class ProvidedAddress {
     return isOwn && isDeepStrictEqual(declared, this.#declared);
   }
 
-  /** If this fails, the instance is no longer renewed, and expires. */
-  async withdraw(caller: Caller, isDisconnect: boolean): Promise<void> {
+  /** `departure`: null if the client asks for it. If this fails, the instance is no longer renewed, and expires. */
+  async withdraw(caller: Caller, departure: Departure | null): Promise<void> {
     await this.#pause();
     const present = this.#present;
     if (present?.session !== this.#session) return;
     const { incarnation } = present;
-    if (factOf(present.declared, facts.shared) !== undefined) {
-      const changes = { metadata: [[facts.shared, leaving]] } as const;
-      const notice = { kind: "patch", ...this.key, changes, incarnation, ifRevision: null } as const;
-      if ((await caller.attempt(notice)).ok) await sleep(handOverMs);
-    }
-    await deregister(caller, this.key, { incarnation, ...(isDisconnect && { isDisconnect }) });
+    const changes = { metadata: [[facts.shared, leaving]] } as const;
+    const notice = { kind: "patch", ...this.key, changes, incarnation, ifRevision: null } as const;
+    const handsOver =
+      factOf(present.declared, facts.shared) !== undefined && (await caller.attempt(notice)).ok;
+    const which = { incarnation, ...(departure !== null && { isDisconnect: true as const }) };
+    if (departure === "broken" && isInForce("holds", caller.view))
+      return deregister(caller, this.key, { ...which, afterMs: handsOver ? handOverMs : breakMs });
+    if (handsOver) await sleep(handOverMs);
+    await deregister(caller, this.key, which);
   }
 
   /** Leaves the instance to its lease, for a client that moves to another member. */
@@ -162,10 +169,18 @@ export class ProvidedAddress {
       const isShared =
         present !== null &&
         isOfConnection(present) &&
+        !this.#isDeserted(present) &&
         (present.session !== session || factOf(present.declared, facts.shared) !== undefined);
       const metadata = isShared ? [...declared.metadata, [facts.shared, shared] as const] : declared.metadata;
       return { declared: updated({ ...declared, metadata }), session };
     });
+  }
+
+  /** Whether no connection provides the instance any more, and only a hold keeps it. */
+  #isDeserted({ declared }: Instance): boolean {
+    const { view, member } = this.#all.writer;
+    const isOverdue = (view.deadline(this.key) ?? Infinity) <= member.clusterNow() + breakMs;
+    return isOverdue && factOf(declared, facts.shared) === undefined;
   }
 
   async #pause(): Promise<void> {

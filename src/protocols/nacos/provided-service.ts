@@ -2,6 +2,7 @@
 
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
 import type { Declaration, InstanceKey } from "../../state/registry/model.ts";
+import type { Departure } from "../../serving/presence.ts";
 import type { Caller, Core } from "../../serving/contract.ts";
 import { ProvidedAddress, ProvidedAddresses } from "./provided-address.ts";
 
@@ -36,14 +37,14 @@ export class ProvidedService {
         await address.provide(caller, one);
         this.addresses.set(id, address);
       });
-      await this.#withdraw(caller, (id) => !wanted.has(id), false);
+      await this.#withdraw(caller, (id) => !wanted.has(id), null);
     });
   }
 
   /** The client is gone. Resolves with the number of its addresses. */
-  async leave(): Promise<number> {
+  async leave(departure: Departure): Promise<number> {
     const { size } = this.addresses;
-    await this.#next(() => this.#withdraw(this.#all.writer, () => true, true));
+    await this.#next(() => this.#withdraw(this.#all.writer, () => true, departure));
     return size;
   }
 
@@ -54,10 +55,10 @@ export class ProvidedService {
     });
   }
 
-  #withdraw(caller: Caller, isOld: (id: string) => boolean, isDisconnect: boolean): Promise<void> {
+  #withdraw(caller: Caller, isOld: (id: string) => boolean, departure: Departure | null): Promise<void> {
     const old = [...this.addresses].filter(([id]) => isOld(id));
     return all(old, async ([id, address]) => {
-      await address.withdraw(caller, isDisconnect);
+      await address.withdraw(caller, departure);
       this.addresses.delete(id);
     });
   }

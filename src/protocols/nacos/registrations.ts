@@ -201,7 +201,7 @@ export function update(
 export async function deregister(
   caller: Caller,
   key: InstanceKey,
-  which: Pick<Deregister, "incarnation" | "isDisconnect">,
+  which: Pick<Deregister, "incarnation" | "isDisconnect" | "afterMs">,
 ): Promise<void> {
   const { incarnation } = which;
   const instance = caller.view.instance(key);

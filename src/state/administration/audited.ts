@@ -13,7 +13,7 @@ import type { KeyspaceView } from "../keyspace/view.ts";
 import { selectorOf, type Grant } from "../../base/lib/access-token.ts";
 import type { AuditAction } from "../../base/lib/audit.ts";
 import { joinNames } from "../../base/lib/names.ts";
-import type { RemoveService, SetOverride, SetSettings, Patch } from "../registry/commands.ts";
+import type { ChangeHolds, RemoveService, SetOverride, SetSettings, Patch } from "../registry/commands.ts";
 import { hasLimit } from "../common/quotas.ts";
 import { administrationKinds, administrationLimits, type AdministrationCommand } from "./commands.ts";
 import type { Action } from "./view.ts";
@@ -128,9 +128,15 @@ function sharedStart(left: string, right: string): string {
 }
 
 /** The commands that are one action each. */
-type ActionCommand = AdministrationCommand | SetSettings | SetOverride | RemoveService;
+type ActionCommand = AdministrationCommand | SetSettings | SetOverride | RemoveService | ChangeHolds;
 
-const actionKinds = new Set<string>([...administrationKinds, "setSettings", "setOverride", "removeService"]);
+const actionKinds = new Set<string>([
+  ...administrationKinds,
+  "setSettings",
+  "setOverride",
+  "removeService",
+  "changeHolds",
+]);
 
 export function isAction(command: { readonly kind: string }): command is ActionCommand {
   return actionKinds.has(command.kind);
@@ -186,6 +192,8 @@ export function actionOf(command: ActionCommand): Action {
         names.sort().join(", "),
       );
     }
+    case "changeHolds":
+      return action("holds.change", "cluster", command.change);
     case "removeService":
       return action("service.remove", joinNames(command.namespace, command.service));
     case "setOverride": {

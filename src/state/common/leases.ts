@@ -44,6 +44,11 @@ export class Leases {
     return this.#byIncarnation.size;
   }
 
+  /** All holders have a lower slot. It may be lower after a restart. */
+  get slots(): number {
+    return this.#end;
+  }
+
   /** The holder of the lease with this incarnation, unless it has been replaced or removed. */
   find(incarnation: number): LeaseHolder | null {
     return this.#byIncarnation.get(incarnation) ?? null;

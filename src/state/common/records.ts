@@ -13,6 +13,7 @@
  * | `key-lease/<id>`, `key/<name>` | a lease of keys without its end, and a key |
  * | `owned-key/<name>` | a key, and the token that wrote it |
  * | `lease-block/<n>` | the leases of slots 256n to 256n+255 |
+ * | `holds` | the holds of expiry, and whether they are turned on |
  * | `event/<revision>` | any other change of a service, for watches and its history. Before version 8, also an event of keys |
  * | `window/<revision>` | the events of keys from this revision on, up to the next such record |
  * | `history/<namespace>/<service>/<revision>` | a line of history from before version 5 of the commands |

@@ -130,6 +130,8 @@ export const ruleVersions = {
   sequencesSkip: 9,
   /** An instance stays while any of the keys that announce it is left. */
   severalKeys: 9,
+  /** Holds of expiry: the commands `noteTrouble` and `changeHolds`, and a disconnect that waits for them. */
+  holds: 9,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

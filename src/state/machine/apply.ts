@@ -25,6 +25,7 @@ import { failure } from "../common/failure.ts";
 import type { Deregister, RegistryResult } from "../registry/commands.ts";
 import { applyReportChecks } from "../registry/apply/checks.ts";
 import { applyDeregister } from "../registry/apply/deregister.ts";
+import { applyChangeHolds, applyNoteTrouble } from "../registry/apply/holds.ts";
 import { applySetOverride } from "../registry/apply/override.ts";
 import { applyPatch } from "../registry/apply/patch.ts";
 import { applyPresence } from "../registry/apply/presence.ts";
@@ -175,6 +176,10 @@ function applyCommand(context: EntryContext, command: Exclude<Command, NodeWrite
       return applyRenew(context, command);
     case "expire":
       return applyExpire(context);
+    case "noteTrouble":
+      return applyNoteTrouble(context, command);
+    case "changeHolds":
+      return applyChangeHolds(context, command);
     case "setOverride":
       return applySetOverride(context, command);
     case "setSettings":
@@ -235,7 +240,7 @@ function deregister(context: KeyspaceContext, command: Deregister): RegistryResu
   const { catalog, counters } = context.state;
   const { incarnation = 0 } = catalog.find(command) ?? {};
   const result = applyDeregister(context, command);
-  if (!result.ok) return result;
+  if (!result.ok || catalog.find(command) !== null) return result;
   deleteKeysOf(context, incarnation);
   return { ok: true, kind: "deregister", revision: counters.revision };
 }

@@ -42,6 +42,7 @@ import {
   readSplit,
   upToLastSet,
 } from "../registry/codec.ts";
+import { readTrouble } from "../registry/data/holds.ts";
 import { instanceStatuses, type ServiceSettings } from "../registry/model.ts";
 import { failure, type Failure } from "../common/failure.ts";
 import { commandVersion, isInForce } from "../common/versions.ts";
@@ -81,6 +82,8 @@ export const kindNumbers = {
   revokeLease: 15,
   reportChecks: 16,
   nodeWrites: 17,
+  noteTrouble: 18,
+  changeHolds: 19,
   addToken: 30,
   rotateToken: 31,
   changeToken: 32,
@@ -208,9 +211,17 @@ function commandFields(command: Command): readonly unknown[] {
         ...(command.reason === undefined ? [] : [command.reason]),
       ];
     case "deregister":
-      return [keyFields(command), command.incarnation, ...(command.isDisconnect ? [true] : [])];
+      return [
+        keyFields(command),
+        command.incarnation,
+        ...upToLastSet([command.isDisconnect ?? null, command.afterMs ?? null]),
+      ];
     case "expire":
       return [];
+    case "noteTrouble":
+      return [command.cause, command.member];
+    case "changeHolds":
+      return [command.change];
     case "setOverride":
       return [keyFields(command), command.override === null ? null : givenOverrideFields(command.override)];
     case "setSettings":
@@ -278,6 +289,10 @@ export function readCommand(fields: FieldReader): Command {
       return readDeregister(fields);
     case kindNumbers.expire:
       return { kind: "expire" };
+    case kindNumbers.noteTrouble:
+      return { kind: "noteTrouble", ...readTrouble(fields) };
+    case kindNumbers.changeHolds:
+      return { kind: "changeHolds", change: fields.oneOf(["end", "off", "on"]) };
     case kindNumbers.setOverride:
       return readSetOverride(fields);
     case kindNumbers.setSettings:
@@ -379,7 +394,8 @@ function readDeregister(fields: FieldReader): Deregister {
     kind: "deregister",
     ...fields.nested("key", readKey),
     incarnation: fields.integerOrNull(),
-    ...(fields.hasMore() && fields.boolean() && { isDisconnect: true }),
+    ...(isSet(fields) && fields.boolean() && { isDisconnect: true }),
+    ...(isSet(fields) && { afterMs: fields.integer(0) }),
   };
 }
 

@@ -20,6 +20,8 @@ const names: Readonly<Record<Command["kind"], string>> = {
   patch: "change",
   deregister: "deregistration",
   expire: "expiry",
+  noteTrouble: "hold of expiry",
+  changeHolds: "change of the holds",
   setOverride: "override",
   setSettings: "change of settings",
   presence: "presence",
@@ -54,6 +56,8 @@ export function hasPriority({ kind }: Command): boolean {
     kind === "renew" ||
     kind === "renewOne" ||
     kind === "reportChecks" ||
+    kind === "noteTrouble" ||
+    kind === "changeHolds" ||
     kind === "deregister" ||
     kind === "removeToken" ||
     kind === "setAnonymous" ||

@@ -15,7 +15,9 @@ import type {
   Transaction,
 } from "../keyspace/commands.ts";
 import type {
+  ChangeHolds,
   Deregister,
+  NoteTrouble,
   Patch,
   PresenceChange,
   Register,
@@ -81,6 +83,8 @@ export type Command =
   | Patch
   | Deregister
   | Expire
+  | NoteTrouble
+  | ChangeHolds
   | SetOverride
   | SetSettings
   | PresenceChange

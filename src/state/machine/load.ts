@@ -147,6 +147,9 @@ class Loading {
         state.registry.backlog.load(followUp);
         return followUp;
       }
+      case "holds":
+        decode(value, key, (fields) => state.registry.holds.read(fields));
+        return state.registry.holds;
       case "advice-9":
       case "advice":
       case "barrier":

@@ -10,7 +10,8 @@ import { compareText } from "../../base/lib/names.ts";
 import { takeSteps } from "../../base/lib/steps.ts";
 import { addressOf } from "../registry/silence.ts";
 import { applyBatch, type AppliedBatch } from "./apply.ts";
-import { firstDue } from "./renew-and-expire.ts";
+import { firstDue } from "./due.ts";
+import { ExpiryView } from "./expiry-view.ts";
 import type { Command, CommandBatch } from "./commands.ts";
 import { selectHistory } from "../registry/data/history.ts";
 import { loadState } from "./load.ts";
@@ -49,10 +50,12 @@ const revisionLeap = 2 ** 40;
 
 export class Machine implements MachineView {
   readonly administration: AdministrationView;
+  readonly expiry: ExpiryView;
   readonly #state: MachineState;
 
   constructor(state: MachineState = new MachineState()) {
     this.#state = state;
+    this.expiry = new ExpiryView({ state: state.registry, keyspace: state.keyspace });
     this.administration = { tokens: state.tokens, audit: (query) => state.auditTrail.select(query) };
   }
 
@@ -107,11 +110,10 @@ export class Machine implements MachineView {
     }
   }
 
-  /** The cluster time at which the leader must propose the next `expire`; null for none. */
+  /** The cluster time at which the leader must propose the next `expire`, unless a hold keeps it; null for none. */
   nextDeadline(): number | null {
     const { registry } = this.#state;
-    // Only entries shorten the histories, and a cluster whose memory is full may have no others.
-    if (registry.histories.isExceeded || !registry.backlog.isEmpty) return registry.now;
+    if (this.expiry.hasBacklog) return registry.now;
     return firstDue(registry)?.at ?? null;
   }
 

@@ -14,8 +14,8 @@ import { expireOne } from "../registry/apply/expire.ts";
 import { keepAlive } from "../registry/apply/keep-alive.ts";
 import { endOverride } from "../registry/apply/override.ts";
 import { registryLimits } from "../registry/limits.ts";
-import { never, Registration } from "../registry/data/registration.ts";
-import type { RegistryState } from "../registry/data/registry-state.ts";
+import { Registration } from "../registry/data/registration.ts";
+import { expiring, type Due } from "./due.ts";
 import type { CommandResult, Renew } from "./commands.ts";
 import { isInForce } from "../common/versions.ts";
 
@@ -35,16 +35,17 @@ export function applyRenew(context: KeyspaceContext, command: Renew): CommandRes
 }
 
 /**
- * The only command by which time removes anything. It acts on what is due by the entry's own time, the earliest
- * first, and on at most registryLimits.expiriesPerEntry things. The next entry does the rest.
+ * The only command by which time removes anything. It acts on what is due by the entry's own time and not
+ * held, and on at most registryLimits.expiriesPerEntry things. The next entry does the rest.
  */
 export function applyExpire(context: KeyspaceContext): CommandResult {
   const { state } = context;
   let expired = 0;
   let suspected = 0;
+  const dues = expiring(context, state.now);
   for (let acted = 0; acted < registryLimits.expiriesPerEntry; acted += 1) {
-    const due = firstDue(state);
-    if (due === null || due.at > state.now) break;
+    const due = dues.next().value;
+    if (due === undefined) break;
     if (due.kind === "override") endOverride(context, due.registration);
     else if (due.kind === "keyLease") {
       // Each of its keys counts, but a lease ends in one entry.
@@ -60,38 +61,9 @@ export function applyExpire(context: KeyspaceContext): CommandResult {
   return { ok: true, kind: "expire", expired, suspected };
 }
 
-type Due = { readonly at: number } & (
-  | { readonly kind: "lease" | "override" | "check"; readonly registration: Registration }
-  | { readonly kind: "keyLease"; readonly lease: KeyLease }
-);
-
 function endOf({ kind, registration }: Exclude<Due, { kind: "keyLease" }>): typeof expireOne {
   if (kind === "check") return expireOrReap;
   return registration.instance.hasLease || registration.suspicion !== null ? expireOne : reviewMaintenance;
-}
-
-/** The next thing that is due: a lease, a suspicion (both are the lease's deadline), an override or a check. */
-export function firstDue(state: RegistryState): Due | null {
-  const other = firstLeaseOrOverride(state);
-  const slot = state.checkEnds.first();
-  const checked = slot < 0 ? null : state.leases.holderOf(slot);
-  const at = state.checkEnds.timeOf(slot);
-  if (checked instanceof Registration && at < (other?.at ?? never))
-    return { kind: "check", at, registration: checked };
-  return other?.at === never ? null : other;
-}
-
-function firstLeaseOrOverride(state: RegistryState): Due | null {
-  const lease = state.leases.first();
-  if (lease === null) return null;
-  const slot = state.overrideEnds.first();
-  const endsAt = state.overrideEnds.timeOf(slot);
-  const overridden = slot < 0 ? null : state.leases.holderOf(slot);
-  if (overridden instanceof Registration && endsAt < lease.dueAt)
-    return { kind: "override", at: endsAt, registration: overridden };
-  if (lease instanceof KeyLease) return { kind: "keyLease", at: lease.dueAt, lease };
-  if (lease instanceof Registration) return { kind: "lease", at: lease.dueAt, registration: lease };
-  throw new Error(`the lease of ${lease.recordKey} belongs to neither an instance nor keys`);
 }
 
 /** An instance lasts as long as the leases of its keys. Returns whether its deadline was moved for that. */

@@ -42,6 +42,8 @@ const kinds = [
   "renewLease",
   "revokeLease",
   "reportChecks",
+  "noteTrouble",
+  "changeHolds",
   ...administrationKinds,
 ] as const satisfies readonly Success["kind"][];
 
@@ -70,6 +72,8 @@ function successFields(result: Success): readonly unknown[] {
       const { revision, succeeded, results, failedCheck } = result;
       return [revision, succeeded, results.map(operationResultFields), failedCheck];
     }
+    case "noteTrouble":
+    case "changeHolds":
     case "addToken":
     case "rotateToken":
     case "changeToken":
@@ -145,6 +149,8 @@ function readSuccess(kind: Success["kind"], fields: FieldReader): Success {
         results: readOperationResults(fields),
         failedCheck: fields.integerOrNull(),
       };
+    case "noteTrouble":
+    case "changeHolds":
     case "addToken":
     case "rotateToken":
     case "changeToken":

@@ -53,8 +53,13 @@ const needs: { readonly [Kind in CommandKind]: Needs<Extract<Command, { kind: Ki
     wideLimits: ({ changes }) => isTooWidePatch(changes),
     lastingDrains: ({ changes }) => changes.drained !== undefined,
   },
-  deregister: { lastingDrains: ({ isDisconnect }) => isDisconnect === true },
+  deregister: {
+    lastingDrains: ({ isDisconnect }) => isDisconnect === true,
+    holds: ({ afterMs }) => afterMs !== undefined,
+  },
   expire: {},
+  noteTrouble: { holds: always },
+  changeHolds: { holds: always },
   setOverride: {
     wideLimits: ({ override }) =>
       override !== null && isTooWidePatch({ weight: override.weight, tags: override.tags }),
@@ -90,7 +95,11 @@ const needs: { readonly [Kind in CommandKind]: Needs<Extract<Command, { kind: Ki
   removeToken: { administration: always },
   setAnonymous: { ...ofGrants, anonymousGrants: always },
   setQuota: { administration: always, anonymousGrants: ({ name }) => name === anonymousName },
-  recordAction: { administration: always, auditByToken: ({ action }) => actionsSince8.includes(action) },
+  recordAction: {
+    administration: always,
+    auditByToken: ({ action }) => actionsSince8.includes(action),
+    holds: ({ action }) => action === "holds.change",
+  },
 };
 
 /** The newest rule comes first, so that the slow tests of names and limits are often left out. */

@@ -5,6 +5,7 @@ import type { RegistryView } from "../registry/view.ts";
 import type { Amount, UsageView } from "../common/usage.ts";
 import type { RegistryEvent } from "./commands.ts";
 import type { AdministrationView } from "../administration/view.ts";
+import type { ExpiryView } from "./expiry-view.ts";
 import type { Quota } from "../common/quotas.ts";
 
 /** Events after a revision, or null if they are no longer kept and a snapshot is needed. */
@@ -26,6 +27,7 @@ export interface MachineView extends RegistryView, KeyspaceView {
   revisionBefore(ageMs: number): number;
   /** The cluster time of this revision. A later time if its event is no longer kept. */
   timeOf(revision: number): number;
+  readonly expiry: Pick<ExpiryView, "mayHold" | "holdFor" | "holdsInEffect">;
   readonly usage: UsageView;
   readonly administration: AdministrationView;
   /** All quotas with what is used of them, in no order. */

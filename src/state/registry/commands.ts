@@ -1,5 +1,6 @@
 /** The commands on instances and services, with their results and events. */
 
+import type { HoldCause } from "../../base/lib/hold-causes.ts";
 import type { TrafficSplit } from "../../base/lib/traffic-split.ts";
 import type { Failure } from "../common/failure.ts";
 import type { CheckStatus, DeclaredCheck, NoResponse } from "./checks.ts";
@@ -93,6 +94,26 @@ export interface Deregister extends InstanceKey {
   readonly incarnation: number | null;
   /** The process did not ask for it, but lost its connection. So a drain waits for it to come back. */
   readonly isDisconnect?: true;
+  /** For a disconnect: the instance leaves after this time, unless it returns or a hold keeps it. */
+  readonly afterMs?: number;
+}
+
+/** A reason why Rollcall may not hear living providers. */
+export interface Trouble {
+  readonly cause: HoldCause;
+  /** Null unless the cause is one member. */
+  readonly member: string | null;
+}
+
+/** Begins or continues a hold of expiry. */
+export interface NoteTrouble extends Trouble {
+  readonly kind: "noteTrouble";
+}
+
+/** An operator's decision. `end` lets go of all that is silent now, also what the protection of a service keeps. */
+export interface ChangeHolds {
+  readonly kind: "changeHolds";
+  readonly change: "end" | "off" | "on";
 }
 
 /** Sets an operator's override, or clears it with null. `endsInMs` counts from the entry's cluster time. */
@@ -186,6 +207,8 @@ export type RegistrySuccess =
       readonly accepted: readonly boolean[];
       readonly revision: number;
     }
+  | { readonly ok: true; readonly kind: "noteTrouble" }
+  | { readonly ok: true; readonly kind: "changeHolds" }
   | { readonly ok: true; readonly kind: "removeService"; readonly revision: number };
 
 export type RegistryResult = RegistrySuccess | Failure;

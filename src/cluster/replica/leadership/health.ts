@@ -20,6 +20,9 @@ import { TransferAttempts } from "./transfer-attempts.ts";
 /** How long a report is valid, in intervals of reports. */
 const validIntervals = 5;
 
+/** A member whose every turn is this late loses renewals, because a request takes several turns. */
+const troubleLagMs = 500;
+
 export class Health {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
@@ -102,6 +105,19 @@ export class Health {
         : null;
     };
     return new Map(this.#driver.core.membership.members.map(({ id }) => [id, reportOf(id)?.serving ?? null]));
+  }
+
+  /** The members at which renewals may get lost. */
+  get troubledMembers(): readonly NodeId[] {
+    const { self, ports, settings } = this.#options;
+    const oldestMs = ports.clock.monotonicMs() - 2 * settings.reportIntervalMs;
+    const isTroubled = (id: NodeId): boolean => {
+      if (id === self.id) return (this.#measurements.lagMs ?? 0) >= troubleLagMs;
+      const known = this.#reports.get(id);
+      if (known === undefined || known.atMs < oldestMs || !ports.peers.connection(id).connected) return true;
+      return (known.report.lagMs ?? 0) >= troubleLagMs || (known.report.writeMs ?? 0) >= settings.diskStallMs;
+    };
+    return this.#driver.core.membership.members.map(({ id }) => id).filter(isTroubled);
   }
 
   /** The report of this member to the others. */

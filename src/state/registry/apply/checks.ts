@@ -25,10 +25,12 @@ import type { RegistryResult, ReportChecks } from "../commands.ts";
 import { isSame } from "../declaration.ts";
 import { registryLimits } from "../limits.ts";
 import { statusOf, plainHealth, type Declaration, type Instance } from "../model.ts";
-import { areFewDown, mayExpire } from "../data/protection.ts";
+import { areFewDown, mayExpire, protectionEnd } from "../data/protection.ts";
 import { never, type Registration } from "../data/registration.ts";
 import { hasCriticalCheck, type Service } from "../data/service.ts";
 import { endsWithMachine, reapingTime, ttlExpired } from "../silence.ts";
+import { checkWait } from "../waits.ts";
+import type { Wait } from "../data/holds.ts";
 import { nameCheck } from "../status.ts";
 import { positionOf } from "../../../base/lib/sorted-by-name.ts";
 import { changeInstance, removeInstance, type Context } from "./change.ts";
@@ -90,8 +92,16 @@ function noteResponse(place: Place, status: CheckStatus, output: string, voters:
   } else if (definition.kind === "ttl" && status !== "critical") {
     setDeadline(place, place.context.state.now + definition.ttlMs);
   }
+  if (definition.kind === "ttl") noteMember(place);
   if (definition.kind === "ttl" && isReaped(checkAt(place), place))
     setDeadline(place, reapingTime(checkAt(place), place.context.state.now));
+}
+
+/** Trouble at this member will hold the check. */
+function noteMember({ context: { state, envelope }, registration }: Place): void {
+  if (!isInForce("holds", state.counters)) return;
+  const via = state.memberNumber(envelope.member);
+  if (via !== registration.via) state.leases.move(registration, registration.dueAt, via);
 }
 
 /** A member that could not try counts as getting no response, but only a real probe makes the check critical. */
@@ -110,7 +120,7 @@ function noteNoResponse(place: Place, outcome: NoResponse, output: string, voter
   const isRepeat = isKnown && isFailing(check) && (!isByAll || output === result.output);
   if (counts && !isRepeat) {
     if (outcome === "refused" || (result.isHeld && mayRelease(place))) return fail(place, output, silentFor);
-    if (!result.isHeld) return becomeSilent(place, output, silentFor);
+    if (!result.isHeld) return becomeSilent(place, output, silentFor, null);
   }
   if (isKnown) return;
   const next = counts ? "" : "; another member must confirm this";
@@ -138,15 +148,18 @@ function seenAt(members: readonly string[]): string {
 }
 
 /** Silence may be the fault of the network, so mass-expiry protection limits how many instances it takes down. */
-function becomeSilent(place: Place, output: string, silentFor: readonly string[]): void {
+function becomeSilent(place: Place, output: string, silentFor: readonly string[], wait: Wait | null): void {
   const { state } = place.context;
   const { instance } = place.registration;
   const service = state.catalog.serviceOf(instance);
   // `mayExpire` changes the window of the service.
   state.changed.put(service);
-  if (hasCriticalCheck(instance) || mayExpire(service, state)) return fail(place, output, silentFor);
+  const until = protectionEnd(state, place.registration, wait);
+  if (hasCriticalCheck(instance) || until <= state.now || mayExpire(service, state))
+    return fail(place, output, silentFor);
   const reason = `is silent, kept by mass-expiry protection: ${output}${seenAt(silentFor)}`;
   change(place, { output, silentFor, isHeld: true }, reason);
+  setDeadline(place, until);
 }
 
 /** Acts on the first deadline among the checks of the instance. Returns whether the instance is gone. */
@@ -162,7 +175,7 @@ export function expireCheck(context: Context, registration: Registration): boole
   }
   if (isHeld)
     change(place, { status: "critical", isHeld: false }, `failed, and protection has ended: ${output}`);
-  else becomeSilent(place, ttlExpired, []);
+  else becomeSilent(place, ttlExpired, [], checkWait(context.state, registration));
   return false;
 }
 

@@ -1,10 +1,12 @@
 /**
- * Deregister: takes effect at once. Mass-expiry protection never holds it back, because a client asked for
- * it.
+ * Deregister: takes effect at once, because a client asked for it. After a disconnect nobody has asked, so the instance
+ * gets a short deadline instead, which a hold can keep.
  */
 
+import type { Registration } from "../data/registration.ts";
 import type { RegistryResult, Deregister } from "../commands.ts";
 import { notRegistered, removeInstance, type Context } from "./change.ts";
+import { lastRenewalOf } from "./keep-alive.ts";
 import { checkIncarnation } from "./preconditions.ts";
 
 export function applyDeregister(context: Context, command: Deregister): RegistryResult {
@@ -13,11 +15,29 @@ export function applyDeregister(context: Context, command: Deregister): Registry
   if (registration === null) return notRegistered(command);
   const refused = checkIncarnation(registration, command.incarnation);
   if (refused !== null) return refused;
-  const mayReturn = command.isDisconnect === true;
+  const { afterMs, isDisconnect = false } = command;
+  if (afterMs === undefined || registration.instance.suspect || !registration.instance.hasLease)
+    removeDeregistered(context, registration, isDisconnect);
+  else {
+    registration.suspicion = {
+      cause: "disconnect",
+      lastRenewal: lastRenewalOf(registration),
+      brokeAt: state.now,
+    };
+    state.changed.put(registration);
+    state.leases.move(registration, state.now + afterMs, registration.via);
+  }
+  return { ok: true, kind: "deregister", revision: state.counters.revision };
+}
+
+export function removeDeregistered(
+  context: Context,
+  registration: Registration,
+  isDisconnect: boolean,
+): void {
   removeInstance(context, registration, "deregistered", {
     type: "deregistered",
-    reason: mayReturn ? "its connection ended" : null,
-    mayReturn,
+    reason: isDisconnect ? "its connection ended" : null,
+    mayReturn: isDisconnect,
   });
-  return { ok: true, kind: "deregister", revision: state.counters.revision };
 }

@@ -3,10 +3,12 @@
  */
 
 import { isInForce } from "../../common/versions.ts";
-import { mayExpire, protectionReason } from "../data/protection.ts";
+import { mayExpire, protectionEnd, protectionReason } from "../data/protection.ts";
 import type { Registration } from "../data/registration.ts";
 import type { RegistryState } from "../data/registry-state.ts";
+import { leaseWait } from "../waits.ts";
 import { changeService, endProtectionOfOne, removeInstance, type Context } from "./change.ts";
+import { removeDeregistered } from "./deregister.ts";
 import { lastRenewalOf, suspect } from "./keep-alive.ts";
 
 /** Returns false if the instance stays listed for now. */
@@ -14,10 +16,15 @@ export function expireOne(context: Context, registration: Registration): boolean
   const { state } = context;
   const service = state.catalog.serviceOf(registration.instance);
   const { suspicion } = registration;
+  if (suspicion?.cause === "disconnect") {
+    removeDeregistered(context, registration, true);
+    return true;
+  }
   // An instance that was kept for its full time expires in any case.
   const wasKept = suspicion !== null && suspicion.cause !== "presence";
-  if (!wasKept && !mayExpire(service, state)) {
-    protect(context, registration);
+  const until = protectionEnd(state, registration, leaseWait(state, registration));
+  if (!wasKept && until > state.now && !mayExpire(service, state)) {
+    protect(context, registration, until);
     return false;
   }
   const { health } = registration.instance;
@@ -33,10 +40,9 @@ export function expireOne(context: Context, registration: Registration): boolean
   return true;
 }
 
-function protect(context: Context, registration: Registration): void {
+function protect(context: Context, registration: Registration, until: number): void {
   const { state } = context;
   const service = state.catalog.serviceOf(registration.instance);
-  const until = state.now + service.effectiveSettings.protectionHoldMs;
   // This decision may have opened a new protection window.
   state.changed.put(service);
   suspect(context, registration, { cause: "protection", until, reason: protectionReason(service) });

@@ -1,5 +1,6 @@
 /** Extends leases and ends suspicions, for renewals and for every other command that shows that a client is alive. */
 
+import { isInForce } from "../../common/versions.ts";
 import type { Instance } from "../model.ts";
 import type { Registration, Suspicion } from "../data/registration.ts";
 import {
@@ -48,7 +49,8 @@ export function suspect(
 ): void {
   const { state } = context;
   const lastRenewal = lastRenewalOf(registration);
-  registration.suspicion = { cause: why.cause, lastRenewal };
+  const isBreak = why.cause === "presence" && isInForce("holds", state.counters);
+  registration.suspicion = { cause: why.cause, lastRenewal, ...(isBreak && { brokeAt: state.now }) };
   state.leases.move(registration, why.until, registration.via);
   state.changed.put(registration);
   if (registration.instance.suspect && changes === null) return;

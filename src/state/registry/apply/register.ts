@@ -27,6 +27,7 @@ import { Registration } from "../data/registration.ts";
 import { announceAdded, firstInstance, type Context } from "./change.ts";
 import { areSameChecks, checksFor, restartChecks } from "./checks.ts";
 import { inheritsAbandonedCheck, noteArrival } from "./dead-machines.ts";
+import { releaseTwins } from "./holds.ts";
 import { changeAlive, keepAlive } from "./keep-alive.ts";
 import { checkRevision } from "./preconditions.ts";
 import { isInForce } from "../../common/versions.ts";
@@ -161,6 +162,7 @@ function registerNew(context: Context, command: Register, declared: Declaration)
   grantLease(context, registration);
   announceAdded(context, service, registration);
   restartChecks(context, registration, checks, null);
+  releaseTwins(context, service, registration);
   return registered(registration, { created: true, changed: true });
 }
 

@@ -6,6 +6,8 @@
 import { isInForce } from "../../common/versions.ts";
 import type { ServiceSettings } from "../model.ts";
 import type { InstanceCounts } from "../view.ts";
+import type { Wait } from "./holds.ts";
+import { replacedByTwin, type Registration } from "./registration.ts";
 import type { RegistryState } from "./registry-state.ts";
 import type { ProtectionWindow, Service } from "./service.ts";
 
@@ -22,6 +24,20 @@ export function mayExpire(service: Service, state: RegistryState): boolean {
     window.base < settings.protectionMinInstances || removed <= mostDown(window.base, settings);
   service.window = isAllowed ? { ...window, removed } : window;
   return isAllowed;
+}
+
+/** Until when protection may keep an instance whose silence counts now. Its time under a hold is deducted. */
+export function protectionEnd(
+  state: RegistryState,
+  { instance, via }: Registration,
+  wait: Wait | null,
+): number {
+  const { holds, now } = state;
+  const { protectionHoldMs } = state.catalog.serviceOf(instance).effectiveSettings;
+  if (wait === null || !isInForce("holds", state.counters)) return now + protectionHoldMs;
+  if (via === replacedByTwin || wait.heardAt <= holds.endedAt) return now;
+  const wasHeld = holds.all.some(({ lastAt }) => lastAt >= wait.heardAt);
+  return (wasHeld ? wait.dueAt : now) + protectionHoldMs;
 }
 
 /** Whether so many instances are back that protection has no reason to hold the checks of the others. */

@@ -14,14 +14,20 @@ export interface Suspicion {
   /**
    * `presence`: its connection broke. `protection`: it is overdue, and mass-expiry protection keeps it.
    * `down`: it is overdue, and its health rules keep it listed as `down`.
+   * `disconnect`: its connection broke, and it is about to be deregistered. Consumers do not see this suspicion.
    */
-  readonly cause: "presence" | "protection" | "down";
+  readonly cause: "presence" | "protection" | "down" | "disconnect";
   /** Cluster time of its last renewal. */
   readonly lastRenewal: number;
+  /** Cluster time at which its connection broke. */
+  readonly brokeAt?: number;
 }
 
 /** A cluster time that never comes. */
 export const never = 2 ** 52;
+
+/** In place of a member's number in `via`: a newer instance has this address, so no member expects a renewal. */
+export const replacedByTwin = 0;
 
 const noDeadlines: readonly number[] = [];
 
@@ -79,7 +85,7 @@ export class Registration extends Recorded {
 
   override recordValue(): readonly unknown[] {
     const { slot, connection, change, owner, overrideOwner } = this;
-    const suspicion = this.suspicion === null ? null : [this.suspicion.cause, this.suspicion.lastRenewal];
+    const suspicion = this.suspicion && suspicionFields(this.suspicion);
     const instance = instanceFields(this.instance);
     const fields = [slot, connection, suspicion, instance];
     const all = this.instance.checks.length === 0 ? fields : [...fields, this.checkDeadlines];
@@ -105,8 +111,16 @@ export class Registration extends Recorded {
   }
 }
 
+function suspicionFields({ cause, lastRenewal, brokeAt }: Suspicion): readonly unknown[] {
+  return brokeAt === undefined ? [cause, lastRenewal] : [cause, lastRenewal, brokeAt];
+}
+
 function readSuspicion(fields: FieldReader): Suspicion {
-  return { cause: fields.oneOf(["presence", "protection", "down"]), lastRenewal: fields.integer() };
+  return {
+    cause: fields.oneOf(["presence", "protection", "down", "disconnect"]),
+    lastRenewal: fields.integer(),
+    ...(fields.hasMore() && { brokeAt: fields.integer() }),
+  };
 }
 
 export function keyText({ namespace, service, id }: InstanceKey): string {

@@ -7,6 +7,7 @@ import { deadAddressOf } from "../silence.ts";
 import { Backlog } from "./backlog.ts";
 import { Catalog } from "./catalog.ts";
 import { HistoryBudget } from "./history-budget.ts";
+import { Holds } from "./holds.ts";
 import { InstanceIndex } from "./instance-index.ts";
 import { isNode, nodeOf, nodesPlace } from "../model.ts";
 import { registryLimits } from "../limits.ts";
@@ -27,6 +28,7 @@ export class RegistryState extends SharedState {
   );
   readonly byNode = new InstanceIndex(nodeOf);
   readonly byDeadAddress = new InstanceIndex(deadAddressOf);
+  readonly holds = new Holds();
   readonly backlog = new Backlog(this.changed);
 
   index(registration: Registration): void {

@@ -1,0 +1,128 @@
+/**
+ * Before anything expires, the leader looks at the whole fleet: have these providers died, or can most of the fleet not
+ * reach Rollcall? Machines are counted, and not instances, because all instances of a machine die together.
+ */
+
+import { isCopy } from "../../../base/lib/link-marks.ts";
+import type { Provider } from "../../../state/machine/expiry-view.ts";
+import type { Wait } from "../../../state/registry/data/holds.ts";
+import { connectionSession } from "../../../state/registry/model.ts";
+
+/** A share among this many providers is within 5 points of the fleet's. */
+export const censusSize = 1_000;
+
+/** Fewer providers than this may well die together, as on a laptop. */
+const providersMin = 6;
+
+/** Above a dead zone of three, and below a lost balancer of two. */
+const brokenShare = 0.45;
+
+/** A provider with a longer TTL says nothing about the last minutes. */
+const ttlMsMax = 600_000;
+
+/** A connected client sends something within this time. */
+const connectionWindowMs = 10_000;
+
+export class Census {
+  readonly #now: number;
+  readonly #providers: readonly Provider[];
+  readonly #connected: readonly Provider[];
+  readonly #broken: readonly Provider[];
+
+  /** `now`: cluster time. */
+  constructor(sample: readonly Provider[], now: number) {
+    this.#now = now;
+    // One link renews the copies of many machines.
+    this.#providers = sample.filter(
+      ({ instance, wait }) => renews(wait) && !isCopy(instance.declared.metadata),
+    );
+    this.#broken = this.#providers.filter(({ wait }) => wait.kind === "connection");
+    this.#connected = this.#providers.filter(
+      ({ instance, wait, isAttached }) =>
+        isAttached || wait.kind === "connection" || instance.session?.startsWith(connectionSession) === true,
+    );
+  }
+
+  get haveConnectionsBroken(): boolean {
+    return this.#areBroken(brokenShare);
+  }
+
+  /** Whether more connections break than in everyday churn, and the last break was just now. */
+  get areConnectionsBreaking(): boolean {
+    return this.#areBroken(0.02) && this.#broken.some(({ wait }) => this.#now - wait.heardAt < 250);
+  }
+
+  #areBroken(share: number): boolean {
+    const broken = this.#broken;
+    if (broken.length < providersMin || machinesOf(broken) < 2 || !spanServices(broken)) return false;
+    const machines = machineCounter(this.#connected);
+    return machines(broken) > share * machines(this.#connected);
+  }
+
+  /**
+   * The shortest TTL ends before most other providers are late. So this looks at the window of time in which the newest
+   * overdue provider was certainly missed, and compares how many others were heard in it with how many should have been.
+   * `next`: what would expire now, which the sample may lack.
+   */
+  isFleetSilent(next: Wait | null): boolean {
+    const all = this.#providers;
+    const silentMs = ({ heardAt }: Wait): number => this.#now - heardAt;
+    const isLate = ({ wait }: Provider): boolean =>
+      wait.kind === "connection" || silentMs(wait) > lateAfterMs(wait);
+    const late = all.filter(isLate);
+    if (all.length < providersMin || machinesOf(late) < 2) return false;
+
+    const missedMs = (wait: Wait): number =>
+      wait.kind === "connection" ? connectionWindowMs : silentMs(wait) - lateAfterMs(wait);
+    const [newest] = [...late.map(({ wait }) => wait), ...(next !== null && renews(next) ? [next] : [])]
+      .filter(({ dueAt }) => dueAt <= this.#now)
+      .sort((left, right) => missedMs(left) - missedMs(right));
+    if (newest === undefined) return false;
+    const windowMs = missedMs(newest);
+    const isHeard = (one: Provider): boolean => !isLate(one) && silentMs(one.wait) <= windowMs;
+    const [heard, unheard] = [all.filter(isHeard), all.filter((one) => !isHeard(one))];
+    if (unheard.length < providersMin || !spanServices(unheard)) return false;
+
+    // Providers with long TTLs may all renew in step, outside the window. So those that renew as often must agree.
+    const machines = machineCounter(all);
+    const isAlike = ({ wait }: Provider): boolean => lateAfterMs(wait) <= lateAfterMs(newest);
+    if (machines(late.filter(isAlike)) <= machines(heard.filter(isAlike))) return false;
+
+    const inTime = all.filter((one) => !isLate(one));
+    const expected = inTime.reduce((sum, { wait }) => sum + Math.min(1, windowMs / lateAfterMs(wait)), 0);
+    // Two are added to both, because a few missing renewals prove nothing.
+    const reachableShare = Math.min(1, (heard.length + 2) / (expected + 2));
+    return reachableShare * machines(inTime) < machines(all) / 2;
+  }
+}
+
+function renews({ kind, ttlMs }: Wait): boolean {
+  return (kind === "lease" || kind === "heartbeat" || kind === "connection") && ttlMs <= ttlMsMax;
+}
+
+/** Clients renew a lease after a third of its TTL, and a TTL check after up to two thirds. */
+function lateAfterMs({ kind, ttlMs }: Wait): number {
+  return ttlMs * (kind === "heartbeat" ? 0.75 : 0.5);
+}
+
+function hostOf({ instance }: Provider): string {
+  return instance.declared.host;
+}
+
+function machinesOf(providers: readonly Provider[]): number {
+  return new Set(providers.map(hostOf)).size;
+}
+
+/** Each machine counts as one, shared among its providers in `all`. */
+function machineCounter(all: readonly Provider[]): (some: readonly Provider[]) => number {
+  const byHost = Map.groupBy(all, hostOf);
+  return (some) => some.reduce((sum, one) => sum + 1 / byHost.get(hostOf(one))!.length, 0);
+}
+
+/** A single service fails by itself, for example with a bad release. Its own protection covers that. */
+function spanServices([first, ...others]: readonly Provider[]): boolean {
+  return others.some(
+    ({ instance }) =>
+      instance.service !== first!.instance.service || instance.namespace !== first!.instance.namespace,
+  );
+}

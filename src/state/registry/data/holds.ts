@@ -1,0 +1,133 @@
+/**
+ * Silence counts only while Rollcall could have heard. A hold records a time in which it could not, and keeps what
+ * became due because of it. Deadlines themselves never move, so nothing has to be undone when a hold ends.
+ */
+
+import { holdCauses, type HoldCause } from "../../../base/lib/hold-causes.ts";
+import type { FieldReader } from "../../../base/lib/message-pack.ts";
+import { Recorded } from "../../common/records.ts";
+import type { Trouble } from "../commands.ts";
+import type { ServiceSettings } from "../model.ts";
+
+/** Part of the state machine: changing one takes a rule. */
+export const holdLimits = {
+  /** No hold lasts longer, and no deadline is delayed by more. */
+  longestMs: 300_000,
+  /** Trouble that returns sooner continues its hold. So repeated trouble cannot hold expiry for ever. */
+  calmMs: 60_000,
+  /** Clients pause longer between attempts as trouble lasts. They get as long to return, up to this time. */
+  returnMsMax: 60_000,
+  /** Added to the duration of a trouble that began before it was seen. */
+  unseenMs: 30_000,
+  /** How long a balancer may still send heartbeats to a failed member. */
+  balancerMs: 60_000,
+  /** In a larger service, a registration does not look for its twin. */
+  twinSearchInstances: 5_000,
+  holds: 64,
+} as const;
+
+/** All times are cluster times. */
+export interface Hold extends Trouble {
+  readonly since: number;
+  /** When the trouble was last seen. */
+  readonly lastAt: number;
+  /** By an operator. */
+  readonly isEnded: boolean;
+}
+
+/** Rollcall waits for a sign of life, and acts at `dueAt` without one. */
+export interface Wait {
+  /** `heartbeat`: a TTL check. `removal`: a critical check that will remove its instance. */
+  readonly kind: "lease" | "lock" | "heartbeat" | "connection" | "probe" | "removal";
+  readonly heardAt: number;
+  readonly dueAt: number;
+  /** 0 if the client does not renew. */
+  readonly ttlMs: number;
+  /** The member that heard it last. */
+  readonly member: string | null;
+}
+
+export class Holds extends Recorded {
+  override readonly recordKey = "holds";
+  isOn = true;
+  /** When an operator last ended the holds; -1 for never. */
+  endedAt = -1;
+  /** At most one for each trouble. */
+  all: readonly Hold[] = [];
+
+  of({ cause, member }: Trouble): Hold | undefined {
+    return this.all.find((hold) => hold.cause === cause && hold.member === member);
+  }
+
+  note({ cause, member }: Trouble, now: number): void {
+    const known = this.of({ cause, member });
+    const goesOn = known !== undefined && now - known.lastAt < holdLimits.calmMs;
+    const hold = { ...(goesOn ? known : { cause, member, since: now, isEnded: false }), lastAt: now };
+    const others = this.all.filter((one) => one !== known && now - one.lastAt < holdLimits.longestMs);
+    this.all = [...others, hold].slice(-holdLimits.holds);
+  }
+
+  end(now: number): void {
+    this.endedAt = now;
+    this.all = this.all.map((hold) => ({ ...hold, isEnded: true }));
+  }
+
+  mayKeepAny(now: number): boolean {
+    return this.all.some((hold) => now < latestEndOf(hold));
+  }
+
+  override recordValue(): readonly unknown[] {
+    const all = this.all.map((hold) => [hold.cause, hold.member, hold.since, hold.lastAt, hold.isEnded]);
+    return [this.isOn, this.endedAt, all];
+  }
+
+  read(fields: FieldReader): void {
+    this.isOn = fields.boolean();
+    this.endedAt = fields.integer();
+    this.all = fields.list("holds", (item) =>
+      item.nested("hold", (hold) => ({
+        ...readTrouble(hold),
+        since: hold.integer(),
+        lastAt: hold.integer(),
+        isEnded: hold.boolean(),
+      })),
+    );
+  }
+}
+
+export function readTrouble(fields: FieldReader): Trouble {
+  return { cause: fields.oneOf(holdCauses), member: fields.textOrNull() };
+}
+
+export function latestEndOf({ since, isEnded }: Hold): number {
+  return isEnded ? 0 : since + holdLimits.longestMs;
+}
+
+/** Until when the hold keeps what is waited for; 0 if it does not. `settings`: those of its service. */
+export function keptUntil(hold: Hold, wait: Wait, settings: ServiceSettings): number {
+  if (wait.heardAt > hold.lastAt) return 0;
+  const returnsBy = hold.lastAt + Math.max(wait.ttlMs, returnMsOf(hold));
+  const delayMs = Math.min(longestDelayMs(hold, wait, settings), holdLimits.longestMs);
+  return delayMs === 0 ? 0 : Math.min(returnsBy, wait.dueAt + delayMs, latestEndOf(hold));
+}
+
+function returnMsOf({ cause, since, lastAt }: Hold): number {
+  const unseenMs = cause === "member" || cause === "slow" ? 0 : holdLimits.unseenMs;
+  return Math.min(unseenMs + lastAt - since, holdLimits.returnMsMax);
+}
+
+function longestDelayMs({ cause, member, since }: Hold, wait: Wait, settings: ServiceSettings): number {
+  const { kind, ttlMs } = wait;
+  if (cause === "member" && member !== wait.member) {
+    // Unlike a lease, a TTL check seldom has time for a second attempt: Spring reports every 20 s for a TTL of 30 s.
+    return kind === "heartbeat" && wait.heardAt < since + holdLimits.balancerMs ? ttlMs : 0;
+  }
+  if (isOwnTrouble(cause)) return kind === "lock" ? ttlMs : Infinity;
+  if (kind === "lock" || (cause === "probes" && kind !== "probe" && kind !== "removal")) return 0;
+  // The providers may really be dead, so the service's settings for mass expiry apply.
+  return settings.protectionMaxExpiredPercent === 100 ? 0 : settings.protectionHoldMs;
+}
+
+function isOwnTrouble(cause: HoldCause): boolean {
+  return cause === "outage" || cause === "slow" || cause === "member";
+}

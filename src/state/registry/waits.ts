@@ -1,0 +1,34 @@
+/** What each deadline of an instance waits for, so that holds and the leader's census treat all protocols alike. */
+
+import type { Wait } from "./data/holds.ts";
+import type { Registration } from "./data/registration.ts";
+import type { RegistryState } from "./data/registry-state.ts";
+
+/** Null without a lease, and once its silence has counted: the instance is then kept as suspect or as down. */
+export function leaseWait(state: RegistryState, registration: Registration): Wait | null {
+  const { instance, suspicion, dueAt, via } = registration;
+  if (!instance.hasLease || suspicion?.cause === "protection" || suspicion?.cause === "down") return null;
+  const member = state.memberName(via);
+  const { ttlMs } = instance.declared;
+  if (suspicion !== null)
+    return { kind: "connection", heardAt: suspicion.brokeAt ?? suspicion.lastRenewal, dueAt, ttlMs, member };
+  // The elections of the Node client and of links.
+  const isLock = instance.id === "leader" && instance.service.endsWith(":leader");
+  return { kind: isLock ? "lock" : "lease", heardAt: dueAt - ttlMs, dueAt, ttlMs, member };
+}
+
+/** For the check with the first deadline. */
+export function checkWait(
+  state: RegistryState,
+  { instance, checkDeadlines, via }: Registration,
+): Wait | null {
+  const dueAt = Math.min(...checkDeadlines);
+  const check = instance.checks[checkDeadlines.indexOf(dueAt)];
+  if (check === undefined || check.result.isHeld) return null;
+  const { definition, result } = check;
+  const member = state.memberName(via);
+  if (result.status === "critical")
+    return { kind: "removal", heardAt: result.since, dueAt, ttlMs: 0, member };
+  if (definition.kind !== "ttl") return null;
+  return { kind: "heartbeat", heardAt: dueAt - definition.ttlMs, dueAt, ttlMs: definition.ttlMs, member };
+}
