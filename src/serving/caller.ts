@@ -186,7 +186,7 @@ export class AdmittedCaller implements Caller {
     // The wait may be long, so the request counts among the subscriptions.
     const subscription = this.subscribe({ staysWithoutLeader: true });
     return new Promise((resolve, reject) => {
-      subscription.onEnd((end) => end.cause === "revoked" && reject(end.error));
+      subscription.onEnd((end) => (end.cause === "revoked" || end.cause === "cutOff") && reject(end.error));
       member.read(options).then(resolve, reject);
     });
   }

@@ -205,7 +205,7 @@ export type NewInstance = Omit<Register, "kind" | Conditions> & Partial<Pick<Reg
 export interface SubscriptionOptions {
   /** Presence connections have a limit of their own, so that watches cannot keep them out. Default: `watch`. */
   readonly kind?: "watch" | "presence";
-  /** For a protocol whose clients get the age of their data, or have asked to stay without a leader. */
+  /** For clients that get the age of their data. They are sent away only if another member is known to be better off. */
   readonly staysWithoutLeader?: boolean;
 }
 

@@ -159,6 +159,7 @@ export class MemberCore implements ServingCore {
     if (isPublic(caller, policy)) this.clients.probed(request);
     else this.clients.requested(caller);
     this.#mustHaveRight(caller, policy);
+    this.#running?.sendingAway.refuseStaleRead(request.protocol, policy);
     const rateLimits = this.overload[request.isDatagram === true ? "datagramRateLimits" : "rateLimits"];
     // Clients without a token share a name, but not a rate limit.
     rateLimits.count(request, policy, caller.name === anonymousName ? null : caller.name);
@@ -172,7 +173,7 @@ export class MemberCore implements ServingCore {
   }
 
   turnsAway(address: string): boolean {
-    return this.#running?.turnsAway(address) ?? false;
+    return this.#running?.sendingAway.turnsAway(address) ?? false;
   }
 
   /** Null for a token that this member does not know. */

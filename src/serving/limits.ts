@@ -27,10 +27,10 @@ export interface WatchLimits {
   readonly missedChangesMax: number;
   /** The sum of the bytes that wait for clients that read nothing. Beyond it, some of these clients are disconnected. */
   readonly unreadBytesMax: number;
-  /** After this long without a leader, connected clients are sent to other members. An election takes less. */
-  readonly withoutLeaderMsMax: number;
-  /** How long new connections from their addresses are refused then, so that the clients try their next member. */
+  /** How long clients that were sent away are refused, so that they try their next member. */
   readonly turnedAwayMs: number;
+  /** How long the clients that come back are served then, before they are sent away again. */
+  readonly servedAgainMs: number;
 }
 
 export const defaultWatchLimits: WatchLimits = {
@@ -43,8 +43,8 @@ export const defaultWatchLimits: WatchLimits = {
   reconnectWithinMs: 1_000,
   missedChangesMax: 10_000,
   unreadBytesMax: 256 * 1024 * 1024,
-  withoutLeaderMsMax: 3_000,
   turnedAwayMs: 2_000,
+  servedAgainMs: 3_000,
 };
 
 export interface PresenceLimits {

@@ -1,8 +1,9 @@
 /**
  * Everything that stays open: watches, long polls, and connections of clients. The member bounds and counts them, waits
- * for them in a drain, and ends them when their token is removed, when it has lost the majority, and when it stops.
+ * for them in a drain, and ends them when their token is removed, when it cannot serve, and when it stops.
  */
 
+import type { Trouble } from "../api/diagnosis/member.ts";
 import type { ReadinessCheck } from "../api/types.ts";
 import { anonymousName } from "../base/lib/anonymous.ts";
 import { Bag, type InBag } from "../base/lib/bag.ts";
@@ -222,11 +223,10 @@ export class Subscriptions {
     }
   }
 
-  /** Ends the subscriptions that need a leader. Returns the addresses of their clients. */
-  sendAway(): ReadonlySet<string> {
-    const error = new RollcallError("no_leader", "This member knows no leader. Connect to another member.");
+  /** Ends the subscriptions that should move. Returns the addresses of their clients. */
+  sendAway(error: RollcallError, { isOtherBetter }: Trouble): ReadonlySet<string> {
     const leaving = this.#all().filter(
-      ({ options, isOver }) => options.staysWithoutLeader !== true && !isOver,
+      ({ options, isOver }) => (isOtherBetter || options.staysWithoutLeader !== true) && !isOver,
     );
     const addresses = new Set(leaving.map(({ caller }) => caller.request.address));
     for (const subscription of leaving) subscription.end({ cause: "cutOff", error });

@@ -16,7 +16,7 @@ export interface Wait {
 }
 
 /**
- * `sentAway`: the member stops or has lost the majority, so the connection closes after the response. A client that is
+ * `sentAway`: the member stops or cannot serve, so the connection closes after the response. A client that is
  * moved gets an early `timeout`, and its connection closes too.
  */
 export type WaitEnd = "met" | "timeout" | "sentAway" | "clientGone";

@@ -55,6 +55,14 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
     caughtBy: "Nacos gRPC",
     error: /left to the provider: expected \[\] to/,
   },
+  leavesForBetter: {
+    name: "a member that is behind gives old lists to clients that cannot see their age",
+    file: "serving/sending-away.ts",
+    find: "!protocolsWithAge.has(protocol)",
+    replace: "false",
+    caughtBy: "DNS",
+    error: /expected 'accepted' to be 'unavailable'/,
+  },
   readsWithoutMajority: {
     name: "old data is refused by default",
     ...staleReadsRefused,

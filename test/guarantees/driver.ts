@@ -52,6 +52,7 @@ export type Guarantee =
   | "storesInLog"
   | "sendsSubscribersAway"
   | "sendsProvidersAway"
+  | "leavesForBetter"
   | "readsWithoutMajority"
   | "startingMember"
   | "endsSubscribers"

@@ -256,6 +256,24 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
     },
   },
 
+  leavesForBetter: {
+    sentence: "a member that is behind sends consumers away, but only if another one is better off",
+    needs: ["list"],
+    check: async (driver, protocol) => {
+      const { leader, follower } = await worldOf(driver, protocol);
+      commit(leader.member, 1);
+      follower.member.givenTrouble = { kind: "behind", isOtherBetter: false };
+      expect(await driver.list(follower.at(protocol), "web")).toEqual([1]);
+      const subscriber = can(driver, "subscribe") ? await driver.subscribe(follower.at(protocol), "web") : null;
+      follower.member.givenTrouble = { kind: "behind", isOtherBetter: true };
+      const statesAge = protocol === "native" || protocol === "consul";
+      if (subscriber?.ended !== undefined && protocol !== "consul")
+        await expect.poll(() => hasEnded(subscriber)).toBe(true);
+      else
+        expect(await outcomeOf(driver, driver.list(follower.at(protocol), "web"))).toBe(statesAge ? "accepted" : "unavailable");
+    },
+  },
+
   readsWithoutMajority: {
     sentence: "reads go on when no member has a majority",
     needs: ["list"],

@@ -143,7 +143,7 @@ export async function aWorld(
       memberId: member.id,
       tokens: [admin, ...tokens],
       gateways: atApiPort,
-      watchLimits: { withoutLeaderMsMax, turnedAwayMs: 200, ...(isSmall && { streamsMax: 64 }) },
+      watchLimits: { servedAgainMs: 200, turnedAwayMs: 200, ...(isSmall && { streamsMax: 64 }) },
       ...(isSmall && { rates: { reads: 20, writes: 20 } }),
       // The drivers send no signs of life.
       presenceLimits: { silenceMsMax: 600_000, ...(isSmall && { sessionsMax: 64 }) },
@@ -155,6 +155,7 @@ export async function aWorld(
       return open(listen, own, protocol);
     };
     const ports = await startGateways(config, core, server);
+    member.withoutLeaderMsMax = withoutLeaderMsMax;
     core.setMember(member);
     const headers = { Authorization: `Bearer ${admin.name}` };
     return {

@@ -3,6 +3,8 @@
  * only moves when the test says so. A test can order every error that a cluster may return.
  */
 
+import type { Trouble } from "../../src/api/diagnosis/member.ts";
+import { troubleAfterMs } from "../../src/cluster/replica/leadership/trouble.ts";
 import type { ReadinessCheck } from "../../src/api/types.ts";
 import { RollcallError } from "../../src/base/lib/errors.ts";
 import { decodeCommands, encodeCommands } from "../../src/state/machine/command-codec.ts";
@@ -44,6 +46,10 @@ export class LocalMember implements RegistryMember {
   stale = 0;
   writeWait = 0;
   leaderId: string | null;
+  /** Without it, the member counts as cut off after `withoutLeaderMsMax`. */
+  givenTrouble: Trouble | null = null;
+  withoutLeaderMsMax = troubleAfterMs;
+  #hadLeaderAtMs = performance.now();
   /** Every write with its options. */
   readonly submitted: { readonly command: Command; readonly options: WriteOptions }[] = [];
   readonly membershipRequests: MembershipRequest[] = [];
@@ -67,6 +73,13 @@ export class LocalMember implements RegistryMember {
 
   leader(): string | null {
     return this.leaderId;
+  }
+
+  trouble(): Trouble | null {
+    if (this.leaderId !== null) this.#hadLeaderAtMs = performance.now();
+    else if (performance.now() - this.#hadLeaderAtMs >= this.withoutLeaderMsMax)
+      return { kind: "cutOff", isOtherBetter: false };
+    return this.givenTrouble;
   }
 
   term(): number {

@@ -187,7 +187,9 @@ function onMember(member: ClusterMember, view: View | undefined, cluster: Cluste
       }),
     ];
   }
-  return [...onChecks(id, view.cluster, cluster), ...onProgress(member, cluster), ...onSpeed(member)];
+  const own = onChecks(id, view.cluster, cluster);
+  const progress = own.some(({ code }) => code === "member_behind") ? [] : onProgress(member, cluster);
+  return [...own, ...progress, ...onSpeed(member)];
 }
 
 /** The problem of a member that did not describe the cluster. */
@@ -244,7 +246,9 @@ function onSilence(
  * cluster.
  */
 function onChecks(id: string, { checks = [] }: Cluster, { leader }: Cluster): readonly Verdict[] {
+  const hasCause = checks.some(({ name, ok }) => !ok && name !== "serving");
   return checks
+    .filter(({ name }) => name !== "serving" || !hasCause)
     .filter(({ name, detail }) => detail !== "" && (name !== "leader" || leader !== null))
     .map((check) => onCheck(id, check));
 }
@@ -279,6 +283,9 @@ const fewerKeys = `Delete the keys that are no longer needed. To see who stores 
 const adviceOn: Partial<Record<Code, string>> = {
   disk_full:
     "On its machine, df -h shows which disk is full. Instances that are listed are not affected. New ones can register again as soon as there is more free disk space than --disk-soft-bytes.",
+  member_cut_off:
+    "Check the network, the firewall and DNS between it and the leader. Each member must be able to connect to the peer port of every other one.",
+  member_behind: `It catches up by itself, unless its disk, CPU or network is too slow. To watch it: ${rollcall} status -w`,
   memory_full: lessMemory,
   memory_low: lessMemory,
   keys_full: fewerKeys,

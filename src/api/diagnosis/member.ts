@@ -1,7 +1,7 @@
 /**
  * What a member knows to be wrong with itself: the checks of `/readyz`. It is ready when it has a leader, has caught
- * up, can write to its disk, and its vote counts. Other members and services have no part in this, or one fault would
- * make all members unready.
+ * up, can write to its disk, and its vote counts. Faults of other members and of services have no part in this, or one
+ * fault would make all members unready.
  */
 
 import type { ReadinessCheck } from "../types.ts";
@@ -45,6 +45,25 @@ interface DiskFailure {
   readonly message: string;
 }
 
+/** Why a member has been unable to serve clients for some seconds. */
+export interface Trouble {
+  readonly kind: keyof typeof troubles;
+  /** Whether another member is known to be better off. A member that reaches no other one cannot know. */
+  readonly isOtherBetter: boolean;
+}
+
+const troubles = {
+  removed: { code: "member_not_ready", words: "was removed from the cluster" },
+  cutOff: { code: "member_cut_off", words: "knows no leader" },
+  behind: { code: "member_behind", words: "is seconds behind the other members" },
+  cannotForward: { code: "member_cut_off", words: "cannot connect to the leader's peer port to forward writes" },
+} as const;
+
+/** Continues "This member". */
+export function troubleInWords({ kind }: Trouble): string {
+  return troubles[kind].words;
+}
+
 export interface MemberFacts {
   readonly status: {
     readonly id: string;
@@ -69,6 +88,7 @@ export interface MemberFacts {
   readonly diskPendingMs: number;
   readonly diskStallMs: number;
   readonly stopping: boolean;
+  readonly trouble: Trouble | null;
 }
 
 export function readinessChecks(facts: MemberFacts): ReadinessCheck[] {
@@ -94,7 +114,15 @@ export function readinessChecks(facts: MemberFacts): ReadinessCheck[] {
           "this disk may have lost acknowledged entries; the member votes again when the others have committed new entries without it",
         )
       : passed("vote"),
+    ...servingChecks(facts),
   ];
+}
+
+/** When no member is better off, a load balancer must keep this one. */
+function servingChecks({ trouble }: MemberFacts): readonly ReadinessCheck[] {
+  if (trouble?.isOtherBetter !== true) return [];
+  const { code, words } = troubles[trouble.kind];
+  return [failed("serving", code, `this member ${words}, and sends its clients away`)];
 }
 
 function passed(name: string): ReadinessCheck {

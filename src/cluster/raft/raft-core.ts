@@ -344,6 +344,10 @@ export class RaftCore implements Transitions {
     return this.#node.staleness.at(nowMs);
   }
 
+  get isRemoved(): boolean {
+    return this.#node.isRemoved;
+  }
+
   /** Cluster time: on the leader the stamp that an entry would get now, elsewhere the newest stamp known. */
   clusterTime(nowMs: number): number {
     return this.#role.role === "leader" ? this.#role.clusterTime(nowMs) : this.#node.log.lastClusterTime;

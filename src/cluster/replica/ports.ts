@@ -126,7 +126,11 @@ export interface MemberReport {
   readonly memory?: MemoryReport | undefined;
   readonly serving?: ServingReport | undefined;
   readonly peerTls?: PeerTlsReport | undefined;
+  readonly standing?: Standing | undefined;
 }
+
+/** Whether a member can serve clients. `unsure`: it cannot at the moment, which may pass, as in an election. */
+export type Standing = "well" | "unsure" | "troubled";
 
 /** How a member talks to the others. */
 export interface PeerTlsReport {

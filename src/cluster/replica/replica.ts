@@ -8,7 +8,7 @@
  */
 
 import type { ReadinessCheck } from "../../api/types.ts";
-import { readinessChecks } from "../../api/diagnosis/member.ts";
+import { readinessChecks, type Trouble } from "../../api/diagnosis/member.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Effect, MembershipChange, RaftEvent, RaftStatus } from "../raft/io.ts";
 import type { Message } from "../raft/messages.ts";
@@ -332,6 +332,10 @@ export class Replica implements RegistryMember, PeerHandler {
     return this.#driver.staleMs;
   }
 
+  trouble(): Trouble | null {
+    return this.#health.trouble;
+  }
+
   /** The leader's own clock; elsewhere the last stamp in the log plus the time since, within limits. */
   clusterNow(): number {
     const { ports, settings } = this.#options;
@@ -367,6 +371,7 @@ export class Replica implements RegistryMember, PeerHandler {
       diskPendingMs: ports.log.oldestPendingMs(ports.clock.monotonicMs()),
       diskStallMs: settings.diskStallMs,
       stopping: this.#isStopping,
+      trouble: this.trouble(),
     });
     return [...checks, ...this.capacity.checks(), ...this.#stateHashes.checks()];
   }

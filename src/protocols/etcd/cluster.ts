@@ -17,6 +17,7 @@ import {
   type StatusResponse,
 } from "./messages.ts";
 import type { Sendable } from "../../serving/listeners/grpc/protobuf.ts";
+import { isServing } from "../../serving/sending-away.ts";
 
 /** The version of etcd whose API this is. Clients look at it before they use newer calls. */
 export const apiVersion = "3.6.0";
@@ -83,5 +84,5 @@ export function authStatus({ caller }: GrpcCall): Sendable<AuthStatusResponse> {
 
 export function health({ caller }: GrpcCall): Sendable<HealthCheckResponse> {
   const { serving, notServing } = servingStatuses;
-  return { status: caller.member.leader() === null ? notServing : serving };
+  return { status: isServing(caller.member) ? serving : notServing };
 }

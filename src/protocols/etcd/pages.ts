@@ -5,10 +5,15 @@ import { route, type Route } from "../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { apiVersion } from "./cluster.ts";
+import { isOtherBetter } from "../../serving/sending-away.ts";
 
 const health = route("GET", "/health", policies.probe, async ({ caller, query }) => {
+  // Liveness probes ask with `serializable`.
+  const isLocal = query.get("serializable") === "true";
+  if (!isLocal && isOtherBetter(caller.member))
+    return json(503, { health: "false", reason: "This member cannot serve. /readyz says why." });
   try {
-    await caller.read({ consistency: query.get("serializable") === "true" ? "local" : "linearizable" });
+    await caller.read({ consistency: isLocal ? "local" : "linearizable" });
     return json(200, { health: "true", reason: "" });
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error;

@@ -9,6 +9,7 @@ import type { MachineView } from "../../state/machine/view.ts";
 import type { MemberFacts } from "../../serving/member.ts";
 import { membersWithHealth } from "../../serving/member-health.ts";
 import { descendantCount, ephemeralsOf, sessionLimits } from "./tree.ts";
+import { isServing } from "../../serving/sending-away.ts";
 
 /** The release of ZooKeeper whose protocol this is. Clients look at it before they use newer requests. */
 const version = "3.9.4-rollcall";
@@ -44,12 +45,11 @@ export interface ServerFacts {
 
 export async function runCommand(command: string, facts: ServerFacts): Promise<string> {
   const { member, clientPort } = facts;
-  const isServing = member.leader() !== null;
   switch (command) {
     case "ruok":
       return "imok";
     case "isro":
-      return isServing ? "rw" : "null";
+      return isServing(member) ? "rw" : "null";
     case "envi":
       return `Environment:\n${lines("=", { "zookeeper.version": version, "host.name": hostname() })}`;
     case "conf": {
@@ -57,12 +57,12 @@ export async function runCommand(command: string, facts: ServerFacts): Promise<s
       return lines("=", { clientPort, minSessionTimeout, maxSessionTimeout, serverId: member.id });
     }
     case "srvr":
-      return isServing ? lines(": ", await stateOf(facts)) : notServing;
+      return isServing(member) ? lines(": ", await stateOf(facts)) : notServing;
     case "stat":
       // Monitors look for the empty line after the list of clients, which is left out.
-      return isServing ? (await runCommand("srvr", facts)).replace("\n", "\nClients:\n\n") : notServing;
+      return isServing(member) ? (await runCommand("srvr", facts)).replace("\n", "\nClients:\n\n") : notServing;
     case "mntr":
-      return isServing ? lines("\t", await measurementsOf(facts)) : notServing;
+      return isServing(member) ? lines("\t", await measurementsOf(facts)) : notServing;
     default:
       return `${command} is not executed because it is not in the whitelist.\n`;
   }

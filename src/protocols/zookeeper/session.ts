@@ -17,6 +17,7 @@ import { continueSession } from "./continued-sessions.ts";
 import { ZooKeeperError } from "./errors.ts";
 import { resumedName } from "../../state/keyspace/node-names.ts";
 import { sessionLimits, sessionName } from "./tree.ts";
+import { isServing } from "../../serving/sending-away.ts";
 
 /** A third of the timeout may have passed since the last ping, and Java's client pauses up to 2 s before it connects. */
 const movableFromMs = 10_000;
@@ -67,7 +68,7 @@ export class Session {
   ): Promise<Session | null> {
     const { own } = core;
     // Like ZooKeeper, so that the client tries another member at once.
-    if (own.member.leader() === null) throw new RollcallError("no_leader", "This member knows no leader.");
+    if (!isServing(own.member)) throw new RollcallError("no_leader", "This member is out of touch with the leader.");
     const timeoutMs = Math.min(Math.max(wishedMs, sessionLimits.timeoutMsMin), sessionLimits.timeoutMsMax);
     // Afterwards this member has everything that the client can have seen. So a higher zxid is from another cluster,
     // and waiting for it would never end. A slow member must leave the client time to find another one.

@@ -126,6 +126,8 @@ export const ruleVersions = {
 
   /** As `barrier`, for release 1.0.0. */
   thirdBarrier: 9,
+  /** Members report to each other whether they can serve clients. */
+  standingReports: 9,
   /** A sequential node gets a number above those of the nodes that were copied beside it. */
   sequencesSkip: 9,
   /** An instance stays while any of the keys that announce it is left. */

@@ -1,9 +1,10 @@
 /**
  * Members report their health to each other once a second. From these reports a leader decides whether another member
- * should lead (`fitness.ts`), every member whether the registry may grow (`disk-space.ts`, `capacity.ts`), and
- * whether its state is right (`state-hashes.ts`).
+ * should lead (`fitness.ts`), every member whether the registry may grow (`disk-space.ts`, `capacity.ts`),
+ * whether its state is right (`state-hashes.ts`), and whether its clients should leave (`trouble.ts`).
  */
 
+import type { Trouble } from "../../../api/diagnosis/member.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import { isInForce } from "../../../state/common/versions.ts";
@@ -16,6 +17,7 @@ import { betterLeader, timesBetter, type LeaderCandidate } from "./fitness.ts";
 import type { Measurements } from "./measurements.ts";
 import type { StateHashes } from "./state-hashes.ts";
 import { TransferAttempts } from "./transfer-attempts.ts";
+import { TroubleJudge } from "./trouble.ts";
 
 /** How long a report is valid, in intervals of reports. */
 const validIntervals = 5;
@@ -32,6 +34,7 @@ export class Health {
   readonly #capacity: Capacity;
   readonly #stateHashes: StateHashes;
   readonly #attempts: TransferAttempts;
+  readonly #judge: TroubleJudge;
   readonly #reports = new Map<NodeId, { readonly report: MemberReport; readonly atMs: number }>();
   readonly #asked = new Set<NodeId>();
   #lastReportsMs = -Infinity;
@@ -56,6 +59,11 @@ export class Health {
     this.#stateHashes = stateHashes;
     const { electionTicks, tickMs } = options.settings.raft;
     this.#attempts = new TransferAttempts(electionTicks * tickMs);
+    this.#judge = new TroubleJudge(options, driver);
+  }
+
+  get trouble(): Trouble | null {
+    return this.#judge.trouble;
   }
 
   /** The member whose lack of disk space keeps the registry from growing; null when it may grow. */
@@ -71,6 +79,7 @@ export class Health {
   /** Once a turn. */
   tick(nowMs: number): void {
     this.#measurements.turn(nowMs);
+    this.#judge.tick(nowMs);
     const isDue = nowMs - this.#lastReportsMs >= this.#options.settings.reportIntervalMs;
     if (isDue) {
       this.#lastReportsMs = nowMs;
@@ -131,6 +140,7 @@ export class Health {
       memory: this.#capacity.report,
       serving: hasConnections ? this.localServing?.() : undefined,
       peerTls: hasConnections ? this.#options.ports.peers.tlsReport?.() : undefined,
+      standing: isInForce("standingReports", this.#applier.registry) ? this.#judge.standing : undefined,
     };
   }
 
@@ -147,18 +157,24 @@ export class Health {
       this.#asked.delete(id);
       if (outcome.kind === "response" && outcome.response.kind === "report")
         this.#received(id, outcome.response.report);
+      else this.#judge.asked(id, null);
     });
   }
 
   #received(from: NodeId, report: MemberReport): void {
     this.#reports.set(from, { report, atMs: this.#options.ports.clock.monotonicMs() });
+    this.#judge.asked(from, report);
     if (report.memory !== undefined) this.#capacity.received(from, report.memory);
     this.#stateHashes.compare(new Map([...this.#reports].map(([id, each]) => [id, each.report.checkpoints])));
   }
 
   #forgetOldReports(nowMs: number): void {
     const validMs = validIntervals * this.#options.settings.reportIntervalMs;
-    for (const [id, { atMs }] of this.#reports) if (nowMs - atMs > validMs) this.#reports.delete(id);
+    for (const [id, { atMs }] of this.#reports) {
+if (nowMs - atMs <= validMs) continue;
+this.#reports.delete(id);
+this.#judge.asked(id, null);
+}
   }
 
   /** Transfers leadership if another member should lead. */

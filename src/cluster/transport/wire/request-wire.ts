@@ -266,12 +266,14 @@ function reportFields({
   memory,
   serving,
   peerTls,
+  standing,
 }: MemberReport): readonly unknown[] {
   const fields = [writeMs, isSpaceShort, lagMs, checkpoints.map(({ index, hash }) => [index, hash])];
   const optional = [
     memory === undefined ? null : [memory.kind, memory.usedBytes, memory.limitBytes, memory.stateBytes],
     serving === undefined ? null : [serving.isReady, serving.uptimeMs, serving.subscriptions],
     peerTls === undefined ? null : [peerTls.mode, peerTls.reached],
+    standing === undefined ? null : [standing],
   ];
   // Older members refuse a field that they do not know, even a null.
   return [...fields, ...optional.slice(0, optional.findLastIndex((part) => part !== null) + 1)];
@@ -302,5 +304,6 @@ function readReport(fields: FieldReader): MemberReport {
       mode: tls.oneOf(["plain", "both", "tls"]),
       reached: tls.list("members", (item) => item.text()),
     })),
+    standing: optional("standing", (standing) => standing.oneOf(["well", "unsure", "troubled"])),
   };
 }

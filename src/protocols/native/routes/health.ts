@@ -41,7 +41,7 @@ export const ready: Endpoint = server({
   id: "ready",
   path: "/readyz",
   summary:
-    "Whether this member should get requests: it has a leader, has caught up and can write. One line for each check. With the header `Rollcall-Ready-For: reads`, a member that has caught up once stays ready without a leader.",
+    "Whether this member should get requests: it has a leader, has caught up and can write. One line for each check. With the header `Rollcall-Ready-For: reads`, a member that has caught up once stays ready without a leader, unless it knows that another member is better off.",
 });
 
 export const readyAtRoot: Endpoint = server({

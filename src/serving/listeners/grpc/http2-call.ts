@@ -18,6 +18,7 @@ import { isEncoded, MessageReader, onlyMessage, prefixBytes, Responder } from ".
 import { LongResponse, type Method, type Stream } from "./method.ts";
 import type { Message } from "./protobuf.ts";
 import type { GrpcProtocol } from "./protocol.ts";
+import { endsConnection } from "../../sending-away.ts";
 
 /** The largest message. etcd's own limit is 1.5 MiB for a request, and gRPC adds to it. */
 const messageBytesMax = 2 * 1024 * 1024;
@@ -105,6 +106,7 @@ export class Http2Call implements IncomingCall, ServedRequest {
     const isCancelled = this.output.destroyed && !(thrown instanceof RollcallError);
     const error = isCancelled ? null : errorOf(protocol, thrown, this.headers);
     if (error?.isBug === true) shared.core.reportBug(`a call of ${this.route} failed`, thrown);
+    if (error !== null && endsConnection(shared.core.member, error.httpStatus)) this.closeConnection();
     this.end(error);
   }
 

@@ -12,6 +12,7 @@ import { releaseEndedCalls, ignore } from "./ended-calls.ts";
 import { Http2Call, type Http2Connection } from "./http2-call.ts";
 import { jsonRoute } from "./json.ts";
 import type { GrpcProtocol } from "./protocol.ts";
+import { OpenConnections } from "../../sending-away.ts";
 
 const options = {
   /** The limit for one connection. Clients with this many open calls wait. */
@@ -67,6 +68,10 @@ export function grpcServer(shared: SharedServer, protocol: GrpcProtocol): Protoc
       call.serve();
     });
   };
+
+  shared.core.shared(OpenConnections).closers.push(() => {
+    for (const { close } of connections.values()) close();
+  });
 
   const routes = Object.entries(jsonPaths).map(([path, name]) =>
     jsonRoute(protocol, path, methods.get(name)!),

@@ -23,6 +23,7 @@ import type { Route } from "./endpoint.ts";
 import { Backpressure, defaultBackpressureLimits, type BackpressureLimits } from "./backpressure.ts";
 import { routing } from "./routing.ts";
 import type { ServerState } from "./server-state.ts";
+import { OpenConnections } from "../../sending-away.ts";
 
 export interface HttpTimeouts {
   /** For the headers of a request to arrive. */
@@ -233,6 +234,7 @@ function http1Server(port: Port, timeouts: HttpTimeouts): ProtocolServer {
   );
   // The acceptor listens for it. Node tracks connections and their timeouts only after this event.
   server.emit("listening");
+  port.server.core.shared(OpenConnections).closers.push(() => server.closeIdleConnections());
   return {
     tlsNames: ["http/1.1"],
     serve: (socket) => void server.emit("connection", socket),

@@ -5,6 +5,7 @@ import { unknownStaleMs } from "../../member.ts";
 import type { Exchange } from "./exchange.ts";
 import { describeProblem, type ReportedError } from "./problem.ts";
 import type { ServerState } from "./server-state.ts";
+import { endsConnection } from "../../sending-away.ts";
 
 export type ResponseHeaders = Readonly<Record<string, string>>;
 
@@ -71,6 +72,7 @@ export function respond(server: ServerState, exchange: Exchange, result: HttpRes
     return respondWhole(server, exchange, result.status, result.headers, result.content);
   const { request, response } = exchange;
   if (response.destroyed) return;
+  if (endsConnection(server.core.member, 200)) response.shouldKeepAlive = false;
   response.writeHead(200, {
     ...commonHeaders(server, exchange.requestId),
     ...result.headers,
@@ -98,6 +100,7 @@ function respondWhole(
 ): void {
   if (response.destroyed) return;
   const length = content === null ? 0 : lengthOf(content.body);
+  if (endsConnection(server.core.member, status)) response.shouldKeepAlive = false;
   response.writeHead(status, {
     ...commonHeaders(server, requestId),
     ...headers,

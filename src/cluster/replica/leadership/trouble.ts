@@ -1,0 +1,95 @@
+/**
+ * Judges whether this member can serve clients, and whether another one is better off. Readiness, `doctor`, the health
+ * reports and every port go by this. A lack of disk space or memory is no trouble here, because renewals still work.
+ */
+
+import type { Trouble } from "../../../api/diagnosis/member.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { RaftDriver } from "../driver/raft-driver.ts";
+import type { MemberReport, Standing } from "../ports.ts";
+import type { ReplicaOptions } from "../settings.ts";
+import { timesBetter } from "./fitness.ts";
+
+/** A symptom is trouble once it has lasted this long. An election or a new connection takes less. */
+export const troubleAfterMs = 3_000;
+
+/** Data that is older than this, beyond the heartbeats that confirm it, is a symptom. */
+const behindMs = 2_000;
+
+/** Another member is judged by this many reports, because a slow disk looks fast at the start of each write. */
+const reportsJudged = 3;
+
+/** A cause comes before its consequences. */
+const kinds = ["removed", "cutOff", "behind", "cannotForward"] as const;
+
+export class TroubleJudge {
+  readonly #options: ReplicaOptions;
+  readonly #driver: RaftDriver;
+  /** The present symptoms, and when each was first seen. */
+  readonly #sinceMs = new Map<Trouble["kind"], number>();
+  /** The latest reports of the members that respond. */
+  readonly #others = new Map<NodeId, readonly MemberReport[]>();
+  #trouble: Trouble | null = null;
+
+  constructor(options: ReplicaOptions, driver: RaftDriver) {
+    this.#options = options;
+    this.#driver = driver;
+  }
+
+  get trouble(): Trouble | null {
+    return this.#trouble;
+  }
+
+  get standing(): Standing {
+    if (this.#trouble !== null) return "troubled";
+    return this.#sinceMs.size === 0 ? "well" : "unsure";
+  }
+
+  /** `report`: null if the member has not responded. */
+  asked(id: NodeId, report: MemberReport | null): void {
+    if (report === null) this.#others.delete(id);
+    else this.#others.set(id, [...(this.#others.get(id) ?? []), report].slice(-reportsJudged));
+  }
+
+  /** Once a turn. */
+  tick(nowMs: number): void {
+    for (const kind of kinds) {
+      if (!this.#hasSymptom(kind)) this.#sinceMs.delete(kind);
+      else if (!this.#sinceMs.has(kind)) this.#sinceMs.set(kind, nowMs);
+    }
+    const kind = kinds.find((one) => nowMs - (this.#sinceMs.get(one) ?? nowMs) >= troubleAfterMs);
+    this.#trouble = kind === undefined ? null : { kind, isOtherBetter: this.#isOtherBetter(kind) };
+  }
+
+  #hasSymptom(kind: Trouble["kind"]): boolean {
+    const { core, isLeader, nowMs } = this.#driver;
+    const { ports, settings } = this.#options;
+    switch (kind) {
+      case "removed":
+        return core.isRemoved;
+      case "cutOff":
+        return core.leader === null;
+      case "behind":
+        return core.staleness(nowMs) > behindMs + 2 * settings.raft.heartbeatTicks * settings.raft.tickMs;
+      // Raft's messages need only one side to dial. Forwarded writes need the follower to dial.
+      case "cannotForward":
+        return core.leader !== null && !isLeader && !ports.peers.connection(core.leader).connected;
+    }
+  }
+
+  #isOtherBetter(kind: Trouble["kind"]): boolean {
+    if (kind === "removed") return true;
+    // The leader cannot be asked, but its heartbeats show that it has a quorum.
+    if (kind === "cannotForward") return !this.#sinceMs.has("behind");
+    // When all members are slow, they take turns at being behind, and a client gains nothing by moving.
+    const slowMs = this.#driver.staleMs / timesBetter;
+    const isBetter = (report: MemberReport): boolean =>
+      isWell(report) && Math.max(report.writeMs ?? 0, report.lagMs ?? 0) <= slowMs;
+    return this.#others.values().some((all) => all.length === reportsJudged && all.every(isBetter));
+  }
+}
+
+/** During an upgrade, members report only their readiness. */
+function isWell({ standing, serving }: MemberReport): boolean {
+  return standing === undefined ? serving?.isReady === true : standing === "well";
+}
