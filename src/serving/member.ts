@@ -27,7 +27,16 @@ export function renewalError({ code, detail, outcome, retryAfterMs }: FailedRene
 /** What every caller may know about the member and its cluster. */
 export type MemberFacts = Pick<
   RegistryMember,
-  "id" | "clusterId" | "version" | "clientUrl" | "leader" | "term" | "staleMs" | "trouble" | "clusterNow" | "cluster"
+  | "id"
+  | "clusterId"
+  | "version"
+  | "clientUrl"
+  | "leader"
+  | "term"
+  | "staleMs"
+  | "trouble"
+  | "clusterNow"
+  | "cluster"
 >;
 
 /** What concerns all members. The first four need the right to operate the cluster. */

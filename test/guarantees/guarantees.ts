@@ -264,13 +264,17 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
       commit(leader.member, 1);
       follower.member.givenTrouble = { kind: "behind", isOtherBetter: false };
       expect(await driver.list(follower.at(protocol), "web")).toEqual([1]);
-      const subscriber = can(driver, "subscribe") ? await driver.subscribe(follower.at(protocol), "web") : null;
+      const subscriber = can(driver, "subscribe")
+        ? await driver.subscribe(follower.at(protocol), "web")
+        : null;
       follower.member.givenTrouble = { kind: "behind", isOtherBetter: true };
       const statesAge = protocol === "native" || protocol === "consul";
       if (subscriber?.ended !== undefined && protocol !== "consul")
         await expect.poll(() => hasEnded(subscriber)).toBe(true);
       else
-        expect(await outcomeOf(driver, driver.list(follower.at(protocol), "web"))).toBe(statesAge ? "accepted" : "unavailable");
+        expect(await outcomeOf(driver, driver.list(follower.at(protocol), "web"))).toBe(
+          statesAge ? "accepted" : "unavailable",
+        );
     },
   },
 

@@ -1,6 +1,6 @@
 /** Limited tokens at etcd's port. test/guarantees has what holds for every protocol. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { aToken, aWorld } from "../guarantees/world.ts";
 import { EtcdClient } from "../support/etcd-client.ts";
 
@@ -155,4 +155,14 @@ test("a repeated read shows each change, and never the response to another token
   expect([await read(a), await read(b), await read(a)]).toEqual([["a-1"], ["b-1"], ["a-1"]]);
   await a.ask("put", { key: bytes("a-2") });
   expect([await read(a), await read(a, 1)]).toEqual([["a-1", "a-2"], ["a-1"]]);
+});
+
+test("a keep-alive may take as long as the TTL of its lease before its stream ends", async () => {
+  const { a, member } = await twoTeams();
+  const { id } = await a.ask("leaseGrant", { ttl: 20 });
+  const renewLease = vi.spyOn(member, "renewLease");
+  const renewals = a.keepAlive();
+  renewals.send({ id });
+  await renewals.next();
+  expect(renewLease).toHaveBeenCalledWith(expect.anything(), 20_000);
 });

@@ -46,7 +46,9 @@ test("a follower that hears the leader, but cannot dial it, is not ready", () =>
   cluster.canDial = (to) => to !== leader;
   cluster.time.runFor(3_500);
   expect(member.trouble()).toEqual({ kind: "cannotForward", isOtherBetter: true });
-  expect(member.readiness().filter(({ ok }) => !ok)).toMatchObject([{ name: "serving", code: "member_cut_off" }]);
+  expect(member.readiness().filter(({ ok }) => !ok)).toMatchObject([
+    { name: "serving", code: "member_cut_off" },
+  ]);
   expect(cluster.replica(leader).trouble()).toBe(null);
 });
 

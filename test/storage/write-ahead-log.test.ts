@@ -125,6 +125,33 @@ test("the watermark follows the log after one second, or after a number of entri
   expect(watermarkWrites()).toBe(2);
 });
 
+test("entries do not wait for the sync of the watermark, but a vote does", () => {
+  const machine = new Machine();
+  const environment = machine.environment({ ...smallLimits, segmentBytesMax: 1_000_000 });
+  const held: (() => void)[] = [];
+  let isHolding = false;
+  const disk = withFiles(environment.disk, (file, path) => ({
+    sync: (done) =>
+      isHolding && path === "watermark" ? void held.push(() => file.sync(done)) : file.sync(done),
+  }));
+  const storage = machine.run(openStorage({ ...environment, disk }));
+  machine.run(storage.join("c1", membership));
+  isHolding = true;
+  for (const index of [2, 12])
+    expect(persist(machine, storage, { entries: entriesFrom(index, 10, 1) })).toBe(null);
+  const ends: unknown[] = [];
+  storesOf(storage).log.persist(write({ hardState: { term: 7, vote: "n3" } }), (failure) =>
+    ends.push(failure),
+  );
+  for (let watermarks = 0; watermarks < 2; watermarks += 1) {
+    machine.settle();
+    expect([held.length, ends]).toEqual([1, []]);
+    held.pop()!();
+  }
+  machine.settle();
+  expect(ends).toEqual([null]);
+});
+
 test("full segments are followed by new ones, and removed when the log begins after them", () => {
   const { machine, storage } = Machine.withMember();
   const { log, state } = storesOf(storage);

@@ -288,7 +288,8 @@ export class VirtualCluster {
     this.time.after(this.#latencyMs, () => {
       const handler = this.isCut(self, to) ? null : this.#running.get(to)?.replica;
       if (handler === null) return;
-      if (handler === undefined || !this.canDial(to)) return end({ kind: "notSent", reason: "connection refused" });
+      if (handler === undefined || !this.canDial(to))
+        return end({ kind: "notSent", reason: "connection refused" });
       handler.handleRequest(self, request, (reply) => {
         if (this.isCut(self, to) || this.replyFilter(to, request) === "lost") return;
         this.time.after(this.#latencyMs, () => end({ kind: "response", response: reply }));

@@ -42,7 +42,10 @@ const requests: readonly PeerRequest[] = [
   { kind: "clients", query: null },
   { kind: "clients", query: { namespace: "default", service: "web" } },
   { kind: "report", report: { writeMs: 0.25, isSpaceShort: true, lagMs: 12.5, checkpoints: [] } },
-  { kind: "report", report: { writeMs: 1, isSpaceShort: false, lagMs: 0, checkpoints: [], standing: "troubled" } },
+  {
+    kind: "report",
+    report: { writeMs: 1, isSpaceShort: false, lagMs: 0, checkpoints: [], standing: "troubled" },
+  },
 ];
 
 const seenClient = {

@@ -56,7 +56,10 @@ const troubles = {
   removed: { code: "member_not_ready", words: "was removed from the cluster" },
   cutOff: { code: "member_cut_off", words: "knows no leader" },
   behind: { code: "member_behind", words: "is seconds behind the other members" },
-  cannotForward: { code: "member_cut_off", words: "cannot connect to the leader's peer port to forward writes" },
+  cannotForward: {
+    code: "member_cut_off",
+    words: "cannot connect to the leader's peer port to forward writes",
+  },
 } as const;
 
 /** Continues "This member". */

@@ -17,7 +17,7 @@ export interface RaftConfig {
   readonly tickMs: number;
   /** The most entry bytes in one Append. At least one entry is always sent. Default 1 MiB. */
   readonly appendBytesMax: number;
-  /** The most Appends in flight to one follower before it acknowledges. Default 16. */
+  /** With this many unacknowledged Appends, a follower gets entries only once for each heartbeat. Default 16. */
   readonly inflightMessagesMax: number;
   /** The most entry bytes in flight to one follower. Default 4 MiB. */
   readonly inflightBytesMax: number;

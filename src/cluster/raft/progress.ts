@@ -40,9 +40,11 @@ export class Inflight {
   }
 
   get isFull(): boolean {
-    return (
-      this.#sent.length >= this.#limits.inflightMessagesMax || this.#bytes >= this.#limits.inflightBytesMax
-    );
+    return this.#sent.length >= this.#limits.inflightMessagesMax || this.isFullOfBytes;
+  }
+
+  get isFullOfBytes(): boolean {
+    return this.#bytes >= this.#limits.inflightBytesMax;
   }
 
   add(lastIndex: Index, bytes: number): void {

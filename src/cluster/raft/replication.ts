@@ -91,12 +91,12 @@ export class Replication {
    * One Append from nextIndex on. Empty when the window is full: if earlier Appends were lost, the follower
    * refuses it and we learn of that.
    */
-  #sendAppend(peer: Progress): void {
+  #sendAppend(peer: Progress, isFull = peer.inflight.isFull): void {
     const { log, config } = this.#node;
     const index = peer.nextIndex - 1;
     const term = log.termAt(index);
     if (term === null) return this.#sendSnapshot(peer);
-    const entries = peer.inflight.isFull ? [] : log.slice(peer.nextIndex, config.appendBytesMax);
+    const entries = isFull ? [] : log.slice(peer.nextIndex, config.appendBytesMax);
     const message: Append = {
       ...this.#node.to(peer.id),
       type: "append",
@@ -189,7 +189,9 @@ export class Replication {
     peer.isRetryDue = false;
     peer.resume();
     const mayLack = peer.matchIndex < lastIndex || peer.isRecovering || makesNoProgress;
-    if (peer.state === "replicate" && mayLack) this.#sendAppend(peer);
+    // This Append goes anyway, so it takes the waiting entries along. If they waited for an acknowledgement, they would
+    // just miss the next sync of a slow disk.
+    if (peer.state === "replicate" && mayLack) this.#sendAppend(peer, peer.inflight.isFullOfBytes);
   }
 
   /** Messages to the follower may be lost: find out where it is before sending ahead again. */

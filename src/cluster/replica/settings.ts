@@ -70,7 +70,7 @@ export interface ReplicaSettings {
    * Raise it for larger batches, which cost less. Lower it for faster renewals under overload.
    */
   readonly ordinaryInFlightMax: number;
-  /** Batches that may be on their way to the leader at once. */
+  /** With this many batches on their way to the leader, only a few more follow each second. */
   readonly forwardsInflightMax: number;
   /** How long a refused write or read waits before it is tried again. */
   readonly retryDelayMs: number;

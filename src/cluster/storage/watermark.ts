@@ -2,7 +2,7 @@
  * The file `watermark`: how far the log was durable, and how this member voted. It is kept apart from the log
  * so that it survives the loss of the log's end, which would otherwise look like a shorter log.
  *
- * It is written after the log: with every vote and term before another member learns of them, and otherwise at most
+ * It is written after the log: with every vote and term before another member learns of them, and otherwise about
  * a second later. Two slots are written in turn, so that a crash during one write leaves the other.
  */
 

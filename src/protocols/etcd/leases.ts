@@ -6,6 +6,7 @@ import { keyRoots } from "../../state/keyspace/model.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { allKeysResource } from "../../serving/key-resources.ts";
 import { mayUseLease } from "../../serving/lease-owners.ts";
+import { timeouts } from "../../serving/limits.ts";
 import { renewalError } from "../../serving/member.ts";
 import { drained, isBlocked } from "../../base/net/slow-reader.ts";
 import { LongResponse, type GrpcCall, type Stream } from "../../serving/listeners/grpc/method.ts";
@@ -121,7 +122,10 @@ async function renew({ caller }: GrpcCall, id: bigint): Promise<Sendable<LeaseKe
   // A client may conclude that the lease was there at this revision, so it must not be a later one.
   const header = headerOf(caller);
   if (id === 0n) return { header, id, ttl: 0 };
-  const renewed = await caller.renewLease(nameOf(id));
+  // A timeout ends the stream, with the keep-alives of all its leases. A late response helps for as long as the TTL.
+  const ttlMs = caller.core.own.view.lease(nameOf(id))?.ttlMs ?? 0;
+  const timeoutMs = Math.min(Math.max(ttlMs, timeouts.writeMsDefault), timeouts.writeMsMax);
+  const renewed = await caller.renewLease(nameOf(id), timeoutMs);
   if (!renewed.ok && renewed.code !== "not_found") throw renewalError(renewed);
   // A TTL of 0 means that the lease has ended.
   const ttl = renewed.ok ? Math.ceil(renewed.ttlMs / 1_000) : 0;

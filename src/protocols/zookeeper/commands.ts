@@ -60,7 +60,9 @@ export async function runCommand(command: string, facts: ServerFacts): Promise<s
       return isServing(member) ? lines(": ", await stateOf(facts)) : notServing;
     case "stat":
       // Monitors look for the empty line after the list of clients, which is left out.
-      return isServing(member) ? (await runCommand("srvr", facts)).replace("\n", "\nClients:\n\n") : notServing;
+      return isServing(member)
+        ? (await runCommand("srvr", facts)).replace("\n", "\nClients:\n\n")
+        : notServing;
     case "mntr":
       return isServing(member) ? lines("\t", await measurementsOf(facts)) : notServing;
     default:

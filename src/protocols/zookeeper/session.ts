@@ -68,7 +68,8 @@ export class Session {
   ): Promise<Session | null> {
     const { own } = core;
     // Like ZooKeeper, so that the client tries another member at once.
-    if (!isServing(own.member)) throw new RollcallError("no_leader", "This member is out of touch with the leader.");
+    if (!isServing(own.member))
+      throw new RollcallError("no_leader", "This member is out of touch with the leader.");
     const timeoutMs = Math.min(Math.max(wishedMs, sessionLimits.timeoutMsMin), sessionLimits.timeoutMsMax);
     // Afterwards this member has everything that the client can have seen. So a higher zxid is from another cluster,
     // and waiting for it would never end. A slow member must leave the client time to find another one.

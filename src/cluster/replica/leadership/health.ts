@@ -171,10 +171,10 @@ export class Health {
   #forgetOldReports(nowMs: number): void {
     const validMs = validIntervals * this.#options.settings.reportIntervalMs;
     for (const [id, { atMs }] of this.#reports) {
-if (nowMs - atMs <= validMs) continue;
-this.#reports.delete(id);
-this.#judge.asked(id, null);
-}
+      if (nowMs - atMs <= validMs) continue;
+      this.#reports.delete(id);
+      this.#judge.asked(id, null);
+    }
   }
 
   /** Transfers leadership if another member should lead. */

@@ -40,6 +40,12 @@ import { rollcall } from "../../../base/lib/own-command.ts";
  */
 const commandBytesMax = 6 * 1024 * 1024;
 
+/**
+ * Beyond `forwardsInflightMax`, a batch goes this often. Otherwise a renewal on slow disks would wait for an earlier commit
+ * and then for its own. `inflightMax` is below the transport's limit of requests.
+ */
+const lateForwards = { everyMs: 150, inflightMax: 56 };
+
 export interface SubmitOptions extends WriteOptions {
   /** False for the member's own writes, such as a batch of renewals. See PendingWrite. */
   readonly isClientWrite?: boolean;
@@ -57,6 +63,7 @@ export class Writes {
   /** Writes that were proposed or forwarded, and have no response yet. */
   readonly #sent = new Bag<PendingWrite>();
   #forwardsInflight = 0;
+  #forwardedAtMs = 0;
   /** After a refusal nothing is sent until then, so that retries do not flood the leader. */
   #pausedUntilMs = 0;
   /**
@@ -158,7 +165,7 @@ export class Writes {
     this.#endExpiredInQueue(nowMs);
     const isForwarding = leader !== this.#options.self.id;
     for (;;) {
-      if (isForwarding && this.#forwardsInflight >= this.#options.settings.forwardsInflightMax) return;
+      if (isForwarding && !this.#mayForward(nowMs)) return;
       const writes = this.#queue.takeBatch();
       if (writes.length === 0) return;
       for (const batch of this.#isLeaderOverloaded ? apart(writes) : [writes]) {
@@ -167,6 +174,14 @@ export class Writes {
         else this.#propose(batch);
       }
     }
+  }
+
+  #mayForward(nowMs: number): boolean {
+    const isLate = nowMs - this.#forwardedAtMs >= lateForwards.everyMs;
+    return (
+      this.#forwardsInflight <
+      (isLate ? lateForwards.inflightMax : this.#options.settings.forwardsInflightMax)
+    );
   }
 
   #propose(writes: readonly PendingWrite[]): void {
@@ -185,6 +200,7 @@ export class Writes {
     const budgetMs = latestDeadline(writes) - clock.monotonicMs();
     const payload = encodeCommands(this.#batchOf(writes));
     this.#forwardsInflight += 1;
+    this.#forwardedAtMs = clock.monotonicMs();
     peers.request(leader, { kind: "propose", term, budgetMs, payload }, budgetMs, (outcome) => {
       this.#forwardsInflight -= 1;
       this.#forwardEnded(writes, leader, outcome);

@@ -2,7 +2,7 @@
  * Writes the Raft log to disk. Everything that is asked for while one group is being written becomes the next
  * group: one write and one sync for all of it.
  *
- * One thing is done at a time, in the order of the calls, so a later write is never durable before an earlier
+ * One group is written at a time, in the order of the calls, so a later write is never durable before an earlier
  * one. README.md shows the format; `scan.ts` reads it back.
  */
 
@@ -109,6 +109,8 @@ export class WriteAheadLog implements LogStore {
   /** Set for good: nobody knows what the disk holds. The next start reads it again. */
   #failure: DiskError | null = null;
 
+  /** The watermark that is being written beside the groups, and the turn of the log that waits for it. */
+  #trailing: { readonly sinceMs: number; onEnd?: () => void } | null = null;
   #watermarkIsDue = false;
   #entriesAboveWatermark = 0;
   #cancelWatermarkTimer: (() => void) | null = null;
@@ -149,7 +151,8 @@ export class WriteAheadLog implements LogStore {
   }
 
   oldestPendingMs(nowMs: number): number {
-    return this.#busySinceMs === null ? 0 : nowMs - this.#busySinceMs;
+    const sinceMs = Math.min(this.#busySinceMs ?? Infinity, this.#trailing?.sinceMs ?? Infinity);
+    return sinceMs === Infinity ? 0 : nowMs - sinceMs;
   }
 
   /**
@@ -186,7 +189,11 @@ export class WriteAheadLog implements LogStore {
   get #hasWork(): boolean {
     if (this.#queue.length > 0) return true;
     if (this.#failure !== null) return false;
-    return this.#watermarkIsDue || (this.#closing !== null && this.#entriesAboveWatermark > 0);
+    return this.#mayStartWatermark || (this.#closing !== null && this.#entriesAboveWatermark > 0);
+  }
+
+  get #mayStartWatermark(): boolean {
+    return this.#watermarkIsDue && this.#trailing === null && this.#failure === null;
   }
 
   *#work(): DiskSteps {
@@ -238,16 +245,23 @@ export class WriteAheadLog implements LogStore {
       }
       // With the first group of a segment, so that the loss of the whole segment shows.
       const mustWrite = beginsSegment || this.#closing !== null || jobs.some((job) => job.changesWatermark);
-      if (mustWrite || this.#watermarkIsDue || this.#entriesAboveWatermark >= watermarkLagEntries)
-        yield* this.#writeWatermark(jobs, mustWrite);
+      if (this.#trailing === null && this.#entriesAboveWatermark >= watermarkLagEntries)
+        this.#watermarkIsDue = true;
+      if (mustWrite) yield* this.#awaitTrailingWatermark();
+      if (this.#failure !== null) return this.#failure;
+      if (mustWrite) yield* this.#writeWatermark(jobs, true);
+      else if (this.#mayStartWatermark) this.#startTrailingWatermark();
       if (jobs.some((job) => job.dropsSegments)) yield* this.#dropSegments();
       return null;
     } catch (error) {
-      if (!(error instanceof DiskError)) throw error;
-      this.#stopWatermarkTimer();
-      this.#failure = new DiskError("failed", `writing the log failed: ${error.message}`, error);
-      return this.#failure;
+      return this.#fail(error);
     }
+  }
+
+  #fail(error: unknown): DiskError {
+    if (!(error instanceof DiskError)) throw error;
+    this.#stopWatermarkTimer();
+    return (this.#failure ??= new DiskError("failed", `writing the log failed: ${error.message}`, error));
   }
 
   /** Returns the error when the system lacked something, and nothing was written. */
@@ -322,20 +336,38 @@ export class WriteAheadLog implements LogStore {
     });
   }
 
+  /** No group waits for it. On a slow disk it is due after every group, and would double the time of a write. */
+  #startTrailingWatermark(): void {
+    this.#trailing = { sinceMs: this.#start.clock.monotonicMs() };
+    run(this.#writeWatermark([], false), (error) => {
+      if (error !== null) this.#fail(error);
+      const onEnd = this.#trailing?.onEnd;
+      this.#trailing = null;
+      onEnd?.();
+      this.#wake();
+    });
+  }
+
+  *#awaitTrailingWatermark(): DiskSteps {
+    const trailing = this.#trailing;
+    if (trailing !== null) yield* wait((done) => (trailing.onEnd = () => done(null)));
+  }
+
   *#writeWatermark(jobs: readonly Job[], mustSucceed: boolean): DiskSteps {
     const { owner, watermark } = this.#start;
     const damage = jobs.some((job) => job.endsRecovery) ? null : this.#damage;
     const { hardState, end } = this.#shape;
+    const covered = this.#entriesAboveWatermark;
+    this.#stopWatermarkTimer();
     try {
       yield* watermark.write({ owner, hardState, group: this.#group, chain: this.#chain, end, damage });
       this.#damage = damage;
-      this.#entriesAboveWatermark = 0;
+      this.#entriesAboveWatermark -= covered;
     } catch (error) {
       // A watermark that may lag, and only met a temporary lack, is written with a later group.
       if (mustSucceed) throw error;
       temporaryLack(error);
     }
-    this.#stopWatermarkTimer();
   }
 
   #stopWatermarkTimer(): void {
@@ -358,6 +390,7 @@ export class WriteAheadLog implements LogStore {
   }
 
   *#closeFiles(): DiskSteps {
+    yield* this.#awaitTrailingWatermark();
     this.#stopWatermarkTimer();
     const file = this.#file;
     if (file !== null) yield* wait((done) => file.close(done));
