@@ -22,3 +22,19 @@ test("among many renewals on slow disks, none waits for an earlier commit", () =
   // On a virtual disk, a write joins the sync that is under way.
   expect(Math.max(...timesMs)).toBeLessThan(syncMs + 400);
 });
+
+test.each([500, 1_000, 2_000])("when all disks begin to take %i ms, the leader stays", (syncMs) => {
+  for (let seed = 0; seed < 10; seed += 1) {
+    const cluster = new VirtualCluster({ members: 3, random: seededRandom(seed) });
+    const leader = cluster.waitForLeader();
+    for (let n = 0; n < 10; n += 1) cluster.mustSubmit(leader, register("a", { ttlMs: 60_000 }));
+    cluster.time.runFor(3_000 + 100 * seed);
+    const before = cluster.events.length;
+    for (const disk of cluster.disks.values()) disk.syncMs = syncMs;
+    cluster.time.runFor(20_000);
+    expect(
+      cluster.events.slice(before).map(({ event }) => event.kind),
+      `seed ${seed}`,
+    ).toEqual([]);
+  }
+});

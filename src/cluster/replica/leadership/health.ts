@@ -25,6 +25,12 @@ const validIntervals = 5;
 /** A member whose every turn is this late loses renewals, because a request takes several turns. */
 const troubleLagMs = 500;
 
+/**
+ * The leader's disk counts as slow after this many checks in a row. By then the reports show whether all disks are, as on
+ * shared storage. An election on slow disks takes longer than many leases.
+ */
+const slowChecks = 3;
+
 export class Health {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
@@ -38,6 +44,7 @@ export class Health {
   readonly #reports = new Map<NodeId, { readonly report: MemberReport; readonly atMs: number }>();
   readonly #asked = new Set<NodeId>();
   #lastReportsMs = -Infinity;
+  #checkedWriteMs: readonly number[] = [0];
   /** Set when the member begins to serve. */
   localServing: (() => ServingReport) | null = null;
 
@@ -84,6 +91,9 @@ export class Health {
     if (isDue) {
       this.#lastReportsMs = nowMs;
       this.#measurements.check(nowMs);
+      this.#checkedWriteMs = [...this.#checkedWriteMs, this.#measurements.provenWriteMs(nowMs)].slice(
+        -slowChecks,
+      );
       this.#diskSpace.check();
       this.#forgetOldReports(nowMs);
     }
@@ -181,7 +191,9 @@ export class Health {
   #judgeLeader(nowMs: number): void {
     const { settings, observer } = this.#options;
     const own = {
-      writeMs: this.#measurements.provenWriteMs(nowMs),
+      writeMs: this.#measurements.isDiskHanging
+        ? this.#measurements.pendingWriteMs
+        : Math.min(...this.#checkedWriteMs),
       lagMs: this.#measurements.lagMs ?? 0,
       spaceShortage: this.#diskSpace.isShort ? 1 : 0,
     };
