@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { versionBefore } from "../../src/state/common/versions.ts";
-import { register } from "../support/commands.ts";
+import { aKey, register } from "../support/commands.ts";
 import { seededRandom } from "../support/random.ts";
 import { VirtualCluster } from "../support/virtual-cluster.ts";
 
@@ -94,4 +94,12 @@ test("beside an older member, reports have no standing, and readiness shows who 
   cluster.disks.get(follower)!.isHanging = true;
   cluster.time.runFor(7_000);
   expect([member.trouble(), reported()]).toEqual([{ kind: "behind", isOtherBetter: true }, undefined]);
+});
+
+test("the leader holds the leases of a member that cannot forward renewals", () => {
+  const { cluster, leader, follower } = aCluster();
+  cluster.mustSubmit(follower, register("b", { ttlMs: 10_000 }));
+  cluster.canDial = (to, from) => to !== leader || from !== follower;
+  cluster.time.runFor(15_000);
+  expect(cluster.replica(leader).registry.instance(aKey("b"))).not.toBe(null);
 });

@@ -54,8 +54,8 @@ export class VirtualCluster {
   readonly #settings: ReplicaSettings;
   /** Called before each message is sent. Returns false if the message is lost. */
   messageFilter: (message: Message) => boolean = () => true;
-  /** False if nobody can connect to this member. Messages still use the connections that it opens. */
-  canDial: (to: NodeId) => boolean = () => true;
+  /** False if `from` cannot connect to `to`. Messages still use the connections that `to` opens. */
+  canDial: (to: NodeId, from: NodeId) => boolean = () => true;
   /** Free disk space of each member, bytes. Null if it is unknown. */
   freeBytes: (id: NodeId) => number | null = () => null;
   /** The memory limit of each member, bytes. A member uses just as much as its state takes. */
@@ -262,7 +262,7 @@ export class VirtualCluster {
       connection: (id) => {
         const peer = handlerOf(id);
         const commandVersion = peer?.commandVersions.known ?? null;
-        return { connected: peer !== null && this.canDial(id), version: "0.0.0", commandVersion };
+        return { connected: peer !== null && this.canDial(id, self), version: "0.0.0", commandVersion };
       },
     };
   }
@@ -288,7 +288,7 @@ export class VirtualCluster {
     this.time.after(this.#latencyMs, () => {
       const handler = this.isCut(self, to) ? null : this.#running.get(to)?.replica;
       if (handler === null) return;
-      if (handler === undefined || !this.canDial(to))
+      if (handler === undefined || !this.canDial(to, self))
         return end({ kind: "notSent", reason: "connection refused" });
       handler.handleRequest(self, request, (reply) => {
         if (this.isCut(self, to) || this.replyFilter(to, request) === "lost") return;

@@ -131,9 +131,10 @@ export class Health {
     const { self, ports, settings } = this.#options;
     const oldestMs = ports.clock.monotonicMs() - 2 * settings.reportIntervalMs;
     const isTroubled = (id: NodeId): boolean => {
-      if (id === self.id) return (this.#measurements.lagMs ?? 0) >= troubleLagMs;
+      if (id === self.id) return this.trouble !== null || (this.#measurements.lagMs ?? 0) >= troubleLagMs;
       const known = this.#reports.get(id);
       if (known === undefined || known.atMs < oldestMs || !ports.peers.connection(id).connected) return true;
+      if (known.report.standing === "troubled") return true;
       return (known.report.lagMs ?? 0) >= troubleLagMs || (known.report.writeMs ?? 0) >= settings.diskStallMs;
     };
     return this.#driver.core.membership.members.map(({ id }) => id).filter(isTroubled);
