@@ -123,7 +123,7 @@ async function renew({ caller }: GrpcCall, id: bigint): Promise<Sendable<LeaseKe
   const header = headerOf(caller);
   if (id === 0n) return { header, id, ttl: 0 };
   // A timeout ends the stream, with the keep-alives of all its leases. A late response helps for as long as the TTL.
-  const ttlMs = caller.core.own.view.lease(nameOf(id))?.ttlMs ?? 0;
+  const ttlMs = caller.view.lease(nameOf(id))?.ttlMs ?? 0;
   const timeoutMs = Math.min(Math.max(ttlMs, timeouts.writeMsDefault), timeouts.writeMsMax);
   const renewed = await caller.renewLease(nameOf(id), timeoutMs);
   if (!renewed.ok && renewed.code !== "not_found") throw renewalError(renewed);
