@@ -7,6 +7,7 @@ import { z } from "zod";
 import { accessRights } from "../base/lib/access-token.ts";
 import { auditActions } from "../base/lib/audit.ts";
 import { errorCodes } from "../base/lib/errors.ts";
+import { holdCauses } from "../base/lib/hold-causes.ts";
 import type { Code } from "./diagnosis/verdict.ts";
 
 const revision = z
@@ -385,6 +386,28 @@ export const serviceSettings = z
     revision,
   })
   .meta({ id: "Settings" });
+
+export const holds = z
+  .strictObject({
+    mode: z
+      .enum(["on", "off", "unavailable"])
+      .describe("`off`: by an operator. `unavailable`: until every member runs a release with holds."),
+    holds: z.array(
+      z.strictObject({
+        cause: z.enum(holdCauses),
+        member: memberId
+          .nullable()
+          .describe("For the cause `member`: the member that could not take renewals."),
+        instances: z
+          .int()
+          .describe("The overdue instances that it keeps. 0 if it keeps only leases of keys."),
+        ageMs: ms.describe("Time since the trouble was first seen."),
+        endsInMs: ms.describe("Time until it keeps none of them, if the trouble is over."),
+        endsInMsMax: ms.describe("Time until it ends, even if the trouble lasts."),
+      }),
+    ),
+  })
+  .meta({ id: "Holds" });
 
 export const cluster = z
   .strictObject({

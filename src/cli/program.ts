@@ -161,6 +161,11 @@ const occasional: Groups = {
       ignores: ["namespace"],
       load: () => import("./commands/transfer.ts"),
     },
+    holds: {
+      summary: "shows why expiry is held, ends a hold, or turns holds off",
+      ignores: ["namespace"],
+      load: () => import("./commands/holds.ts"),
+    },
     wait: {
       summary: "waits until a member is ready, or there is a leader",
       ignores: ["namespace"],

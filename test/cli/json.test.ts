@@ -203,6 +203,11 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
     [["show"], schemas.anonymousGrants],
     [["close"], schemas.anonymousGrants],
   ],
+  holds: [
+    [["end"], schemas.holds],
+    [["show"], schemas.holds],
+    [["on"], schemas.holds],
+  ],
   quotas: [
     [["set", "token", "ci", "--instances", "5"], schemas.quota],
     [["list"], z.array(schemas.quota).length(1)],

@@ -22,6 +22,7 @@ import { documentation, documentationStyle, errorPage, openapi } from "./routes/
 import { live, ready, readyAtRoot } from "./routes/health.ts";
 import { metrics } from "./routes/metrics.ts";
 import { listHistory, listRecentEvents } from "./routes/history.ts";
+import { endHolds, getHolds, turnHoldsOff, turnHoldsOn } from "./routes/holds.ts";
 import { deregister, drain, drainProgress, get, patch, register } from "./routes/instances.ts";
 import { attachPresence } from "./routes/presence.ts";
 import { getLeases } from "./routes/leases.ts";
@@ -63,6 +64,10 @@ export const endpoints: readonly Endpoint[] = [
   getCluster,
   getHash,
   getActivity,
+  getHolds,
+  endHolds,
+  turnHoldsOff,
+  turnHoldsOn,
   getUsage,
   listClients,
   whoAmI,

@@ -136,6 +136,7 @@ function operatorWrites(): readonly Write[] {
     http("native", "DELETE /v1/tokens/{name}", token, addToken),
     http("native", "PUT /v1/anonymous", { body: { grants, networks: ["192.0.2.0/24"] } }),
     http("native", "DELETE /v1/anonymous", {}),
+    ...["end", "off", "on"].map((change) => http("native", `POST /v1/holds/${change}`, {})),
     setQuota,
     http("native", "DELETE /v1/quotas/{scope}/{name}", quota, setQuota),
     putKey,

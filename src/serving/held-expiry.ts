@@ -1,0 +1,43 @@
+/** The holds that keep something now, for the API, the metrics and the log. It names no service and no token. */
+
+import type { Json } from "../api/types.ts";
+import { isInForce } from "../state/common/versions.ts";
+import type { HoldInEffect } from "../state/machine/expiry-view.ts";
+import { latestEndOf } from "../state/registry/data/holds.ts";
+import type { Core } from "./contract.ts";
+
+/** A search looks at every lease, so all callers within this time share one. */
+const searchEveryMs = 1_000;
+
+export class HeldExpiry {
+  readonly #core: Core;
+  #found: readonly HoldInEffect[] = [];
+  /** Cluster time. */
+  #searchedAt = -Infinity;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  report(): Json<"holds"> {
+    const { view, member } = this.#core.own;
+    const { expiry } = view;
+    const now = Math.floor(member.clusterNow());
+    if (Math.abs(now - this.#searchedAt) >= searchEveryMs)
+      [this.#found, this.#searchedAt] = [expiry.holdsInEffect(now), now];
+    return {
+      mode: !isInForce("holds", view) ? "unavailable" : expiry.mayHold ? "on" : "off",
+      holds: this.#found
+        // An operator's change shows at once.
+        .filter((hold) => expiry.holdFor(hold)?.isEnded === false)
+        .map((hold) => ({
+          cause: hold.cause,
+          member: hold.member,
+          instances: hold.instances,
+          ageMs: Math.max(0, now - hold.since),
+          endsInMs: Math.max(0, hold.until - now),
+          endsInMsMax: Math.max(0, Math.max(hold.until, latestEndOf(hold)) - now),
+        })),
+    };
+  }
+}
