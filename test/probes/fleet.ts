@@ -11,7 +11,8 @@ import { checked } from "../support/checks.ts";
 import { LocalMember } from "../support/local-member.ts";
 import { VirtualTime } from "../support/virtual-time.ts";
 
-export type Outcome = Observation["outcome"] | "refused";
+/** `noRoute`: silence that is known at once. */
+export type Outcome = Observation["outcome"] | "refused" | "noRoute";
 
 interface Process {
   readonly runner: CheckRunner;
@@ -52,11 +53,15 @@ export class Fleet {
   }
 
   /** The check of each instance names its id as the host. */
-  add(ids: readonly string[], check: ProbeCheck, { service = "web", zone = "", token = "" } = {}): void {
+  add(
+    ids: readonly string[],
+    check: ProbeCheck,
+    { service = "web", zone = "", token = "", host = "" } = {},
+  ): void {
     for (const id of ids) {
       const command = checked(id, [{ ...check, host: id }]);
       this.#apply(
-        { ...command, service, declared: { ...command.declared, zone: zone || null } },
+        { ...command, service, declared: { ...command.declared, zone: zone || null, ...(host && { host }) } },
         "n1",
         token,
       );
@@ -109,6 +114,7 @@ export class Fleet {
       const outcome = await ended.promise;
       this.open.set(id, this.open.get(id)! - 1);
       cancel();
+      if (outcome === "noRoute") return { outcome: "silent", output: outcome };
       return outcome === "refused"
         ? { outcome: "critical", output: outcome, isRefused: true }
         : { outcome, output: outcome };

@@ -7,9 +7,11 @@ import { isInForce } from "../../state/common/versions.ts";
 import { intervalOf, isConfirmed, isFailing, type Probers } from "../../state/registry/checks.ts";
 import type { CheckReport } from "../../state/registry/commands.ts";
 import { areFewDown } from "../../state/registry/data/protection.ts";
+import { heldIntervalMsMax } from "../../state/registry/waits.ts";
 import type { Clock, Scheduler } from "../../cluster/replica/ports.ts";
 import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
 import { probersOf } from "./assignment.ts";
+import { Controls, controlsMax, controlTimeoutMsMax, type Control } from "./controls.ts";
 import { FairQueue } from "./fair-queue.ts";
 import type { Observation, Prober } from "./probe.ts";
 import { nextTurnMs, Schedule, type Planned } from "./schedule.ts";
@@ -21,7 +23,7 @@ export interface RunnerParts {
   readonly prober: Pick<Prober, "probe">;
   readonly clock: Clock;
   readonly scheduler: Pick<Scheduler, "after">;
-  /** Each open probe takes a file descriptor. */
+  /** Each open probe takes a file descriptor. Control probes take up to `controlsMax` more. */
   readonly openMax: number;
   /** `delayMs`: how much later than planned the probe began. */
   readonly onProbe: (kind: string, outcome: Observation["outcome"], delayMs: number) => void;
@@ -44,19 +46,29 @@ const writeOptions = { timeoutMs: 5_000, idempotencyKey: null, by: null };
 interface OpenProbe {
   /** By `#runningMs`. */
   readonly startedMs: number;
+  /** By the monotonic clock. */
+  readonly beganAtMs: number;
   /** Closes its connection. */
   end: () => void;
+}
+
+interface Unsent {
+  readonly report: CheckReport;
+  readonly seenAtMs: number;
+  /** When the first probe without a response began; null for any other result. */
+  readonly silentSinceMs: number | null;
 }
 
 export class CheckRunner {
   readonly #parts: RunnerParts;
   readonly #schedule: Schedule;
   readonly #voters: Voters;
+  readonly #controls: Controls;
   readonly #healthy = new FairQueue<Planned>();
   /** Failing checks and slow probes, which may take their whole timeout. */
   readonly #failing = new FairQueue<Planned>();
   readonly #open = new Map<Planned, OpenProbe>();
-  readonly #reports = new Map<Planned, { readonly report: CheckReport; readonly seenAtMs: number }>();
+  readonly #reports = new Map<Planned, Unsent>();
   /** When this member was last stale, or paused for so long that others took over. Earlier results are outdated. */
   #absentAtMs = -Infinity;
   #tickedAtMs = 0;
@@ -67,6 +79,13 @@ export class CheckRunner {
     this.#parts = parts;
     this.#schedule = new Schedule(parts.member.id, (planned) => this.#drop(planned));
     this.#voters = new Voters(parts.member);
+    const size = Math.min(controlsMax, parts.openMax);
+    this.#controls = new Controls({
+      ...parts,
+      schedule: this.#schedule,
+      size,
+      probe: (planned) => this.#control(planned),
+    });
     this.#stopEvents = parts.member.onEvents((events) =>
       this.#schedule.follow(events, parts.clock.monotonicMs()),
     );
@@ -74,6 +93,7 @@ export class CheckRunner {
 
   stop(): void {
     this.#stopEvents();
+    this.#controls.stop();
     for (const planned of this.#open.keys()) this.#drop(planned);
   }
 
@@ -90,6 +110,8 @@ export class CheckRunner {
     if (!this.#schedule.isEmpty) this.#voters.refresh(nowMs);
     if (this.#voters.ids.length === 0) return;
     this.#sendReports();
+    this.#suspectHanging();
+    this.#controls.tick(this.#voters.ids);
     this.#queueDue(nowMs);
     this.#noteSlow();
     // Failing checks always get a quarter of the probes.
@@ -143,6 +165,33 @@ export class CheckRunner {
     }
   }
 
+  /** Control probes begin before the timeout, so that the report of a dead target need not wait for them. */
+  #suspectHanging(): void {
+    for (const [planned, { startedMs, beganAtMs }] of this.#open)
+      if (
+        this.#ranMs - startedMs >= 0.75 * planned.check.definition.timeoutMs &&
+        this.#expectsResponse(planned)
+      )
+        this.#controls.suspect(beganAtMs);
+  }
+
+  #expectsResponse({ check: { result } }: Planned): boolean {
+    return result.status !== "critical" && !result.silentFor.includes(this.#parts.member.id);
+  }
+
+  /** Its result does not count for the check, whose thresholds are meant for its own interval. */
+  #control({ check, instance }: Planned): Control {
+    let close = (): void => {};
+    const seen = this.#parts.prober.probe(check.definition, instance.declared, (timeoutMs, end) => {
+      close = end;
+      return this.#atRunningMs(this.#runningMs() + Math.min(timeoutMs, controlTimeoutMsMax), end);
+    });
+    return {
+      hasResponded: seen.then(({ outcome }) => outcome !== "silent" && outcome !== "skipped"),
+      end: () => close(),
+    };
+  }
+
   /** Returns the cost of the probes that it began. */
   #start(queue: FairQueue<Planned>, costMax: number): number {
     let spent = 0;
@@ -186,7 +235,7 @@ export class CheckRunner {
     const { prober, clock, onProbe } = this.#parts;
     const { definition } = planned.check;
     const beganAtMs = clock.monotonicMs();
-    const open: OpenProbe = { startedMs: this.#runningMs(), end: () => {} };
+    const open: OpenProbe = { startedMs: this.#runningMs(), beganAtMs, end: () => {} };
     this.#open.set(planned, open);
     const wasAsked = planned.isAsked;
     planned.isAsked = false;
@@ -205,8 +254,15 @@ export class CheckRunner {
     const report = this.#count(planned, seen, wasAsked || planned.isAsked, isHeldNeedlessly);
     // Silence lasts until now. A response may be as old as the probe, and older than a question that came meanwhile.
     const isSilent = seen.outcome === "silent";
+    const earlierSilenceMs = this.#reports.get(planned)?.silentSinceMs ?? null;
+    const silentSinceMs = isSilent ? (earlierSilenceMs ?? beganAtMs) : null;
     if (report !== null)
-      this.#reports.set(planned, { report, seenAtMs: isSilent ? clock.monotonicMs() : beganAtMs });
+      this.#reports.set(planned, {
+        report,
+        seenAtMs: isSilent ? clock.monotonicMs() : beganAtMs,
+        silentSinceMs,
+      });
+    else if (!isSilent && earlierSilenceMs !== null) this.#reports.delete(planned);
     planned.isAsked &&= !isSilent;
     if (planned.isAsked) this.#schedule.plan(planned, clock.monotonicMs());
     else this.#planNext(planned, beganAtMs);
@@ -257,9 +313,11 @@ export class CheckRunner {
   #planNext(planned: Planned, afterMs: number): void {
     const { member, clock } = this.#parts;
     const { definition, result } = planned.check;
-    const intervalMs = planned.streak?.isSucceeding
+    const usualMs = planned.streak?.isSucceeding
       ? definition.intervalMs
       : intervalOf(definition, result, member.clusterNow());
+    const isHeld = result.status !== "critical" && isConfirmed(result.silentFor, this.#probers);
+    const intervalMs = isHeld ? Math.min(usualMs, heldIntervalMsMax) : usualMs;
     this.#schedule.plan(
       planned,
       Math.max(clock.monotonicMs(), nextTurnMs(planned.hash, intervalMs, afterMs)),
@@ -270,11 +328,19 @@ export class CheckRunner {
   #sendReports(): void {
     const { member, clock } = this.#parts;
     const all: (readonly [Planned, CheckReport])[] = [];
-    for (const [planned, { report, seenAtMs }] of this.#reports) {
+    for (const [planned, { report, seenAtMs, silentSinceMs }] of this.#reports) {
+      if (
+        silentSinceMs !== null &&
+        this.#expectsResponse(planned) &&
+        !this.#controls.mayReport(silentSinceMs)
+      )
+        continue;
+      this.#reports.delete(planned);
+      // Consul's clients leave out an instance with a warning, and nobody confirms one.
+      if (silentSinceMs !== null && report.outcome === "warning" && this.#controls.isCutOff) continue;
       if (seenAtMs < this.#absentAtMs) this.#schedule.hurry(planned, clock.monotonicMs());
       else if (planned.state !== "gone") all.push([planned, report]);
     }
-    this.#reports.clear();
     for (let first = 0; first < all.length; first += reportsPerCommand) {
       const part = all.slice(first, first + reportsPerCommand);
       const reports = part.map(([, report]) => report);

@@ -1,10 +1,12 @@
 /** All probes of the cluster, by the time at which they are due. It follows the events of the registry. */
 
 import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
+import { scattered } from "../../state/machine/expiry-view.ts";
 import { isFailing, isProbe, type Check, type ProbeCheck } from "../../state/registry/checks.ts";
 import type { Instance, InstanceKey } from "../../state/registry/model.ts";
 import { keyText } from "../../state/registry/data/registration.ts";
 import type { RegistryView } from "../../state/registry/view.ts";
+import { heldIntervalMsMax } from "../../state/registry/waits.ts";
 import { DueHeap } from "../../state/common/due-heap.ts";
 import { hashOf } from "./assignment.ts";
 import type { Streak } from "./streak.ts";
@@ -65,6 +67,15 @@ export class Schedule {
     for (const instance of registry.checkedInstances()) this.#put(instance, nowMs, false);
   }
 
+  /** All checks, in an order of which every beginning is an even sample. */
+  *scattered(seed: number): Generator<Planned> {
+    const { length } = this.#bySlot;
+    for (const slot of scattered(length)) {
+      const planned = this.#bySlot[(slot + seed) % length];
+      if (planned) yield planned;
+    }
+  }
+
   /** The caller gives it back with `plan`. */
   takeDue(nowMs: number): Planned | null {
     const planned = this.#bySlot[this.#due.first()] ?? null;
@@ -100,6 +111,8 @@ export class Schedule {
         known.isAsked = true;
         this.hurry(known, nowMs);
       }
+      if (hasNewSilence && check.result.silentFor.includes(this.#member) && !isFailing(check))
+        this.hurry(known, nowMs + heldIntervalMsMax);
       // A recovery, or a registration, ends the longer interval of a failing check.
       if (isFailing(known.check) && check.result.since !== since)
         this.hurry(known, nextTurnMs(known.hash, check.definition.intervalMs, nowMs));

@@ -67,7 +67,8 @@ export class Streak {
     if (outcome !== "silent" && outcome !== "refused")
       return (
         outcome !== result.status ||
-        (outcome !== "passing" && output !== result.output) ||
+        // A voter that has just returned may be the only one to reach a held check.
+        ((outcome !== "passing" || result.silentFor.length > 0) && output !== result.output) ||
         result.member === null ||
         result.isHeld ||
         result.silentFor.some((id) => id === this.#member || !probers.voters.includes(id))

@@ -86,7 +86,7 @@ export class ExpiryView {
 }
 
 /** Each number below `count` once. Steps of the golden ratio spread every prefix evenly, whatever pattern the fleet has. */
-function* scattered(count: number): Generator<number> {
+export function* scattered(count: number): Generator<number> {
   const gcd = (a: number, b: number): number => (b === 0 ? a : gcd(b, a % b));
   let step = Math.ceil(count * 0.618_034);
   while (gcd(count, step) > 1) step += 1;

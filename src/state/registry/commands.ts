@@ -101,7 +101,7 @@ export interface Deregister extends InstanceKey {
 /** A reason why Rollcall may not hear living providers. */
 export interface Trouble {
   readonly cause: HoldCause;
-  /** Null unless the cause is one member. */
+  /** Null unless the trouble is that of one member. */
   readonly member: string | null;
 }
 

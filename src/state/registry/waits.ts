@@ -1,7 +1,8 @@
 /** What each deadline of an instance waits for, so that holds and the leader's census treat all protocols alike. */
 
+import { isProbe, type ProbeCheck } from "./checks.ts";
 import type { Wait } from "./data/holds.ts";
-import type { Registration } from "./data/registration.ts";
+import { never, type Registration } from "./data/registration.ts";
 import type { RegistryState } from "./data/registry-state.ts";
 
 /** Null without a lease, and once its silence has counted: the instance is then kept as suspect or as down. */
@@ -17,6 +18,15 @@ export function leaseWait(state: RegistryState, registration: Registration): Wai
   return { kind: isLock ? "lock" : "lease", heardAt: dueAt - ttlMs, dueAt, ttlMs, member };
 }
 
+/** A held check is probed at least this often, so that it passes again before the hold ends. */
+export const heldIntervalMsMax = 10_000;
+
+/** `dueAt`: when all voters had confirmed its silence, which takes two timeouts. */
+export function probeWait({ intervalMs, timeoutMs }: ProbeCheck, dueAt: number): Wait {
+  const ttlMs = Math.min(intervalMs, heldIntervalMsMax) + timeoutMs;
+  return { kind: "probe", heardAt: dueAt - ttlMs - timeoutMs, dueAt, ttlMs, member: null };
+}
+
 /** For the check with the first deadline. */
 export function checkWait(
   state: RegistryState,
@@ -29,6 +39,7 @@ export function checkWait(
   const member = state.memberName(via);
   if (result.status === "critical")
     return { kind: "removal", heardAt: result.since, dueAt, ttlMs: 0, member };
+  if (isProbe(definition) && dueAt !== never) return probeWait(definition, dueAt);
   if (definition.kind !== "ttl") return null;
   return { kind: "heartbeat", heardAt: dueAt - definition.ttlMs, dueAt, ttlMs: definition.ttlMs, member };
 }

@@ -53,10 +53,7 @@ export class Census {
   }
 
   #areBroken(share: number): boolean {
-    const broken = this.#broken;
-    if (broken.length < providersMin || machinesOf(broken) < 2 || !spanServices(broken)) return false;
-    const machines = machineCounter(this.#connected);
-    return machines(broken) > share * machines(this.#connected);
+    return areMostOf(this.#broken, this.#connected, share);
   }
 
   /**
@@ -105,22 +102,31 @@ function lateAfterMs({ kind, ttlMs }: Wait): number {
   return ttlMs * (kind === "heartbeat" ? 0.75 : 0.5);
 }
 
-function hostOf({ instance }: Provider): string {
+type Counted = Pick<Provider, "instance">;
+
+/** Whether `some` are too many to have died together. `share`: of the machines of `all`. */
+export function areMostOf(some: readonly Counted[], all: readonly Counted[], share = 0.5): boolean {
+  if (some.length < providersMin || machinesOf(some) < 2 || !spanServices(some)) return false;
+  // The margin is for rounding errors.
+  return machineCounter(all)(some) > share * machinesOf(all) + 1e-9;
+}
+
+function hostOf({ instance }: Counted): string {
   return instance.declared.host;
 }
 
-function machinesOf(providers: readonly Provider[]): number {
+function machinesOf(providers: readonly Counted[]): number {
   return new Set(providers.map(hostOf)).size;
 }
 
 /** Each machine counts as one, shared among its providers in `all`. */
-function machineCounter(all: readonly Provider[]): (some: readonly Provider[]) => number {
+function machineCounter(all: readonly Counted[]): (some: readonly Counted[]) => number {
   const byHost = Map.groupBy(all, hostOf);
   return (some) => some.reduce((sum, one) => sum + 1 / byHost.get(hostOf(one))!.length, 0);
 }
 
 /** A single service fails by itself, for example with a bad release. Its own protection covers that. */
-function spanServices([first, ...others]: readonly Provider[]): boolean {
+function spanServices([first, ...others]: readonly Counted[]): boolean {
   return others.some(
     ({ instance }) =>
       instance.service !== first!.instance.service || instance.namespace !== first!.instance.namespace,

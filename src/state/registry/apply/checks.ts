@@ -2,7 +2,8 @@
  * The results of checks: reports from members and from instances, and what time does to them.
  *
  * Each check has one deadline. A critical check removes its instance then, a check that protection holds becomes
- * critical, and any other TTL check has become silent.
+ * critical, and any other TTL check has become silent. Any other probe has a deadline only while a hold keeps it: the
+ * time at which its silence was confirmed.
  */
 
 import { shorten } from "../../../base/lib/characters.ts";
@@ -29,8 +30,8 @@ import { areFewDown, mayExpire, protectionEnd } from "../data/protection.ts";
 import { never, type Registration } from "../data/registration.ts";
 import { hasCriticalCheck, type Service } from "../data/service.ts";
 import { endsWithMachine, reapingTime, ttlExpired } from "../silence.ts";
-import { checkWait } from "../waits.ts";
-import type { Wait } from "../data/holds.ts";
+import { checkWait, probeWait } from "../waits.ts";
+import { keptUntil, type Wait } from "../data/holds.ts";
 import { nameCheck } from "../status.ts";
 import { positionOf } from "../../../base/lib/sorted-by-name.ts";
 import { changeInstance, removeInstance, type Context } from "./change.ts";
@@ -120,16 +121,37 @@ function noteNoResponse(place: Place, outcome: NoResponse, output: string, voter
   const isRepeat = isKnown && isFailing(check) && (!isByAll || output === result.output);
   if (counts && !isRepeat) {
     if (outcome === "refused" || (result.isHeld && mayRelease(place))) return fail(place, output, silentFor);
-    if (!result.isHeld) return becomeSilent(place, output, silentFor, null);
+    if (!result.isHeld && !isOverdueProbe(place)) {
+      if (!isKeptByHold(place)) return becomeSilent(place, output, silentFor, null);
+      change(place, { output, silentFor }, `is silent, and expiry is held: ${output}${seenAt(silentFor)}`);
+      return setDeadline(place, state.now);
+    }
   }
   if (isKnown) return;
   const next = counts ? "" : "; another member must confirm this";
   change(place, { silentFor }, `got no response at ${member}: ${output}${next}`);
 }
 
-function mayRelease({ context: { state }, registration }: Place): boolean {
-  const service = state.catalog.serviceOf(registration.instance);
+/** For a probe whose silence is confirmed now. */
+function isKeptByHold(place: Place): boolean {
+  const { holds, catalog, now } = place.context.state;
+  const { definition, result } = checkAt(place);
+  if (!isProbe(definition) || result.status === "critical") return false;
+  const settings = catalog.serviceOf(place.registration.instance).effectiveSettings;
+  return holds.all.some((hold) => now < keptUntil(hold, probeWait(definition, now), settings));
+}
+
+function isOverdueProbe(place: Place): boolean {
+  const { definition, result } = checkAt(place);
+  const hasDeadline = place.registration.checkDeadlines[place.position] !== never;
+  return isProbe(definition) && hasDeadline && result.status !== "critical" && !result.isHeld;
+}
+
+function mayRelease(place: Place): boolean {
+  const { state } = place.context;
+  const service = state.catalog.serviceOf(place.registration.instance);
   return (
+    !isKeptByHold(place) &&
     isInForce("protectionCountsDown", state.counters) &&
     areFewDown(service.summary().instances, service.effectiveSettings)
   );
@@ -167,7 +189,7 @@ export function expireCheck(context: Context, registration: Registration): boole
   const { checkDeadlines } = registration;
   const place = { context, registration, position: checkDeadlines.indexOf(Math.min(...checkDeadlines)) };
   const check = checkAt(place);
-  const { status, isHeld, output } = check.result;
+  const { status, isHeld, output, silentFor } = check.result;
   if (status === "critical") {
     const reason = `${nameCheck(check)} was critical for ${check.definition.deregisterAfterMs} ms`;
     removeInstance(context, registration, "expired", { type: "expired", reason });
@@ -175,6 +197,8 @@ export function expireCheck(context: Context, registration: Registration): boole
   }
   if (isHeld)
     change(place, { status: "critical", isHeld: false }, `failed, and protection has ended: ${output}`);
+  else if (isProbe(check.definition))
+    becomeSilent(place, output, silentFor, checkWait(context.state, registration));
   else becomeSilent(place, ttlExpired, [], checkWait(context.state, registration));
   return false;
 }
@@ -200,7 +224,7 @@ function change(place: Place, changes: Partial<CheckResult>, what: string): void
   const note = { type: "check", reason: shorten(2 * registryLimits.reasonChars, reason) } as const;
   changeInstance(context, registration, { checks }, note);
   const goesOn = result.status === "critical" ? !isNewStatus : result.isHeld && before.result.isHeld;
-  if (!goesOn) setDeadline(place, deadlineOf(check, place));
+  if (!goesOn && (hasStatus || !isOverdueProbe(place))) setDeadline(place, deadlineOf(check, place));
 }
 
 type Owner = Omit<Place, "position">;

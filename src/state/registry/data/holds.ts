@@ -122,6 +122,8 @@ function longestDelayMs({ cause, member, since }: Hold, wait: Wait, settings: Se
     // Unlike a lease, a TTL check seldom has time for a second attempt: Spring reports every 20 s for a TTL of 30 s.
     return kind === "heartbeat" && wait.heardAt < since + holdLimits.balancerMs ? ttlMs : 0;
   }
+  // One voter says that its probes are cut off. That holds nothing until all do.
+  if (cause === "probes" && member !== null) return 0;
   if (isOwnTrouble(cause)) return kind === "lock" ? ttlMs : Infinity;
   if (kind === "lock" || (cause === "probes" && kind !== "probe" && kind !== "removal")) return 0;
   // The providers may really be dead, so the service's settings for mass expiry apply.
