@@ -143,6 +143,10 @@ export class View implements MachineView {
     return this.#forCluster.expiry;
   }
 
+  get removedServices() {
+    return this.#forCluster.removedServices;
+  }
+
   get usage() {
     const { usage, instanceCount, keyBytes } = this.#forCluster;
     this.#ifAbsent(instanceCount + keyBytes === 0);

@@ -13,6 +13,7 @@ import type { Command } from "../../src/state/machine/commands.ts";
 import { probeDefaults, serviceCheckId, type CheckDefinition } from "../../src/state/registry/checks.ts";
 import { nodesPlace, type InstanceKey } from "../../src/state/registry/model.ts";
 import { aNode, bytes, isMissing, put, transaction } from "../keyspace/keys.ts";
+import { checked } from "../support/checks.ts";
 import { aDeclaration, aKey } from "../support/commands.ts";
 import { command as anyCommand, type RandomEntry } from "./random-commands.ts";
 
@@ -279,6 +280,19 @@ const onOneService = fc.oneof<fc.Arbitrary<Command>[]>(
   }),
 );
 
+/** Consul services that are held, removed for silence, and heard again. */
+const onSilentServices = fc.oneof<fc.Arbitrary<Command>[]>(
+  fc
+    .tuple(pick("a", "b", "c"), pick(1, 2, 3), pick<CheckDefinition[]>(probe, ttlCheck))
+    .map(([id, port, check]) => ({
+      ...checked(id, [{ ...check, id: "p", deregisterAfterMs: 1_000 }], { node: "h" }),
+      declared: aDeclaration({ host: "h", port }),
+    })),
+  pick({ kind: "expire" }, { kind: "expire" }, { kind: "noteTrouble", cause: "slow", member: null }),
+  onOneService,
+  onInstances,
+);
+
 function entryOf(command: fc.Arbitrary<Command>): fc.Arbitrary<RandomEntry> {
   const envelope = fc.record({
     command: weighted<Command>(
@@ -307,4 +321,5 @@ export const collidingEntries = [
   fc.oneof(onKeys, onInstances),
   onOneProvider,
   onOneService,
+  onSilentServices,
 ].map(entryOf);

@@ -123,6 +123,8 @@ test("the two also drop and refuse the same when every bound is reached", () => 
     emptyServicesKept: 1,
     overridesRetained: 2,
     overridesRetainedBytes: 800,
+    removedServices: 2,
+    removedServicesBytes: 2_850,
     checkOutputChars: 9,
   });
   checkProperty("machine/twin", 100, life, staysEqual);

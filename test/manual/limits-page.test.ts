@@ -95,6 +95,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "Services without instances": `${time(registry.emptyServiceKeptMs)}, for up to ${count(registry.emptyServicesKept)} services`,
     "Audit trail": `${count(administration.auditEntries)} entries of each kind for each token, and ${count(administration.auditEntriesOfAll)} for all tokens together`,
     "Overrides of instances that are gone": `${count(registry.overridesRetained)}, or ${size(registry.overridesRetainedBytes)}`,
+    "Consul services that were [removed for silence](consul.md#services-that-return)": `${time(registry.removedServiceKeptMs)}, for up to ${count(registry.removedServices)} services or ${size(registry.removedServicesBytes)}`,
     "Drain of an instance that has expired": time(registry.drainKeptMs),
     "Results for an `Idempotency-Key`": `${time(registry.idempotencyMs)}, for up to ${count(registry.idempotencyKeys)} keys or ${size(registry.idempotencyBytes)}`,
   },
@@ -124,7 +125,7 @@ const replicated = [
   ["Tokens and quotas", `[Teams](#teams), and ${guard} for new tokens`, "state/administration/commands.ts"],
   ["Changes for watches", retention, "state/machine/events.ts"],
   [
-    "History, empty services, overrides of instances that are gone, results of repeated writes",
+    "History, empty services, overrides of instances that are gone, removed Consul services, results of repeated writes",
     retention,
     "state/registry/limits.ts",
   ],

@@ -6,6 +6,7 @@ import type { Command } from "../../src/state/machine/commands.ts";
 import { versionOf } from "../../src/state/machine/versions.ts";
 import type { ProbeCheck } from "../../src/state/registry/checks.ts";
 import type { ClusterPicture, RegistryMember } from "../../src/cluster/replica/registry-member.ts";
+import { refusals } from "../../src/state/registry/silence.ts";
 import { anEnvelope } from "../machine/harness.ts";
 import { checked } from "../support/checks.ts";
 import { LocalMember } from "../support/local-member.ts";
@@ -59,7 +60,7 @@ export class Fleet {
     { service = "web", zone = "", token = "", host = "" } = {},
   ): void {
     for (const id of ids) {
-      const command = checked(id, [{ ...check, host: id }]);
+      const command = checked(id, [{ ...check, host: id }], { node: host || null });
       this.#apply(
         { ...command, service, declared: { ...command.declared, zone: zone || null, ...(host && { host }) } },
         "n1",
@@ -116,7 +117,7 @@ export class Fleet {
       cancel();
       if (outcome === "noRoute") return { outcome: "silent", output: outcome };
       return outcome === "refused"
-        ? { outcome: "critical", output: outcome, isRefused: true }
+        ? { outcome: "critical", output: refusals.refused, isRefused: true }
         : { outcome, output: outcome };
     };
     const runner = new CheckRunner({

@@ -193,7 +193,7 @@ test("a failing check shows the present reason, and members that differ in it wr
   for (const outcome of ["refused", "silent", "critical"] as const) {
     fleet.target = () => outcome;
     await fleet.pass(4_000);
-    expect(output()).toBe(outcome);
+    expect(output()).toBe(outcome === "refused" ? "connection refused" : outcome);
   }
   fleet.target = (_, member) => (member === "n2" ? "silent" : "refused");
   await fleet.pass(8_000);
@@ -235,7 +235,7 @@ test("during an upgrade, two members confirm a timeout and a refusal needs no co
   const results = state.registry.instances("default", "web").map(({ checks }) => checks[0]!.result);
   const failures = results.filter(({ status }) => status === "critical");
   expect(new Set(failures.map(({ output, silentFor }) => `${output} ${silentFor.length}`))).toEqual(
-    new Set(["refused 0", "silent 2"]),
+    new Set(["connection refused 0", "silent 2"]),
   );
 });
 

@@ -9,7 +9,7 @@ import { registryLimits as limits } from "../../src/state/registry/limits.ts";
 import { aNode, bytes, put, transaction } from "../keyspace/keys.ts";
 import { anEnvelope } from "../machine/harness.ts";
 import type { RandomEntry } from "../machine/random-commands.ts";
-import { checked, report, tcpCheck } from "../support/checks.ts";
+import { checked, report, tcpCheck, ttlCheck } from "../support/checks.ts";
 import { aKey, deregister, register } from "../support/commands.ts";
 
 function entry(commands: readonly Command[], { passMs = 0, by = "somebody" } = {}): RandomEntry {
@@ -89,6 +89,18 @@ export function directedEntries(commandVersion: number): readonly RandomEntry[] 
       entry(["/q", "/q/job-0000000001", "/q/job-"].map(createNode)),
       entry(["/q/other-0000000040", "/q/backup-1700000000", "/q/job-"].map(createNode)),
       entry(["/q/job-1000000000", "/q/job-9999999999", "/q/job-"].map(createNode)),
+    ],
+    silentServicesReturn: [
+      entry(
+        ["back", "left", "replaced", "late"].map((id, i) => ({
+          ...checked(id, [ttlCheck("ttl", 1_000, 1_000)], { node: "n" }),
+          declared: register(id, { port: 9_000 + i }).declared,
+        })),
+      ),
+      entry([{ kind: "expire" }], { passMs: 1_000 }),
+      entry([deregister("left"), register("next", { port: 9_002 })]),
+      entry(["back", "left", "replaced"].map((id) => report(id, "ttl", "passing"))),
+      entry([report("late", "ttl", "passing")], { passMs: limits.removedServiceKeptMs }),
     ],
     severalKeys: [
       entry([grant("etcd/long", 60_000), grant("etcd/short", 1_000)]),

@@ -9,6 +9,7 @@ import type { Socket } from "node:net";
 import { isCertificateRefused } from "../../base/lib/connection-failure.ts";
 import { withoutBrackets, type HostAndPort } from "../../base/lib/host-and-port.ts";
 import type { CheckStatus, ProbeCheck } from "../../state/registry/checks.ts";
+import { refusals } from "../../state/registry/silence.ts";
 import { nodeScheduler } from "../../cluster/runtime/node-runtime.ts";
 import { Connector, notAllowedCode, type Endpoint } from "./connector.ts";
 import { servingStatus } from "./grpc-health.ts";
@@ -96,9 +97,9 @@ function observationOf(status: number | null): Observation {
 }
 
 const failures: Readonly<Record<string, Observation>> = {
-  ECONNREFUSED: { outcome: "critical", output: "connection refused", isRefused: true },
-  ECONNRESET: { outcome: "critical", output: "connection reset", isRefused: true },
-  EPIPE: { outcome: "critical", output: "connection reset", isRefused: true },
+  ECONNREFUSED: { outcome: "critical", output: refusals.refused, isRefused: true },
+  ECONNRESET: { outcome: "critical", output: refusals.reset, isRefused: true },
+  EPIPE: { outcome: "critical", output: refusals.reset, isRefused: true },
   [invalidResponseCode]: {
     outcome: "critical",
     output: "the response is not HTTP, or its headers do not end",

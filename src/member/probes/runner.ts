@@ -4,8 +4,15 @@
  */
 
 import { isInForce } from "../../state/common/versions.ts";
-import { intervalOf, isConfirmed, isFailing, type Probers } from "../../state/registry/checks.ts";
+import {
+  intervalOf,
+  isConfirmed,
+  isFailing,
+  slowestIntervalMs,
+  type Probers,
+} from "../../state/registry/checks.ts";
 import type { CheckReport } from "../../state/registry/commands.ts";
+import { mayReturn } from "../../state/registry/data/removed-services.ts";
 import { areFewDown } from "../../state/registry/data/protection.ts";
 import { heldIntervalMsMax } from "../../state/registry/waits.ts";
 import type { Clock, Scheduler } from "../../cluster/replica/ports.ts";
@@ -87,7 +94,7 @@ export class CheckRunner {
       probe: (planned) => this.#control(planned),
     });
     this.#stopEvents = parts.member.onEvents((events) =>
-      this.#schedule.follow(events, parts.clock.monotonicMs()),
+      this.#schedule.follow(events, parts.member.registry, parts.clock.monotonicMs()),
     );
   }
 
@@ -135,12 +142,18 @@ export class CheckRunner {
     for (let due = this.#schedule.takeDue(nowMs); due !== null; due = this.#schedule.takeDue(nowMs)) {
       const { result } = due.check;
       due.isAsked &&= probers.voters.includes(id) && !isConfirmed(result.silentFor, probers);
-      if (due.isAsked || probersOf(due.hash, result, probers).includes(id)) this.#queue(due);
+      if (this.#isForgotten(due)) this.#schedule.forget(due.instance);
+      else if (due.isAsked || probersOf(due.hash, result, probers).includes(id)) this.#queue(due);
       else {
         due.streak = null;
         this.#planNext(due, nowMs);
       }
     }
+  }
+
+  #isForgotten({ isRemoved, instance }: Planned): boolean {
+    const { member } = this.#parts;
+    return isRemoved && !mayReturn(member.registry.removedServices.find(instance), member.clusterNow());
   }
 
   #queue(planned: Planned): void {
@@ -304,7 +317,7 @@ export class CheckRunner {
     } as const;
     planned.streak ??= new Streak(this.#parts.member.id);
     const finding = planned.streak.add(found, planned.check, { ...probers, isAsked, isHeldNeedlessly });
-    if (finding === null) return null;
+    if (finding === null || (planned.isRemoved && !planned.streak.isSucceeding)) return null;
     const { namespace, service, id, incarnation } = planned.instance;
     return { namespace, service, id, incarnation, check: planned.check.definition.id, ...finding };
   }
@@ -317,7 +330,10 @@ export class CheckRunner {
       ? definition.intervalMs
       : intervalOf(definition, result, member.clusterNow());
     const isHeld = result.status !== "critical" && isConfirmed(result.silentFor, this.#probers);
-    const intervalMs = isHeld ? Math.min(usualMs, heldIntervalMsMax) : usualMs;
+    const intervalMs = Math.min(
+      usualMs,
+      isHeld ? heldIntervalMsMax : planned.isRemoved ? slowestIntervalMs : Infinity,
+    );
     this.#schedule.plan(
       planned,
       Math.max(clock.monotonicMs(), nextTurnMs(planned.hash, intervalMs, afterMs)),

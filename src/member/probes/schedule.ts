@@ -2,11 +2,18 @@
 
 import { isOfService, type RegistryEvent } from "../../state/machine/commands.ts";
 import { scattered } from "../../state/machine/expiry-view.ts";
-import { isFailing, isProbe, type Check, type ProbeCheck } from "../../state/registry/checks.ts";
+import {
+  isFailing,
+  isProbe,
+  slowestIntervalMs,
+  type Check,
+  type ProbeCheck,
+} from "../../state/registry/checks.ts";
 import type { Instance, InstanceKey } from "../../state/registry/model.ts";
 import { keyText } from "../../state/registry/data/registration.ts";
-import type { RegistryView } from "../../state/registry/view.ts";
+import type { MachineView } from "../../state/machine/view.ts";
 import { heldIntervalMsMax } from "../../state/registry/waits.ts";
+import { isOnlySilent } from "../../state/registry/silence.ts";
 import { DueHeap } from "../../state/common/due-heap.ts";
 import { hashOf } from "./assignment.ts";
 import type { Streak } from "./streak.ts";
@@ -16,6 +23,8 @@ export interface Planned {
   readonly slot: number;
   readonly hash: number;
   instance: Instance;
+  /** The instance was removed for silence, and returns if this check passes. */
+  isRemoved: boolean;
   check: Check & { readonly definition: ProbeCheck };
   /** Null while this member does not probe it. */
   streak: Streak | null;
@@ -48,23 +57,41 @@ export class Schedule {
     return this.#byInstance.size === 0;
   }
 
-  follow(events: readonly RegistryEvent[], nowMs: number): void {
+  follow(events: readonly RegistryEvent[], registry: MachineView, nowMs: number): void {
     for (const event of events) {
       // After a gap, `catchUp` reads the whole registry.
       if (event.revision !== this.#revision + 1) return;
       this.#revision = event.revision;
       if (!isOfService(event)) continue;
       if (event.type === "put") this.#put(event.instance, nowMs, true);
-      else if (event.type === "delete") this.#keep(event, []);
+      else if (event.type === "delete") {
+        this.#keep(event, []);
+        const removed = registry.removedServices.find(event);
+        if (removed !== null) this.#putRemoved(removed.instance, nowMs);
+      }
     }
   }
 
   /** Reads the registry if events are missing: at the start, and after a snapshot was installed. */
-  catchUp(registry: RegistryView, nowMs: number): void {
+  catchUp(registry: MachineView, nowMs: number): void {
     if (registry.revision === this.#revision) return;
     this.#revision = registry.revision;
     for (const [planned] of this.#byInstance.values()) this.#keep(planned!.instance, []);
     for (const instance of registry.checkedInstances()) this.#put(instance, nowMs, false);
+    for (const { instance } of registry.removedServices.all()) this.#putRemoved(instance, nowMs);
+  }
+
+  /** For a removed instance that will not return. No event says so. */
+  forget(key: InstanceKey): void {
+    this.#keep(key, []);
+  }
+
+  #putRemoved(instance: Instance, nowMs: number): void {
+    this.#put({ ...instance, checks: instance.checks.filter(isOnlySilent) }, nowMs, false);
+    for (const planned of this.#byInstance.get(keyText(instance)) ?? []) {
+      planned.isRemoved = true;
+      this.hurry(planned, nowMs + slowestIntervalMs);
+    }
   }
 
   /** All checks, in an order of which every beginning is an even sample. */
@@ -129,6 +156,7 @@ export class Schedule {
       hash,
       instance,
       check,
+      isRemoved: false,
       streak: null,
       isAsked: false,
       wasSlow: false,

@@ -18,7 +18,7 @@ import { checkFields, checkOf, serviceChecks } from "./check-definitions.ts";
 import { anyNode } from "./directory.ts";
 import { fields, lenientBody, textField } from "./fields.ts";
 import { goFlag } from "./go-values.ts";
-import { findOn, mustFindAtAgent, nodeRecord } from "./lookup.ts";
+import { findAlsoRemoved, findOn, mustFindAtAgent, nodeRecord } from "./lookup.ts";
 import {
   reporterOn,
   changeChecks,
@@ -76,7 +76,7 @@ function sameFromElsewhere(call: ConsulCall, name: string, { declared, facts }: 
 
 export async function deregister(call: ConsulCall): Promise<HttpResponse> {
   await updateNode(call, call.machine, async () => {
-    const { instance } = await mustFindAtAgent(call, "service", call.names["id"] ?? "");
+    const { instance } = await mustFindAtAgent(call, "service", call.names["id"] ?? "", findAlsoRemoved);
     await call.caller.write({ kind: "deregister", ...keyOf(instance), incarnation: instance.incarnation });
   });
   return done;
@@ -127,7 +127,7 @@ export async function updateCheck(call: ConsulCall): Promise<HttpResponse> {
 
 async function report(call: ConsulCall, status: CheckStatus, output: string): Promise<HttpResponse> {
   await updateNode(call, call.machine, async () => {
-    const { instance, id } = await mustFindAtAgent(call, "check", call.names["check"] ?? "");
+    const { instance, id } = await mustFindAtAgent(call, "check", call.names["check"] ?? "", findAlsoRemoved);
     const { definition } = checksOf(instance).find((check) => check.definition.id === id) ?? {};
     if (definition !== undefined && isProbe(definition))
       throw new RollcallError("unavailable", `CheckID ${preview(id)} does not have associated TTL`);

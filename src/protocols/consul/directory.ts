@@ -13,6 +13,7 @@ import { isNode, type Instance, type InstanceKey } from "../../state/registry/mo
 import type { Core } from "../../serving/contract.ts";
 import { CurrentIndex, type InstanceIndex } from "../common/instance-feed.ts";
 import { factsOf, isOfConsul } from "./facts.ts";
+import { RemovedIndex } from "./removed-index.ts";
 
 export type Kind = "service" | "check";
 
@@ -27,11 +28,16 @@ export class Directory {
   readonly #byName = new MultiMap<Instance>();
   /** The services and the node itself, by the name of the node in lower case. */
   readonly #byNode = new Map<string, Set<Instance>>();
+  readonly #removed: RemovedIndex;
   #failures = 0;
 
   constructor(core: Core) {
+    this.#removed = new RemovedIndex(core, (instance) =>
+      isOfConsul(instance) ? [...namesOf(instance), nameOfNode(factsOf(instance).node)] : [],
+    );
     this.#index = new CurrentIndex(core, null, () => {
       for (const map of [this.#byKey, this.#byName, this.#byNode]) map.clear();
+      this.#removed.rebuild();
       this.#failures += 1;
       return {
         put: (instance) => this.#replace(instance, instance),
@@ -62,6 +68,17 @@ export class Directory {
     return this.#byName.get(joinNames(kind, namespace, node.toLowerCase(), id));
   }
 
+  /** Like `find`, among the services that were removed for silence. */
+  findRemoved(kind: Kind, namespace: string, node: string, id: string): readonly Instance[] {
+    this.#index.now();
+    return this.#removed.get(joinNames(kind, namespace, node.toLowerCase(), id));
+  }
+
+  removedOn(node: string): readonly Instance[] {
+    this.#index.now();
+    return this.#removed.get(nameOfNode(node));
+  }
+
   /** In all namespaces, with the node itself if it is registered. */
   on(node: string): Iterable<Instance> {
     this.#index.now();
@@ -82,6 +99,7 @@ export class Directory {
       if (goodChecks(known).some((id) => !stillGood.includes(id))) this.#failures += 1;
     }
     if (instance !== null) this.#add(instance);
+    else this.#removed.noteRemoval(key);
   }
 
   #add(instance: Instance): void {
@@ -106,6 +124,10 @@ function goodChecks(instance: Instance): string[] {
   return checksOf(instance).flatMap(({ definition, result }) =>
     result.status === "critical" ? [] : definition.id,
   );
+}
+
+function nameOfNode(node: string): string {
+  return joinNames("node", node.toLowerCase());
 }
 
 function namesOf(instance: Instance): string[] {

@@ -41,6 +41,7 @@ import {
   updateNode,
   moveServices,
   describedOf,
+  writable,
   type CheckChanges,
 } from "./registration.ts";
 import {
@@ -236,8 +237,16 @@ export async function deregisterInCatalog(request: ConsulCall): Promise<HttpResp
   const call = inNamespace(request, given.Namespace);
   await call.caller.read({ consistency: "linearizable" });
   await updateNode(call, Node, async () => {
-    if (ServiceID !== "") return removeAll(call, serviceOn(call, Node, ServiceID));
-    if (CheckID === "") return removeAll(call, (await inTurns(allOn(call, Node), call.caller)).toReversed());
+    const { directory, namespace } = call;
+    const removed = writable(
+      call,
+      ServiceID === ""
+        ? directory.removedOn(Node)
+        : directory.findRemoved("service", namespace, Node, ServiceID),
+    );
+    if (ServiceID !== "") return removeAll(call, [...removed, ...serviceOn(call, Node, ServiceID)]);
+    if (CheckID === "")
+      return removeAll(call, [...removed, ...(await inTurns(allOn(call, Node), call.caller)).toReversed()]);
     const owner = findOn(call, "check", Node, CheckID);
     if (owner !== null) await changeChecks(call, owner, { checks: [], isRemoved: (id) => id === CheckID });
   });

@@ -2,6 +2,8 @@
 
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isNode, nodesPlace, type Instance } from "../../state/registry/model.ts";
+import type { Check } from "../../state/registry/checks.ts";
+import { isOnlySilent } from "../../state/registry/silence.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import { allServices, serviceResource } from "../../serving/rights.ts";
 import { filterInSteps, forEachInSteps, sortInSteps, type Steps } from "../../base/lib/steps.ts";
@@ -16,6 +18,17 @@ export function findOn(call: ConsulCall, kind: Kind, node: string, id: string): 
   const { directory, namespace } = call;
   const ofNode = kind === "check" ? directory.find(kind, nodesPlace.namespace, node, id) : [];
   return bestOf(call, id, [...directory.find(kind, namespace, node, id), ...ofNode]);
+}
+
+/** Like `findOn`, with the services that were removed for silence. Only a silent TTL check brings one back. */
+export function findAlsoRemoved(call: ConsulCall, kind: Kind, node: string, id: string): Instance | null {
+  const isAwaited = (check: Check): boolean =>
+    check.definition.id === id && check.definition.kind === "ttl" && isOnlySilent(check);
+  const removed = call.directory
+    .findRemoved(kind, call.namespace, node, id)
+    .filter(({ checks }) => kind === "service" || checks.some(isAwaited));
+  const listed = findOn(call, kind, node, id);
+  return bestOf(call, id, listed === null ? removed : [listed, ...removed]);
 }
 
 /** The one that a client means, of several that have this id on one node. */
@@ -39,7 +52,7 @@ export interface Found {
 }
 
 /** What the agent of the caller's machine knows by this id. `ID@NODE` means the id on another node. */
-function atAgent(call: ConsulCall, kind: Kind, given: string): Found | null {
+function atAgent(call: ConsulCall, kind: Kind, given: string, find: typeof findOn): Found | null {
   const [, plain, node] = /^(.+)@([^@]+)$/s.exec(given) ?? [];
   const places: (readonly [string, string])[] = [
     [call.machine, given],
@@ -47,27 +60,37 @@ function atAgent(call: ConsulCall, kind: Kind, given: string): Found | null {
   ];
   if (plain !== undefined && node !== undefined) places.push([node, plain]);
   for (const [place, id] of places) {
-    const instance = findOn(call, kind, place, id);
+    const instance = find(call, kind, place, id);
     if (instance !== null) return { instance, id };
   }
   return null;
 }
 
 /** Throws `forbidden` if the token does not cover what was found. */
-export async function findAtAgent(call: ConsulCall, kind: Kind, id: string): Promise<Found | null> {
-  let found = atAgent(call, kind, id);
+export async function findAtAgent(
+  call: ConsulCall,
+  kind: Kind,
+  id: string,
+  find = findOn,
+): Promise<Found | null> {
+  let found = atAgent(call, kind, id, find);
   if (found === null) {
     // Another member may have registered it a moment ago.
     await call.caller.read({ consistency: "linearizable" });
-    found = atAgent(call, kind, id);
+    found = atAgent(call, kind, id, find);
   }
   if (found !== null) call.caller.must("see", serviceResource(found.instance));
   return found;
 }
 
 /** Like `findAtAgent`, but throws `not_found` with Consul's words, after which clients register again. */
-export async function mustFindAtAgent(call: ConsulCall, kind: Kind, id: string): Promise<Found> {
-  const found = await findAtAgent(call, kind, id);
+export async function mustFindAtAgent(
+  call: ConsulCall,
+  kind: Kind,
+  id: string,
+  find = findOn,
+): Promise<Found> {
+  const found = await findAtAgent(call, kind, id, find);
   if (found !== null) return found;
   const consuls = `Unknown ${kind} ID ${preview(id)}. Ensure that the ${kind} ID is passed, not the ${kind} name.`;
   throw new RollcallError("not_found", `${consuls} Use ID@NODE for a node other than ${call.machine}.`);

@@ -60,7 +60,13 @@ export async function putService(
   const older = directory
     .find("service", namespace, described.facts.node, described.facts.id)
     .filter(({ incarnation }) => incarnation < written.incarnation);
-  await removeAll(call, older);
+  const removed = directory.findRemoved("service", namespace, described.facts.node, described.facts.id);
+  await removeAll(call, [...older, ...writable(call, removed)]);
+}
+
+/** Another team's removed service is listed nowhere, so it must not make a request fail. */
+export function writable({ caller }: ConsulCall, removed: readonly Instance[]): readonly Instance[] {
+  return removed.filter((one) => caller.rights.may("write", serviceResource(one)));
 }
 
 /** The instance gets the plain id if no other machine is likely to use it, and none does. Otherwise `ID@NODE`. */

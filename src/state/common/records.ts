@@ -19,6 +19,7 @@
  * | `history/<namespace>/<service>/<revision>` | a line of history from before version 5 of the commands |
  * | `idempotency/<sequence>` | the result of a write that may be repeated |
  * | `override/<revision>` | the operator's override of an instance that is gone |
+ * | `removed/<revision>` | a Consul service that was removed for silence, and may return |
  * | `follow-up/...` | a node or a service whose instances have not all inherited its last change yet |
  * | `token/<name>`, `quota/<scope>/<name>` | a stored token without its secret, and a quota |
  * | `tokenless` | the grants of requests without a token |

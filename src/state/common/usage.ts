@@ -32,6 +32,7 @@ export const retainedPools = [
   "deletedConfigurations",
   "emptyServices",
   "retainedOverrides",
+  "removedServices",
   "idempotencyResults",
 ] as const;
 
@@ -68,6 +69,7 @@ export class Usage implements UsageView {
     deletedConfigurations: new Map(),
     emptyServices: new Map(),
     retainedOverrides: new Map(),
+    removedServices: new Map(),
     idempotencyResults: new Map(),
   };
   instanceBytes = 0;

@@ -134,6 +134,8 @@ export const ruleVersions = {
   severalKeys: 9,
   /** Holds of expiry: the commands `noteTrouble` and `changeHolds`, and a disconnect that waits for them. */
   holds: 9,
+  /** A Consul service that was removed only for silence is remembered, and returns. */
+  silentServicesReturn: 9,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -23,7 +23,7 @@ import { applyExpire, applyRenew } from "./renew-and-expire.ts";
 import type { MachineState } from "./state.ts";
 import { failure } from "../common/failure.ts";
 import type { Deregister, RegistryResult } from "../registry/commands.ts";
-import { applyReportChecks } from "../registry/apply/checks.ts";
+import { applyReportsWithReturns } from "../registry/apply/return.ts";
 import { applyDeregister } from "../registry/apply/deregister.ts";
 import { applyChangeHolds, applyNoteTrouble } from "../registry/apply/holds.ts";
 import { applySetOverride } from "../registry/apply/override.ts";
@@ -191,7 +191,7 @@ function applyCommand(context: EntryContext, command: Exclude<Command, NodeWrite
     case "removeService":
       return applyRemoveService(context, command);
     case "reportChecks":
-      return applyReportChecks(context, command);
+      return applyReportsWithReturns(context, command);
     case "transaction":
       return applyTransaction(context, command);
     case "grantLease":
@@ -209,10 +209,13 @@ function applyCommand(context: EntryContext, command: Exclude<Command, NodeWrite
     case "recordAction": {
       const { machine, state, envelope } = context;
       const { commandVersion } = state.counters;
-      return applyAdministration(
+      const result = applyAdministration(
         { tokens: machine.tokens, quotas: state.quotas, at: envelope.at, commandVersion },
         command,
       );
+      if (result.ok && command.kind === "removeToken")
+        state.removedServices.forgetAll(({ owner }) => owner === command.name);
+      return result;
     }
   }
 }
@@ -241,7 +244,7 @@ function deregister(context: KeyspaceContext, command: Deregister): RegistryResu
   const { incarnation = 0 } = catalog.find(command) ?? {};
   const result = applyDeregister(context, command);
   if (!result.ok || catalog.find(command) !== null) return result;
-  deleteKeysOf(context, incarnation);
+  if (incarnation !== 0) deleteKeysOf(context, incarnation);
   return { ok: true, kind: "deregister", revision: counters.revision };
 }
 
@@ -253,6 +256,7 @@ function removeOldData({ registry: state, events, keptResults }: MachineState): 
   if (!isInForce("eventsOfAnyAge", state.counters)) events.dropOld(state.now, limit);
   keptResults.tidy(state.now, limit);
   state.retainedOverrides.tidy(state.now, limit);
+  state.removedServices.tidy(state.now, limit);
   state.leases.tidy(state.now, limit);
   forgetEmptyServices(state, limit);
 }

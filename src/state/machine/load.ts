@@ -18,6 +18,7 @@ import { FollowUp } from "../registry/data/backlog.ts";
 import { HistoryLine, readHistoryEvent } from "../registry/data/history.ts";
 import { ServiceChange } from "../registry/data/service-change.ts";
 import { KeptResult } from "./idempotency.ts";
+import { RemovedService } from "../registry/data/removed-services.ts";
 import { RetainedOverride } from "../registry/data/retained-overrides.ts";
 import { Registration } from "../registry/data/registration.ts";
 import type { Service } from "../registry/data/service.ts";
@@ -141,6 +142,11 @@ class Loading {
         const retained = decode(value, key, (fields) => RetainedOverride.read(Number(namespace), fields));
         state.registry.retainedOverrides.load(retained);
         return retained;
+      }
+      case "removed": {
+        const removed = decode(value, key, (fields) => RemovedService.read(Number(namespace), fields));
+        state.registry.removedServices.load(removed);
+        return removed;
       }
       case "follow-up": {
         const followUp = decode(value, key, (fields) => FollowUp.read(fields));

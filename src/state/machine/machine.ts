@@ -202,7 +202,12 @@ export class Machine implements MachineView {
   }
 
   hasDeadInstanceAt(address: Pick<Declaration, "host" | "port">): boolean {
-    return this.#state.registry.byDeadAddress.on(addressOf(address)).length > 0;
+    const { byDeadAddress, removedServices } = this.#state.registry;
+    return byDeadAddress.on(addressOf(address)).length > 0 || removedServices.at(address).length > 0;
+  }
+
+  get removedServices(): MachineView["removedServices"] {
+    return this.#state.registry.removedServices;
   }
 
   instancesOn(node: string): readonly Instance[] {

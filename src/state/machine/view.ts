@@ -1,6 +1,7 @@
 /** All queries on the replicated state. */
 
 import type { KeyspaceUse, KeyspaceView } from "../keyspace/view.ts";
+import type { RemovedServices } from "../registry/data/removed-services.ts";
 import type { RegistryView } from "../registry/view.ts";
 import type { Amount, UsageView } from "../common/usage.ts";
 import type { RegistryEvent } from "./commands.ts";
@@ -28,6 +29,7 @@ export interface MachineView extends RegistryView, KeyspaceView {
   /** The cluster time of this revision. A later time if its event is no longer kept. */
   timeOf(revision: number): number;
   readonly expiry: Pick<ExpiryView, "mayHold" | "holdFor" | "holdsInEffect">;
+  readonly removedServices: Pick<RemovedServices, "size" | "find" | "all">;
   readonly usage: UsageView;
   readonly administration: AdministrationView;
   /** All quotas with what is used of them, in no order. */

@@ -200,7 +200,7 @@ export function isConfirmed(silentFor: readonly string[], probers: Probers): boo
   return voters.filter((id) => silentFor.includes(id)).length >= needed;
 }
 
-const slowestIntervalMs = 60_000;
+export const slowestIntervalMs = 60_000;
 
 /**
  * The interval of a failing check grows to a thirtieth of its time in failure, so that long-dead instances cost little.

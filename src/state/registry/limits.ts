@@ -66,6 +66,10 @@ export const registryLimits = {
   /** Overrides kept for instances that are gone. */
   overridesRetained: 10_000,
   overridesRetainedBytes: 8 * 1024 * 1024,
+  /** Consul services that were removed for silence. With time, it gets likelier that another program passes their probe. */
+  removedServiceKeptMs: 3_600_000,
+  removedServices: 10_000,
+  removedServicesBytes: 32 * 1024 * 1024,
   /** How far ahead an override may end. */
   overrideEndsInMsMax: 31_536_000_000,
   /** How long an instance may outlive its broken connection. */

@@ -1,10 +1,21 @@
 /** How long a check has got no response, which is all that the members know of a dead machine. */
 
-import { isProbe, type Check } from "./checks.ts";
+import { isPending, isProbe, type Check } from "./checks.ts";
 import { registryLimits } from "./limits.ts";
 import { isNode, type Instance, type Declaration } from "./model.ts";
 
 export const ttlExpired = "TTL expired";
+
+/** The outputs of a probe that was refused. Nothing else in a result tells a refusal from silence. */
+export const refusals = { refused: "connection refused", reset: "connection reset" } as const;
+
+/** Whether the check is critical although neither the program nor its machine has said so. */
+export function isOnlySilent(check: Check): boolean {
+  const { status, output } = check.result;
+  if (isPending(check)) return true;
+  if (check.definition.kind === "ttl") return status === "critical" && output === ttlExpired;
+  return isUnreachable(check) && output !== refusals.refused && output !== refusals.reset;
+}
 
 /** Consul's nodes and services. In Consul they end with their machine. */
 export function endsWithMachine(instance: Instance): boolean {

@@ -115,7 +115,7 @@ export interface RegistryView {
   checkedInstances(): readonly Instance[];
   /** The instances whose `nodeOf` is this, in no order. */
   instancesOn(node: string): readonly Instance[];
-  /** Whether an instance without a lease has this address, and its probes get no response. */
+  /** Whether an instance without a lease has this address, and its probes get no response or it was removed for silence. */
   hasDeadInstanceAt(address: Pick<Declaration, "host" | "port">): boolean;
   /**
    * For each instance whether the filter returns it, and if not, why: one sentence for each condition that it

@@ -12,9 +12,10 @@ import type { Register } from "../commands.ts";
 import { nodeAsSeenBy, oldestOf } from "../data/nodes.ts";
 import { never, type Registration } from "../data/registration.ts";
 import type { RegistryState } from "../data/registry-state.ts";
+import { RemovedService } from "../data/removed-services.ts";
 import { registryLimits } from "../limits.ts";
-import { isNode, nodeOf, type Instance } from "../model.ts";
-import { addressOf, endsWithMachine, reapingTime, silentMs } from "../silence.ts";
+import { isNode, nodeOf, type Declaration, type Instance, type InstanceKey } from "../model.ts";
+import { addressOf, endsWithMachine, isOnlySilent, reapingTime, silentMs } from "../silence.ts";
 import { nameCheck } from "../status.ts";
 import { changeInstance, removeInstance, type Context } from "./change.ts";
 import { expireCheck, setDeadlines } from "./checks.ts";
@@ -32,6 +33,7 @@ export function noteArrival(context: Context, command: Register): void {
   const node = nodeOf({ namespace, service, id, declared, node: command.monitoring?.node ?? null });
   const record = state.nodeRecord(node);
   if (record !== null) abandonChecks(context, record);
+  claimAddress(context, command, declared);
 
   const dead = state.byDeadAddress
     .on(addressOf(command.declared))
@@ -39,6 +41,31 @@ export function noteArrival(context: Context, command: Register): void {
   const reason = `its address went to ${command.service}/${command.id}`;
   for (const registration of oldestOf(dead, registryLimits.followersPerEntry))
     removeInstance(context, registration, "expired", { type: "expired", reason, mayReturn: false });
+}
+
+/** Before an instance gets this address: removed services with its id or at its address will not return. */
+export function claimAddress(context: Context, key: InstanceKey, declared: Declaration): void {
+  const { removedServices, catalog } = context.state;
+  if (removedServices.size === 0) return;
+  const own = removedServices.find(key);
+  if (own !== null) removedServices.forget(own);
+  if (wasThere(own ?? catalog.find(key), declared)) return;
+  for (const removed of removedServices.at(declared))
+    if (mayReplace(context, removed)) removedServices.forget(removed);
+}
+
+type Owned = Pick<Registration, "instance" | "owner">;
+
+/** A service that was there before is a neighbour in the same process. */
+function wasThere(before: Owned | null, declared: Declaration): boolean {
+  return before !== null && addressOf(before.instance.declared) === addressOf(declared);
+}
+
+/** Another token must send its request from that machine, or it could remove whatever is down. */
+function mayReplace({ state, envelope }: Context, { instance, owner }: Owned): boolean {
+  const from = envelope.origin?.address;
+  const isThere = from === instance.declared.host || from === instance.node;
+  return owner === null || owner === state.ownerFor(envelope) || isThere;
 }
 
 /** From now on, the node's silent checks apply only to the instances that are there already. */
@@ -57,16 +84,11 @@ function abandonChecks(context: Context, record: Registration): void {
   changeInstance(context, record, { checks }, { type: "check", reason });
 }
 
-function isReplaced({ state, envelope }: Context, dead: Registration, command: Register): boolean {
-  const { instance, owner } = dead;
+function isReplaced(context: Context, dead: Registration, command: Register): boolean {
+  const { state } = context;
+  const { instance } = dead;
   if (instance.namespace === command.namespace && instance.service === command.service) return false;
-  // A service that was there before is a neighbour in the same process.
-  const present = state.catalog.find(command);
-  if (present !== null && addressOf(present.instance.declared) === addressOf(command.declared)) return false;
-  // Another token must send its request from that machine, or it could remove whatever is down.
-  const from = envelope.origin?.address;
-  const isThere = from === instance.declared.host || from === instance.node;
-  if (owner !== null && owner !== state.ownerFor(envelope) && !isThere) return false;
+  if (wasThere(state.catalog.find(command), command.declared) || !mayReplace(context, dead)) return false;
   return silentChecks(dead, state.now, registryLimits.deadAfterMs).some(({ definition }) =>
     isProbe(definition),
   );
@@ -87,8 +109,11 @@ export function expireOrReap(context: Context, registration: Registration): bool
   const { instance, checkDeadlines } = registration;
   const position = checkDeadlines.indexOf(Math.min(...checkDeadlines));
   const check = instance.checks[position]!;
-  if (check.result.status !== "critical" || check.definition.deregisterAfterMs !== null)
-    return expireCheck(context, registration);
+  if (check.result.status !== "critical" || check.definition.deregisterAfterMs !== null) {
+    const isGone = expireCheck(context, registration);
+    if (isGone && isOnlySilent(check)) remember(state, registration);
+    return isGone;
+  }
 
   const lookAgainAt = (time: number): false => {
     setDeadlines(context, registration, checkDeadlines.with(position, time));
@@ -128,6 +153,26 @@ export function expireOrReap(context: Context, registration: Registration): bool
   );
   setDeadlines(context, registration, checkDeadlines.toSpliced(position, 1));
   return false;
+}
+
+function remember(state: RegistryState, { instance, owner }: Registration): void {
+  const { node, service, namespace, incarnation, declared } = instance;
+  if (
+    !isInForce("silentServicesReturn", state.counters) ||
+    node === null ||
+    instance.hasLease ||
+    isNode(instance)
+  )
+    return;
+  // The program has registered again under another id.
+  const isTwin = ({ instance: other }: Registration): boolean =>
+    other.incarnation > incarnation &&
+    other.service === service &&
+    other.namespace === namespace &&
+    other.declared.port === declared.port &&
+    other.declared.host === declared.host;
+  if (declared.port !== 0 && state.byNode.on(node).some(isTwin)) return;
+  state.removedServices.remember(new RemovedService(instance, owner, state.now, state.counters.revision));
 }
 
 function showsLife({ hasLease, lapsed, checks }: Instance): boolean {

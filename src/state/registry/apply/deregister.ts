@@ -12,7 +12,7 @@ import { checkIncarnation } from "./preconditions.ts";
 export function applyDeregister(context: Context, command: Deregister): RegistryResult {
   const { state } = context;
   const registration = state.catalog.find(command);
-  if (registration === null) return notRegistered(command);
+  if (registration === null) return deregisterRemoved(context, command);
   const refused = checkIncarnation(registration, command.incarnation);
   if (refused !== null) return refused;
   const { afterMs, isDisconnect = false } = command;
@@ -27,6 +27,16 @@ export function applyDeregister(context: Context, command: Deregister): Registry
     state.changed.put(registration);
     state.leases.move(registration, state.now + afterMs, registration.via);
   }
+  return { ok: true, kind: "deregister", revision: state.counters.revision };
+}
+
+/** A service that was removed for silence will not return. */
+function deregisterRemoved({ state }: Context, command: Deregister): RegistryResult {
+  const removed = state.removedServices.find(command);
+  const { incarnation } = command;
+  if (removed === null || (incarnation !== null && incarnation !== removed.instance.incarnation))
+    return notRegistered(command);
+  state.removedServices.forget(removed);
   return { ok: true, kind: "deregister", revision: state.counters.revision };
 }
 

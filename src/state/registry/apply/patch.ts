@@ -10,6 +10,7 @@ import { limitsOf, registryLimits } from "../limits.ts";
 import { statusOf, type Declaration, type Drain } from "../model.ts";
 import type { Registration } from "../data/registration.ts";
 import { changeInstance, notRegistered, restartMaintenance, type Context, type Note } from "./change.ts";
+import { claimAddress } from "./dead-machines.ts";
 import { failure } from "../../common/failure.ts";
 import { checkIncarnation, checkRevision } from "./preconditions.ts";
 
@@ -34,6 +35,7 @@ export function applyPatch(context: Context, command: Patch): RegistryResult {
   const changed = changedFields(declared, patched);
   if (changed.length > 0) {
     const note = noteOf(declared, patched, changed, reason);
+    claimAddress(context, command, patched);
     changeInstance(context, registration, { declared: patched }, note);
     if (patched.ttlMs !== declared.ttlMs) restartLease(context, registration);
   }

@@ -127,7 +127,13 @@ function checkPreconditions(command: Register, present: Registration | null): Fa
   return checkRevision(command, present, command.ifRevision);
 }
 
-function registerNew(context: Context, command: Register, declared: Declaration): RegistryResult {
+/** `returning`: what a service keeps that was removed for silence. */
+export function registerNew(
+  context: Context,
+  command: Register,
+  declared: Declaration,
+  returning?: { readonly owner: string | null; readonly drain: Drain | null },
+): RegistryResult {
   const { state, envelope } = context;
   const service = state.catalog.ensure(command.namespace, command.service);
   const { checks, hasLease, node } = command.monitoring ?? leaseOnly;
@@ -147,14 +153,14 @@ function registerNew(context: Context, command: Register, declared: Declaration)
     node,
     checks: checksFor(context, service, { declared, checks }, null),
     lapsed: false,
-    drain: drainAfter(retained, command),
+    drain: returning?.drain ?? drainAfter(retained, command),
   });
   const registration = new Registration(
     instance,
     state.leases.freeSlot(),
     isInForce("oneRecordPerChange", state.counters),
   );
-  registration.owner = state.ownerFor(envelope);
+  registration.owner = returning ? returning.owner : state.ownerFor(envelope);
   if (retained?.override) registration.overrideOwner = retained.owner;
   service.add(registration);
   state.index(registration);

@@ -20,6 +20,9 @@ export function applyRemoveService({ state }: Context, command: RemoveService): 
     return failure("conflict", detail, revision);
   }
   forget(state, service);
+  state.removedServices.forgetAll(
+    ({ instance }) => instance.namespace === namespace && instance.service === name,
+  );
   return { ok: true, kind: "removeService", revision: state.counters.revision };
 }
 

@@ -11,6 +11,7 @@ import { Holds } from "./holds.ts";
 import { InstanceIndex } from "./instance-index.ts";
 import { isNode, nodeOf, nodesPlace } from "../model.ts";
 import { registryLimits } from "../limits.ts";
+import { RemovedServices } from "./removed-services.ts";
 import { RetainedOverrides } from "./retained-overrides.ts";
 import { never, type Registration } from "./registration.ts";
 
@@ -18,6 +19,7 @@ export class RegistryState extends SharedState {
   readonly catalog = new Catalog(this.usage);
   readonly histories = new HistoryBudget(this.changed, this.usage);
   readonly retainedOverrides: RetainedOverrides = new RetainedOverrides(this);
+  readonly removedServices: RemovedServices = new RemovedServices(this);
   /** The slots of instances whose override has an end, by that time. */
   readonly overrideEnds = new DueHeap(
     (left, right) => this.leases.incarnationOf(left) - this.leases.incarnationOf(right),
