@@ -16,7 +16,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.service }} (namespace {{ $labels.namespace }}) has no instance left: the last one expired."
+          summary: "{{ $labels.service }} (namespace {{ $labels.namespace }}) has no instance left: the last one expired or lost its connection."
           action: "Start one: it registers by itself. To see which instances left, and why: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/service_empty"
       - alert: RollcallServiceNotUp
@@ -73,8 +73,19 @@ groups:
           summary: "The link {{ $labels.service }} cannot copy everything as it is, so consumers on one side may miss something."
           action: "See why: rollcall links status {{ $labels.service }}"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/link_incomplete"
+      - alert: RollcallExpiryHeld
+        # Every rolling restart has the cause "member". After brief trouble, a hold ends within two minutes.
+        expr: max by (job, cause) (rollcall_expiry_held_seconds{job="rollcall", cause!="member"}) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Expiry is held (cause: {{ $labels.cause }}) for another {{ $value | humanizeDuration }}, or longer if the trouble lasts. Five minutes after the trouble began, silent providers are removed."
+          action: "See why Rollcall cannot hear them, and what to do: rollcall doctor"
+          runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/expiry_held"
       - alert: RollcallMassExpiry
-        expr: max by (job) (rollcall_problems{job="rollcall", code="service_protected"}) > 0
+        expr: >
+          max by (job) (rollcall_problems{job="rollcall", code="service_protected"}) > 0
+          unless on (job) rollcall_expiry_held_seconds{job="rollcall", cause!="member"} > 0
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -132,7 +143,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.about }} has high event-loop lag, or lags far behind the leader."
+          summary: "{{ $labels.about }} is short of CPU, or lags far behind the leader."
           action: "Its machine is short of CPU, or its disk or network is slow: rollcall doctor"
           runbook_url: "{{ $externalLabels.console_url }}/#/manual/troubleshooting/member_slow"
       - alert: RollcallMemberRestarts

@@ -271,7 +271,15 @@ export const services = z
         instances: counts,
         protected: z.boolean(),
         lastInstance: z
-          .strictObject({ id: z.string(), reason: z.enum(["deregistered", "expired"]), at: time })
+          .strictObject({
+            id: z.string(),
+            reason: z.enum(["deregistered", "expired"]),
+            at: time,
+            disconnected: z
+              .literal(true)
+              .optional()
+              .describe("Its client did not deregister it: a member did, because its connection ended."),
+          })
           .optional()
           .describe("Only for a service without instances: the instance that left last."),
       }),
@@ -409,6 +417,21 @@ export const holds = z
   })
   .meta({ id: "Holds" });
 
+const busiest = z
+  .strictObject({ name: z.string(), percent: z.int().describe("Its share of all requests.") })
+  .nullable();
+export const recentRequests = z
+  .strictObject({
+    perSecond: z
+      .int()
+      .describe("In the last 5 to 10 s, in all protocols. A message on a stream counts as a request."),
+    token: busiest.describe(
+      "The token with most requests. A request that is refused for overload counts for no token.",
+    ),
+    address: busiest.describe("The address with most requests."),
+  })
+  .meta({ id: "RecentRequests" });
+
 export const cluster = z
   .strictObject({
     clusterId: z.string(),
@@ -466,6 +489,10 @@ export const cluster = z
       .describe(
         "The checks of the responding member, as in /readyz. `detail` says what is wrong and what to do. A check that is ok may have one too.",
       ),
+    expiry: holds.optional().describe("As in /v1/holds. Earlier releases leave it out."),
+    requests: recentRequests
+      .optional()
+      .describe("At the responding member. Only for a token that may read `cluster`."),
   })
   .meta({ id: "Cluster" });
 

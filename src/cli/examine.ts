@@ -2,8 +2,9 @@
 
 import { openAccessInWords, protections } from "../api/diagnosis/clients.ts";
 import type { Cluster, Json, LargestUsers, ServiceJson, ClientList } from "../api/types.ts";
-import { problemsOf } from "../api/diagnosis/cluster.ts";
-import { problemsOfInstance, problemsOfService } from "../api/diagnosis/service.ts";
+import { problemsOf, type Survey } from "../api/diagnosis/cluster.ts";
+import { problemsOfInstance } from "../api/diagnosis/service.ts";
+import { mayExplain } from "../api/diagnosis/speed.ts";
 import { problemsOfSplit } from "../api/diagnosis/split.ts";
 import { isAboutRoom, withLargestUsers } from "../api/diagnosis/usage.ts";
 import type { Verdict } from "../api/diagnosis/verdict.ts";
@@ -18,13 +19,43 @@ import { problemsOfQuota, problemsOfToken } from "../api/diagnosis/teams.ts";
 /** A member that takes longer to respond is reported as a problem, milliseconds. */
 const responseMs = 800;
 
-/** Asks all members, for one second at most. Throws a CommandFailure if none responds. */
+/** For a member that is short of CPU. Only its own response says who loads it. */
+const slowResponseMs = 4_000;
+
+/** With this event-loop lag, a member may need longer than `responseMs`. */
+const busyLagMs = 50;
+
+function mayRespondLate({ views, cluster }: Survey): boolean {
+  const silent = views
+    .filter((view) => view.cluster === null && view.kind === "silent")
+    .map(({ url }) => url);
+  if (cluster === null) return silent.length > 0;
+  // The lag of a very busy member is unknown, because its reports come too late.
+  return cluster.members.some(
+    ({ clientUrl, eventLoopLagMs, reachable }) =>
+      silent.includes(clientUrl) && (eventLoopLagMs == null ? reachable : eventLoopLagMs >= busyLagMs),
+  );
+}
+
+/** Asks all members. `isPatient`: slow members are asked again. Throws a CommandFailure if none responds. */
 export async function examine(
   connection: Connection,
-): Promise<{ readonly cluster: Cluster; readonly problems: readonly Verdict[] }> {
-  const seen = await survey(connection, Math.min(responseMs, connection.timeoutMs));
+  isPatient = false,
+): Promise<{
+  readonly cluster: Cluster;
+  readonly problems: readonly Verdict[];
+  /** The requests of the members whose load may explain a problem. */
+  readonly load: ReadonlyMap<string, Json<"recentRequests">>;
+}> {
+  let seen = await survey(connection, Math.min(responseMs, connection.timeoutMs));
+  if (isPatient && mayRespondLate(seen))
+    seen = await survey(connection, Math.min(slowResponseMs, connection.timeoutMs));
   const problems = problemsOf(seen);
-  if (seen.cluster !== null) return { cluster: seen.cluster, problems };
+  const load = new Map<string, Json<"recentRequests">>();
+  for (const { cluster } of seen.views)
+    if (cluster?.requests !== undefined && mayExplain(cluster.requests, problems))
+      load.set(cluster.member, cluster.requests);
+  if (seen.cluster !== null) return { cluster: seen.cluster, problems, load };
   const refusal = seen.views.find((view) => view.cluster === null && view.kind === "refused");
   if (refusal?.cluster === null)
     throw new CommandFailure(exitCodeOf(refusal.status ?? 0, null), `${refusal.url}: ${refusal.why}`);
@@ -77,13 +108,9 @@ export async function examineTeams(api: Api, caller: Json<"caller"> | null): Pro
   return [...(quotas ?? []).flatMap(problemsOfQuota), ...ofTokens];
 }
 
-/** The services of all namespaces that the token covers, and what is wrong with them. */
-export async function examineServices(
-  api: Api,
-  namespace: string,
-): Promise<{ readonly services: readonly ServiceJson[]; readonly problems: readonly Verdict[] }> {
-  const services = await servicesIn(api, await namespaceNames(api, namespace));
-  return { services, problems: services.flatMap((service) => problemsOfService(service, Date.now())) };
+/** The services of all namespaces that the token covers. */
+export async function examineServices(api: Api, namespace: string): Promise<readonly ServiceJson[]> {
+  return servicesIn(api, await namespaceNames(api, namespace));
 }
 
 /**

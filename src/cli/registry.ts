@@ -1,5 +1,6 @@
 /** The queries about services and instances that several commands share. */
 
+import { departureInWords } from "../api/diagnosis/service.ts";
 import { parallelMax } from "./many.ts";
 import { inParallel } from "../client/in-parallel.ts";
 import type { InstanceJson, Json, QuotaJson, ServiceJson } from "../api/types.ts";
@@ -51,9 +52,9 @@ export async function withinToken<Result>(
 /** Which instance left an empty service last; empty for one that has instances. */
 export function lastInstanceInWords({ lastInstance }: ServiceJson): string {
   if (lastInstance === undefined) return "";
-  const { id, reason, at } = lastInstance;
+  const { id, at } = lastInstance;
   const agoMs = Math.max(0, Date.now() - new Date(at).getTime());
-  return `no instance left: ${writeName(id)} ${reason} ${timeInWords(agoMs)} ago`;
+  return `no instance left: ${writeName(id)} ${departureInWords(lastInstance)} ${timeInWords(agoMs)} ago`;
 }
 
 /** The quotas that the token may see. */

@@ -10,13 +10,12 @@ import { TransportError, type MemberResponse } from "../client/transport.ts";
 import { kindOf, reasonOf, staleMsOf, type Connection } from "./http.ts";
 import { detailInFlags } from "./refusals.ts";
 
-/** Takes `waitMs` at most. Also asks members that only other members have named. */
+/** Each member gets `waitMs`. Also asks members that only other members have named. */
 export async function survey(connection: Connection, waitMs: number): Promise<Survey> {
-  const deadline = performance.now() + waitMs;
   const views = new Map<string, Promise<View>>();
   const look = async (url: string): Promise<void> => {
     if (views.has(url)) return;
-    const view = viewFrom(connection, url, Math.max(1, deadline - performance.now()));
+    const view = viewFrom(connection, url, waitMs);
     views.set(url, view);
     const { cluster } = await view;
     await Promise.all(cluster?.members.map(({ clientUrl }) => look(clientUrl)) ?? []);
@@ -76,7 +75,7 @@ function compare(left: readonly number[], right: readonly number[]): number {
   return left.map((value, index) => value - (right[index] ?? 0)).find((difference) => difference !== 0) ?? 0;
 }
 
-/** Says why a command has no response yet. Takes `waitMs` at most. */
+/** Says why a command has no response yet. Each member gets `waitMs`. */
 export async function whyNoResponse(connection: Connection, waitMs: number): Promise<string> {
   const problems = problemsOf(await survey(connection, waitMs));
   const why = problems.map(({ problem }) => problem).join("\n");

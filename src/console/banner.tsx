@@ -11,7 +11,8 @@ export function Banner({ app }: { readonly app: App }) {
   if (verdict === undefined && (trouble === null || !isPersistent(trouble))) return <div role="status" />;
   return (
     <div role="status">
-      <div class="banner">
+      {/* A screen reader would repeat the countdown of a hold every second. */}
+      <div class="banner" aria-live={verdict?.code === "expiry_held" ? "off" : undefined}>
         <Mark sign="suspect" />
         <div>
           <strong>{verdict?.problem ?? "You may not see this."}</strong>{" "}

@@ -42,6 +42,10 @@ export function isPersistent({ sinceMs }: Trouble): boolean {
 }
 
 /** These concern everything that is shown, so the banner of every page has them. */
-export function isForBanner({ code }: Verdict): boolean {
+export function isForBanner(verdict: Verdict): boolean {
+  return isOutage(verdict) || verdict.code === "expiry_held";
+}
+
+export function isOutage({ code }: Verdict): boolean {
   return code === "no_answer" || code === "no_leader";
 }

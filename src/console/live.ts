@@ -31,6 +31,8 @@ export interface Trouble {
 export class Live {
   readonly namespace: string;
   readonly #onChange: () => void;
+  /** Services that seem to have been stopped just now. */
+  readonly #emptied = new Set<string>();
   readonly #end = new AbortController();
   #clusterId = "";
   readonly registry: WatchedRegistry;
@@ -126,6 +128,8 @@ export class Live {
     this.registry.apply(event, Date.now());
     this.#heard();
     if (event.type === "sync") this.staleMs = event.staleMs;
+    if (event.type === "delete" && this.registry.services.get(event.service)?.isStopped === true)
+      this.#emptied.add(event.service);
     if (event.type === "snapshot") void this.#complete().catch(() => {});
     this.#onChange();
   }
@@ -150,12 +154,28 @@ export class Live {
     this.#onChange();
   }
 
+  /** A watch reports a broken connection as a deregistration. Only the list of services tells them apart. */
+  async #askWhyEmpty(): Promise<void> {
+    const signal = AbortSignal.timeout(clusterEveryMs);
+    for (const name of this.#emptied) {
+      const query = new URLSearchParams({ prefix: name, limit: "1" });
+      const {
+        services: [found],
+      } = await ask<Json<"services">>(`${servicesPath(this.namespace)}?${query}`, { signal });
+      this.#emptied.delete(name);
+      const service = this.registry.services.get(name);
+      if (found?.name === name && service !== undefined && found.revision >= service.revision)
+        service.lastInstance = found.lastInstance;
+    }
+  }
+
   async #followCluster(): Promise<void> {
     while (!this.#isOver) {
       await becomesVisible();
       try {
         this.cluster = await ask<Cluster>("/v1/cluster", { signal: AbortSignal.timeout(silentMsMax) });
         this.#heard();
+        await this.#askWhyEmpty().catch(() => {});
       } catch (error) {
         this.#failed(error);
       }

@@ -46,12 +46,15 @@ export function stateOfInstance({ status, suspect, override }: InstanceJson): St
   return { sign: status, word: status };
 }
 
-export function stateOfService({ health, counts, isProtected }: Service): State {
+export function stateOfService({ health, counts, isProtected, lastInstance }: Service): State {
   const { total, up } = counts;
   const word = `${up} of ${total} up`;
   switch (health) {
     case "none":
-      return { sign: "gone", word: total === 0 ? "all expired" : word };
+      return {
+        sign: "gone",
+        word: total === 0 ? (lastInstance?.disconnected === true ? "disconnected" : "all expired") : word,
+      };
     case "failing":
       return { sign: "gone", word };
     case "degraded":

@@ -7,7 +7,7 @@ import { anonymousName } from "../base/lib/anonymous.ts";
 import { token } from "./api.ts";
 import type { App } from "./app.ts";
 import { Banner } from "./banner.tsx";
-import { isForBanner, problemsOfCluster } from "./cluster-state.ts";
+import { isOutage, problemsOfCluster } from "./cluster-state.ts";
 import { keysInWords, listenToKeys } from "./keys.ts";
 import { Mark } from "./marks.tsx";
 import { ConfigurationsPage } from "./pages/configurations.tsx";
@@ -219,7 +219,7 @@ function ClusterState({ app }: { readonly app: App }) {
   const reached = members.filter(({ reachable }) => reachable).length;
   return (
     <a class="cluster-state" href={writeRoute({ page: "cluster" })}>
-      <Mark sign={problems.some(isForBanner) ? "gone" : problems.some(isTrouble) ? "suspect" : "up"} />
+      <Mark sign={problems.some(isOutage) ? "gone" : problems.some(isTrouble) ? "suspect" : "up"} />
       <span>
         {isLost
           ? `${member} does not answer`

@@ -5,6 +5,7 @@
  */
 
 import type { Level } from "../api/diagnosis/capacity.ts";
+import { isExplainedByLag } from "../api/diagnosis/speed.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
 import type { RaftEvent } from "../cluster/raft/io.ts";
@@ -145,10 +146,10 @@ export class LogEvents implements ReplicaObserver {
     }
   }
 
-  persisted(entries: number, durationMs: number): void {
+  persisted(entries: number, durationMs: number, recentLagMs: number): void {
     this.#metrics.logWritten(entries, durationMs);
     this.#healed("log");
-    if (!this.#isDiskSlow && durationMs >= slowWriteMs) {
+    if (!this.#isDiskSlow && durationMs >= slowWriteMs && !isExplainedByLag(durationMs, recentLagMs)) {
       this.#isDiskSlow = true;
       this.#logger.warn({ durationMs: Math.round(durationMs) }, "disk is slow");
     } else if (this.#isDiskSlow && durationMs <= slowWriteMs / 4) {

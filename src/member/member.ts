@@ -38,6 +38,10 @@ import { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 import { CertificateExpiry } from "./certificate-expiry.ts";
 import { CredentialFiles, readCredentials, type Credentials } from "./credentials.ts";
 import { connectionsWithin, filesNeeded, openFilesMax } from "./open-files.ts";
+import { HeldExpiry } from "../serving/held-expiry.ts";
+import { unknownStaleMs } from "../serving/member.ts";
+import { CpuShortage } from "./cpu-shortage.ts";
+import { HoldLog, holdLogEveryMs } from "./hold-log.ts";
 import { LogEvents, logRecovered, logRecovery } from "./log-events.ts";
 import { sampleOf } from "./member-sample.ts";
 import { gatewayRoutes, startGateways } from "./gateways.ts";
@@ -146,7 +150,7 @@ export class Member {
       memberId: config.id,
       tokens: access.tokens,
       tlsOptional: protocolsWithOptionalTls(config),
-      warnings: () => [...certificates.checks(), ...(this.#backups?.checks() ?? [])],
+      warnings: () => [...certificates.checks(), ...cpu.checks(), ...(this.#backups?.checks() ?? [])],
       rates: { reads: config.readsPerSecondMax, writes: config.writesPerSecondMax },
       watchLimits: { streamsMax: limits.watches, namesBytesMax: oldHeapLimitBytes() / 4 },
       presenceLimits: { sessionsMax: limits.presences },
@@ -156,6 +160,7 @@ export class Member {
         reserved: Math.floor(config.requestsMax / 5),
       },
     });
+    const cpu: CpuShortage = new CpuShortage(config.id, logger, this.#core.requests);
     this.#http = createHttpServer(this.#core, {
       listen: config.listen,
       routes,
@@ -168,6 +173,12 @@ export class Member {
       connectionsMax: limits.clients,
     });
     this.#core.every("renewals of permanent instances", permanentRenewalMs, renewPermanentInstances);
+    this.#core.every("counts of requests", 1_000, ({ core }) => core.requests.age());
+    const holdLog = new HoldLog(logger);
+    this.#core.every("log of holds", holdLogEveryMs, ({ core, member }) => {
+      // A member that replays its log would report the past as news.
+      if (member.staleMs() !== unknownStaleMs) holdLog.check(core.shared(HeldExpiry).report());
+    });
     this.#credentialFiles = new CredentialFiles(config, logger, (changed) => {
       const { tokens, tls, peerTls } = changed;
       certificates.update(changed);
@@ -176,7 +187,8 @@ export class Member {
       if (peerTls !== null) this.#network.setTls(peerTls);
     });
     this.#stopCredentialChecks = every(credentialsCheckMs, () => void this.#credentialFiles.check());
-    this.#stopLagReports = eventLoop.onLag(0, ({ lagMs, workMs }) => {
+    this.#stopLagReports = eventLoop.onLag(0, ({ lagMs, workMs, elapsedMs }) => {
+      cpu.probed({ lagMs, elapsedMs });
       this.#metrics.loopLag.record(lagMs);
       // Operators who read about an election want to know that this process was paused.
       if (lagMs >= reportedLagMs)

@@ -26,6 +26,7 @@ import type {
 import type { Overload } from "./overload/overload.ts";
 import type { Policy } from "./policy.ts";
 import type { TrackedStream } from "./propagation.ts";
+import type { RequestCounts } from "./request-counts.ts";
 import type { Resource, Rights } from "./rights.ts";
 import type { Identity, HeldIdentity } from "./identity.ts";
 import type { Holder } from "./shares.ts";
@@ -165,6 +166,7 @@ export interface Core {
   readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
   /** The clients of this member. The caller keeps them up to date. */
   readonly clients: Clients;
+  readonly requests: RequestCounts;
   /** False if everybody may do everything. */
   readonly hasTokens: boolean;
   /** Who the client is if it sends no secret: by its certificate, or anonymous. For a protocol whose token may follow. */

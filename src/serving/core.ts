@@ -21,6 +21,7 @@ import {
 import type { MemberFacts } from "./member.ts";
 import { Overload, type OverloadOptions } from "./overload/overload.ts";
 import { policies, type Policy } from "./policy.ts";
+import { RequestCounts } from "./request-counts.ts";
 import { RunningMember } from "./running-member.ts";
 import { Slot } from "./slot.ts";
 import { nobody, unlimited, reader, type Credentials, type Identity } from "./identity.ts";
@@ -61,6 +62,7 @@ export class MemberCore implements ServingCore {
   readonly limits: { readonly watch: WatchLimits; readonly presence: PresenceLimits };
   readonly overload: Overload;
   readonly clients: Clients;
+  readonly requests = new RequestCounts();
   readonly #tokens = new Tokens(() => this.#running?.member ?? null);
   readonly #pause = new RecentPause();
   readonly own: Caller;
@@ -109,6 +111,7 @@ export class MemberCore implements ServingCore {
     policy: Policy,
     handle: (caller: Caller) => Promise<void> | void,
   ): Promise<void> {
+    this.requests.add(request.address, null);
     const slot = new Slot(this.overload, request);
     const end = (): void => slot.end(this.metrics);
     if (request.endsWithHandler !== true) request.output.on("close", end);
@@ -158,6 +161,10 @@ export class MemberCore implements ServingCore {
     const caller = new AdmittedCaller(this.#host, request, identity, policy, slot);
     if (isPublic(caller, policy)) this.clients.probed(request);
     else this.clients.requested(caller);
+    if (slot?.isTokenCounted === false && caller.name !== null) {
+      slot.isTokenCounted = true;
+      this.requests.addToken(caller.name);
+    }
     this.#mustHaveRight(caller, policy);
     this.#running?.sendingAway.refuseStaleRead(request.protocol, policy);
     const rateLimits = this.overload[request.isDatagram === true ? "datagramRateLimits" : "rateLimits"];

@@ -7,7 +7,9 @@ import { latestEndOf } from "../state/registry/data/holds.ts";
 import type { Core } from "./contract.ts";
 
 /** A search looks at every lease, so all callers within this time share one. */
-const searchEveryMs = 1_000;
+function searchEveryMs(instances: number): number {
+  return Math.max(1_000, instances / 20);
+}
 
 export class HeldExpiry {
   readonly #core: Core;
@@ -23,7 +25,7 @@ export class HeldExpiry {
     const { view, member } = this.#core.own;
     const { expiry } = view;
     const now = Math.floor(member.clusterNow());
-    if (Math.abs(now - this.#searchedAt) >= searchEveryMs)
+    if (Math.abs(now - this.#searchedAt) >= searchEveryMs(view.instanceCount))
       [this.#found, this.#searchedAt] = [expiry.holdsInEffect(now), now];
     return {
       mode: !isInForce("holds", view) ? "unavailable" : expiry.mayHold ? "on" : "off",

@@ -24,6 +24,8 @@ export interface PresentClient {
   readonly checkEveryMs: number;
   /** The instances to renew. The caller that registered them had the right to. */
   instances(): readonly PresentInstance[];
+  /** For the log, if the connection also has instances that the client renews itself. */
+  attached?(): readonly PresentInstance[];
   /** What the client subscribes to on the same connection. */
   watched?(): readonly Resource[];
   /** The registration has expired, or another client has replaced it. */
@@ -40,6 +42,8 @@ export interface PresentClient {
 
 /** Renewals that follow a sign of life wait for the next multiple of this time, so that they share entries of the log. */
 const renewTogetherMs = 1_000;
+
+const loggedServicesMax = 10;
 
 export class Presence {
   readonly #subscription: Subscription;
@@ -93,13 +97,17 @@ export class Presence {
     this.#isOver = true;
     clearTimeout(this.#timer);
     clearTimeout(this.#renewTimer);
+    const present = this.#client.attached?.() ?? this.#client.instances();
     this.#client.disconnect(reason, departure !== null);
-    if (departure !== null) void this.#leave(reason, departure);
+    if (departure !== null) void this.#leave(reason, departure, present);
   }
 
-  async #leave(reason: string, departure: Departure): Promise<void> {
+  async #leave(reason: string, departure: Departure, present: readonly PresentInstance[]): Promise<void> {
     const { core, request } = this.#subscription.caller;
-    const fields = { protocol: request.protocol, reason };
+    const { protocol, address } = request;
+    const names = new Set(present.map(({ namespace, service }) => `${namespace}/${service}`));
+    const services = [...names].slice(0, loggedServicesMax);
+    const fields = { protocol, address, by: this.#subscription.holder, services, reason };
     // A renewal that came later in the log would bring the instances of a dead client back.
     await this.#renewing;
     try {

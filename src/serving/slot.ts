@@ -17,6 +17,8 @@ export const overloaded = new RollcallError(
 const retryEveryMs = 50;
 
 export class Slot {
+  /** A request may be admitted twice. */
+  isTokenCounted = false;
   readonly #overload: Overload;
   readonly #request: ServedRequest;
   readonly #startedAtMs = performance.now();

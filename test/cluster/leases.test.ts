@@ -120,6 +120,7 @@ test("an instance whose client has connected to another member stays, whatever b
   await waitFor(() => n1.log.includes("presence connection broke", logged), {
     what: "n1 notices the older one",
   });
+  expect(n1.log.slice(logged)).toMatch(/address\W+127\.0\.0\.1.*by.*services\W+default\//);
   await cluster.sameState();
   expect(await countsAt(cluster, n3, "moving")).toEqual({ total: 1, suspect: 0 });
 });

@@ -193,14 +193,14 @@ test("two voters that are both there are no problem, though none may fail", () =
 });
 
 test("a slow disk, a busy member and a wrong clock are told with their figures", () => {
-  const members = [member("n1"), member("n2", { diskWriteMs: 800, eventLoopLagMs: 2_400 }), member("n3")];
+  const members = [member("n1"), member("n2", { diskWriteMs: 20_000, eventLoopLagMs: 2_400 }), member("n3")];
   const views = [answers("n1"), answers("n2"), answers("n3")].map((view, index) => ({
     ...view,
     clockMs: index === 2 ? 45_000 : 300,
   }));
   expect(told(views, { members })).toEqual([
-    "The disk of n2 takes 800ms for a write.",
-    "n2 has an event-loop lag of 2s.",
+    "The disk of n2 takes 20s for a write.",
+    "n2 is short of CPU: it has an event-loop lag of 2s.",
     "The clock of n3 is 45s ahead of the clock of n1.",
   ]);
 });
@@ -242,3 +242,20 @@ test("closing the peer ports is called safe only when every member has reached e
     "peer_tls_mismatch: Members with only TLS (n1) cannot talk to members without a certificate (n3).",
   ]);
 });
+
+test.each([
+  [2_500, 0, ["The disk of n1 takes 3s for a write."]],
+  [1_022, 463, ["n1 is short of CPU: it has an event-loop lag of 463ms."]],
+  [
+    25_000,
+    600,
+    ["The disk of n1 takes 25s for a write.", "n1 is short of CPU: it has an event-loop lag of 600ms."],
+  ],
+])(
+  "writes of %i ms with a lag of %i ms are blamed on the right part",
+  (diskWriteMs, eventLoopLagMs, problems) => {
+    expect(told([answers("n1")], { members: [member("n1", { diskWriteMs, eventLoopLagMs })] })).toEqual(
+      problems,
+    );
+  },
+);

@@ -562,6 +562,8 @@ export const rows: Readonly<Record<Guarantee, Row>> = {
         clients: [{ protocol, token, address: "127.0.0.1" }],
       });
       expect(await consumersIn("staging")).toMatchObject({ clients: [] });
+      for (let i = 0; i < 5; i += 1) await driver.list(leader.at(protocol), "web");
+      if (token !== null) expect(leader.core.requests.report().token?.name, "the busiest token").toBe(token);
     },
   },
 

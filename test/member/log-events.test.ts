@@ -2,10 +2,14 @@ import { expect, test } from "vitest";
 import type { LogFields, Logger } from "../../src/base/observability/logger.ts";
 import { Metrics } from "../../src/base/observability/metrics.ts";
 import type { RegistryEvent } from "../../src/state/machine/commands.ts";
+import { CpuShortage } from "../../src/member/cpu-shortage.ts";
+import { HoldLog } from "../../src/member/hold-log.ts";
+import { RequestCounts } from "../../src/serving/request-counts.ts";
 import { LogEvents } from "../../src/member/log-events.ts";
 
 function observed(): {
   readonly events: LogEvents;
+  readonly logger: Logger;
   readonly lines: string[];
   readonly fatal: unknown[];
   readonly metrics: Metrics;
@@ -26,6 +30,7 @@ function observed(): {
   const onFatal = (error: unknown): void => void fatal.push(error);
   return {
     events: new LogEvents({ id: "n1", logger, metrics, onFatal, onWrongState: () => {} }),
+    logger,
     lines,
     fatal,
     metrics,
@@ -95,8 +100,8 @@ test("a full disk is logged when it becomes full and when it works again", () =>
   for (let attempt = 0; attempt < 3; attempt += 1) {
     events.storageFailed("log", { kind: "full", message: "ENOSPC" });
   }
-  events.persisted(1, 2);
-  events.persisted(1, 2);
+  events.persisted(1, 2, 0);
+  events.persisted(1, 2, 0);
   expect(lines).toEqual([
     'warn disk is full: waiting for free space {"part":"log","reason":"ENOSPC"}',
     'info disk works again {"part":"log"}',
@@ -105,11 +110,17 @@ test("a full disk is logged when it becomes full and when it works again", () =>
 
 test("a slow disk is logged when it becomes slow and when it is fast again", () => {
   const { events, lines } = observed();
-  for (const ms of [5, 1_500, 2_000, 800, 3, 4]) events.persisted(1, ms);
+  for (const ms of [5, 1_500, 2_000, 800, 3, 4]) events.persisted(1, ms, 20);
   expect(lines).toEqual([
     'warn disk is slow {"durationMs":1500}',
     'info disk is fast again {"durationMs":3}',
   ]);
+});
+
+test("a write that waited for the event loop is not blamed on the disk", () => {
+  const { events, lines } = observed();
+  events.persisted(1, 1_500, 400);
+  expect(lines).toEqual([]);
 });
 
 test("mass-expiry protection is logged when it starts and ends", () => {
@@ -136,4 +147,33 @@ test("a fatal error is logged and ends the process", () => {
   events.fatal(error);
   expect(fatal).toEqual([error]);
   expect(lines[0]).toMatch(/^error fatal error/);
+});
+
+test("a hold is logged once, even if it keeps nothing for a moment", () => {
+  const { logger, lines } = observed();
+  const log = new HoldLog(logger);
+  const hold = { cause: "member", member: "n2", ageMs: 0, endsInMs: 5, endsInMsMax: 9 } as const;
+  for (const instances of [0, 1, 0, 0, 7, 2, 0, 0, 0, 0, 0, 0])
+    log.check({ mode: "on", holds: instances === 0 ? [] : [{ ...hold, instances }] });
+  expect(lines).toEqual([
+    'warn expiry is held {"reason":"n2 could not take renewals","instances":1,"endsInMs":5,"endsInMsMax":9}',
+    'info expiry is no longer held {"instancesMax":7}',
+  ]);
+});
+
+test("many short pauses are a shortage of CPU, and one long pause is not", () => {
+  const { logger, lines } = observed();
+  const requests = new RequestCounts();
+  requests.add("192.0.2.9", "batch");
+  const cpu = new CpuShortage("n1", logger, requests);
+  const fiveSeconds = (lagMs: number) => {
+    for (let i = 0; i < 50; i += 1) cpu.probed({ lagMs, elapsedMs: 100 });
+    return cpu.checks();
+  };
+  cpu.probed({ lagMs: 30_000, elapsedMs: 30_010 });
+  expect([0, 90, 0].map(fiveSeconds)).toMatchObject([[], [{ ok: true, code: "member_slow" }], []]);
+  expect(lines).toEqual([
+    expect.stringMatching(/^warn short of CPU .*"batch".*"192.0.2.9"/),
+    "info CPU is sufficient again {}",
+  ]);
 });

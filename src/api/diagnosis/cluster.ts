@@ -6,7 +6,9 @@
 import type { Cluster, ClusterMember, ReadinessCheck } from "../types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
+import { heldCheck, onHolds } from "./holds.ts";
 import { onPeerTls } from "./peer-tls.ts";
+import { fasterDisk, moreCpu, onSpeed } from "./speed.ts";
 import { adviceOnDifference } from "./states.ts";
 import { verdict, isTrouble, type Code, type Verdict } from "./verdict.ts";
 
@@ -43,8 +45,6 @@ export interface Survey {
 const cutOffMs = 3_000;
 /** A member with fewer missing entries is not behind: some are always on their way. */
 const entriesBehind = 1_000;
-/** A disk that takes longer for a write, or an event loop that is later, is slow, milliseconds. */
-const slowMs = { disk: 500, eventLoop: 1_000 };
 /** HTTP's `Date` header has whole seconds, and the response takes a part of one. */
 const clocksDifferMs = 5_000;
 
@@ -53,6 +53,7 @@ export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
     return [nobodyResponds(views.flatMap((view) => (view.cluster === null ? [view] : [])))];
   const verdicts = [
     ...(cluster.leader === null ? [noLeader(views, cluster)] : fewVoters(views, cluster)),
+    ...onHolds(cluster),
     ...cluster.members.flatMap((member) => onMember(member, viewOf(member, views), cluster)),
     ...otherClusters(views, cluster),
     ...differentClocks(views),
@@ -175,7 +176,8 @@ function confirmsWrites({ reachable, role }: ClusterMember, view: View | undefin
 
 function onMember(member: ClusterMember, view: View | undefined, cluster: Cluster): readonly Verdict[] {
   if (view === undefined) return [];
-  if (view.cluster === null) return [onSilence(member, view, cluster)];
+  if (view.cluster === null)
+    return [onSilence(member, view, cluster), ...(view.kind === "silent" ? onSpeed(member) : [])];
   const { id, peerUrl } = member;
   if (cluster.leader !== null && view.cluster.leader === null && isCutOff(view.staleMs)) {
     return [
@@ -188,8 +190,8 @@ function onMember(member: ClusterMember, view: View | undefined, cluster: Cluste
     ];
   }
   const own = onChecks(id, view.cluster, cluster);
-  const progress = own.some(({ code }) => code === "member_behind") ? [] : onProgress(member, cluster);
-  return [...own, ...progress, ...onSpeed(member)];
+  const measured = [...onProgress(member, cluster), ...onSpeed(member)];
+  return [...own, ...measured.filter(({ code }) => !own.some((one) => one.code === code))];
 }
 
 /** The problem of a member that did not describe the cluster. */
@@ -248,6 +250,7 @@ function onSilence(
 function onChecks(id: string, { checks = [] }: Cluster, { leader }: Cluster): readonly Verdict[] {
   const hasCause = checks.some(({ name, ok }) => !ok && name !== "serving");
   return checks
+    .filter(({ name }) => name !== heldCheck.name)
     .filter(({ name }) => name !== "serving" || !hasCause)
     .filter(({ name, detail }) => detail !== "" && (name !== "leader" || leader !== null))
     .map((check) => onCheck(id, check));
@@ -286,7 +289,9 @@ const adviceOn: Partial<Record<Code, string>> = {
   member_cut_off:
     "Check the network, the firewall and DNS between it and the leader. Each member must be able to connect to the peer port of every other one.",
   member_behind: `It catches up by itself, unless its disk, CPU or network is too slow. To watch it: ${rollcall} status -w`,
+  member_slow: moreCpu,
   memory_full: lessMemory,
+  disk_slow: fasterDisk,
   memory_low: lessMemory,
   keys_full: fewerKeys,
   keys_low: fewerKeys,
@@ -315,32 +320,6 @@ function onProgress(
       advice: `It catches up by itself.${learner} If the number does not fall, its disk or its network is too slow. To watch it: ${rollcall} status -w`,
     }),
   ];
-}
-
-/** What a member measures of itself. */
-function onSpeed({ id, diskWriteMs, eventLoopLagMs }: ClusterMember): readonly Verdict[] {
-  const verdicts: Verdict[] = [];
-  if ((diskWriteMs ?? 0) >= slowMs.disk)
-    verdicts.push(
-      verdict("disk_slow", {
-        member: id,
-        state: "slow",
-        problem: `The disk of ${id} takes ${timeInWords(diskWriteMs ?? 0)} for a write.`,
-        advice:
-          "See what else uses it; iostat -x 1 shows how busy it is. The log of a member needs a disk of its own.",
-      }),
-    );
-  if ((eventLoopLagMs ?? 0) >= slowMs.eventLoop)
-    verdicts.push(
-      verdict("member_slow", {
-        member: id,
-        state: "slow",
-        problem: `${id} has an event-loop lag of ${timeInWords(eventLoopLagMs ?? 0)}.`,
-        advice:
-          "Its machine is short of CPU or memory (see top), or too many clients use this member: spread them over all members.",
-      }),
-    );
-  return verdicts;
 }
 
 function otherClusters(views: readonly View[], { clusterId }: Cluster): readonly Verdict[] {

@@ -6,6 +6,7 @@
 
 import type { ReadinessCheck } from "../types.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
+import { isExplainedByLag } from "./speed.ts";
 import type { Code } from "./verdict.ts";
 
 /** Before the member has read its disk, or while it waits for its cluster. */
@@ -89,6 +90,8 @@ export interface MemberFacts {
   readonly memberWithoutSpace: string | null;
   /** Age of the oldest unfinished write to the log, milliseconds. */
   readonly diskPendingMs: number;
+  /** The longest event-loop lag of the last seconds. */
+  readonly recentLagMs: number;
   readonly diskStallMs: number;
   readonly stopping: boolean;
   readonly trouble: Trouble | null;
@@ -157,7 +160,12 @@ function diskCheck(facts: MemberFacts): ReadinessCheck {
     return disk("disk_full", "the disk is full; free some space, and writing continues by itself");
   if (logFailure !== null) return disk("out_of_resources", shortage(logFailure));
   if (diskPendingMs >= facts.diskStallMs)
-    return disk("disk_slow", `a write has been waiting for the disk for ${Math.round(diskPendingMs)} ms`);
+    return isExplainedByLag(diskPendingMs, facts.recentLagMs)
+      ? disk(
+          "member_slow",
+          `this member is short of CPU, so a write has taken ${Math.round(diskPendingMs)} ms`,
+        )
+      : disk("disk_slow", `a write has been waiting for the disk for ${Math.round(diskPendingMs)} ms`);
   if (snapshotFailure?.kind === "shortage")
     return {
       name: "disk",

@@ -34,19 +34,26 @@ export function healthOf(service: ServiceJson): Health {
   const { instances, protected: isProtected, lastInstance } = service;
   const { total, up, suspect } = instances;
   const failing = failingOf(instances);
-  if (total === 0) return isCalled(service) && lastInstance?.reason === "expired" ? "none" : "empty";
+  if (total === 0)
+    return isCalled(service) && lastInstance !== undefined && !isStopped(service) ? "none" : "empty";
   if (isCalled(service) && up === 0) return "none";
   if (failing > 0) return isCalled(service) && failing >= up ? "failing" : "degraded";
   if (isProtected || suspect > 0) return "suspect";
   return up < total ? "partial" : "up";
 }
 
-/** Whether it has no instance on purpose. One whose last instance expired is a fault, which must be seen. */
+/** Whether it has no instance on purpose. One whose last instance expired or lost its connection is a fault, which must be seen. */
 export function isStopped({
   instances,
   lastInstance,
 }: Pick<ServiceJson, "instances" | "lastInstance">): boolean {
-  return instances.total === 0 && lastInstance?.reason === "deregistered";
+  return (
+    instances.total === 0 && lastInstance?.reason === "deregistered" && lastInstance.disconnected !== true
+  );
+}
+
+export function departureInWords({ reason, disconnected }: NonNullable<ServiceJson["lastInstance"]>): string {
+  return disconnected === true ? "lost its connection" : reason;
 }
 
 /** `nowMs`: milliseconds since 1970. */
@@ -65,7 +72,7 @@ export function problemsOfService(service: ServiceJson, nowMs: number): readonly
     const left =
       lastInstance === undefined
         ? ""
-        : `: the last one, ${lastInstance.id}, expired ${timeInWords(Math.max(0, nowMs - new Date(lastInstance.at).getTime()))} ago`;
+        : `: the last one, ${lastInstance.id}, ${departureInWords(lastInstance)} ${timeInWords(Math.max(0, nowMs - new Date(lastInstance.at).getTime()))} ago`;
     problems.push(
       total === 0
         ? verdict("service_empty", {

@@ -18,6 +18,8 @@ export const codes = {
   no_quorum: "critical",
   one_failure_left: "critical",
   state_differs: "critical",
+  expiry_held: "warning",
+  holds_off: "info",
   versions_differ: "info",
   clocks_differ: "warning",
   other_cluster: "warning",

@@ -6,6 +6,8 @@
 
 import type { KeyspaceUse, MemoryUse } from "../../api/diagnosis/capacity.ts";
 import { codes, type Verdict } from "../../api/diagnosis/verdict.ts";
+import type { Json } from "../../api/types.ts";
+import { holdCauses } from "../lib/hold-causes.ts";
 import { Activity } from "./activity.ts";
 import { droppedLogLines } from "./log-output.ts";
 import { LoopLagMetrics } from "./loop-lag-metrics.ts";
@@ -194,6 +196,11 @@ export class Metrics {
     "Problems that this member knows of, as rollcall doctor shows them; 0 if there are none. `about`: the member that has the problem.",
     ["code", "severity", "about"],
   );
+  readonly #held = this.#gauge(
+    "rollcall_expiry_held_seconds",
+    "For how much longer expiry is held, by cause, if the trouble is over. 0 if nothing is held.",
+    ["cause"],
+  );
   readonly #singles = this.#singleGauges();
   readonly #role = this.#gauge("rollcall_raft_role", "1 for the current role of this member.", ["role"]);
   readonly #instances = this.#gauge("rollcall_instances", "Registered instances, by status.", ["status"]);
@@ -367,7 +374,11 @@ export class Metrics {
   }
 
   /** The body of `/metrics`. `problems` covers the members and all services. */
-  render(problems: readonly Verdict[] = []): Promise<string> {
+  render(problems: readonly Verdict[] = [], holds: Json<"holds">["holds"] = []): Promise<string> {
+    for (const cause of holdCauses) {
+      const ends = holds.filter((hold) => hold.cause === cause).map(({ endsInMs }) => endsInMs);
+      this.#held.set({ cause }, Math.max(0, ...ends) / 1000);
+    }
     this.#takeProblems(problems);
     this.#logLinesDropped.reset();
     this.#logLinesDropped.inc(droppedLogLines());

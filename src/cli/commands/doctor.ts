@@ -1,5 +1,7 @@
 import { rollcall } from "../../base/lib/own-command.ts";
-import { helpAddress, worstFirst, type Code, type Verdict } from "../../api/diagnosis/verdict.ts";
+import { helpAddress, isTrouble, worstFirst, type Code, type Verdict } from "../../api/diagnosis/verdict.ts";
+import { withServices } from "../../api/diagnosis/holds.ts";
+import { requestsInWords } from "../../api/diagnosis/speed.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
@@ -21,29 +23,32 @@ export function define(command: Command): void {
   command.addHelpText("after", help).action(async () => {
     const { api, connection, namespace, printDone } = contextOf(command);
     api.waitsForStart = false;
-    const examined = examine(connection);
+    const examined = examine(connection, true);
     const caller = ownRights(api);
-    const [{ cluster, problems: ofCluster }, { services, problems: ofServices }, ofTeams] = await Promise.all(
-      [
-        examined,
-        examineServices(api, namespace).catch(async (error: unknown) => {
-          // A starting member may refuse the list. The missing leader is the finding then.
-          if (!(error instanceof CommandFailure) || (await examined).cluster.leader !== null) throw error;
-          return { services: [], problems: [] };
-        }),
-        caller.then((rights) => examineTeams(api, rights)),
-      ],
-    );
+    let unread = "";
+    // A member that starts or is overloaded refuses lists. The cluster's problem is the finding then.
+    const orNone = async (error: unknown): Promise<readonly never[]> => {
+      const isUnavailable = error instanceof CommandFailure && error.exitCode === exitCodes.unavailable;
+      const seen = await examined;
+      const isExplained = seen.cluster.leader === null || (isUnavailable && seen.problems.some(isTrouble));
+      if (!(error instanceof CommandFailure) || !isExplained) throw error;
+      unread = " Not all services could be read.";
+      return [];
+    };
+    const [{ cluster, problems: ofCluster, load }, services, ofTeams] = await Promise.all([
+      examined,
+      examineServices(api, namespace).catch(orNone),
+      caller.then((rights) => examineTeams(api, rights)),
+    ]);
+    const general = [...(await nameLargestUsers(api, ofCluster)), ...ofTeams];
     const problems = worstFirst([
-      ...(await nameLargestUsers(api, ofCluster)),
-      ...ofTeams,
-      ...ofServices,
-      ...(await examineInstances(api, services)),
+      ...withServices(general, cluster, services, Date.now()),
+      ...(await examineInstances(api, services).catch(orNone)),
     ]);
     // It waits for every member, and a member that does not respond is the finding then.
     const isWhole = cluster.members.every(({ reachable }) => reachable);
     const openAccess = isWhole ? await examineAccess(api, await caller) : [];
-    const looked = `Looked at ${counted(cluster.members.length, "member")} and ${counted(services.length, "service")}.`;
+    const looked = `Looked at ${counted(cluster.members.length, "member")} and ${counted(services.length, "service")}.${unread}`;
     const isServerTyped = command.getOptionValueSourceWithGlobals("server") === "cli";
     const server = isServerTyped
       ? `\n\nThese commands need --server ${connection.servers.join(",")} too.`
@@ -54,8 +59,16 @@ export function define(command: Command): void {
         ? `${looked} All is well.`
         : `${looked}\n${inWords(problems, consoleUrl)}${server}`;
     const notes = openAccess.map(({ state, advice }) => `\n\n${state}\n${advice}`).join("");
-    const json = { members: cluster.members.length, services: services.length, problems };
-    printDone(text + notes, openAccess.length === 0 ? json : { ...json, openAccess }, [
+    const busiest = [...load]
+      .map(([member, requests]) => `\n\n${requestsInWords(member, requests)}`)
+      .join("");
+    const json = {
+      members: cluster.members.length,
+      services: services.length,
+      problems,
+      ...(load.size > 0 && { requests: Object.fromEntries(load) }),
+    };
+    printDone(text + busiest + notes, openAccess.length === 0 ? json : { ...json, openAccess }, [
       ...new Set(problems.map(({ code }) => code)),
     ]);
     if (problems.length > 0) throw new CommandFailure(exitCodes.failed, "");
@@ -80,4 +93,4 @@ function inWords(problems: readonly Verdict[], consoleUrl: string | undefined): 
 
 const help = `
 The worst problem comes first, each with a link to the manual. The exit status is 1 if there is a problem.
-Notes on clients without a token or without TLS follow, and do not change the exit status.`;
+Notes on the busiest clients, and on clients without a token or without TLS, follow. They do not change the exit status.`;

@@ -1,5 +1,6 @@
-import type { Cluster } from "../../api/types.ts";
+import type { Cluster, ServiceJson } from "../../api/types.ts";
 import { toleranceInWords } from "../../api/diagnosis/cluster.ts";
+import { withServices } from "../../api/diagnosis/holds.ts";
 import { worstFirst, type Verdict } from "../../api/diagnosis/verdict.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import type { Command } from "commander";
@@ -18,11 +19,11 @@ export function define(command: Command): void {
     const context = contextOf(command);
     context.api.waitsForStart = false;
     await show(context, options, async () => {
-      const [{ cluster, problems: ofCluster }, ofServices] = await Promise.all([
+      const [{ cluster, problems: ofCluster }, services] = await Promise.all([
         examine(context.connection),
-        problemsOfServices(context),
+        readableServices(context),
       ]);
-      const problems = worstFirst([...ofCluster, ...ofServices]);
+      const problems = worstFirst(withServices(ofCluster, cluster, services, Date.now()));
       const lines = problems.slice(0, shownMax).map(({ problem }) => `! ${problem}`);
       if (problems.length > shownMax) lines.push(`! And ${problems.length - shownMax} more.`);
       return {
@@ -36,9 +37,9 @@ export function define(command: Command): void {
 }
 
 /** None if they cannot be read: the members are shown under overload too, and to a token that may not read services. */
-async function problemsOfServices({ api, namespace }: Context): Promise<readonly Verdict[]> {
+async function readableServices({ api, namespace }: Context): Promise<readonly ServiceJson[]> {
   try {
-    return (await examineServices(api, namespace)).problems;
+    return await examineServices(api, namespace);
   } catch (error) {
     if (error instanceof CommandFailure) return [];
     throw error;

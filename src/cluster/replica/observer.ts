@@ -35,7 +35,7 @@ export interface ReplicaObserver {
   /** A client's write got its response. */
   writeEnded(kind: CommandKind, outcome: WriteOutcome, durationMs: number): void;
   /** Raft's state, with this many log entries, became durable. */
-  persisted(entries: number, durationMs: number): void;
+  persisted(entries: number, durationMs: number, recentLagMs: number): void;
   snapshotWritten(records: number, synced: boolean, durationMs: number): void;
   compacted(index: Index): void;
   snapshotOffered(to: NodeId, index: Index): void;

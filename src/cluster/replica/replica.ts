@@ -369,6 +369,7 @@ export class Replica implements RegistryMember, PeerHandler {
       diskFailure: this.#driver.storageFailure,
       memberWithoutSpace: this.#health.memberWithoutSpace,
       diskPendingMs: ports.log.oldestPendingMs(ports.clock.monotonicMs()),
+      recentLagMs: this.#measurements.recentLagMs,
       diskStallMs: settings.diskStallMs,
       stopping: this.#isStopping,
       trouble: this.trouble(),

@@ -8,6 +8,7 @@ import type { App } from "../app.ts";
 import { isForBanner, problemsOfCluster } from "../cluster-state.ts";
 import { timeInWords } from "../../base/lib/in-words.ts";
 import { headline, ifStopped } from "../../api/diagnosis/cluster.ts";
+import { requestsInWords } from "../../api/diagnosis/speed.ts";
 import type { Verdict } from "../../api/diagnosis/verdict.ts";
 import { Graph } from "../graph.tsx";
 import { Mark, type Sign } from "../marks.tsx";
@@ -42,6 +43,9 @@ export function ClusterPage({ app }: { readonly app: App }) {
           />
         ))}
       </section>
+      {cluster.requests !== undefined && !isLost && (
+        <p class="state quiet">{requestsInWords(cluster.member, cluster.requests)}</p>
+      )}
       {app.may("read", "cluster") && <OpenAccess />}
       {activity !== null && <Graphs activity={activity} member={cluster.member} />}
       {activity !== null && <Elections elections={activity.elections} />}

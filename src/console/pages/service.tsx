@@ -1,5 +1,6 @@
 /** One service: its instances, why some of them are not found, and what has happened to it. */
 
+import { mayFollowFromHold } from "../../api/diagnosis/holds.ts";
 import { useState } from "preact/hooks";
 import type { Json, HistoryEventJson } from "../../api/types.ts";
 import { servicePath } from "../../client/paths.ts";
@@ -48,7 +49,13 @@ export function ServicePage({ app }: { readonly app: App }) {
         {state !== null && <Mark sign={state.sign} />} {state?.word}
         {state === null && (history ?? error) !== null && "Nothing is registered under this name."}
       </p>
-      {service !== undefined && <Problems problems={service.problems} />}
+      {service !== undefined && (
+        <Problems
+          problems={service.problems.filter(
+            (one) => !mayFollowFromHold(one, service, app.live.cluster, Date.now()),
+          )}
+        />
+      )}
       {search !== "" && found.length === 0 && <WhereIsIt search={search} events={events} />}
       <section aria-label="Instances">
         <Search app={app} label="Search instances and history" />

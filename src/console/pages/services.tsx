@@ -1,6 +1,7 @@
 /** All services of a namespace, the worst first, and who has left lately. */
 
 import { useState } from "preact/hooks";
+import { holdsOf } from "../../api/diagnosis/holds.ts";
 import { failingOf, healths } from "../../api/diagnosis/service.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
@@ -38,7 +39,7 @@ export function ServicesPage({ app }: { readonly app: App }) {
   return (
     <>
       <NamespaceChoice app={app} />
-      <h1>{headline(services)}</h1>
+      <h1>{headline(services, holdsOf(app.live.cluster).length > 0)}</h1>
       <div class="columns">
         <section aria-label="Services">
           <Search app={app} label="Search services" />
@@ -78,11 +79,12 @@ function worstFirst(left: Service, right: Service): number {
   return order !== 0 ? order : left.name < right.name ? -1 : 1;
 }
 
-function headline(services: readonly Service[]): string {
+function headline(services: readonly Service[], isHeld: boolean): string {
   const bad = services.filter(({ needsAttention }) => needsAttention).length;
   const used = services.filter(({ health }) => health !== "empty").length;
   if (bad > 0) return `${bad} of ${counted(used, "service")} ${bad === 1 ? "needs" : "need"} attention`;
   if (used === 0) return "Nothing is registered now";
+  if (isHeld) return "Some listed instances may be gone";
   return used === 1 ? "The service is healthy" : `All ${used} services are healthy`;
 }
 

@@ -6,6 +6,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ServingCore } from "../../serving/contract.ts";
 import { serviceJson } from "./schema/render.ts";
 import { onCheck, problemsSeenByOne } from "../../api/diagnosis/cluster.ts";
+import { holdsOf } from "../../api/diagnosis/holds.ts";
 import { problemsOfService } from "../../api/diagnosis/service.ts";
 import type { Verdict } from "../../api/diagnosis/verdict.ts";
 import type { MeasuredService } from "../../base/observability/service-metrics.ts";
@@ -17,14 +18,16 @@ import type { MachineView } from "../../state/machine/view.ts";
 export async function survey(core: ServingCore) {
   const { member, memberId, own } = core;
   if (member === null)
-    return { services: [], problems: core.readiness().map((check) => onCheck(memberId, check)) };
+    return { services: [], holds: [], problems: core.readiness().map((check) => onCheck(memberId, check)) };
   const services = await measured(own.view);
+  const cluster = await clusterFacts(own);
   const problems = [
-    ...problemsSeenByOne(await clusterFacts(own), member.staleMs()),
+    ...problemsSeenByOne(cluster, member.staleMs()),
     ...services.flatMap((one) => one.problems),
     ...problemsOfTeams(own.view),
   ];
-  return { services, problems };
+  // The clock of a member that is behind stands still, so its holds would never end.
+  return { services, problems, holds: member.trouble()?.isOtherBetter === true ? [] : holdsOf(cluster) };
 }
 
 function problemsOfTeams(registry: MachineView): readonly Verdict[] {

@@ -194,3 +194,6 @@ export const defaultServiceSettings: ServiceSettings = {
   trafficSplit: [],
   check: null,
 };
+
+/** The reason in the history of an instance that a member has deregistered for its client. It is in the state hash. */
+export const disconnectReason = "its connection ended";

@@ -32,6 +32,8 @@ export interface ServiceSummary {
 
 export interface DepartedInstance {
   readonly id: string;
+  /** A member deregistered it, because its connection ended. */
+  readonly disconnected?: true;
   readonly reason: DeleteReason;
   /** Wall clock of the member that brought the command, ms since 1970. */
   readonly at: number;

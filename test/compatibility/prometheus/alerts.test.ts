@@ -102,6 +102,23 @@ test.for<[string, Record<string, string>, readonly string[]]>([
   ["a link has stopped", { [ofService("n1", "link_stopped")]: steady(1) }, ["RollcallLinkStopped"]],
   ["a link is stale", { [ofService("n1", "link_stale")]: steady(1) }, ["RollcallLinkStale"]],
   ["a link is incomplete", { [ofService("n1", "link_incomplete")]: steady(1) }, ["RollcallLinkIncomplete"]],
+  [
+    "expiry is held, and services are protected meanwhile",
+    {
+      'rollcall_expiry_held_seconds n1 cause="silence"': "60+0x19 0",
+      [problem("n1", "service_protected")]: "2+0x19 0",
+    },
+    ["RollcallExpiryHeld"],
+  ],
+  [
+    "a rolling restart holds expiry, with one slow election",
+    {
+      'rollcall_expiry_held_seconds n1 cause="member"': "30+0x60 0",
+      'rollcall_expiry_held_seconds n1 cause="outage"': "30+0x6 0",
+      [problem("n1", "expiry_held")]: "1+0x60 0",
+    },
+    [],
+  ],
   ["a disk is slow", { [problem("n1", "disk_slow", "n2")]: steady(1) }, ["RollcallDiskSlow"]],
   ["a member is busy", { [problem("n1", "member_slow", "n2")]: steady(1) }, ["RollcallMemberSlow"]],
   [

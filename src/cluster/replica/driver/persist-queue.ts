@@ -83,7 +83,11 @@ export class PersistQueue {
     const { clock } = this.#options.ports;
     this.#unfinished.shift();
     this.#durableSeq = job.seq;
-    this.#options.observer.persisted(job.entries, clock.monotonicMs() - startedAtMs);
+    this.#options.observer.persisted(
+      job.entries,
+      clock.monotonicMs() - startedAtMs,
+      this.#measurements.recentLagMs,
+    );
     if (job.entries > 0) this.#measurements.written(startedAtMs);
     this.#sendHeld();
     this.#driver.enqueue({ kind: "stored", seq: job.seq });

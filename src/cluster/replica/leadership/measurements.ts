@@ -61,6 +61,13 @@ export class Measurements {
     return this.#checkedLags.length < lagChecks ? null : Math.min(...this.#checkedLags);
   }
 
+  /** The longest lag of the last seconds, including that of the turn that is due now. */
+  get recentLagMs(): number {
+    const nowMs = this.#options.ports.clock.monotonicMs();
+    const dueMs = nowMs - (this.#lastTurnMs ?? nowMs) - this.#options.settings.raft.tickMs;
+    return Math.max(dueMs, this.#maxLagMs, ...this.#checkedLags);
+  }
+
   // ------------------------------------------------------------------ disk
 
   /** A write with entries became durable, which was given to the disk at this time. */

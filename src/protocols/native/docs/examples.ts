@@ -111,6 +111,8 @@ const cluster = {
   failuresTolerated: 1,
   members: [member],
   checks: [{ name: "leader", ok: true, detail: "" }],
+  expiry: { mode: "on", holds: [] },
+  requests: { perSecond: 35, token: null, address: { name: "127.0.0.1", percent: 100 } },
 };
 
 const anonymous = { grants: { write: ["services"] }, networks: ["10.0.0.0/8"] };

@@ -54,9 +54,11 @@ export class PresenceSession implements PresentClient {
    */
   async follow(lines: AsyncIterable<string>): Promise<void> {
     if (this.#attachment.renewedBy === "client") return;
+    const { core, request, name } = this.#subscription.caller;
     try {
       for await (const _line of lines) {
         if (this.#presence.isOver) return;
+        core.requests.add(request.address, name);
         this.#presence.heard();
         this.#sendAlive();
       }
@@ -68,6 +70,10 @@ export class PresenceSession implements PresentClient {
 
   instances(): readonly PresentInstance[] {
     return this.#attachment.renewedBy === "member" ? this.#instances : [];
+  }
+
+  attached(): readonly PresentInstance[] {
+    return this.#instances;
   }
 
   checked(): void {

@@ -4,6 +4,7 @@ import { withTls } from "../../../base/lib/host-and-port.ts";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { constants, createGzip } from "node:zlib";
+import { heldCheck } from "../../../api/diagnosis/holds.ts";
 import type { ClusterMember, Json } from "../../../api/types.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
@@ -12,6 +13,8 @@ import { takesGzip } from "../../../serving/listeners/http/accept.ts";
 import { json, type HttpResponse } from "../../../serving/listeners/http/response.ts";
 import { read, write, type Endpoint } from "../../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../../serving/policy.ts";
+import { HeldExpiry } from "../../../serving/held-expiry.ts";
+import { clusterResource } from "../../../serving/rights.ts";
 import * as schemas from "../../../api/schemas.ts";
 import { body, noBody, optionalBody } from "../../../serving/listeners/http/body.ts";
 import { name } from "../../../serving/input/schema-parts.ts";
@@ -203,9 +206,10 @@ async function clusterResponse({
 }
 
 /** The cluster as this member sees it. What it says about the other members comes from the leader. */
-export async function clusterFacts({ member, core, request }: Caller): Promise<Json<"cluster">> {
+export async function clusterFacts({ member, core, request, rights }: Caller): Promise<Json<"cluster">> {
   const picture = await member.cluster();
   const { raft } = picture;
+  const expiry = core.shared(HeldExpiry).report();
   return {
     clusterId: picture.clusterId,
     member: picture.member,
@@ -228,7 +232,9 @@ export async function clusterFacts({ member, core, request }: Caller): Promise<J
       eventLoopLagMs: picture.health.get(id)?.lagMs ?? null,
       peerTls: picture.health.get(id)?.peerTls ?? null,
     })),
-    checks: core.checks(),
+    checks: [...core.checks(), ...(expiry.holds.length > 0 ? [heldCheck] : [])],
+    expiry,
+    requests: rights.may("read", clusterResource) ? core.requests.report() : undefined,
   };
 }
 

@@ -14,7 +14,8 @@ export const getHolds: Endpoint = read({
   id: "getHolds",
   policy: policies.inspectMember,
   path: "/v1/holds",
-  summary: "Whether expiry is held, why, and until when. The list is up to a second old.",
+  summary:
+    "Whether expiry is held, why, and until when. The list is up to 1 s old, or 5 s with 100,000 instances.",
   responses,
   handle: ({ caller }) => {
     caller.requireCaughtUp();

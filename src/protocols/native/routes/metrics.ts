@@ -20,8 +20,8 @@ export const metrics: Endpoint = server({
   ],
   handle: async ({ core }, _, __, caller) => {
     const { metrics: ofMember, member, memberId } = core;
-    const { services, problems } = await survey(core);
-    const parts = [await ofMember.render(problems)];
+    const { services, problems, holds } = await survey(core);
+    const parts = [await ofMember.render(problems, holds)];
     if (caller.rights.sees(allServices)) parts.push(await renderServices(memberId, services));
     if (member !== null && caller.rights.sees(clusterResource)) {
       const { view } = caller;

@@ -1,5 +1,6 @@
 /** One call over HTTP/2, from its headers to its trailers. */
 
+import type { Subscription } from "../../contract.ts";
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
@@ -80,8 +81,7 @@ export class Http2Call implements IncomingCall, ServedRequest {
           this.#responder.send(await inTurns(method.response.encodeInSteps(response.message), caller));
         else this.#responder.send(isEncoded(response) ? response : method.response.encode(response));
       } else {
-        call.stayOpen();
-        await method.handle(call, this.#streamOf(method));
+        await method.handle(call, this.#streamOf(method, call.stayOpen()));
       }
       this.end(null);
     });
@@ -151,11 +151,12 @@ export class Http2Call implements IncomingCall, ServedRequest {
     }
   }
 
-  #streamOf({ request, response, policy }: Method): Stream<unknown, unknown> {
+  #streamOf({ request, response, policy }: Method, subscription: Subscription): Stream<unknown, unknown> {
     const held = this.#hold(policy.priority);
     const read = (message: Buffer): unknown => {
       // A client whose token was removed may go on sending.
       if (this.#endedBy !== null) throw this.#endedBy;
+      subscription.caller.core.requests.add(this.address, subscription.holder);
       held.add(-prefixBytes - message.length);
       return decode(request, message);
     };

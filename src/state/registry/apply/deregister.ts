@@ -5,6 +5,7 @@
 
 import type { Registration } from "../data/registration.ts";
 import type { RegistryResult, Deregister } from "../commands.ts";
+import { disconnectReason } from "../model.ts";
 import { notRegistered, removeInstance, type Context } from "./change.ts";
 import { lastRenewalOf } from "./keep-alive.ts";
 import { checkIncarnation } from "./preconditions.ts";
@@ -47,7 +48,7 @@ export function removeDeregistered(
 ): void {
   removeInstance(context, registration, "deregistered", {
     type: "deregistered",
-    reason: isDisconnect ? "its connection ended" : null,
+    reason: isDisconnect ? disconnectReason : null,
     mayReturn: isDisconnect,
   });
 }

@@ -6,7 +6,13 @@
 import type { FieldReader } from "../../../base/lib/message-pack.ts";
 import type { HistoryEntry } from "./history.ts";
 import { readSettings, settingsFields } from "../codec.ts";
-import { statusOf, defaultServiceSettings, type Instance, type ServiceSettings } from "../model.ts";
+import {
+  disconnectReason,
+  statusOf,
+  defaultServiceSettings,
+  type Instance,
+  type ServiceSettings,
+} from "../model.ts";
 import { noInstances } from "../../../base/lib/instance-counts.ts";
 import { joinNames } from "../../../base/lib/names.ts";
 import { isHeld, isSuspect } from "../status.ts";
@@ -162,8 +168,9 @@ export class Service extends Recorded {
 
   #lastDeparture(): DepartedInstance | null {
     for (let i = this.history.length - 1; i >= 0; i -= 1) {
-      const { id, type, at } = this.history[i]!.line;
-      if (id !== null && (type === "expired" || type === "deregistered")) return { id, reason: type, at };
+      const { id, type, at, reason } = this.history[i]!.line;
+      if (id !== null && (type === "expired" || type === "deregistered"))
+        return { id, reason: type, at, ...(reason === disconnectReason && { disconnected: true }) };
     }
     return null;
   }
