@@ -317,6 +317,8 @@ test("a connection at another member takes over an address without a gap", async
   const { revision } = registry;
   newer!.kill();
   await deregistrations(leader.member, 1);
+  await until(() => registry.revision > revision + 1);
+  leader.member.advance(2_000);
   expect(registry.eventsSince(revision)?.map(({ type }) => type)).toEqual(["put", "put"]);
   expect(registry.instanceCount).toBe(1);
 });

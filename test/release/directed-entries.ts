@@ -1,5 +1,6 @@
 /** Entries for the rules that small random commands never reach. Each release records what it makes of them. */
 
+import { holdCauses } from "../../src/base/lib/hold-causes.ts";
 import { isInForce, type Rule } from "../../src/state/common/versions.ts";
 import { keyspaceLimits } from "../../src/state/keyspace/limits.ts";
 import { stepsToCreate } from "../../src/state/keyspace/node-writes.ts";
@@ -102,6 +103,13 @@ export function directedEntries(commandVersion: number): readonly RandomEntry[] 
       entry(["back", "left", "replaced"].map((id) => report(id, "ttl", "passing"))),
       entry([report("late", "ttl", "passing")], { passMs: limits.removedServiceKeptMs }),
     ],
+    holds: holdCauses.flatMap((cause) => [
+      entry([register("held", { ttlMs: 5_000 }, "held"), grant("etcd/lock", 5_000)], { passMs: 400_000 }),
+      ...times(4, () =>
+        entry([{ kind: "noteTrouble", cause, member: "n1" }, { kind: "expire" }], { passMs: 4_000 }),
+      ),
+      ...times(12, () => entry([{ kind: "expire" }], { passMs: 4_000 })),
+    ]),
     severalKeys: [
       entry([grant("etcd/long", 60_000), grant("etcd/short", 1_000)]),
       ...["withdrawn", "expired", "removed"].map((id) =>

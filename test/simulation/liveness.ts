@@ -332,14 +332,13 @@ function checkWatchers(world: LivenessWorld, running: readonly SimMember[]): voi
 }
 
 /**
- * Nobody renews any more, so all short leases must run out, although nobody writes. Cluster time stops while
- * there is no leader.
+ * Nobody renews any more, so all short leases must run out, although nobody writes, or be held. Cluster time stops
+ * while there is no leader.
  */
 function awaitExpiries(world: LivenessWorld, running: readonly SimMember[]): void {
   const { expiryMs, leaderChangeMs, timeoutMs } = world;
   const isExpired = (): boolean => {
-    const deadline = leaderOf(running)?.replica?.registry.nextDeadline();
-    return deadline === null || (deadline !== undefined && deadline > soonMs);
+    return leaderOf(running)?.replica?.registry.expiry.next(soonMs) === null;
   };
   const soonMs = world.checkers.state.registry.clusterTime + longestShortLeaseMs;
   const limit = withElections(world, expiryMs / timeoutMs, leaderChangeMs / timeoutMs + limits.leader);

@@ -85,7 +85,7 @@ export class Simulation implements NemesisWorld {
   readonly #random: Random;
   readonly #members: SimMember[] = [];
   readonly #byId = new Map<NodeId, SimMember>();
-  readonly #gateway: Gateway;
+  readonly gateway: Gateway;
   readonly #history = new History();
   readonly #clients: Client[] = [];
   readonly #watchers: Watcher[] = [];
@@ -130,7 +130,7 @@ export class Simulation implements NemesisWorld {
       },
     });
     this.checkers = this.#makeCheckers();
-    this.#gateway = new Gateway({
+    this.gateway = new Gateway({
       time: this.time,
       random: random.fork(),
       latencyMs: options.network.latencyMs,
@@ -139,7 +139,7 @@ export class Simulation implements NemesisWorld {
     this.operator = new Operator({
       time: this.time,
       random: random.fork(),
-      gateway: this.#gateway,
+      gateway: this.gateway,
       members: () => this.#members,
       membership: () => this.checkers.committed.membership(),
       pauseMs: this.unitMs,
@@ -181,9 +181,18 @@ export class Simulation implements NemesisWorld {
     });
   }
 
-  run(): RunResult {
+  get violation(): Violation | null {
+    return this.#violation;
+  }
+
+  /** `fleet/` begins with only this, and brings its own clients and faults. */
+  startMembers(): void {
     this.#found();
     for (const member of this.#members) member.start();
+  }
+
+  run(): RunResult {
+    this.startMembers();
     this.#isOfFirstRelease = this.#members.some(({ isUpgraded }) => !isUpgraded);
     for (const client of this.#clients) client.start();
     for (const watcher of this.#watchers) watcher.start();
@@ -313,7 +322,7 @@ export class Simulation implements NemesisWorld {
     this.checkers.damage.ending(member);
     if (this.#installations.crashing(member)) this.#mark("crashedWhileInstalling");
     member.crash(withPower);
-    this.#gateway.breakAll(member);
+    this.gateway.breakAll(member);
   }
 
   start(member: SimMember): void {
@@ -325,7 +334,7 @@ export class Simulation implements NemesisWorld {
     this.checkers.damaged(member);
     this.checkers.damage.healed(member.id);
     member.wipe(`${member.id}-${1 + this.#incarnations}`);
-    this.#gateway.breakAll(member);
+    this.gateway.breakAll(member);
     this.checkers.newDisk(member);
     member.start();
     return member.incarnation;
@@ -446,7 +455,7 @@ export class Simulation implements NemesisWorld {
       name,
       time: this.time,
       random,
-      gateway: this.#gateway,
+      gateway: this.gateway,
       checkers: this.checkers,
       history: this.#history,
       workload,

@@ -3,6 +3,7 @@
  * repeats it. For a long run, FUZZ multiplies the number of inputs: `FUZZ=100 npm run unit -- fuzz --testTimeout 0`.
  */
 
+import { crc32 } from "node:zlib";
 import fc from "fast-check";
 
 const seed = Number(process.env["SEED"] ?? 1);
@@ -53,4 +54,9 @@ export function damaged(valid: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Buffer> {
 
 function printReplay(file: string): void {
   console.error(`replay: SEED=${seed} FUZZ=${factor} npm run unit -- ${file}`);
+}
+
+/** Seeds for a test that draws its own values: one, or more in a long run. They differ between names. */
+export function seedsFor(name: string): readonly number[] {
+  return Array.from({ length: factor }, (_, i) => (crc32(name) % 1_000) * 1_000 + seed + i);
 }

@@ -3,7 +3,7 @@
  *
  * - No lease ends before its TTL has passed since its client sent the last acknowledged renewal, by the
  *   fastest clock.
- * - A lease that has run out is removed soon, by cluster time.
+ * - A lease that has run out is removed soon, by cluster time, unless a hold keeps it. `fleet/` checks the holds.
  * - Cluster time is held for a new leader at most once in each interval.
  */
 
@@ -142,8 +142,11 @@ export class Leases {
     this.#stamps.push(stamp);
     this.#stampedUpTo.push(by.stampedUpTo);
     if (isNewTurn) this.#stampedUnknowing = by.stampedUpTo;
-    const deadline = registry.nextDeadline();
-    if (deadline === null || deadline + this.#clocks.lateMaxMs >= stamp) return;
+    const latest = stamp - this.#clocks.lateMaxMs - 1;
+    const first = registry.nextDeadline();
+    if (first === null || first > latest || registry.expiry.next(latest) === null) return;
+    // If a hold has kept the first deadline, all that is known is that something had to go by `latest`.
+    const deadline = registry.expiry.next(first) === null ? latest : first;
     const knownAt = Math.max(deadline, this.#stampedUnknowing, this.#knownAt(deadline, by.appliedIndex));
     if (knownAt + this.#clocks.lateMaxMs < stamp)
       this.#violate(

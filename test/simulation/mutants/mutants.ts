@@ -178,8 +178,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a lease runs out half a second early",
     file: "state/machine/renew-and-expire.ts",
-    find: `if (due === null || due.at > state.now) break;`,
-    replace: `if (due === null || due.at > state.now + 500) break;`,
+    find: `expiring(context, state.now)`,
+    replace: `expiring(context, state.now + 500)`,
   },
   {
     name: "a leader removes expired leases only once",
@@ -313,6 +313,62 @@ export const mutants: readonly Mutant[] = [
     file: "state/machine/load.ts",
     find: `this.state.registry.noteCheckDeadlines(registration);`,
     replace: ``,
+  },
+  // Holds of expiry.
+  {
+    name: "a silent fleet is taken for dead",
+    file: "cluster/replica/expiry/expiry.ts",
+    find: `census.isFleetSilent(wait)`,
+    replace: `false`,
+    unitTest: {
+      file: "test/replica/bad-days.test.ts",
+      only: "all clients are cut off",
+      error: /a living provider was lost/,
+    },
+  },
+  {
+    name: "connections that break together are taken for deaths",
+    file: "cluster/replica/expiry/census.ts",
+    find: `brokenShare = 0.45`,
+    replace: `brokenShare = 2`,
+    unitTest: {
+      file: "test/replica/bad-days.test.ts",
+      only: "balancer",
+      error: /a living provider was lost/,
+    },
+  },
+  {
+    name: "the trouble of a member holds nothing",
+    file: "cluster/replica/expiry/own-trouble.ts",
+    find: `this.#health.troubledMembers`,
+    replace: `[] as NodeId[]`,
+    unitTest: {
+      file: "test/replica/bad-days.test.ts",
+      only: "a follower is",
+      error: /a living provider was lost/,
+    },
+  },
+  {
+    name: "the census counts instances instead of machines",
+    file: "cluster/replica/expiry/census.ts",
+    find: `return instance.declared.host;`,
+    replace: `return instance.id;`,
+    unitTest: {
+      file: "test/replica/bad-days.test.ts",
+      only: "30 services",
+      error: /a dead provider is still listed/,
+    },
+  },
+  {
+    name: "a hold does not end",
+    file: "state/registry/data/holds.ts",
+    find: `longestMs: 300_000`,
+    replace: `longestMs: 3_000_000`,
+    unitTest: {
+      file: "test/replica/bad-days.test.ts",
+      only: "while a member",
+      error: /a dead provider is still listed/,
+    },
   },
   // The replicated state.
   {

@@ -31,5 +31,7 @@ export function runPlanted(
 }
 
 export function unitTestFinds({ name, unitTest }: Mutant): boolean {
-  return unitTest !== undefined && unitTest.error.test(runPlanted(name, [unitTest.file]).failures);
+  if (unitTest === undefined) return false;
+  const { file, only, error } = unitTest;
+  return error.test(runPlanted(name, only === undefined ? [file] : [file, "-t", only]).failures);
 }
