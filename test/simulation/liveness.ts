@@ -42,7 +42,7 @@ const expiryShare = 0.25;
  * The longest sequence of a lease, the hold of expiry protection, and the linger time of a presence
  * connection.
  */
-const longestShortLeaseMs = 20_000;
+export const longestShortLeaseMs = 20_000;
 
 /** More events than this in one step mean that messages go in circles. */
 const stormEvents = 200_000;

@@ -15,7 +15,7 @@ import { Gateway } from "./clients/gateway.ts";
 import { History } from "./clients/history.ts";
 import { Watcher } from "./clients/watcher.ts";
 import { Workload } from "./clients/workload.ts";
-import { checkLiveness, type LivenessWorld } from "./liveness.ts";
+import { checkLiveness, longestShortLeaseMs, type LivenessWorld } from "./liveness.ts";
 import { TargetedFaults } from "./nemesis/targeted-faults.ts";
 import { brokenLink } from "./nemesis/scenarios/broken-link.ts";
 import { lateAcknowledgement } from "./nemesis/scenarios/late-acknowledgement.ts";
@@ -246,7 +246,8 @@ export class Simulation implements NemesisWorld {
       violate: (checker, message) => this.#violate(checker, message),
       timeoutMs: (2 * this.unitMs) / (1 - this.options.clockDrift),
       operatorMs: (6 * this.unitMs) / (1 - this.options.clockDrift),
-      expiryMs: 12_000 / (1 - this.options.clockDrift),
+      // A hold may end at any time within the longest short lease.
+      expiryMs: (longestShortLeaseMs + 2_000) / (1 - this.options.clockDrift),
       leaderChangeMs: (raft.electionGraceMs + raft.clockEntryIntervalMs) / (1 - this.options.clockDrift),
       entryMs:
         6 * (this.options.network.latencyMs + this.options.network.jitterMs) + 12 * this.options.disk.syncMs,
