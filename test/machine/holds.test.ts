@@ -80,6 +80,27 @@ test("a hold that is over begins again only after a calm minute", () => {
   expect(kept).toEqual([[], ["a"]]);
 });
 
+test.for(["silence", "connections", "slow"] as const)(
+  "after all providers have returned, the cause %s gets five minutes again",
+  (cause) => {
+    const harness = withInstances(1);
+    trouble(harness, cause, 280_000);
+    harness.pass(5_000);
+    harness.ok(renewOne("i0"));
+    trouble(harness, cause, 299_000);
+    expect(harness.ids()).toEqual(["i0"]);
+  },
+);
+
+test("trouble that returns while a provider is still held continues its hold", () => {
+  const harness = withInstances(2);
+  trouble(harness, "silence", 280_000);
+  harness.pass(5_000);
+  harness.ok(renewOne("i0"));
+  trouble(harness, "silence", 15_000);
+  expect(harness.ids()).toEqual([]);
+});
+
 test.for([
   ["slow", 2 * ttlMs],
   ["member", 2 * ttlMs],

@@ -86,6 +86,14 @@ describe("the living stay", () => {
     end();
     fleet.pass(60_000);
   });
+
+  property("when a balancer closes all connections every 45 s", (seed) => {
+    const fleet = new Fleet(seed, machines(12), [kinds.nacos]);
+    for (let round = 0; round < 8; round += 1) {
+      for (const provider of fleet.providers) provider.breakConnection();
+      fleet.pass(45_000);
+    }
+  });
 });
 
 describe("the dead leave", () => {

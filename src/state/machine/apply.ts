@@ -18,6 +18,7 @@ import type { NodeWrites, TransactionResult } from "../keyspace/commands.ts";
 import { endsCommand, transactionOf, withFirstPutOnly } from "../keyspace/node-writes.ts";
 import { applyTransaction } from "../keyspace/transaction.ts";
 import { registryLimits } from "../registry/limits.ts";
+import { overdueWaits } from "./due.ts";
 import { commandFingerprint, KeptResult } from "./idempotency.ts";
 import { applyExpire, applyRenew } from "./renew-and-expire.ts";
 import type { MachineState } from "./state.ts";
@@ -177,7 +178,7 @@ function applyCommand(context: EntryContext, command: Exclude<Command, NodeWrite
     case "expire":
       return applyExpire(context);
     case "noteTrouble":
-      return applyNoteTrouble(context, command);
+      return applyNoteTrouble(context, command, overdueWaits(context));
     case "changeHolds":
       return applyChangeHolds(context, command);
     case "setOverride":

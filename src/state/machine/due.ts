@@ -46,6 +46,12 @@ export function* overdue(stores: Stores, now: number): Generator<Due, undefined>
   }
 }
 
+export function overdueWaits(stores: Stores): IteratorObject<Wait> {
+  return overdue(stores, stores.state.now)
+    .map((due) => waitOf(stores, due))
+    .filter((wait) => wait !== null);
+}
+
 /** Such an instance ends with the leases of its keys. */
 function followsKeys({ keyspace }: Stores, due: Due): boolean {
   return (

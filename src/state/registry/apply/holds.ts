@@ -2,15 +2,19 @@
 
 import { isInForce } from "../../common/versions.ts";
 import type { ChangeHolds, NoteTrouble, RegistryResult } from "../commands.ts";
-import { holdLimits } from "../data/holds.ts";
+import { holdLimits, type Wait } from "../data/holds.ts";
 import { replacedByTwin, type Registration } from "../data/registration.ts";
 import type { Service } from "../data/service.ts";
 import type { Context } from "./change.ts";
 import { setDeadlines } from "./checks.ts";
 
-export function applyNoteTrouble({ state }: Context, trouble: NoteTrouble): RegistryResult {
+export function applyNoteTrouble(
+  { state }: Context,
+  trouble: NoteTrouble,
+  overdue: IteratorObject<Wait>,
+): RegistryResult {
   if (state.holds.isOn) {
-    state.holds.note(trouble, state.now);
+    state.holds.note(trouble, state.now, overdue);
     state.changed.put(state.holds);
   }
   return { ok: true, kind: "noteTrouble" };

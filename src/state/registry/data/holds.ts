@@ -15,6 +15,8 @@ export const holdLimits = {
   longestMs: 300_000,
   /** Trouble that returns sooner continues its hold. So repeated trouble cannot hold expiry for ever. */
   calmMs: 60_000,
+  /** This much calm is enough once a hold keeps nothing. Lasting trouble is noted more often. */
+  settledMs: 5_000,
   /** Clients pause longer between attempts as trouble lasts. They get as long to return, up to this time. */
   returnMsMax: 60_000,
   /** Added to the duration of a trouble that began before it was seen. */
@@ -59,9 +61,10 @@ export class Holds extends Recorded {
     return this.all.find((hold) => hold.cause === cause && hold.member === member);
   }
 
-  note({ cause, member }: Trouble, now: number): void {
+  /** `overdue` is read only when trouble returns after a pause. */
+  note({ cause, member }: Trouble, now: number, overdue: IteratorObject<Wait>): void {
     const known = this.of({ cause, member });
-    const goesOn = known !== undefined && now - known.lastAt < holdLimits.calmMs;
+    const goesOn = known !== undefined && isContinued(known, now, overdue);
     const hold = { ...(goesOn ? known : { cause, member, since: now, isEnded: false }), lastAt: now };
     const others = this.all.filter((one) => one !== known && now - one.lastAt < holdLimits.longestMs);
     this.all = [...others, hold].slice(-holdLimits.holds);
@@ -93,6 +96,14 @@ export class Holds extends Recorded {
       })),
     );
   }
+}
+
+/** A balancer that restarts every minute must not use up the five minutes while all providers return each time. */
+function isContinued(hold: Hold, now: number, overdue: IteratorObject<Wait>): boolean {
+  const calmMs = now - hold.lastAt;
+  if (calmMs >= holdLimits.calmMs) return false;
+  if (calmMs < holdLimits.settledMs || hold.member !== null || now >= latestEndOf(hold)) return true;
+  return overdue.some(({ heardAt }) => heardAt <= hold.lastAt);
 }
 
 export function readTrouble(fields: FieldReader): Trouble {
