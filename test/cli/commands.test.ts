@@ -655,3 +655,11 @@ test("an Envoy with TLS accepts only the certificates of the members", () => {
   expect(text).toContain('{"san_type":"DNS","matcher":{"exact":"n2.example"}}');
   expect(JSON.stringify(forEnvoy(members, {}, { listen, caFile: undefined }))).not.toContain("tls");
 });
+
+test("doctor says that holds are off, but does not fail for that choice", async () => {
+  const { url } = await servedMember();
+  await rollcall("holds", "off", "-s", url);
+  const { status, printed } = await rollcall("doctor", "-s", url);
+  expect(printed).toContain("Holds are off");
+  expect(status).toBe(0);
+});

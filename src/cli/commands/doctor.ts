@@ -71,7 +71,8 @@ export function define(command: Command): void {
     printDone(text + busiest + notes, openAccess.length === 0 ? json : { ...json, openAccess }, [
       ...new Set(problems.map(({ code }) => code)),
     ]);
-    if (problems.length > 0) throw new CommandFailure(exitCodes.failed, "");
+    // Holds may be off for good, and an exit status that is always 1 would hide every other problem.
+    if (problems.some(({ code }) => code !== "holds_off")) throw new CommandFailure(exitCodes.failed, "");
   });
 }
 
