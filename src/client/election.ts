@@ -22,6 +22,7 @@ export interface ElectionOptions {
   readonly namespace?: string | undefined;
   /**
    * After a crash of the leader the next one takes over within this time. 1,000-86,400,000; default 10,000.
+   * While the cluster is in trouble, it may take twice as long.
    */
   readonly ttlMs?: number | undefined;
   /** Stops waiting. */
