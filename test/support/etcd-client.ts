@@ -83,16 +83,23 @@ export class EtcdStream<Request, Response> {
   }
 }
 
-export class EtcdClient {
+export class EtcdConnection {
   readonly #session: ClientHttp2Session;
   /** Metadata of every call. */
   readonly headers: Record<string, string> = {};
 
-  /** Disconnects when the test ends. */
   constructor(url: string, options?: SecureClientSessionOptions) {
     this.#session = connect(url, options);
     this.#session.on("error", () => {});
-    onTestFinished(() => this.#session.destroy());
+  }
+
+  /** Whether new calls need a new connection. */
+  get isClosed(): boolean {
+    return this.#session.closed || this.#session.destroyed;
+  }
+
+  kill(): void {
+    this.#session.destroy();
   }
 
   /** Rejects with an EtcdError. */
@@ -135,5 +142,13 @@ export class EtcdClient {
       te: "trailers",
       ...this.headers,
     });
+  }
+}
+
+/** Disconnects when the test ends. */
+export class EtcdClient extends EtcdConnection {
+  constructor(url: string, options?: SecureClientSessionOptions) {
+    super(url, options);
+    onTestFinished(() => this.kill());
   }
 }

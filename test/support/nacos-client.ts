@@ -12,18 +12,16 @@ export type Fields = any;
 /** The type of a message, and its fields. */
 export type Said = readonly [type: string, fields: Fields];
 
-export class NacosClient {
+export class NacosSession {
   readonly #session: ClientHttp2Session;
   readonly #stream: ClientHttp2Stream;
   readonly #pushes: MessageReader<Said>;
   /** From logging in. */
   accessToken = "";
 
-  /** Disconnects when the test ends. */
   constructor(port: number) {
     this.#session = connect(`http://127.0.0.1:${port}`);
     this.#session.on("error", () => {});
-    onTestFinished(() => this.kill());
     this.#stream = this.#open("/BiRequestStream/requestBiStream");
     this.#pushes = new MessageReader(this.#stream, Infinity, read);
   }
@@ -73,6 +71,14 @@ export class NacosClient {
       te: "trailers",
     });
     return stream.on("error", () => {});
+  }
+}
+
+/** Disconnects when the test ends. */
+export class NacosClient extends NacosSession {
+  constructor(port: number) {
+    super(port);
+    onTestFinished(() => this.kill());
   }
 }
 

@@ -50,6 +50,7 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
   reconnect    how long many subscribers need to be current again after their member, the leader, is killed
                  --clients N (10000)  --requests nacos,native,xds
                  --seconds N (40, from the kill until the check of Nacos' instances, whose leases last 30 s)
+                 --cpu SHARE (1; with 0.5 the other members are paused half of the time after the kill)
   overload     a multiple of the load that the cluster can handle. The members share core 0, the generator has core 1
                  --seconds N (60)  --factor N (5)  --requests registrations|reads|mixed (mixed)  --connections N (2400)
   watchers     many watches on one member, while instances change and members restart
@@ -98,6 +99,7 @@ const { values, positionals } = parseArgs({
   options: {
     seconds: text,
     clients: text,
+    cpu: text,
     etcd: text,
     factor: text,
     members: text,

@@ -1,6 +1,8 @@
 // What ./scripts/torture runs.
 
 import { parseArgs } from "node:util";
+import { days } from "./bad-days/days.ts";
+import { badDays } from "./bad-days/run.ts";
 import { brokenDisks } from "./broken-disk-run.ts";
 import { networkFaults } from "./network-run.ts";
 import { powerLosses } from "./power-run.ts";
@@ -8,6 +10,7 @@ import { kills, type Run } from "./runs.ts";
 import { Tally } from "./tally.ts";
 
 const help = `Usage: ./scripts/torture KIND [--count N] [--seed S] [--seconds T]
+       ./scripts/torture bad-days [--days DAY,...] [--at-once N] [--no-holds]
 
 Breaks a real cluster of three members again and again while clients write, read and watch. Compares what the members
 answer and hold with what was acknowledged. Exits with status 1 if something acknowledged was lost or a wrong value served.
@@ -20,7 +23,17 @@ answer and hold with what was acknowledged. Exits with status 1 if something ack
   --count N    how many faults; 100 by default
   --seed S     repeats the choices of an earlier run, as far as real processes allow it
   --seconds T  ends after this time
-  --help       this text`;
+  --help       this text
+
+bad-days gives each day three members with tokens, a balancer, and living providers and consumers of each protocol.
+Exits with status 1 if a consumer loses a provider, unless that provider gave up its own lease and returns. Needs gcc.
+
+  --days DAY,...  all by default:
+${Object.entries(days)
+  .map(([name, { title }]) => `      ${name.padEnd(18)}${title}`)
+  .join("\n")}
+  --at-once N     how many days run at the same time; 6 by default
+  --no-holds      turns holds off, to show what they prevent`;
 
 const runs: Readonly<Record<string, Run>> = {
   kill: kills,
@@ -31,7 +44,15 @@ const runs: Readonly<Record<string, Run>> = {
 
 const text = { type: "string" } as const;
 const { values, positionals } = parseArgs({
-  options: { count: text, seed: text, seconds: text, help: { type: "boolean" } },
+  options: {
+    count: text,
+    seed: text,
+    seconds: text,
+    days: text,
+    "at-once": text,
+    "no-holds": { type: "boolean" },
+    help: { type: "boolean" },
+  },
   allowPositionals: true,
 });
 const kind = positionals[0] ?? "";
@@ -39,6 +60,15 @@ const run = runs[kind];
 const count = Number(values.count ?? 100);
 const seed = Number(values.seed ?? Date.now() % 1_000_000);
 const seconds = Number(values.seconds ?? Infinity);
+const names = values.days?.split(",") ?? Object.keys(days);
+const atOnce = Number(values["at-once"] ?? 6);
+if (
+  kind === "bad-days" &&
+  values.help !== true &&
+  atOnce >= 1 &&
+  names.every((name) => Object.hasOwn(days, name))
+)
+  process.exit((await badDays({ names, atOnce, hasHolds: values["no-holds"] !== true })) ? 0 : 1);
 if (values.help === true || run === undefined || !(count > 0 && seconds > 0 && Number.isInteger(seed))) {
   console.log(help);
   process.exit(values.help === true ? 0 : 2);

@@ -1,6 +1,7 @@
 // Preloaded into a member. Records what each fsync makes durable: the file, its size and, for small files, which may be rewritten in place, its
 // bytes. name-shim.c does the same for the names in a folder. After a kill, power.ts takes away everything that was not synced.
-// POWER_SHIM_FAIL names a file that says what fails with EIO: "sync", "write", or nothing.
+// POWER_SHIM_FAIL names a file that says what fails with EIO: "sync", "write", or nothing. With "slow" a sync takes 2 s, and
+// with "hang" it waits until the file says something else.
 // POWER_SHIM_KILL_AFTER=N kills the process at its Nth sync or change of a name.
 
 #define _GNU_SOURCE
@@ -60,6 +61,8 @@ void counted(void) {
 }
 
 static int synced(int fd, const char *name) {
+  if (fails(fd, "slow")) sleep(2);
+  while (fails(fd, "hang")) usleep(50000);
   if (fails(fd, "sync")) {
     errno = EIO;
     return -1;

@@ -41,7 +41,7 @@ export function compileShim(folder: string): string {
   return library;
 }
 
-/** Makes a member's disk fail with EIO. */
+/** Makes a member's disk fail with EIO, take 2 s for each sync, or hang. */
 export class BrokenDisk {
   readonly #control: string;
 
@@ -54,7 +54,7 @@ export class BrokenDisk {
   }
 
   /** Null: nothing fails any more. */
-  fails(what: "sync" | "write" | null): void {
+  fails(what: "sync" | "write" | "slow" | "hang" | null): void {
     fs.writeFileSync(this.#control, what ?? "");
   }
 }

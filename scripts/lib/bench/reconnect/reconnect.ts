@@ -5,6 +5,7 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Registry } from "../../../../src/client/registry.ts";
 import { waitFor } from "../../../../test/support/wait-for.ts";
+import { throttle } from "../../throttle.ts";
 import { startWithGateways } from "../cluster.ts";
 import { Latencies } from "../latencies.ts";
 import type { Ports } from "../protocols/clients.ts";
@@ -20,18 +21,20 @@ const aimMs = 10_000;
 export async function reconnect(options: Readonly<Record<string, string | undefined>>): Promise<boolean> {
   const count = Number(options["clients"] ?? 10_000);
   const seconds = Number(options["seconds"] ?? 40);
+  const cpuShare = Number(options["cpu"] ?? 1);
+  if (!(cpuShare > 0 && cpuShare <= 1)) throw new Error("--cpu must be above 0, and at most 1.");
   let isGood = true;
   for (const name of options["requests"]?.split(",") ?? Object.keys(kinds)) {
     const kind = kinds[name];
     if (kind === undefined) throw new Error(`${name} is not one of ${Object.keys(kinds).join(", ")}`);
     console.log(`${count} ${kind.description}`);
-    isGood = (await measure(kind, count, kind.provides ? seconds : 0)) && isGood;
+    isGood = (await measure(kind, count, kind.provides ? seconds : 0, cpuShare)) && isGood;
   }
   return isGood;
 }
 
 /** `seconds`: how long after the kill the result is checked, at the earliest. */
-async function measure(kind: Kind, count: number, seconds: number): Promise<boolean> {
+async function measure(kind: Kind, count: number, seconds: number, cpuShare: number): Promise<boolean> {
   const { cluster, ports } = await startWithGateways(kind.gateways);
   const subscribers: Subscriber[] = [];
   const status = await fetch(`${cluster.members[0]!.clientUrl}/v1/cluster`);
@@ -40,6 +43,7 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
   const survivors = cluster.members.filter((_, i) => i !== victim);
   const registry = new Registry({ servers: survivors.map(({ clientUrl }) => clientUrl) });
   const ending = new AbortController();
+  let endThrottle: (() => Promise<void>) | undefined;
   try {
     const services = Math.ceil(count / perService);
     const providers = Array.from({ length: count }, (_, i) => ({
@@ -83,6 +87,7 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
     await sleep(2_000);
     const pids = survivors.map(({ pid }) => pid);
     const before = { members: cpuMsOf(pids), own: cpuMsOf([process.pid]) };
+    if (cpuShare < 1) endThrottle = await throttle(pids, cpuShare);
     const killedMs = performance.now();
     killedAt = ports[victim]!;
     await cluster.members[victim]!.kill();
@@ -95,7 +100,7 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
     // The checks below report a timeout.
     await waitFor(() => subscribers.every(isBack), {
       what: "all are back",
-      withinMs: 120_000,
+      withinMs: 120_000 / cpuShare,
       everyMs: 100,
     }).catch(() => {});
     const backMs = subscribers.every(isBack) ? performance.now() - killedMs : Infinity;
@@ -121,6 +126,7 @@ async function measure(kind: Kind, count: number, seconds: number): Promise<bool
     print("failed requests", [...failures].map(([why, often]) => `${often} ${why}`).join(", ") || 0);
     return wrong === 0 && removals.count === 0 && failures.size === 0 && subscribers.every(isBack);
   } finally {
+    await endThrottle?.();
     ending.abort();
     for (const subscriber of subscribers) subscriber.close();
     await registry.close();

@@ -60,7 +60,7 @@ export abstract class Subscriber {
 }
 
 /** The defaults of nacos-client 2.5 for Java. */
-const java = { timeoutMs: 3_000, redoEveryMs: 3_000, retryMs: 100, healthChecks: 3 };
+export const java = { timeoutMs: 3_000, redoEveryMs: 3_000, retryMs: 100, healthChecks: 3 };
 
 /**
  * Connects again at once. A task that runs every 3 s then registers and subscribes again, and repeats what has failed.

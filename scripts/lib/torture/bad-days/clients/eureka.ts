@@ -1,0 +1,47 @@
+/** Imitates Eureka's Java client: a lease of 90 s, a heartbeat every 30 s, and a new registration after a 404. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { waitFor } from "../../../../../test/support/wait-for.ts";
+import { httpCaller } from "./http.ts";
+import { port, repeat, type Protocol } from "./protocol.ts";
+
+const timeoutMs = 8_000;
+const heartbeatMs = 30_000;
+/** Real consumers fetch every 30 s, so one of them would miss most short losses. */
+const fetchMs = 3_000;
+
+interface Listing {
+  readonly application: {
+    readonly instance: readonly { readonly hostName: string; readonly status: string }[];
+  };
+}
+
+export const eureka: Protocol = {
+  title: "Eureka",
+  async provide({ ports, token }, { service, host }) {
+    const call = httpCaller(ports.http, token, timeoutMs);
+    const path = `/eureka/apps/${service.toUpperCase()}`;
+    const instance = {
+      instanceId: host,
+      hostName: host,
+      port,
+      status: "UP",
+      leaseInfo: { durationInSecs: 90 },
+    };
+    const register = async (): Promise<boolean> => (await call("POST", path, { instance })).status === 204;
+    await waitFor(register, { what: `${service} is registered`, everyMs: 1_000 });
+    await sleep(Math.random() * heartbeatMs);
+    await repeat(heartbeatMs, async () => {
+      if ((await call("PUT", `${path}/${host}`)).status === 404) await register();
+    });
+  },
+  consume({ ports, token }, service, deliver) {
+    const call = httpCaller(ports.http, token, timeoutMs);
+    return repeat(fetchMs, async () => {
+      const response = await call("GET", `/eureka/apps/${service.toUpperCase()}`);
+      if (response.status === 404) return deliver([]);
+      const { instance } = (JSON.parse(response.body) as Listing).application;
+      deliver(instance.filter(({ status }) => status === "UP").map(({ hostName }) => hostName));
+    });
+  },
+};

@@ -1,0 +1,91 @@
+/** Imitates Nacos' Java client 2.5: the connection is the sign of life, and a task repeats its request on a new one. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { NacosSession } from "../../../../../test/support/nacos-client.ts";
+import { checkEveryMs } from "../../../bench/nacos-connection.ts";
+import { java } from "../../../bench/reconnect/subscribers.ts";
+import type { Site } from "../site.ts";
+import { port, repeat, within, type Protocol } from "./protocol.ts";
+
+const retryMsMax = 5_000;
+
+interface ServiceInfo {
+  readonly lastRefTime: number;
+  readonly hosts: readonly { readonly ip: string; readonly healthy: boolean }[];
+}
+
+type Take = (list: ServiceInfo) => void;
+
+function succeeds(session: NacosSession, type: string, fields?: object): Promise<boolean> {
+  return within(java.timeoutMs, session.ask(type, fields)).then(
+    ([, { resultCode }]) => resultCode === 200,
+    () => false,
+  );
+}
+
+async function connect({ ports, token }: Site): Promise<NacosSession> {
+  for (let attempt = 1; ; attempt += 1) {
+    const session = new NacosSession(ports.nacosGrpc);
+    session.accessToken = token;
+    if (await succeeds(session, "ServerCheckRequest")) {
+      session.say("ConnectionSetupRequest", { labels: { source: "sdk", module: "naming" } });
+      return session;
+    }
+    session.kill();
+    await sleep(Math.min(attempt * java.retryMs, retryMsMax));
+  }
+}
+
+async function hear(session: NacosSession, take: Take): Promise<void> {
+  for (;;) {
+    const [type, { requestId, serviceInfo }] = await session.heard();
+    session.say(type.replace("Request", "Response"), { requestId, resultCode: 200 });
+    if (type === "ConnectResetRequest") return;
+    if (serviceInfo !== undefined) take(serviceInfo as ServiceInfo);
+  }
+}
+
+async function untilUnhealthy(session: NacosSession): Promise<void> {
+  for (let failures = 0; failures < java.healthChecks;) {
+    if (failures === 0) await sleep(checkEveryMs);
+    failures = (await succeeds(session, "HealthCheckRequest")) ? 0 : failures + 1;
+  }
+}
+
+async function run(site: Site, type: string, fields: object, take: Take = () => {}): Promise<void> {
+  let session = await connect(site);
+  let doneOn: NacosSession | null = null;
+  void repeat(java.redoEveryMs, async () => {
+    const asked = session;
+    if (asked !== doneOn && (await succeeds(asked, type, fields))) doneOn = asked;
+  });
+  for (;;) {
+    const old = session;
+    await Promise.race([hear(old, take).catch(() => {}), untilUnhealthy(old)]);
+    session = await connect(site);
+    old.kill();
+  }
+}
+
+export const nacos: Protocol = {
+  title: "Nacos",
+  provide: (site, { service, host }) =>
+    run(site, "InstanceRequest", {
+      serviceName: service,
+      type: "registerInstance",
+      instance: { ip: host, port },
+    }),
+  consume(site, serviceName, deliver) {
+    let newest = 0;
+    return run(
+      site,
+      "SubscribeServiceRequest",
+      { serviceName, subscribe: true },
+      ({ lastRefTime, hosts }) => {
+        if (lastRefTime < newest) return;
+        newest = lastRefTime;
+        deliver(hosts.filter(({ healthy }) => healthy).map(({ ip }) => ip));
+      },
+    );
+  },
+};

@@ -1,0 +1,72 @@
+/** Judges the lists that the consumers of one protocol get. All providers live, so each list should be complete. */
+
+export interface Outcome {
+  /** Providers that some consumer lost. */
+  readonly lost: number;
+  readonly emptyLists: number;
+  /** The same two counts, for providers that had given up their own lease before. */
+  readonly givenUp: number;
+  readonly emptyByGivingUp: number;
+  /** From the end of the fault until every list was complete. Null if some list is still incomplete. */
+  readonly recoveryMs: number | null;
+}
+
+export function isGood({ lost, recoveryMs }: Outcome): boolean {
+  return lost === 0 && recoveryMs !== null;
+}
+
+interface View {
+  listed: ReadonlySet<string>;
+  isComplete: boolean;
+  /** A lease that was given up explains one disappearance. */
+  readonly excuses: string[];
+}
+
+export class Losses {
+  readonly #views: View[] = [];
+  readonly #lost = new Set<string>();
+  readonly #givenUp = new Set<string>();
+  #emptyLists = 0;
+  #emptyByGivingUp = 0;
+  #completeAtMs = 0;
+
+  get isComplete(): boolean {
+    return this.#views.every(({ isComplete }) => isComplete);
+  }
+
+  /** Adds a consumer of the providers on these hosts. Returns the function that takes each of its lists. */
+  consumer(hosts: readonly string[]): (list: readonly string[]) => void {
+    const view: View = { listed: new Set(), isComplete: false, excuses: [] };
+    this.#views.push(view);
+    return (list) => {
+      const gone = [...view.listed].filter((host) => !list.includes(host));
+      for (const host of gone) {
+        const excuse = view.excuses.indexOf(host);
+        if (excuse >= 0) view.excuses.splice(excuse, 1);
+        (excuse >= 0 ? this.#givenUp : this.#lost).add(host);
+      }
+      if (list.length === 0 && gone.length > 0) {
+        if (hosts.some((host) => this.#lost.has(host))) this.#emptyLists += 1;
+        else this.#emptyByGivingUp += 1;
+      }
+      if (!view.isComplete) this.#completeAtMs = performance.now();
+      view.listed = new Set(list);
+      view.isComplete = hosts.every((host) => view.listed.has(host));
+    };
+  }
+
+  gaveUp(host: string): void {
+    for (const { excuses } of this.#views) excuses.push(host);
+  }
+
+  /** `faultEndMs`: by `performance.now()`. */
+  outcome(faultEndMs: number): Outcome {
+    return {
+      lost: this.#lost.size,
+      emptyLists: this.#emptyLists,
+      givenUp: this.#givenUp.size,
+      emptyByGivingUp: this.#emptyByGivingUp,
+      recoveryMs: this.isComplete ? Math.max(0, this.#completeAtMs - faultEndMs) : null,
+    };
+  }
+}
