@@ -15,7 +15,7 @@ const protocols = [node, nacos, eureka, consulHttp, consulTtl, zooKeeper, etcd];
 const serviceSizes = [1, 2, 3, 20];
 
 /** Providers start at different times, so that they do not renew in step. */
-const startWithinMs = 10_000;
+const startWithinMs = 20_000;
 
 /**
  * Each service has one consumer of its own protocol behind the balancer. A second one uses `direct`, and so also sees
