@@ -10,7 +10,7 @@ import { startFleet } from "./fleet.ts";
 import type { Report } from "./run.ts";
 import { startSite } from "./site.ts";
 
-/** The clients are watched for this long after the fault, and also until all holds have ended. */
+/** The clients are watched for this long after all members are ready again, and also until all holds have ended. */
 const aftermathMs = 35_000;
 const recoveryMsMax = 150_000;
 /** Enough for every consumer to learn what expired at the end of a hold. */
@@ -50,6 +50,7 @@ async function untilCalm(): Promise<void> {
 // A hold from the start of the cluster would hide the day's losses.
 await untilCalm();
 const { leader } = await ask<{ readonly leader: string }>("GET", "/v1/cluster");
+for (const [, losses] of fleet) losses.forgetGivenUp();
 const end = await day.begin(site, {
   leader: members.find(({ id }) => id === leader)!,
   follower: members.find(({ id }) => id !== leader)!,
@@ -57,6 +58,7 @@ const end = await day.begin(site, {
 await sleep(day.seconds * 1_000);
 await end();
 const faultEndMs = performance.now();
+await untilReady(members, recoveryMsMax);
 await sleep(aftermathMs);
 const isCalm = await untilCalm().then(
   () => true,

@@ -59,6 +59,13 @@ export class Losses {
     for (const { excuses } of this.#views) excuses.push(host);
   }
 
+  /** On a busy machine, clients give up leases before the fault begins. Those excuse nothing later. */
+  forgetGivenUp(): void {
+    this.#givenUp.clear();
+    this.#emptyByGivingUp = 0;
+    for (const { excuses } of this.#views) excuses.length = 0;
+  }
+
   /** `faultEndMs`: by `performance.now()`. */
   outcome(faultEndMs: number): Outcome {
     return {
