@@ -3,7 +3,7 @@
  * moment. Clients that find no better member come back, and are sent away again later.
  */
 
-import { troubleInWords, type Trouble } from "../api/diagnosis/member.ts";
+import { troubleInWords, type MemberTrouble } from "../api/diagnosis/member.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Core } from "./contract.ts";
 import type { MemberFacts } from "./member.ts";
@@ -78,12 +78,12 @@ export function endsConnection(member: MemberFacts | null, status: number): bool
 }
 
 /** A member that is cut off cannot know whether the others have a majority, so its clients must find out. */
-function reasonToLeave(member: MemberFacts | null): Trouble | null {
+function reasonToLeave(member: MemberFacts | null): MemberTrouble | null {
   const trouble = member?.trouble() ?? null;
   return trouble?.isOtherBetter === true || trouble?.kind === "cutOff" ? trouble : null;
 }
 
-function refusal(trouble: Trouble): RollcallError {
+function refusal(trouble: MemberTrouble): RollcallError {
   const code = trouble.kind === "cutOff" || trouble.kind === "removed" ? "no_leader" : "unavailable";
   return new RollcallError(code, `This member ${troubleInWords(trouble)}. Connect to another member.`);
 }

@@ -3,7 +3,7 @@
  * only moves when the test says so. A test can order every error that a cluster may return.
  */
 
-import type { Trouble } from "../../src/api/diagnosis/member.ts";
+import type { MemberTrouble } from "../../src/api/diagnosis/member.ts";
 import { troubleAfterMs } from "../../src/cluster/replica/leadership/trouble.ts";
 import type { ReadinessCheck } from "../../src/api/types.ts";
 import { RollcallError } from "../../src/base/lib/errors.ts";
@@ -47,7 +47,7 @@ export class LocalMember implements RegistryMember {
   writeWait = 0;
   leaderId: string | null;
   /** Without it, the member counts as cut off after `withoutLeaderMsMax`. */
-  givenTrouble: Trouble | null = null;
+  givenTrouble: MemberTrouble | null = null;
   withoutLeaderMsMax = troubleAfterMs;
   #hadLeaderAtMs = performance.now();
   /** Every write with its options. */
@@ -75,7 +75,7 @@ export class LocalMember implements RegistryMember {
     return this.leaderId;
   }
 
-  trouble(): Trouble | null {
+  trouble(): MemberTrouble | null {
     if (this.leaderId !== null) this.#hadLeaderAtMs = performance.now();
     else if (performance.now() - this.#hadLeaderAtMs >= this.withoutLeaderMsMax)
       return { kind: "cutOff", isOtherBetter: false };

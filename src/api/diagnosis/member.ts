@@ -47,7 +47,7 @@ interface DiskFailure {
 }
 
 /** Why a member has been unable to serve clients for some seconds. */
-export interface Trouble {
+export interface MemberTrouble {
   readonly kind: keyof typeof troubles;
   /** Whether another member is known to be better off. A member that reaches no other one cannot know. */
   readonly isOtherBetter: boolean;
@@ -64,7 +64,7 @@ const troubles = {
 } as const;
 
 /** Continues "This member". */
-export function troubleInWords({ kind }: Trouble): string {
+export function troubleInWords({ kind }: MemberTrouble): string {
   return troubles[kind].words;
 }
 
@@ -94,7 +94,7 @@ export interface MemberFacts {
   readonly recentLagMs: number;
   readonly diskStallMs: number;
   readonly stopping: boolean;
-  readonly trouble: Trouble | null;
+  readonly trouble: MemberTrouble | null;
 }
 
 export function readinessChecks(facts: MemberFacts): ReadinessCheck[] {

@@ -1,6 +1,6 @@
 /** A running member, as the HTTP API and the other protocols see it. `Replica` implements it. */
 
-import type { Trouble } from "../../api/diagnosis/member.ts";
+import type { MemberTrouble } from "../../api/diagnosis/member.ts";
 import type { ReadinessCheck } from "../../api/types.ts";
 import type { RaftStatus } from "../raft/io.ts";
 import { stalenessUnknownMs } from "../raft/staleness.ts";
@@ -96,7 +96,7 @@ export interface RegistryMember {
   /** How old this member's state may be at most, milliseconds; `unknownStaleMs` while unknown. */
   staleMs(): number;
   /** Why this member cannot serve clients; null while it can. */
-  trouble(): Trouble | null;
+  trouble(): MemberTrouble | null;
   /** This member's estimate of cluster time, milliseconds. */
   clusterNow(): number;
   /** How long a registration waits at present before it is sent to the leader, milliseconds. */

@@ -8,7 +8,7 @@
  */
 
 import type { ReadinessCheck } from "../../api/types.ts";
-import { readinessChecks, type Trouble } from "../../api/diagnosis/member.ts";
+import { readinessChecks, type MemberTrouble } from "../../api/diagnosis/member.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Effect, MembershipChange, RaftEvent, RaftStatus } from "../raft/io.ts";
 import type { Message } from "../raft/messages.ts";
@@ -332,7 +332,7 @@ export class Replica implements RegistryMember, PeerHandler {
     return this.#driver.staleMs;
   }
 
-  trouble(): Trouble | null {
+  trouble(): MemberTrouble | null {
     return this.#health.trouble;
   }
 

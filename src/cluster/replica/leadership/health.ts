@@ -4,7 +4,7 @@
  * whether its state is right (`state-hashes.ts`), and whether its clients should leave (`trouble.ts`).
  */
 
-import type { Trouble } from "../../../api/diagnosis/member.ts";
+import type { MemberTrouble } from "../../../api/diagnosis/member.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import { isInForce } from "../../../state/common/versions.ts";
@@ -69,7 +69,7 @@ export class Health {
     this.#judge = new TroubleJudge(options, driver);
   }
 
-  get trouble(): Trouble | null {
+  get trouble(): MemberTrouble | null {
     return this.#judge.trouble;
   }
 

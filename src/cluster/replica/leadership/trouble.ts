@@ -3,7 +3,7 @@
  * reports and every port go by this. A lack of disk space or memory is no trouble here, because renewals still work.
  */
 
-import type { Trouble } from "../../../api/diagnosis/member.ts";
+import type { MemberTrouble } from "../../../api/diagnosis/member.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { MemberReport, Standing } from "../ports.ts";
@@ -26,17 +26,17 @@ export class TroubleJudge {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
   /** The present symptoms, and when each was first seen. */
-  readonly #sinceMs = new Map<Trouble["kind"], number>();
+  readonly #sinceMs = new Map<MemberTrouble["kind"], number>();
   /** The latest reports of the members that respond. */
   readonly #others = new Map<NodeId, readonly MemberReport[]>();
-  #trouble: Trouble | null = null;
+  #trouble: MemberTrouble | null = null;
 
   constructor(options: ReplicaOptions, driver: RaftDriver) {
     this.#options = options;
     this.#driver = driver;
   }
 
-  get trouble(): Trouble | null {
+  get trouble(): MemberTrouble | null {
     return this.#trouble;
   }
 
@@ -61,7 +61,7 @@ export class TroubleJudge {
     this.#trouble = kind === undefined ? null : { kind, isOtherBetter: this.#isOtherBetter(kind) };
   }
 
-  #hasSymptom(kind: Trouble["kind"]): boolean {
+  #hasSymptom(kind: MemberTrouble["kind"]): boolean {
     const { core, isLeader, nowMs } = this.#driver;
     const { ports, settings } = this.#options;
     switch (kind) {
@@ -77,7 +77,7 @@ export class TroubleJudge {
     }
   }
 
-  #isOtherBetter(kind: Trouble["kind"]): boolean {
+  #isOtherBetter(kind: MemberTrouble["kind"]): boolean {
     if (kind === "removed") return true;
     // The leader cannot be asked, but its heartbeats show that it has a quorum.
     if (kind === "cannotForward") return !this.#sinceMs.has("behind");
