@@ -188,3 +188,20 @@ test("of several holds, the first cause is named, with the time at which the las
     { cause: "slow", instances: 3, until: ttlMs + 30_000 },
   ]);
 });
+
+test("calm times between short troubles do not add to the time to return", () => {
+  const harness = withInstances(0);
+  trouble(harness, "member", 0);
+  harness.pass(50_000);
+  harness.ok(register("a", { ttlMs }));
+  trouble(harness, "member", 1_000);
+  expect(harness.pass(ttlMs).expired).toBe(1);
+});
+
+test("broken connections do not hold a lease that was renewed long after they broke", () => {
+  const harness = withInstances(2);
+  trouble(harness, "connections", 8_000);
+  harness.ok(renewOne("i1"));
+  trouble(harness, "connections", ttlMs);
+  expect(harness.ids()).toEqual(["i0"]);
+});

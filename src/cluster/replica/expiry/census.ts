@@ -67,12 +67,17 @@ export class Census {
     const isLate = ({ wait }: Provider): boolean =>
       wait.kind === "connection" || silentMs(wait) > lateAfterMs(wait);
     const late = all.filter(isLate);
-    if (all.length < providersMin || machinesOf(late) < 2) return false;
+    // One machine with a very short TTL would give a window in which few renewals arrive anyway.
+    const byPace = late.toSorted((left, right) => lateAfterMs(left.wait) - lateAfterMs(right.wait));
+    const second = byPace.find((one) => hostOf(one) !== hostOf(byPace[0]!));
+    if (all.length < providersMin || second === undefined) return false;
+    const areBreaksExplained = this.haveConnectionsBroken;
 
     const missedMs = (wait: Wait): number =>
       wait.kind === "connection" ? connectionWindowMs : silentMs(wait) - lateAfterMs(wait);
     const [newest] = [...late.map(({ wait }) => wait), ...(next !== null && renews(next) ? [next] : [])]
-      .filter(({ dueAt }) => dueAt <= this.#now)
+      .filter((wait) => wait.dueAt <= this.#now && lateAfterMs(wait) >= lateAfterMs(second.wait))
+      .filter(({ kind }) => kind !== "connection" || !areBreaksExplained)
       .sort((left, right) => missedMs(left) - missedMs(right));
     if (newest === undefined) return false;
     const windowMs = missedMs(newest);

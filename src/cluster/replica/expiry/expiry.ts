@@ -88,7 +88,7 @@ export class Expiry {
     const wait = next?.wait ?? null;
     const census = new Census(expiry.providers(censusSize), now);
     if (census.haveConnectionsBroken) this.#see({ cause: "connections", member: null }, now);
-    else if (census.isFleetSilent(wait)) this.#see({ cause: "silence", member: null }, now);
+    if (census.isFleetSilent(wait)) this.#see({ cause: "silence", member: null }, now);
 
     // Members need a while to report thousands of breaks, so the first ones wait 1 ms for each instance of the fleet.
     const awaitsBreaks =

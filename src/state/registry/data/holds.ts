@@ -33,6 +33,8 @@ export interface Hold extends Trouble {
   readonly since: number;
   /** When the trouble was last seen. */
   readonly lastAt: number;
+  /** For how long the trouble was seen, without the calm times in between. */
+  readonly lastedMs: number;
   /** By an operator. */
   readonly isEnded: boolean;
 }
@@ -65,7 +67,13 @@ export class Holds extends Recorded {
   note({ cause, member }: Trouble, now: number, overdue: IteratorObject<Wait>): void {
     const known = this.of({ cause, member });
     const goesOn = known !== undefined && isContinued(known, now, overdue);
-    const hold = { ...(goesOn ? known : { cause, member, since: now, isEnded: false }), lastAt: now };
+    const hold = goesOn
+      ? {
+          ...known,
+          lastAt: now,
+          lastedMs: known.lastedMs + Math.min(now - known.lastAt, holdLimits.settledMs),
+        }
+      : { cause, member, since: now, lastAt: now, lastedMs: 0, isEnded: false };
     const others = this.all.filter((one) => one !== known && now - one.lastAt < holdLimits.longestMs);
     this.all = [...others, hold].slice(-holdLimits.holds);
   }
@@ -80,7 +88,14 @@ export class Holds extends Recorded {
   }
 
   override recordValue(): readonly unknown[] {
-    const all = this.all.map((hold) => [hold.cause, hold.member, hold.since, hold.lastAt, hold.isEnded]);
+    const all = this.all.map((hold) => [
+      hold.cause,
+      hold.member,
+      hold.since,
+      hold.lastAt,
+      hold.lastedMs,
+      hold.isEnded,
+    ]);
     return [this.isOn, this.endedAt, all];
   }
 
@@ -92,6 +107,7 @@ export class Holds extends Recorded {
         ...readTrouble(hold),
         since: hold.integer(),
         lastAt: hold.integer(),
+        lastedMs: hold.integer(),
         isEnded: hold.boolean(),
       })),
     );
@@ -122,9 +138,9 @@ export function keptUntil(hold: Hold, wait: Wait, settings: ServiceSettings): nu
   return delayMs === 0 ? 0 : Math.min(returnsBy, wait.dueAt + delayMs, latestEndOf(hold));
 }
 
-function returnMsOf({ cause, since, lastAt }: Hold): number {
+function returnMsOf({ cause, lastedMs }: Hold): number {
   const unseenMs = cause === "member" || cause === "slow" ? 0 : holdLimits.unseenMs;
-  return Math.min(unseenMs + lastAt - since, holdLimits.returnMsMax);
+  return Math.min(unseenMs + lastedMs, holdLimits.returnMsMax);
 }
 
 function longestDelayMs({ cause, member, since }: Hold, wait: Wait, settings: ServiceSettings): number {
@@ -137,6 +153,9 @@ function longestDelayMs({ cause, member, since }: Hold, wait: Wait, settings: Se
   if (cause === "probes" && member !== null) return 0;
   if (isOwnTrouble(cause)) return kind === "lock" ? ttlMs : Infinity;
   if (kind === "lock" || (cause === "probes" && kind !== "probe" && kind !== "removal")) return 0;
+  // Few providers may have connections. The others are held only if they fell silent at about the same time.
+  if (cause === "connections" && kind !== "connection" && wait.heardAt > since + holdLimits.settledMs)
+    return 0;
   // The providers may really be dead, so the service's settings for mass expiry apply.
   return settings.protectionMaxExpiredPercent === 100 ? 0 : settings.protectionHoldMs;
 }
