@@ -78,6 +78,17 @@ describe("the living stay", () => {
       fleet.passUntilTheDeadHaveLeft();
     });
 
+  property("when a balancer restarts, and the followers report it late", (seed) => {
+    const fleet = new Fleet(seed, machines(60), [kinds.nacos]);
+    const end = cutClients(fleet);
+    const { leader, providers } = fleet;
+    for (const provider of providers)
+      fleet.world.time.plan(provider.member === leader ? 0 : 900, () => provider.breakConnection());
+    fleet.pass(2_000);
+    end();
+    fleet.pass(10_000);
+  });
+
   property("when a balancer restarts", (seed) => {
     const fleet = new Fleet(seed, machines(60), Object.values(kinds));
     for (const provider of fleet.providers) provider.breakConnection();

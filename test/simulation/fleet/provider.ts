@@ -32,7 +32,7 @@ export class Provider {
   readonly #world: Simulation;
   readonly #random: Random;
   readonly #port: number;
-  #member: SimMember;
+  member: SimMember;
   #heardMs = 0;
   #failures = 0;
 
@@ -47,7 +47,7 @@ export class Provider {
     this.#port = port;
     this.#world = world;
     this.#random = random;
-    this.#member = random.pick(world.members());
+    this.member = random.pick(world.members());
   }
 
   start(): void {
@@ -71,7 +71,7 @@ export class Provider {
       isDisconnect: true,
       afterMs: 250,
     } as const;
-    const { process, replica } = this.#member;
+    const { process, replica } = this.member;
     process?.run(() =>
       replica?.writes.submit(command, { timeoutMs, idempotencyKey: null, by: null }, () => {}),
     );
@@ -132,8 +132,8 @@ export class Provider {
     const nextTurnMs = time.nowMs + everyMs;
     this.#send(this.#renewal(), (ok) => {
       this.#failures = ok ? 0 : this.#failures + 1;
-      if (!ok) this.#member = members[(members.indexOf(this.#member) + 1) % members.length]!;
-      else if (by === "check") this.#member = this.#random.pick(members);
+      if (!ok) this.member = members[(members.indexOf(this.member) + 1) % members.length]!;
+      else if (by === "check") this.member = this.#random.pick(members);
       const backoffMs = Math.min(600 * 1.6 ** this.#failures, backoffMsMax);
       time.plan(ok || by === "check" ? Math.max(0, nextTurnMs - time.nowMs) : backoffMs, () => this.#renew());
     });
@@ -141,7 +141,7 @@ export class Provider {
 
   #send(command: Command, done: (ok: boolean) => void): void {
     if (this.isCutOff) return done(false);
-    const member = this.#member;
+    const member = this.member;
     this.#heardMs = this.#world.time.nowMs;
     this.#world.gateway.call<boolean>(
       this.key.id,

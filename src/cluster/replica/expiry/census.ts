@@ -23,6 +23,9 @@ const ttlMsMax = 600_000;
 /** A connected client sends something within this time. */
 const connectionWindowMs = 10_000;
 
+/** By how much the members' reports of one event differ: usually, and on busy machines. */
+const [reportMs, slowReportMs] = [400, 2_000];
+
 export class Census {
   readonly #now: number;
   readonly #providers: readonly Provider[];
@@ -38,8 +41,7 @@ export class Census {
     );
     this.#broken = this.#providers.filter(({ wait }) => wait.kind === "connection");
     this.#connected = this.#providers.filter(
-      ({ instance, wait, isAttached }) =>
-        isAttached || wait.kind === "connection" || instance.session?.startsWith(connectionSession) === true,
+      (one) => one.isAttached || one.wait.kind === "connection" || isRenewedByMember(one),
     );
   }
 
@@ -47,9 +49,24 @@ export class Census {
     return this.#areBroken(brokenShare);
   }
 
-  /** Whether more connections break than in everyday churn, and the last break was just now. */
-  get areConnectionsBreaking(): boolean {
-    return this.#areBroken(0.02) && this.#broken.some(({ wait }) => this.#now - wait.heardAt < 250);
+  /** For how long after a break the reports of more breaks should be awaited. `instances`: the size of the fleet. */
+  breaksAwaitedMs(instances: number): number {
+    // More break than in everyday churn. Members need a while to report thousands, so each instance adds 1 ms.
+    const goOn =
+      this.#areBroken(0.02) && this.#broken.some(({ wait }) => this.#now - wait.heardAt < reportMs);
+    return Math.max(
+      goOn ? Math.min(Math.max(reportMs, instances), 5_000) : 0,
+      this.#hasMemberLostAll ? slowReportMs : 0,
+    );
+  }
+
+  /** Deaths spread over all members. This is how a lost balancer looks while only the quickest member has reported. */
+  get #hasMemberLostAll(): boolean {
+    const byMember = Map.groupBy(this.#connected.filter(isRenewedByMember), ({ wait }) => wait.member);
+    if (byMember.size < 2 || this.#connected.length < providersMin) return false;
+    return byMember
+      .values()
+      .some((all) => machinesOf(all) >= 4 && all.every(({ wait }) => wait.kind === "connection"));
   }
 
   #areBroken(share: number): boolean {
@@ -96,6 +113,10 @@ export class Census {
     const reachableShare = Math.min(1, (heard.length + 2) / (expected + 2));
     return reachableShare * machines(inTime) < machines(all) / 2;
   }
+}
+
+function isRenewedByMember({ instance }: Provider): boolean {
+  return instance.session?.startsWith(connectionSession) === true;
 }
 
 function renews({ kind, ttlMs }: Wait): boolean {

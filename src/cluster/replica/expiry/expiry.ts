@@ -90,12 +90,11 @@ export class Expiry {
     if (census.haveConnectionsBroken) this.#see({ cause: "connections", member: null }, now);
     if (census.isFleetSilent(wait)) this.#see({ cause: "silence", member: null }, now);
 
-    // Members need a while to report thousands of breaks, so the first ones wait 1 ms for each instance of the fleet.
-    const awaitsBreaks =
-      wait?.kind === "connection" &&
-      now - wait.dueAt < Math.min(instanceCount, 5_000) &&
-      census.areConnectionsBreaking;
-    if (!awaitsBreaks && (next !== null || expiry.hasBacklog)) return true;
+    if (wait?.kind === "connection" && now - wait.heardAt < census.breaksAwaitedMs(instanceCount)) {
+      this.#nextSearchMs = nowMs + this.#options.settings.raft.tickMs / 2;
+      return false;
+    }
+    if (next !== null || expiry.hasBacklog) return true;
     // The search takes time for each held instance.
     this.#nextSearchMs = nowMs + Math.min(Math.max(100, instanceCount / 50), 2_000);
     return false;
