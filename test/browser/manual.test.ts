@@ -18,8 +18,8 @@ test("the manual is read and searched with requests to the member alone", async 
   await expectAccessible(page);
   await page.getByLabel("Search the manual").fill("self-preservation");
   await expectAccessible(page);
-  await page.getByRole("link", { name: "Concepts: Mass-expiry protection" }).click();
-  await expectShown(page.getByRole("heading", { name: "Mass-expiry protection" }));
+  await page.getByRole("link", { name: "Concepts: Holds" }).click();
+  await expectShown(page.getByRole("heading", { name: "Holds", exact: true }));
   expect([...origins]).toEqual([clientUrl]);
 });
 
