@@ -38,7 +38,7 @@ export async function serveMember(given: {
   });
   try {
     const starting = start(config, logger);
-    stopOnSignals(starting, config.shutdownMs, logger);
+    stopOnSignals(starting, config.shutdownDelayMs + config.shutdownMs, logger);
     const member = await starting;
     await member.ended;
   } finally {

@@ -394,7 +394,12 @@ export class Member {
     // Leadership first, so that no request waits for an election; then the requests, the peers, and the disk
     // last.
     this.#core.setStopping();
-    if (replica !== null) await new Promise<void>((resolve) => replica.beginStop(resolve));
+    if (replica !== null)
+      await Promise.all([
+        new Promise<void>((resolve) => replica.beginStop(resolve)),
+        // Subscribers stay meanwhile: the load balancer could lead them back here.
+        new Promise((resolve) => setTimeout(resolve, this.#config.shutdownDelayMs)),
+      ]);
     await this.#http.stop(this.#config.shutdownMs / 2);
     if (replica !== null) await new Promise<void>((resolve) => replica.stop(resolve));
     this.#stopTicks();

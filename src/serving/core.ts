@@ -234,7 +234,7 @@ export class MemberCore implements ServingCore {
       } catch (error) {
         if (!(error instanceof RollcallError)) this.reportBug(`the job "${name}" failed`, error);
       }
-      if (!this.#isStopping) timer.refresh();
+      if (this.#atStop !== null) timer.refresh();
     };
     const timer = setTimeout(() => void run(), everyMs).unref();
     this.onStop(() => clearTimeout(timer));

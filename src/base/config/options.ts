@@ -127,6 +127,12 @@ export const options = {
     max: 60_000,
     help: "The longest time for a graceful stop after SIGTERM. Then the process exits anyway. Container platforms usually kill it after 10 s.",
   }),
+  shutdownDelayMs: milliseconds({
+    fallback: 0,
+    min: 0,
+    max: 300_000,
+    help: "How long a member keeps serving after SIGTERM while it reports that it is not ready. Set it to the time that your load balancer needs to stop sending it new connections. It is added to --shutdown-ms.",
+  }),
   renewalWindowMs: milliseconds({
     fallback: 5,
     min: 0,
