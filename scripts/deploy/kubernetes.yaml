@@ -1,4 +1,4 @@
-# Five members with TLS and tokens, in the namespace default. src/manual/deployment.md says how to make the secret.
+# Five members with TLS and tokens, in the namespace default. src/manual/kubernetes.md says how to make the secret.
 # This is what `helm template rollcall scripts/deploy/chart` prints.
 
 apiVersion: policy/v1
@@ -9,10 +9,27 @@ spec:
   maxUnavailable: 1
   selector: { matchLabels: { app: rollcall } }
 ---
+# The list is not in the pod template, where a change would restart every pod.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: rollcall-members
+data:
+  members: >-
+    rollcall-0=https://rollcall-0.rollcall-members.default.svc:7501,
+    rollcall-1=https://rollcall-1.rollcall-members.default.svc:7501,
+    rollcall-2=https://rollcall-2.rollcall-members.default.svc:7501,
+    rollcall-3=https://rollcall-3.rollcall-members.default.svc:7501,
+    rollcall-4=https://rollcall-4.rollcall-members.default.svc:7501
+---
 apiVersion: v1
 kind: Service
 metadata:
   name: rollcall
+  labels:
+    app.kubernetes.io/component: clients
+    app.kubernetes.io/instance: rollcall
+    app.kubernetes.io/name: rollcall
 spec:
   selector: { app: rollcall }
   ports: [{ name: clients, port: 7401 }]
@@ -22,6 +39,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: rollcall-members
+  labels:
+    app.kubernetes.io/component: members
+    app.kubernetes.io/instance: rollcall
+    app.kubernetes.io/name: rollcall
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -41,23 +62,69 @@ spec:
   selector: { matchLabels: { app: rollcall } }
   template:
     metadata:
-      labels: { app: rollcall }
+      labels:
+        app: rollcall
+        app.kubernetes.io/component: member
+        app.kubernetes.io/instance: rollcall
+        app.kubernetes.io/name: rollcall
+      annotations:
+        kubectl.kubernetes.io/default-container: rollcall
     spec:
-      terminationGracePeriodSeconds: 15
+      # In a pod, the image keeps a member serving for 5 s after SIGTERM.
+      terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
+        fsGroup: 1000
+        runAsGroup: 1000
         runAsNonRoot: true
         runAsUser: 1000
-        runAsGroup: 1000
-        fsGroup: 1000
-        seccompProfile: { type: RuntimeDefault }
+        seccompProfile:
+          type: RuntimeDefault
       # No machine has two members.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector: { matchLabels: { app: rollcall } }
+            - labelSelector:
+                matchLabels:
+                  app: rollcall
+              topologyKey: kubernetes.io/hostname
+      topologySpreadConstraints:
+        - labelSelector:
+            matchLabels:
+              app: rollcall
+          maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+      initContainers:
+        # Ends at once, unless `kubectl rollcall` has paused the pods to work on their volumes.
+        - name: maintenance
+          image: rollcall:1.0.0
+          command:
+            - sh
+            - -c
+            - |
+              [ -n "$PAUSED" ] || exit 0
+              echo "Paused for a restore, by the ConfigMap rollcall-maintenance."
+              trap 'exit 1' TERM
+              sleep infinity & wait
+          env:
+            - name: PAUSED
+              valueFrom: { configMapKeyRef: { name: rollcall-maintenance, key: paused, optional: true } }
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 512Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+                - ALL
+            readOnlyRootFilesystem: true
+          volumeMounts:
+            - { name: data, mountPath: /data }
       containers:
         - name: rollcall
           image: rollcall:1.0.0
@@ -68,12 +135,7 @@ spec:
             - name: ROLLCALL_ADVERTISE
               value: https://$(ROLLCALL_ID).rollcall-members.default.svc:7401
             - name: ROLLCALL_MEMBERS
-              value: >-
-                rollcall-0=https://rollcall-0.rollcall-members.default.svc:7501,
-                rollcall-1=https://rollcall-1.rollcall-members.default.svc:7501,
-                rollcall-2=https://rollcall-2.rollcall-members.default.svc:7501,
-                rollcall-3=https://rollcall-3.rollcall-members.default.svc:7501,
-                rollcall-4=https://rollcall-4.rollcall-members.default.svc:7501
+              valueFrom: { configMapKeyRef: { name: rollcall-members, key: members } }
             - { name: ROLLCALL_AUTH_TOKENS_FILE, value: /etc/rollcall/tokens.json }
             - { name: ROLLCALL_TLS_CERT_FILE, value: /etc/rollcall/tls.crt }
             - { name: ROLLCALL_TLS_KEY_FILE, value: /etc/rollcall/tls.key }
@@ -91,7 +153,7 @@ spec:
               scheme: HTTPS
               # Without the header, the service would lose all members when the cluster loses its majority.
               httpHeaders: [{ name: Rollcall-Ready-For, value: reads }]
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 5
           # Generous, because a busy member is not a dead one.
           livenessProbe:
@@ -107,8 +169,10 @@ spec:
               memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+                - ALL
             readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: secrets, mountPath: /etc/rollcall, readOnly: true }

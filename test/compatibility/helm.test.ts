@@ -14,8 +14,8 @@ const deploy = fileURLToPath(new URL("../../scripts/deploy", import.meta.url));
 test("kubernetes.yaml is what the chart makes by default", (context) => {
   needs(context, "helm");
   const made = execFileSync("helm", ["template", "rollcall", `${deploy}/chart`], { encoding: "utf8" });
-  const [, documents] = readFileSync(`${deploy}/kubernetes.yaml`, "utf8").split("\n\n", 2);
-  expect(made.replaceAll(/^# Source: .*\n/gm, "")).toBe(`---\n${documents}`);
+  const documents = (text: string): unknown => parseAllDocuments(text).map((document) => document.toJS());
+  expect(documents(made)).toEqual(documents(readFileSync(`${deploy}/kubernetes.yaml`, "utf8")));
 });
 
 test("each gateway listens in the pods, and both services forward its ports", (context) => {
@@ -98,13 +98,91 @@ test("the usual values reach the pods of members and of links", (context) => {
   };
   for (const kind of ["StatefulSet", "Deployment"]) {
     const { metadata, spec } = made(values, kind).spec.template;
-    expect(metadata.annotations).toEqual({ team: "infra" });
+    expect(metadata.annotations.team).toBe("infra");
     expect(spec).toMatchObject(placement);
     expect(spec.volumes).toContainEqual(volume);
     expect(spec.containers[0].volumeMounts).toContainEqual(mount);
     expect(spec.containers[0].image).toMatch(/^example\.com:5000\/rollcall:\d+\.\d+\.\d+/);
   }
   expect(made(values, "Service").metadata.annotations).toEqual({ scope: "internal" });
+});
+
+const links = [{ name: "old", tokenSecret: "link", url: "consul://example.com:8500" }];
+const labelSelector = { matchLabels: { app: "rollcall" } };
+
+test("members prefer different zones, and one field makes that a rule", (context) => {
+  needs(context, "helm");
+  const spread = (values: object): unknown => made(values).spec.template.spec.topologySpreadConstraints;
+  const overZones = { maxSkew: 1, topologyKey: "topology.kubernetes.io/zone", labelSelector };
+  const rule = { whenUnsatisfiable: "DoNotSchedule" };
+  expect(spread({})).toEqual([{ ...overZones, whenUnsatisfiable: "ScheduleAnyway" }]);
+  expect(spread({ topologySpreadConstraints: [rule] })).toEqual([{ ...overZones, ...rule }]);
+});
+
+test("with an affinity, members still keep to different machines", (context) => {
+  needs(context, "helm");
+  const required = "requiredDuringSchedulingIgnoredDuringExecution";
+  const rule = { topologyKey: "rack", labelSelector };
+  const nodeAffinity = { [required]: { nodeSelectorTerms: [] } };
+  const affinity = { nodeAffinity, podAntiAffinity: { [required]: [rule] } };
+  expect(made({ affinity }).spec.template.spec.affinity).toEqual({
+    nodeAffinity,
+    podAntiAffinity: { [required]: [rule, { topologyKey: "kubernetes.io/hostname", labelSelector }] },
+  });
+});
+
+test("priority, labels and security contexts reach every pod, and OpenShift chooses the user", (context) => {
+  needs(context, "helm");
+  const values = {
+    links,
+    openShift: true,
+    priorityClassName: "high",
+    podLabels: { team: "infra" },
+    podSecurityContext: { supplementalGroups: [1_000_680_000] },
+    securityContext: { readOnlyRootFilesystem: false },
+  };
+  for (const kind of ["StatefulSet", "Deployment"]) {
+    const { selector, template } = made(values, kind).spec;
+    const { priorityClassName, securityContext, containers, initContainers = [] } = template.spec;
+    expect(template.metadata.labels).toMatchObject({ ...selector.matchLabels, team: "infra" });
+    expect(priorityClassName).toBe("high");
+    expect(securityContext).toEqual({
+      runAsNonRoot: true,
+      seccompProfile: { type: "RuntimeDefault" },
+      ...values.podSecurityContext,
+    });
+    for (const container of [...initContainers, ...containers])
+      expect(container.securityContext).toMatchObject({
+        readOnlyRootFilesystem: false,
+        allowPrivilegeEscalation: false,
+      });
+  }
+  expect(() => made({ podLabels: { app: "other" } })).toThrow("Use another label");
+});
+
+test("a load balancer does not publish DNS, which has no tokens", (context) => {
+  needs(context, "helm");
+  const outside = { type: "LoadBalancer", loadBalancerSourceRanges: ["10.0.0.0/8"] };
+  const service = { ...outside, labels: { team: "infra" } };
+  expect(made({ service, gateways: ["consul", "dns"] }, "Service")).toMatchObject({
+    metadata: { labels: service.labels },
+    spec: { ...outside, ports: [{ port: 7401 }, { port: 8500 }] },
+  });
+});
+
+test("the values that 1.0.0 did not have may be absent, as with --reuse-values", (context) => {
+  needs(context, "helm");
+  const names =
+    "podLabels priorityClassName podSecurityContext securityContext openShift affinity topologySpreadConstraints service";
+  const absent = Object.fromEntries(names.split(" ").map((name) => [name, null]));
+  for (const kind of ["StatefulSet", "Deployment", "Service"])
+    expect(made({ links, ...absent }, kind)).toEqual(made({ links }, kind));
+});
+
+test("with a fixed `readyFor`, growth restarts no pod", (context) => {
+  needs(context, "helm");
+  const pod = (members: number): unknown => made({ members, readyFor: "writes" }).spec.template;
+  expect(pod(5)).toEqual(pod(3));
 });
 
 test("backups go to a shared claim or to a volume of each member", (context) => {

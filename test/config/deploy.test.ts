@@ -42,7 +42,9 @@ test("the manual's commands make the files that Kubernetes and compose.yml read,
   needs(context, "openssl");
   const folder = mkdtempSync(join(tmpdir(), "rollcall-deploy-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const manual = read("../../src/manual/deployment.md") + read("../../src/manual/security.md");
+  const manual = ["deployment", "kubernetes", "security"]
+    .map((page) => read(`../../src/manual/${page}.md`))
+    .join("");
   const commands = manual.match(/^(?:rollcall certificates|install|mv|ln) .*/gm) ?? [];
   const env = { PATH: `${fileURLToPath(new URL("../../scripts", import.meta.url))}:${process.env["PATH"]}` };
   execFileSync("bash", ["-e", "-c", commands.join("\n")], { cwd: folder, env, stdio: "pipe" });

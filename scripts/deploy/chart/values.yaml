@@ -3,10 +3,10 @@ image: rollcall
 # As in a pod, such as [{ name: my-registry }].
 imagePullSecrets: []
 
-# Members that create the cluster together: 3 or 5.
+# Members that create the cluster together: 3 or 5. After you raise it, run `kubectl rollcall admit`.
 members: 5
 
-# Before you lower `members`, remove the surplus members from the cluster and name them here: src/manual/deployment.md.
+# Before you lower `members`, remove the surplus members from the cluster and name them here: src/manual/kubernetes.md.
 removedMembers: []
 
 # What a ready pod can serve: reads, also without a leader, or writes. Default: reads with 5 or more members, else writes.
@@ -51,9 +51,28 @@ tolerations: []
 podAnnotations: {}
 extraVolumes: []
 extraVolumeMounts: []
+podLabels: {}
+priorityClassName: ""
+# Each field replaces the default, which meets the Pod Security Standard "restricted" with user and group 1000.
+podSecurityContext: {}
+securityContext: {}
+# Leaves out the user and the groups, which OpenShift assigns.
+openShift: false
+
+# For the pods of members. It adds to the rule that no machine has two members.
+affinity: {}
+# By default, members spread over zones where they can. A constraint takes the fields that it lacks from that default,
+# so [{ whenUnsatisfiable: DoNotSchedule }] enforces the spread.
+topologySpreadConstraints: []
 
 # For the service that clients use.
 serviceAnnotations: {}
+service:
+  # ClusterIP by default. NodePort and LoadBalancer leave out DNS, which has no tokens.
+  type: ""
+  loadBalancerSourceRanges: []
+  # For all services.
+  labels: {}
 
 # Whether a machine may run several members. For trials only.
 sharedMachines: false

@@ -37,3 +37,7 @@
 {{- $_ := set $userOf (toString $one) $name }}
 {{- end }}
 {{- end }}
+
+{{- if hasKey (.Values.podLabels | default dict) "app" }}
+{{- fail "podLabels: the chart selects its pods by the label app. Use another label." }}
+{{- end }}

@@ -39,7 +39,7 @@ spec:
   selector: { matchLabels: { app: {{ $name }} } }
   template:
     metadata:
-      labels: { app: {{ $name }} }
+      labels: {{- include "rollcall.labels" (list $ "link" $.Values.podLabels (dict "app" $name)) | nindent 8 }}
 {{- with $.Values.podAnnotations }}
       annotations: {{ toJson . }}
 {{- end }}
@@ -51,12 +51,7 @@ spec:
       automountServiceAccountToken: false
 {{- end }}
       enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
-        fsGroup: 1000
-        seccompProfile: { type: RuntimeDefault }
+      securityContext: {{- include "rollcall.podSecurityContext" $ | nindent 8 }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -106,10 +101,7 @@ spec:
           resources:
             requests: { cpu: 100m, memory: 256Mi }
             limits: { memory: 1Gi }
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+          securityContext: {{- include "rollcall.securityContext" $ | nindent 12 }}
           volumeMounts:
             - { name: authority, mountPath: /etc/rollcall, readOnly: true }
 {{- range $.Values.extraVolumeMounts }}

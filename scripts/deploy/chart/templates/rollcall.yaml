@@ -1,4 +1,6 @@
 {{- $hasBackups := or .Values.backups.existingClaim .Values.backups.storage }}
+{{- $selector := dict "matchLabels" (dict "app" .Release.Name) }}
+{{- $service := .Values.service | default dict }}
 {{- $readyFor := .Values.readyFor | default (ternary "reads" "writes" (ge (int .Values.members) 5)) -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -12,12 +14,21 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ .Release.Name }}
+  labels: {{- include "rollcall.labels" (list $ "clients" $service.labels) | nindent 4 }}
 {{- with .Values.serviceAnnotations }}
   annotations: {{ toJson . }}
 {{- end }}
 spec:
+{{- range $field, $value := omit $service "labels" }}
+{{- if $value }}
+  {{ $field }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
   selector: { app: {{ .Release.Name }} }
-  ports: [{ name: clients, port: 7401 }{{ include "rollcall.gatewayPorts" (dict "values" .Values "field" "port") }}]
+{{- /* DNS has no tokens, so it stays inside Kubernetes. */}}
+{{- $gateways := .Values.gateways | default list }}
+{{- if ne ($service.type | default "ClusterIP") "ClusterIP" }}{{ $gateways = without $gateways "dns" }}{{ end }}
+  ports: [{ name: clients, port: 7401 }{{ include "rollcall.gatewayPorts" (dict "values" (dict "gateways" $gateways "ports" .Values.ports) "field" "port") }}]
 {{- if has "dns" .Values.gateways }}
 ---
 # A patch merges ports by number, so an upgrade can drop TCP or UDP from an existing service. This one is created whole.
@@ -25,6 +36,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ .Release.Name }}-dns
+  labels: {{- include "rollcall.labels" (list $ "dns" $service.labels) | nindent 4 }}
 spec:
   selector: { app: {{ .Release.Name }} }
   ports:
@@ -37,11 +49,24 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ .Release.Name }}-members
+  labels: {{- include "rollcall.labels" (list $ "members" $service.labels) | nindent 4 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector: { app: {{ .Release.Name }} }
   ports: [{ name: clients, port: 7401 }, { name: members, port: 7501 }{{ include "rollcall.gatewayPorts" (dict "values" .Values "field" "port") }}]
+---
+# The list is not in the pod template, where a change would restart every pod.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .Release.Name }}-members
+data:
+  members: >-
+{{- range $i := until (int .Values.members) }}
+{{- if $i }},{{ end }}
+    {{ $.Release.Name }}-{{ $i }}=https://{{ $.Release.Name }}-{{ $i }}.{{ $.Release.Name }}-members.{{ $.Release.Namespace }}.svc:7501
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -56,28 +81,56 @@ spec:
   selector: { matchLabels: { app: {{ .Release.Name }} } }
   template:
     metadata:
-      labels: { app: {{ .Release.Name }} }
-{{- with .Values.podAnnotations }}
-      annotations: {{ toJson . }}
-{{- end }}
+      labels: {{- include "rollcall.labels" (list $ "member" .Values.podLabels $selector.matchLabels) | nindent 8 }}
+      annotations: {{- include "rollcall.overridden" (list (dict "kubectl.kubernetes.io/default-container" "rollcall") .Values.podAnnotations) | nindent 8 }}
     spec:
 {{- include "rollcall.placement" $ }}
-      terminationGracePeriodSeconds: 15
+      # In a pod, the image keeps a member serving for 5 s after SIGTERM.
+      terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
       enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
-        fsGroup: 1000
-        seccompProfile: { type: RuntimeDefault }
+      securityContext: {{- include "rollcall.podSecurityContext" $ | nindent 8 }}
+{{- $affinity := .Values.affinity | default dict | deepCopy }}
 {{- if not .Values.sharedMachines }}
       # No machine has two members.
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector: { matchLabels: { app: {{ .Release.Name }} } }
+{{- $apart := $affinity.podAntiAffinity | default dict }}
+{{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
+{{- $rules := append (get $apart $required | default list) (dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector) }}
+{{- $_ := set $affinity "podAntiAffinity" (set $apart $required $rules) }}
+{{- end }}
+{{- with $affinity }}
+      affinity: {{- toYaml . | nindent 8 }}
+{{- end }}
+      topologySpreadConstraints:
+{{- /* With DoNotSchedule, no pod would start on nodes without a zone label. */}}
+{{- range .Values.topologySpreadConstraints | default (list dict) }}
+{{- $overZones := dict "maxSkew" 1 "topologyKey" "topology.kubernetes.io/zone" "whenUnsatisfiable" "ScheduleAnyway" "labelSelector" $selector }}
+        - {{ include "rollcall.overridden" (list $overZones .) | indent 10 | trim }}
+{{- end }}
+      initContainers:
+        # Ends at once, unless `kubectl rollcall` has paused the pods to work on their volumes.
+        - name: maintenance
+          image: {{ include "rollcall.image" . }}
+          command:
+            - sh
+            - -c
+            - |
+              [ -n "$PAUSED" ] || exit 0
+              echo "Paused for a restore, by the ConfigMap {{ .Release.Name }}-maintenance."
+              trap 'exit 1' TERM
+              sleep infinity & wait
+          env:
+            - name: PAUSED
+              valueFrom: { configMapKeyRef: { name: {{ .Release.Name }}-maintenance, key: paused, optional: true } }
+{{- with get (.Values.environment | default dict) "NODE_OPTIONS" }}
+            - { name: NODE_OPTIONS, value: {{ quote . }} }
+{{- end }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext: {{- include "rollcall.securityContext" $ | nindent 12 }}
+          volumeMounts:
+            - { name: data, mountPath: /data }
+{{- if $hasBackups }}
+            - { name: backups, mountPath: /backups, readOnly: true }
 {{- end }}
       containers:
         - name: rollcall
@@ -89,11 +142,7 @@ spec:
             - name: ROLLCALL_ADVERTISE
               value: https://$(ROLLCALL_ID).{{ .Release.Name }}-members.{{ .Release.Namespace }}.svc:7401
             - name: ROLLCALL_MEMBERS
-              value: >-
-{{- range $i := until (int .Values.members) }}
-{{- if $i }},{{ end }}
-                {{ $.Release.Name }}-{{ $i }}=https://{{ $.Release.Name }}-{{ $i }}.{{ $.Release.Name }}-members.{{ $.Release.Namespace }}.svc:7501
-{{- end }}
+              valueFrom: { configMapKeyRef: { name: {{ .Release.Name }}-members, key: members } }
             - { name: ROLLCALL_AUTH_TOKENS_FILE, value: /etc/rollcall/tokens.json }
             - { name: ROLLCALL_TLS_CERT_FILE, value: /etc/rollcall/tls.crt }
             - { name: ROLLCALL_TLS_KEY_FILE, value: /etc/rollcall/tls.key }
@@ -122,7 +171,7 @@ spec:
               # Without the header, the service would lose all members when the cluster loses its majority.
               httpHeaders: [{ name: Rollcall-Ready-For, value: reads }]
 {{- end }}
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 5
           # Generous, because a busy member is not a dead one.
           livenessProbe:
@@ -131,10 +180,7 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 6
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+          securityContext: {{- include "rollcall.securityContext" $ | nindent 12 }}
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: secrets, mountPath: /etc/rollcall, readOnly: true }
