@@ -203,10 +203,12 @@ test("a leader without free disk space transfers leadership to a member with spa
   expect(refused(other)).toBe("applied");
   expect(refused(leader)).toContain(`the disk of ${leader}`);
 
-  // The new leader's disk fills up too: within a minute there is no second transfer.
+  // The new leader's disk fills up too, and it hands back. Within a minute the first one makes no second transfer.
+  cluster.freeBytes = (id) => (id === leader ? 1_000_000 : 10);
+  cluster.time.runUntil(() => cluster.replica(leader).isLeader, 10_000, `${leader} leads again`);
   cluster.freeBytes = (id) => (id === one ? 1_000_000 : 10);
   cluster.time.runFor(10_000);
-  expect(cluster.replica(other).isLeader).toBe(true);
+  expect(cluster.replica(leader).isLeader).toBe(true);
 });
 
 test("one follower without free disk space does not stop registrations at the others", () => {

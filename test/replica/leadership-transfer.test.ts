@@ -57,3 +57,20 @@ test("a transfer without an outcome ends in time as unknown", () => {
   cluster.messageFilter = ({ type }) => type !== "timeoutNow";
   expect(transfer(leader, target, 300)).toBe("commit_timeout (unknown)");
 });
+
+test.each([0, 1])("a stopping leader passes over follower %i if the other one cannot dial it", (position) => {
+  const [unreached, reached] = [followers[position], followers[1 - position]];
+  cluster.canDial = (to, from) => to !== unreached || from !== reached;
+  cluster.time.runFor(3_000);
+  cluster.replica(leader).beginStop(() => {});
+  cluster.time.runFor(500);
+  expect(cluster.replica(leader).leader()).toBe(reached);
+});
+
+test.each([0, 1])("a transfer without a target passes over follower %i if it is not ready", (position) => {
+  cluster
+    .replica(followers[position]!)
+    .setServingReport(() => ({ isReady: false, uptimeMs: 0, subscriptions: 0 }));
+  cluster.time.runFor(3_000);
+  expect(transfer(leader, null)).toBe(`${followers[1 - position]} leads`);
+});

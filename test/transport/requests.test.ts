@@ -44,7 +44,14 @@ const requests: readonly PeerRequest[] = [
   { kind: "report", report: { writeMs: 0.25, isSpaceShort: true, lagMs: 12.5, checkpoints: [] } },
   {
     kind: "report",
-    report: { writeMs: 1, isSpaceShort: false, lagMs: 0, checkpoints: [], standing: "troubled" },
+    report: {
+      writeMs: 1,
+      isSpaceShort: false,
+      lagMs: 0,
+      checkpoints: [],
+      standing: "troubled",
+      unreached: ["n3"],
+    },
   },
 ];
 

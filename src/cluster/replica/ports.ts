@@ -127,6 +127,8 @@ export interface MemberReport {
   readonly serving?: ServingReport | undefined;
   readonly peerTls?: PeerTlsReport | undefined;
   readonly standing?: Standing | undefined;
+  /** The voters that it cannot dial. */
+  readonly unreached?: readonly NodeId[] | undefined;
 }
 
 /** Whether a member can serve clients. `unsure`: it cannot at the moment, which may pass, as in an election. */

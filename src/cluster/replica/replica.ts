@@ -140,7 +140,7 @@ export class Replica implements RegistryMember, PeerHandler {
     const ownTrouble = new OwnTrouble(driver, applier, this.#health, this.writes);
     this.#expiry = new Expiry(options, driver, applier, proposals, ownTrouble);
     this.reads = new Reads(options, driver, applier);
-    this.admin = new Admin(options, driver, proposals);
+    this.admin = new Admin(options, driver, proposals, this.#health);
     this.#ownAddresses = new OwnAddresses(options, driver, this.admin);
     this.#upgradeWrites = new UpgradeWrites(driver, applier, this.writes);
     this.#watches = new ClusterWatchProgress(options, driver);

@@ -16,6 +16,7 @@ import { memberThatStopsGrowth, type DiskSpace } from "./disk-space.ts";
 import { betterLeader, timesBetter, type LeaderCandidate } from "./fitness.ts";
 import type { Measurements } from "./measurements.ts";
 import type { StateHashes } from "./state-hashes.ts";
+import { successors, type Successor } from "./successors.ts";
 import { TransferAttempts } from "./transfer-attempts.ts";
 import { TroubleJudge } from "./trouble.ts";
 
@@ -26,7 +27,7 @@ const validIntervals = 5;
 const troubleLagMs = 500;
 
 /**
- * The leader's disk counts as slow after this many checks in a row. By then the reports show whether all disks are, as on
+ * The leader counts as slow after this many checks in a row. By then the reports show whether all members are, as on
  * shared storage. An election on slow disks takes longer than many leases.
  */
 const slowChecks = 3;
@@ -44,7 +45,7 @@ export class Health {
   readonly #reports = new Map<NodeId, { readonly report: MemberReport; readonly atMs: number }>();
   readonly #asked = new Set<NodeId>();
   #lastReportsMs = -Infinity;
-  #checkedWriteMs: readonly number[] = [0];
+  #checked = [{ writeMs: 0, lagMs: 0 }];
   /** Set when the member begins to serve. */
   localServing: (() => ServingReport) | null = null;
 
@@ -91,9 +92,8 @@ export class Health {
     if (isDue) {
       this.#lastReportsMs = nowMs;
       this.#measurements.check(nowMs);
-      this.#checkedWriteMs = [...this.#checkedWriteMs, this.#measurements.provenWriteMs(nowMs)].slice(
-        -slowChecks,
-      );
+      const own = { writeMs: this.#measurements.provenWriteMs(nowMs), lagMs: this.#measurements.lagMs ?? 0 };
+      this.#checked = [...this.#checked, own].slice(-slowChecks);
       this.#diskSpace.check();
       this.#forgetOldReports(nowMs);
     }
@@ -140,8 +140,18 @@ export class Health {
     return this.#driver.core.membership.members.map(({ id }) => id).filter(isTroubled);
   }
 
+  /** On the leader: the voters that could lead instead, the best first. */
+  get successors(): readonly Successor[] {
+    return successors(this.#driver.core.status, (id) => this.#reaches(id), this.#reports);
+  }
+
+  #reaches(id: NodeId): boolean {
+    return id === this.#options.self.id || this.#options.ports.peers.connection(id).connected;
+  }
+
   /** The report of this member to the others. */
   report(): MemberReport {
+    const hasStanding = isInForce("standingReports", this.#applier.registry);
     const hasConnections = isInForce("connectionReports", this.#applier.registry);
     return {
       writeMs: this.#measurements.writeMs,
@@ -151,7 +161,10 @@ export class Health {
       memory: this.#capacity.report,
       serving: hasConnections ? this.localServing?.() : undefined,
       peerTls: hasConnections ? this.#options.ports.peers.tlsReport?.() : undefined,
-      standing: isInForce("standingReports", this.#applier.registry) ? this.#judge.standing : undefined,
+      standing: hasStanding ? this.#judge.standing : undefined,
+      unreached: hasStanding
+        ? this.#driver.core.membership.voters.filter((id) => !this.#reaches(id))
+        : undefined,
     };
   }
 
@@ -194,8 +207,8 @@ export class Health {
     const own = {
       writeMs: this.#measurements.isDiskHanging
         ? this.#measurements.pendingWriteMs
-        : Math.min(...this.#checkedWriteMs),
-      lagMs: this.#measurements.lagMs ?? 0,
+        : Math.min(...this.#checked.map(({ writeMs }) => writeMs)),
+      lagMs: Math.min(...this.#checked.map(({ lagMs }) => lagMs)),
       spaceShortage: this.#diskSpace.isShort ? 1 : 0,
     };
     const pause = this.#attempts.pause(nowMs);
@@ -211,11 +224,11 @@ export class Health {
   /** The voters that could lead; none while a transfer is in progress. */
   #candidates(): readonly LeaderCandidate[] {
     const { diskStallMs } = this.#options.settings;
-    const { peers, membership, transferringTo } = this.#driver.core.status;
-    if (transferringTo !== null) return [];
-    return peers.flatMap(({ id, recentlyActive, recovering }) => {
+    if (this.#driver.core.status.transferringTo !== null) return [];
+    return this.successors.flatMap(({ id, unreachedBy }) => {
       const report = this.#reports.get(id)?.report;
-      if (report === undefined || !membership.voters.includes(id) || !recentlyActive || recovering) return [];
+      // While the leader's disk hangs, no member can write, so any other leader is better.
+      if (report === undefined || (unreachedBy > 0 && !this.#measurements.isDiskHanging)) return [];
       const { writeMs, lagMs, isSpaceShort } = report;
       const fitness = {
         // A member whose disk is not known yet replaces only a leader whose disk hangs.

@@ -73,7 +73,9 @@ export class TroubleJudge {
         return core.staleness(nowMs) > behindMs + 2 * settings.raft.heartbeatTicks * settings.raft.tickMs;
       // Raft's messages need only one side to dial. Forwarded writes need the follower to dial.
       case "cannotForward":
-        return core.leader !== null && !isLeader && !ports.peers.connection(core.leader).connected;
+        if (core.leader === null || isLeader) return false;
+        // Where a network blocks streams, writes are forwarded by requests, like the reports.
+        return !ports.peers.connection(core.leader).connected && !this.#others.has(core.leader);
     }
   }
 

@@ -8,6 +8,7 @@ import type { MembershipChange, PeerStatus, RejectReason } from "../../raft/io.t
 import type { RaftCore } from "../../raft/raft-core.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
+import type { Health } from "../leadership/health.ts";
 import type { PeerOutcome, PeerResponse, PeerRequest, PeerView } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import type { Proposals } from "../writes/proposals.ts";
@@ -22,11 +23,13 @@ export class Admin {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
   readonly #proposals: Proposals;
+  readonly #health: Health;
 
-  constructor(options: ReplicaOptions, driver: RaftDriver, proposals: Proposals) {
+  constructor(options: ReplicaOptions, driver: RaftDriver, proposals: Proposals, health: Health) {
     this.#options = options;
     this.#driver = driver;
     this.#proposals = proposals;
+    this.#health = health;
   }
 
   /** All members as the leader sees them, or as this member does when no leader responds. */
@@ -39,7 +42,7 @@ export class Admin {
     });
   }
 
-  /** `to`: null for the most caught-up voter. Ends when this member knows the new leader. */
+  /** `to`: null for the best successor. Ends when this member knows the new leader. */
   transferLeadership(to: NodeId | null, timeoutMs: number, done: AdminDone): void {
     const what = `the leadership transfer${to === null ? "" : ` to ${to}`}`;
     const { leader: oldLeader, term: oldTerm } = this.#core;
@@ -82,7 +85,7 @@ export class Admin {
   /** Transfers leadership if another member can lead, and waits for it, at most `transferWaitMs`. */
   resign(done: () => void): void {
     if (!this.#driver.isLeader || !this.#hasOtherVoters()) return done();
-    this.#driver.enqueue({ kind: "transfer", to: null });
+    this.#driver.enqueue({ kind: "transfer", to: this.#successor });
     this.#until(
       () => this.#hasOtherLeader || !this.#hasOtherVoters(),
       this.#nowMs + this.#options.settings.transferWaitMs,
@@ -96,6 +99,10 @@ export class Admin {
 
   get #nowMs(): number {
     return this.#options.ports.clock.monotonicMs();
+  }
+
+  get #successor(): NodeId | null {
+    return this.#health.successors[0]?.id ?? null;
   }
 
   get #hasOtherLeader(): boolean {
@@ -153,7 +160,7 @@ export class Admin {
     if (!this.#driver.isLeader) return respond({ kind: "rejected", reason: "notLeader", leader });
     if (to !== null && !membership.voters.includes(to))
       return respond({ kind: "rejected", reason: "invalidChange", leader });
-    this.#driver.enqueue({ kind: "transfer", to });
+    this.#driver.enqueue({ kind: "transfer", to: to ?? this.#successor });
     const isGivenUp = (): boolean => this.#driver.isLeader && this.#core.status.transferringTo === null;
     // Raft begins the transfer in the next turn.
     ports.scheduler.after(settings.raft.tickMs, () =>

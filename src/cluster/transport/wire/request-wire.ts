@@ -267,6 +267,7 @@ function reportFields({
   serving,
   peerTls,
   standing,
+  unreached,
 }: MemberReport): readonly unknown[] {
   const fields = [writeMs, isSpaceShort, lagMs, checkpoints.map(({ index, hash }) => [index, hash])];
   const optional = [
@@ -274,6 +275,7 @@ function reportFields({
     serving === undefined ? null : [serving.isReady, serving.uptimeMs, serving.subscriptions],
     peerTls === undefined ? null : [peerTls.mode, peerTls.reached],
     standing === undefined ? null : [standing],
+    unreached === undefined ? null : [unreached],
   ];
   // Older members refuse a field that they do not know, even a null.
   return [...fields, ...optional.slice(0, optional.findLastIndex((part) => part !== null) + 1)];
@@ -305,5 +307,6 @@ function readReport(fields: FieldReader): MemberReport {
       reached: tls.list("members", (item) => item.text()),
     })),
     standing: optional("standing", (standing) => standing.oneOf(["well", "unsure", "troubled"])),
+    unreached: optional("unreached", (unreached) => unreached.list("members", (item) => item.text())),
   };
 }
