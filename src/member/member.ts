@@ -46,6 +46,7 @@ import { LogEvents, logRecovered, logRecovery } from "./log-events.ts";
 import { sampleOf } from "./member-sample.ts";
 import { gatewayRoutes, startGateways } from "./gateways.ts";
 import { permanentRenewalMs, renewPermanentInstances } from "./permanent-instances.ts";
+import { Rejoining, rejoiningTickMs } from "./rejoining.ts";
 import { backupTickMs, ScheduledBackups } from "./scheduled-backups.ts";
 import { Garbage, garbageTickMs } from "./garbage.ts";
 import { rollcall } from "../base/lib/own-command.ts";
@@ -84,6 +85,7 @@ export class Member {
   /** Made for the first request. It never changes. */
   #openApi: Promise<object> | null = null;
   #backups: ScheduledBackups | null = null;
+  #rejoining: Rejoining | null = null;
   #stopTicks: () => void = () => {};
   /** Entering the cluster, which may take until other members are up. Never rejects. */
   #entering: Promise<void> = Promise.resolve();
@@ -150,7 +152,8 @@ export class Member {
       memberId: config.id,
       tokens: access.tokens,
       tlsOptional: protocolsWithOptionalTls(config),
-      warnings: () => [...certificates.checks(), ...cpu.checks(), ...(this.#backups?.checks() ?? [])],
+      processChecks: () =>
+        [this.#rejoining, certificates, cpu, this.#backups].flatMap((part) => part?.checks() ?? []),
       rates: { reads: config.readsPerSecondMax, writes: config.writesPerSecondMax },
       watchLimits: { streamsMax: limits.watches, namesBytesMax: oldHeapLimitBytes() / 4 },
       presenceLimits: { sessionsMax: limits.presences },
@@ -304,6 +307,8 @@ export class Member {
     this.#replica = replica;
     bootstrap.setReplica(replica);
     this.#metrics.sampleWith(() => sampleOf(replica, this.#network));
+    const rejoining = new Rejoining(replica, this.#network, this.#logger);
+    this.#rejoining = rejoining;
     this.#core.setMember(replica);
     this.#network.start(clusterId, replica);
     replica.start();
@@ -311,6 +316,9 @@ export class Member {
     // At once, because a member that is the only voter stands for election with its first tick.
     replica.tick();
     const stopTicks = every(tickMs, () => replica.tick());
+    const stopRejoining = every(rejoiningTickMs, () =>
+      rejoining.isOver ? stopRejoining() : void rejoining.tick(nodeClock.monotonicMs()),
+    );
     const garbage = new Garbage(replica, isNew);
     const stopCollections = every(garbageTickMs, () => garbage.tick());
     const stopChecks = runHealthChecks(replica, {
@@ -320,6 +328,7 @@ export class Member {
     });
     this.#stopTicks = () => {
       stopTicks();
+      stopRejoining();
       stopCollections();
       stopChecks();
     };

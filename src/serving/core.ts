@@ -42,8 +42,8 @@ export interface CoreOptions extends OverloadOptions {
   readonly random?: () => number;
   readonly watchLimits?: Partial<WatchLimits>;
   readonly presenceLimits?: Partial<PresenceLimits>;
-  /** Problems that leave the member ready, such as a certificate that expires soon. */
-  readonly warnings?: () => readonly ReadinessCheck[];
+  /** The checks of the process around the replica, such as for a certificate that expires soon. */
+  readonly processChecks?: () => readonly ReadinessCheck[];
 }
 
 /** For the writes that the member makes itself. */
@@ -67,7 +67,7 @@ export class MemberCore implements ServingCore {
   readonly #pause = new RecentPause();
   readonly own: Caller;
   readonly #host: CallerHost;
-  readonly #warnings: () => readonly ReadinessCheck[];
+  readonly #processChecks: () => readonly ReadinessCheck[];
   readonly #parts = new Map<unknown, unknown>();
   /** Null once stopped. */
   #atStop: (() => void)[] | null = [];
@@ -90,7 +90,7 @@ export class MemberCore implements ServingCore {
     this.overload = new Overload(options, () => this.#running?.member.writeWaitMs() ?? 0, this.random);
     this.clients = new Clients(options.tlsOptional ?? []);
     this.#tokens.set(options.tokens ?? null);
-    this.#warnings = options.warnings ?? (() => []);
+    this.#processChecks = options.processChecks ?? (() => []);
     this.#host = {
       core: this,
       pause: this.#pause,
@@ -287,7 +287,7 @@ export class MemberCore implements ServingCore {
 
   /** Anybody can read these, so they name no token. */
   #publicChecks({ member }: RunningMember): readonly ReadinessCheck[] {
-    return [...member.readiness(), ...this.#warnings()];
+    return [...member.readiness(), ...this.#processChecks()];
   }
 
   readiness(): readonly ReadinessCheck[] {

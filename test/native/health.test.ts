@@ -108,7 +108,7 @@ test("the type of an error is the path of a page about its code", async () => {
 
 test("a certificate that expires soon is among the checks of /readyz and of the cluster", async () => {
   const check = { name: "certificate", ok: true, detail: "n1.crt expires on 2027-01-02" };
-  const { get } = await serve({ warnings: () => [check] });
+  const { get } = await serve({ processChecks: () => [check] });
   const ready = await get("/readyz");
   expect([ready.status, ready.text]).toEqual([
     200,

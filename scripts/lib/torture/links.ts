@@ -65,7 +65,8 @@ export class Links {
     incoming.on("error", () => {});
     const head = await headOf(incoming);
     const from = head === null ? null : senderOf(head);
-    if (head === null || from === null) return void incoming.destroy();
+    const isClosed = !this.#servers.some(({ listening }) => listening);
+    if (head === null || from === null || isClosed) return void incoming.destroy();
     const target = connect({ port: targetPort, host: "127.0.0.1", allowHalfOpen: true });
     const connection = new Connection([
       new Direction(incoming, target, () => this.#stateOf(from, to), head),

@@ -248,6 +248,12 @@ export class HttpPeerNetwork implements PeerNetwork {
     };
   }
 
+  /** Whether each of the two members has dialled the other. */
+  isConnectedBothWays(id: NodeId): boolean {
+    const link = this.#links.get(id);
+    return link !== undefined && link.isConnected && link.hasOutgoingStream;
+  }
+
   tlsReport(): PeerTlsReport {
     const reached = [...this.#links.values()].filter(
       ({ isConnected, target }) => isConnected && target !== null && this.#dialer.usesTls(target),
