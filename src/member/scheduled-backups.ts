@@ -1,6 +1,6 @@
 /**
- * Writes a backup into `--backup-dir` at every interval, and deletes the oldest. The names of the files are the only
- * record of the schedule, so a restart neither skips nor repeats a backup.
+ * Writes a backup into `--backup-dir` at every interval, reads it back, and deletes the oldest. The names of the files
+ * are the only record of the schedule, so a restart neither skips nor repeats a backup.
  */
 
 import { mkdir, readdir, rm } from "node:fs/promises";
@@ -11,7 +11,7 @@ import { isCutOff } from "../api/diagnosis/cluster.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
-import { writeBackup } from "../cluster/storage/disaster/backup-file.ts";
+import { verifyBackup, writeBackup } from "../cluster/storage/disaster/backup-file.ts";
 
 interface Schedule {
   readonly dir: string;
@@ -42,7 +42,7 @@ export class ScheduledBackups {
   #newestMs: number | null = null;
   #failure: { readonly atMs: number; readonly message: string } | null = null;
   #running: Promise<void> | null = null;
-  #isStopped = false;
+  readonly #stop = new AbortController();
 
   constructor(schedule: Schedule, member: Source, logger: Logger, metrics: Metrics, nowMs = Date.now()) {
     this.#schedule = schedule;
@@ -55,7 +55,7 @@ export class ScheduledBackups {
 
   /** Writes a backup if one is due. Never rejects. */
   async tick(nowMs = Date.now()): Promise<void> {
-    if (this.#running !== null || this.#isStopped || !this.#isDue(nowMs)) return;
+    if (this.#running !== null || this.#stop.signal.aborted || !this.#isDue(nowMs)) return;
     this.#running = this.#backUp(nowMs).catch((error: Error) => this.#failed(error, nowMs));
     await this.#running;
     this.#running = null;
@@ -71,7 +71,7 @@ export class ScheduledBackups {
 
   /** Abandons a backup that is under way. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
+    this.#stop.abort();
     await this.#running;
   }
 
@@ -98,8 +98,7 @@ export class ScheduledBackups {
       `${this.#prefix}${new Date(nowMs).toISOString().replaceAll(/[-:]|\.\d+/g, "")}.backup`,
     );
     const startedMs = performance.now();
-    // Not read back as `rollcall backup` does, because that would load a second state into this process.
-    await writeBackup(this.#parts(), file, () => Promise.resolve());
+    await writeBackup(this.#parts(), file, (path) => verifyBackup(path, this.#stop.signal));
     this.#setNewest(nowMs);
     this.#failure = null;
     this.#logger.info({ file, tookMs: Math.round(performance.now() - startedMs) }, "wrote backup");
@@ -120,7 +119,7 @@ export class ScheduledBackups {
   /** Opens the snapshot only once the file exists, so that a failure leaves nothing open. */
   async *#parts(): AsyncGenerator<Uint8Array> {
     for await (const part of await this.#member.backup()) {
-      if (this.#isStopped) throw new Error("the member is stopping");
+      this.#stop.signal.throwIfAborted();
       yield part;
     }
   }
@@ -131,7 +130,7 @@ export class ScheduledBackups {
   }
 
   #failed({ message }: Error, atMs: number): void {
-    if (this.#isStopped) return;
+    if (this.#stop.signal.aborted) return;
     this.#failure = { atMs, message };
     this.#logger.warn({ dir: this.#schedule.dir, reason: message }, "backup failed");
   }

@@ -5,7 +5,28 @@ import { expect, onTestFinished, test } from "vitest";
 import { ScheduledBackups } from "../../src/member/scheduled-backups.ts";
 import { silentLogger } from "../../src/base/observability/logger.ts";
 import { Metrics } from "../../src/base/observability/metrics.ts";
+import { buffer } from "node:stream/consumers";
+import { backupBytes } from "../../src/cluster/replica/snapshots/backup.ts";
+import { encodeChunk } from "../../src/cluster/storage/snapshot/snapshot-transfer.ts";
+import { totalsOf, type StateRecord } from "../../src/state/common/record-format.ts";
+import { recordOf } from "../support/records.ts";
+import { emptyBase as base } from "../../src/cluster/storage/log-base.ts";
 
+const stored = [recordOf("a", 1), recordOf("b", 2)];
+
+/** The backup of a store that has `stored`, and delivers `records`. */
+function backupOf(records: readonly StateRecord[]): Promise<Buffer> {
+  const chunks = [
+    encodeChunk({ position: 0, base, records, totals: null }),
+    encodeChunk({ position: 1, base, records: [], totals: totalsOf(stored) }),
+  ];
+  const header = { format: 1, clusterId: "cluster1", member: "n1", index: 0, term: 0, version: "0" };
+  return buffer(
+    backupBytes({ base, read: (position, done) => done(null, chunks[position] ?? null), close() {} }, header),
+  );
+}
+
+const whole = await backupOf(stored);
 const hourMs = 3_600_000;
 const at = (hours: number): number => Date.UTC(2030, 0, 1) + hours * hourMs;
 const named = (hour: string): string => `n1-cluster1-20300101T${hour}0000Z.backup`;
@@ -14,11 +35,11 @@ function setUp() {
   const folder = mkdtempSync(join(tmpdir(), "rollcall-backups-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const dir = join(folder, "backups");
-  const facts = { staleMs: 0, whileReading: (): void => {} };
+  const facts = { bytes: whole as Uint8Array, staleMs: 0, whileReading: (): void => {} };
   async function* parts(): AsyncGenerator<Uint8Array> {
-    yield Uint8Array.of(1);
+    yield facts.bytes.subarray(0, 9);
     facts.whileReading();
-    yield Uint8Array.of(2);
+    yield facts.bytes.subarray(9);
   }
   const member = {
     id: "n1",
@@ -104,4 +125,21 @@ test("a member that stops leaves no part of a backup", async () => {
   await backups.tick(at(0));
   expect(files()).toEqual([]);
   expect(backups.checks(at(0))).toEqual([]);
+});
+
+test.each([
+  ["a changed header", whole.with(20, 0), "its checksum is wrong"],
+  ["a changed length", whole.with(3, 255), "it is truncated"],
+  ["a missing byte", whole.subarray(0, -1), "it is truncated"],
+  ["no end", whole.subarray(0, -37), "its end is missing"],
+  ["a damaged record", await backupOf([["c", stored[0]![1]]]), "the record c is damaged"],
+  ["a missing record", await backupOf(stored.slice(1)), "some of its records are missing"],
+])("a backup with %s replaces no older one", async (_, bytes, why) => {
+  const { start, files, facts } = setUp();
+  const backups = start();
+  for (const hours of [0, 1]) await backups.tick(at(hours));
+  facts.bytes = bytes;
+  await backups.tick(at(2));
+  expect(files()).toEqual([named("00"), named("01")]);
+  expect(backups.checks(at(2))[0]?.detail).toContain(`could not be read back: ${why}`);
 });

@@ -116,7 +116,9 @@ function parse(bytes: Buffer): Backup {
   if (end?.type !== backupFrames.end) throw new Error("its end is missing");
   const digest = createHash("sha256").update(bytes.subarray(0, end.from)).digest();
   if (!digest.equals(end.body)) throw new Error("its checksum is wrong");
-  const { base, records } = recordsOf(rest);
+  const chunks = new ChunkReader();
+  const records = rest.flatMap((frame) => chunks.read(frame));
+  const base = chunks.end();
   const machine = Machine.load(records);
   const keys = machine.keys({ name: "", end: "\xff" }, { limit: 0 })?.count ?? 0;
   return {
@@ -145,23 +147,69 @@ function framesOf(bytes: Buffer): readonly Frame[] {
   return frames;
 }
 
-function recordsOf(frames: readonly Frame[]): Pick<Backup, "base" | "records"> {
-  const records: StateRecord[] = [];
-  const totals = new RecordTotals();
-  let announced: Totals | null = null;
-  let base: LogBase | null = null;
-  for (const [position, { type, body }] of frames.entries()) {
+/** Checks the chunks of one backup, in their order. It keeps none of their records. */
+class ChunkReader {
+  readonly #totals = new RecordTotals();
+  #position = 0;
+  #announced: Totals | null = null;
+  #base: LogBase | null = null;
+
+  read({ type, body }: Frame): readonly StateRecord[] {
     const chunk = type === backupFrames.chunk ? decodeChunk(body) : null;
-    if (chunk === null || chunk.position !== position) throw new Error(`part ${position} is damaged`);
-    base = chunk.base;
-    announced = chunk.totals;
+    if (chunk === null || chunk.position !== this.#position)
+      throw new Error(`part ${this.#position} is damaged`);
+    this.#position += 1;
+    this.#base = chunk.base;
+    this.#announced = chunk.totals;
     for (const record of chunk.records) {
       if (!isWhole(record)) throw new Error(`the record ${record[0]} is damaged`);
-      totals.add(checksumOf(record[1]));
-      records.push(record);
+      this.#totals.add(checksumOf(record[1]));
     }
+    return chunk.records;
   }
-  if (base === null || announced === null || !areEqual(announced, totals))
-    throw new Error("some of its records are missing");
-  return { base, records };
+
+  end(): LogBase {
+    if (this.#base === null || this.#announced === null || !areEqual(this.#announced, this.#totals))
+      throw new Error("some of its records are missing");
+    return this.#base;
+  }
+}
+
+/**
+ * Checks every checksum that `readBackup` checks, with one frame in memory at a time. A running member has no room for a
+ * second state.
+ */
+export async function verifyBackup(path: string, signal: AbortSignal): Promise<void> {
+  const file = await open(path);
+  try {
+    const { size } = await file.stat();
+    const bytesAt = async (from: number, length: number): Promise<Buffer> => {
+      if (from + length > size) throw new Error("it is truncated");
+      return (await file.read(Buffer.alloc(length), 0, length, from)).buffer;
+    };
+    const hash = createHash("sha256");
+    const chunks = new ChunkReader();
+    for (let from = 0; ;) {
+      signal.throwIfAborted();
+      const head = await bytesAt(from, frameHeaderBytes);
+      const type = head.readUInt8(4);
+      const body = await bytesAt(from + frameHeaderBytes, head.readUInt32LE(0));
+      const to = from + frameHeaderBytes + body.length;
+      if (to === size) {
+        if (type !== backupFrames.end) throw new Error("its end is missing");
+        if (!hash.digest().equals(body)) throw new Error("its checksum is wrong");
+        chunks.end();
+        return;
+      }
+      if (from > 0) chunks.read({ from, type, body });
+      hash.update(head).update(body);
+      from = to;
+    }
+  } catch (error) {
+    throw new StorageRefusal(`the file could not be read back: ${(error as Error).message}`, {
+      cause: error,
+    });
+  } finally {
+    await file.close();
+  }
 }

@@ -50,7 +50,7 @@ export interface SnapshotChunk {
   readonly totals: Totals | null;
 }
 
-function encodeChunk({ position, base, records, totals }: SnapshotChunk): Uint8Array {
+export function encodeChunk({ position, base, records, totals }: SnapshotChunk): Uint8Array {
   const body = encode([
     transferFormat,
     position,
