@@ -45,6 +45,7 @@ export async function runPage(name: string, heading = ""): Promise<PageRun> {
   const page = whole.slice(whole.indexOf(heading));
   const { context } = TestRunner.getCurrentTest()!;
   if (page.includes("curl ")) needs(context, "curl");
+  if (page.includes("age-keygen")) needs(context, "age", "age-keygen");
   if (page.includes("rollcall certificates")) needs(context, "openssl");
   const folder = mkdtempSync(join(tmpdir(), "rollcall-page-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
