@@ -290,7 +290,14 @@ export const services = z
 
 export const namespaces = z
   .strictObject({
-    namespaces: z.array(z.strictObject({ name: z.string(), services: z.int(), instances: z.int() })),
+    namespaces: z.array(
+      z.strictObject({
+        name: z.string(),
+        services: z.int(),
+        instances: z.int(),
+        unhealthy: z.int().optional().describe("With `health`: how many of its services have a problem."),
+      }),
+    ),
     next,
   })
   .meta({ id: "Namespaces" });
@@ -489,6 +496,10 @@ export const cluster = z
       .describe(
         "The checks of the responding member, as in /readyz. `detail` says what is wrong and what to do. A check that is ok may have one too.",
       ),
+    platform: z
+      .enum(["kubernetes", "container", "systemd"])
+      .optional()
+      .describe("Where the responding member runs. Absent if that is not known."),
     expiry: holds.optional().describe("As in /v1/holds. Earlier releases leave it out."),
     requests: recentRequests
       .optional()

@@ -2,7 +2,7 @@
 
 import { openAccessInWords, protections } from "../api/diagnosis/clients.ts";
 import type { Cluster, Json, LargestUsers, ServiceJson, ClientList } from "../api/types.ts";
-import { problemsOf, type Survey } from "../api/diagnosis/cluster.ts";
+import { isFromOutside, problemsOf, type Survey, type View } from "../api/diagnosis/cluster.ts";
 import { problemsOfInstance } from "../api/diagnosis/service.ts";
 import { mayExplain } from "../api/diagnosis/speed.ts";
 import { problemsOfSplit } from "../api/diagnosis/split.ts";
@@ -25,11 +25,10 @@ const slowResponseMs = 4_000;
 /** With this event-loop lag, a member may need longer than `responseMs`. */
 const busyLagMs = 50;
 
-function mayRespondLate({ views, cluster }: Survey): boolean {
+function mayRespondLate(views: readonly View[], cluster: Cluster): boolean {
   const silent = views
     .filter((view) => view.cluster === null && view.kind === "silent")
     .map(({ url }) => url);
-  if (cluster === null) return silent.length > 0;
   // The lag of a very busy member is unknown, because its reports come too late.
   return cluster.members.some(
     ({ clientUrl, eventLoopLagMs, reachable }) =>
@@ -37,25 +36,44 @@ function mayRespondLate({ views, cluster }: Survey): boolean {
   );
 }
 
-/** Asks all members. `isPatient`: slow members are asked again. Throws a CommandFailure if none responds. */
+/** `short`: a slow member is a finding. `longer`: busy members are asked again. `timeout`: each member gets all of it. */
+type Patience = "short" | "longer" | "timeout";
+
+async function surveyWith(connection: Connection, patience: Patience): Promise<Survey> {
+  const { timeoutMs } = connection;
+  if (patience === "timeout" || timeoutMs <= responseMs) return survey(connection, timeoutMs);
+  const seen = await survey(connection, responseMs);
+  const restMs = timeoutMs - responseMs;
+  // The way to the cluster may be slow, as through a tunnel.
+  if (seen.cluster === null)
+    return seen.views.some((view) => view.cluster === null && view.kind === "refused")
+      ? seen
+      : survey(connection, restMs);
+  return patience === "longer" && mayRespondLate(seen.views, seen.cluster)
+    ? survey(connection, Math.min(slowResponseMs, restMs))
+    : seen;
+}
+
+/** Asks all members. Throws a CommandFailure if none responds. */
 export async function examine(
   connection: Connection,
-  isPatient = false,
+  patience: Patience = "short",
 ): Promise<{
+  /** Whether the members' own addresses do not work from here. */
+  readonly isOutside: boolean;
   readonly cluster: Cluster;
   readonly problems: readonly Verdict[];
   /** The requests of the members whose load may explain a problem. */
   readonly load: ReadonlyMap<string, Json<"recentRequests">>;
 }> {
-  let seen = await survey(connection, Math.min(responseMs, connection.timeoutMs));
-  if (isPatient && mayRespondLate(seen))
-    seen = await survey(connection, Math.min(slowResponseMs, connection.timeoutMs));
+  const seen = await surveyWith(connection, patience);
   const problems = problemsOf(seen);
   const load = new Map<string, Json<"recentRequests">>();
   for (const { cluster } of seen.views)
     if (cluster?.requests !== undefined && mayExplain(cluster.requests, problems))
       load.set(cluster.member, cluster.requests);
-  if (seen.cluster !== null) return { cluster: seen.cluster, problems, load };
+  if (seen.cluster !== null)
+    return { cluster: seen.cluster, problems, load, isOutside: isFromOutside(seen.views, seen.cluster) };
   const refusal = seen.views.find((view) => view.cluster === null && view.kind === "refused");
   if (refusal?.cluster === null)
     throw new CommandFailure(exitCodeOf(refusal.status ?? 0, null), `${refusal.url}: ${refusal.why}`);
@@ -116,7 +134,7 @@ export async function examineServices(api: Api, namespace: string): Promise<read
 /**
  * The instances of at most this many services are read. Services with instances that are not up come first.
  */
-const lookedAtMax = 100;
+export const lookedAtMax = 100;
 
 export async function examineInstances(
   api: Api,

@@ -48,6 +48,7 @@ import { gatewayRoutes, startGateways } from "./gateways.ts";
 import { permanentRenewalMs, renewPermanentInstances } from "./permanent-instances.ts";
 import { Rejoining, rejoiningTickMs } from "./rejoining.ts";
 import { backupTickMs, ScheduledBackups } from "./scheduled-backups.ts";
+import { WipedPeers, wipedPeersEveryMs } from "./wiped-peers.ts";
 import { Garbage, garbageTickMs } from "./garbage.ts";
 import { rollcall } from "../base/lib/own-command.ts";
 
@@ -146,6 +147,7 @@ export class Member {
     const certificates = new CertificateExpiry(config, logger, this.#metrics);
     certificates.update(access);
     this.#stopCertificateWarnings = every(certificateWarningMs, () => certificates.log());
+    const wiped = new WipedPeers(config.id, this.#network);
     this.#core = new MemberCore({
       logger: logger.child({ component: "http" }),
       metrics: this.#metrics,
@@ -153,7 +155,7 @@ export class Member {
       tokens: access.tokens,
       tlsOptional: protocolsWithOptionalTls(config),
       processChecks: () =>
-        [this.#rejoining, certificates, cpu, this.#backups].flatMap((part) => part?.checks() ?? []),
+        [this.#rejoining, certificates, cpu, this.#backups, wiped].flatMap((part) => part?.checks() ?? []),
       rates: { reads: config.readsPerSecondMax, writes: config.writesPerSecondMax },
       watchLimits: { streamsMax: limits.watches, namesBytesMax: oldHeapLimitBytes() / 4 },
       presenceLimits: { sessionsMax: limits.presences },
@@ -177,6 +179,9 @@ export class Member {
     });
     this.#core.every("renewals of permanent instances", permanentRenewalMs, renewPermanentInstances);
     this.#core.every("counts of requests", 1_000, ({ core }) => core.requests.age());
+    this.#core.every("search for wiped members", wipedPeersEveryMs, () =>
+      wiped.ask(this.#replica?.status.membership.members ?? []),
+    );
     const holdLog = new HoldLog(logger);
     this.#core.every("log of holds", holdLogEveryMs, ({ core, member }) => {
       // A member that replays its log would report the past as news.

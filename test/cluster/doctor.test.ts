@@ -38,5 +38,19 @@ test("doctor names a service that lost all its instances, and two members that w
     { what: "the last member follows no leader" },
   );
   expect(stdout).toMatch(/1\. There is no leader: .* 1 of 3 voters can be reached, and 2 are needed\./);
-  expect(stdout).toMatch(/Start n2 and n3 again: systemctl start rollcall, or \S*rollcall serve/);
+  expect(stdout).toMatch(/Start n2 and n3 again: .*, or \S*rollcall serve/);
+});
+
+test("doctor names a learner, and still exits with 0, because a learner may be kept for reads", async () => {
+  const cluster = await TestCluster.start({ size: 1 });
+  const { clientUrl } = cluster.member("n1");
+  (await cluster.add("n2", { join: clientUrl })).start();
+  await expect
+    .poll(() => rollcall(["doctor", "--server", clientUrl]))
+    .toMatchObject({
+      status: 0,
+      stdout: expect.stringMatching(
+        /1 voter and 1 learner.*\nIf n2 should vote: \S*rollcall members promote n2/,
+      ),
+    });
 });

@@ -259,3 +259,42 @@ test.each([
     );
   },
 );
+
+test.each([
+  ["kubernetes", "kubectl"],
+  ["container", "docker"],
+  ["systemd", "systemctl"],
+  [undefined, "supervisor"],
+] as const)("members on the platform %s are started with %s", (platform, tool) => {
+  const members = [member("n1"), member("n2", { reachable: false }), member("n3", { reachable: false })];
+  const views = [answers("n1"), refusesConnections("n2"), refusesConnections("n3")];
+  const problems = problemsOf({ views, cluster: { ...cluster, leader: null, members, platform } });
+  const tools = problems.flatMap(({ advice }) => advice.match(/kubectl|docker|systemctl|supervisor/g));
+  expect(new Set(tools)).toEqual(new Set([tool]));
+});
+
+test("through a tunnel, members that are connected during an election are not called down", () => {
+  const unresolved = ["n1", "n2", "n3"].map((id) =>
+    missing(id, "unreached", "its host name cannot be resolved"),
+  );
+  const problems = told([{ ...answers("n1"), url: "http://localhost:7401" }, ...unresolved], {
+    leader: null,
+  });
+  expect(problems[0]).toContain("3 of 3 voters can be reached");
+  expect(problems.join()).not.toContain("is down");
+});
+
+test("a backup folder that the systemd unit keeps read-only is explained", () => {
+  const checks = [
+    { name: "backup", ok: true, code: "backup_overdue", detail: "EROFS: read-only file system" } as const,
+  ];
+  const [problem] = problemsOf({ views: [answers("n1", { checks, platform: "systemd" })], cluster });
+  expect(problem?.advice).toContain("ReadWritePaths");
+});
+
+test("a member that cannot be asked is still reported as behind, because the leader knows that", () => {
+  const members = [member("n1"), member("n2"), member("n3", { appliedIndex: 1_000 })];
+  expect(told([answers("n1"), answers("n2"), refusesConnections("n3")], { members })).toContain(
+    "n3 is 4,000 log entries behind the leader.",
+  );
+});

@@ -4,6 +4,7 @@
  */
 
 import type { Cluster, ClusterMember, ReadinessCheck } from "../types.ts";
+import { connectionRefused } from "../../base/lib/connection-failure.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import { heldCheck, onHolds } from "./holds.ts";
@@ -54,7 +55,7 @@ export function problemsOf({ views, cluster }: Survey): readonly Verdict[] {
   const verdicts = [
     ...(cluster.leader === null ? [noLeader(views, cluster)] : fewVoters(views, cluster)),
     ...onHolds(cluster),
-    ...cluster.members.flatMap((member) => onMember(member, viewOf(member, views), cluster)),
+    ...cluster.members.flatMap((member) => onMember(member, views, cluster)),
     ...otherClusters(views, cluster),
     ...differentClocks(views),
     ...differentVersions(cluster),
@@ -102,7 +103,7 @@ function withoutLeader(cluster: Cluster, staleMs: number): readonly Verdict[] {
   }
   const missing = voters.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const problem = `${member} is cut off. It reaches ${reached} of ${voters.length} voters, and ${quorum} are needed. It takes no writes, and its data is ${age}.`;
-  const advice = `Start ${inList(missing)} again (${startCommand}), or repair the network between them and ${member}. To see which: ${rollcall} doctor`;
+  const advice = `Start ${inList(missing)} again (${howToStart(cluster)}), or repair the network between them and ${member}. To see which: ${rollcall} doctor`;
   return [verdict("no_leader", { member, state: "cut off", problem, advice }), ...own];
 }
 
@@ -120,23 +121,68 @@ export function memberLost(member: string, why: string, seenAt: string): Verdict
 export function nobodyResponds(asked: readonly { readonly url: string; readonly why: string }[]): Verdict {
   return verdict("no_answer", {
     problem: `No member answers (${asked.map(({ url, why }) => `${url}: ${why}`).join("; ")}).`,
-    advice: `If the cluster is running, give its address: --server URL (https:// with TLS). If not, start its members: ${startCommand}. Their logs say why they exited.`,
+    advice: `If the cluster is running, give its address: --server URL (https:// with TLS). If not, start its members. Their logs say why they exited.`,
   });
 }
 
-function noLeader(views: readonly View[], { members, quorum }: Cluster): Verdict {
+function noLeader(views: readonly View[], cluster: Cluster): Verdict {
+  const { members, quorum } = cluster;
   const voters = members.filter(({ voter }) => voter);
-  const silent = voters.filter((member) => viewOf(member, views)?.cluster == null).map(({ id }) => id);
+  const isOutside = isFromOutside(views, cluster);
+  const silent = voters
+    .filter((member) => viewOf(member, views)?.cluster == null && !(isOutside && member.reachable))
+    .map(({ id }) => id);
   const responding = voters.length - silent.length;
   const problem = `There is no leader: nothing can be registered or changed, and reads are stale. ${responding} of ${voters.length} voters can be reached, and ${quorum} are needed.`;
   const advice =
     responding < quorum
-      ? `Start ${inList(silent)} again: ${startCommand}. If the disks of a majority are lost permanently: ${rollcall} recover --help`
+      ? `Start ${inList(silent)} again: ${howToStart(cluster)}. If the disks of a majority are lost permanently: ${rollcall} recover --help`
       : checkNetwork(voters);
   return verdict("no_leader", { problem, advice });
 }
 
-const startCommand = `systemctl start rollcall, or ${rollcall} serve with the options that it had`;
+/** A member that is down cannot say where it runs, so the responding member stands for it. */
+function howToStart({ platform }: Cluster): string {
+  const byHand = `${rollcall} serve with the options that it had`;
+  switch (platform) {
+    case "kubernetes":
+      return "kubectl describe pod POD and kubectl logs POD say why a pod does not run";
+    case "container":
+      return `docker start CONTAINER, or ${byHand}`;
+    case "systemd":
+      return `systemctl start rollcall, or ${byHand}`;
+    case undefined:
+      return `with its supervisor, or ${byHand}`;
+  }
+}
+
+/**
+ * Whether the cluster was asked through a tunnel or a proxy, and none of the addresses that its members advertise works
+ * from here. A failed connection then says nothing about a member.
+ */
+export function isFromOutside(views: readonly View[], { members }: Cluster): boolean {
+  return members.every(({ clientUrl }) =>
+    views.some((view) => view.url === clientUrl && view.cluster === null && view.kind === "unreached"),
+  );
+}
+
+const wipedCheckName = "peer_data";
+
+/** What a member says about another one that has lost its data folder. */
+export function wipedCheck(id: string): ReadinessCheck {
+  const detail = `${id} runs with a new data folder, and waits to be replaced`;
+  return { name: wipedCheckName, ok: true, detail, code: "member_not_ready", member: id };
+}
+
+/** A note and no problem, because learners may be kept for reads. Empty if there are none. */
+export function learnersInWords({ members }: Cluster): string {
+  const learners = members.filter(({ voter }) => !voter).map(({ id }) => id);
+  if (learners.length === 0) return "";
+  return [
+    `The cluster has ${counted(members.length - learners.length, "voter")} and ${counted(learners.length, "learner")}. A learner serves clients, but adds no fault tolerance.`,
+    ...learners.map((id) => `If ${id} should vote: ${rollcall} members promote ${id}`),
+  ].join("\n");
+}
 
 function checkNetwork(voters: readonly ClusterMember[]): string {
   return `An election takes a few seconds. If it lasts longer, the members do not reach each other: check the network between ${voters.map(({ peerUrl }) => peerUrl).join(", ")}.`;
@@ -174,10 +220,15 @@ function confirmsWrites({ reachable, role }: ClusterMember, view: View | undefin
   return isFollowing && !isHindered && role !== "recovering";
 }
 
-function onMember(member: ClusterMember, view: View | undefined, cluster: Cluster): readonly Verdict[] {
+function onMember(member: ClusterMember, views: readonly View[], cluster: Cluster): readonly Verdict[] {
+  const view = viewOf(member, views);
   if (view === undefined) return [];
-  if (view.cluster === null)
-    return [onSilence(member, view, cluster), ...(view.kind === "silent" ? onSpeed(member) : [])];
+  const measured = [...onProgress(member, cluster), ...onSpeed(member)];
+  if (view.cluster === null) {
+    const silence = onSilence(member, view, cluster, isFromOutside(views, cluster));
+    if (silence.code === "member_not_reached") return [...measured, silence];
+    return [silence, ...(view.kind === "silent" ? onSpeed(member) : [])];
+  }
   const { id, peerUrl } = member;
   if (cluster.leader !== null && view.cluster.leader === null && isCutOff(view.staleMs)) {
     return [
@@ -190,7 +241,6 @@ function onMember(member: ClusterMember, view: View | undefined, cluster: Cluste
     ];
   }
   const own = onChecks(id, view.cluster, cluster);
-  const measured = [...onProgress(member, cluster), ...onSpeed(member)];
   return [...own, ...measured.filter(({ code }) => !own.some((one) => one.code === code))];
 }
 
@@ -198,8 +248,10 @@ function onMember(member: ClusterMember, view: View | undefined, cluster: Cluste
 function onSilence(
   member: ClusterMember,
   { why, kind }: Extract<View, { readonly cluster: null }>,
-  { leader, member: responding }: Cluster,
+  cluster: Cluster,
+  isOutside: boolean,
 ): Verdict {
+  const { leader, member: responding, checks = [] } = cluster;
   const { id, clientUrl, reachable, lastContactMs } = member;
   if (kind === "silent") {
     const isLeader = leader === id ? " It is the leader, so another member takes over in a few seconds." : "";
@@ -226,20 +278,35 @@ function onSilence(
       advice: `Its process may be fine. ${newCertificate}`,
     });
   }
-  if (reachable && leader !== null) {
+  const wiped = checks.find((check) => check.name === wipedCheckName && check.member === id);
+  if (wiped !== undefined) {
+    return verdict("member_not_ready", {
+      member: id,
+      state: "not ready",
+      problem: `${wiped.detail}.`,
+      advice: `If its old disk or volume still exists, start it with that. Otherwise: ${rollcall} members replace ${id}`,
+    });
+  }
+  const witness = leader === null || leader === id ? responding : leader;
+  if (reachable && (leader !== null || isOutside)) {
     return verdict("member_not_reached", {
       member: id,
       state: "not reached",
-      problem: `${id} cannot be reached from here (${clientUrl}: ${why}), but ${leader === id ? responding : leader} hears from it.`,
-      advice: `The cluster is not affected. If clients reach it elsewhere, ${id} needs another --advertise.`,
+      problem: `${id} cannot be reached from here (${clientUrl}: ${why}), but ${witness} hears from it.`,
+      advice: isOutside
+        ? "That is usual through a tunnel or a proxy."
+        : `The cluster is not affected. If clients reach it elsewhere, ${id} needs another --advertise.`,
     });
   }
   const lastHeard = lastContactMs === null ? "" : `; last heard ${timeInWords(lastContactMs)} ago`;
   return verdict("member_down", {
     member: id,
     state: "down",
-    problem: `${id} is down (${clientUrl}: ${why}${lastHeard}).`,
-    advice: `Start it again: ${startCommand}. It resumes from its data folder. If its disk is lost, start it with an empty folder, then: ${rollcall} members replace ${id}`,
+    problem:
+      isOutside && why !== connectionRefused
+        ? `${id} is down or cut off (${witness} does not hear from it${lastHeard}).`
+        : `${id} is down (${clientUrl}: ${why}${lastHeard}).`,
+    advice: `Start it again: ${howToStart(cluster)}. It resumes from its data folder. If its disk is lost, start it with an empty folder, then: ${rollcall} members replace ${id}`,
   });
 }
 
@@ -247,22 +314,25 @@ function onSilence(
  * What a member says about itself in its checks. A missing leader is left out, because it is reported once for the
  * cluster.
  */
-function onChecks(id: string, { checks = [] }: Cluster, { leader }: Cluster): readonly Verdict[] {
+function onChecks(id: string, { checks = [], platform }: Cluster, { leader }: Cluster): readonly Verdict[] {
   const hasCause = checks.some(({ name, ok }) => !ok && name !== "serving");
   return checks
-    .filter(({ name }) => name !== heldCheck.name)
+    .filter(({ name }) => name !== heldCheck.name && name !== wipedCheckName)
     .filter(({ name }) => name !== "serving" || !hasCause)
     .filter(({ name, detail }) => detail !== "" && (name !== "leader" || leader !== null))
-    .map((check) => onCheck(id, check));
+    .map((check) => onCheck(id, check, platform));
 }
 
 /** The verdict on a check that has a detail. */
-export function onCheck(id: string, check: ReadinessCheck): Verdict {
+export function onCheck(id: string, check: ReadinessCheck, platform?: Cluster["platform"]): Verdict {
   const { name, ok, detail, code = codeBefore(name), member } = check;
+  const isSandboxed = code === "backup_overdue" && platform === "systemd" && detail.includes("EROFS");
   const advice =
     code === "state_differs"
       ? adviceOnDifference(ok ? member : id)
-      : (adviceOn[code] ?? `The log of ${member ?? id} says more.`);
+      : isSandboxed
+        ? allowFolder
+        : (adviceOn[code] ?? `The log of ${member ?? id} says more.`);
   // A member that is ready may warn of another one's disk.
   if (ok)
     return verdict(code, { ...(member !== undefined && { member }), problem: sentence(detail), advice });
@@ -277,6 +347,9 @@ function codeBefore(name: string): Code {
 
 const newCertificate =
   "Write a new certificate into the same file: the member reads it within 10 s, without a restart.";
+
+const allowFolder =
+  "Its systemd unit may write only to some folders. Add its --backup-dir as ReadWritePaths with systemctl edit rollcall, and restart it.";
 
 const lessMemory = `Stop the program that stores too much, and remove its instances: ${rollcall} deregister SERVICE --all. Or restart the member with more memory. To see who stores what: ${rollcall} usage`;
 

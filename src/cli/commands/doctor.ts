@@ -1,5 +1,7 @@
 import { rollcall } from "../../base/lib/own-command.ts";
 import { helpAddress, isTrouble, worstFirst, type Code, type Verdict } from "../../api/diagnosis/verdict.ts";
+import { learnersInWords } from "../../api/diagnosis/cluster.ts";
+import type { Cluster } from "../../api/types.ts";
 import { withServices } from "../../api/diagnosis/holds.ts";
 import { requestsInWords } from "../../api/diagnosis/speed.ts";
 import { counted } from "../../base/lib/in-words.ts";
@@ -12,6 +14,7 @@ import {
   examineTeams,
   nameLargestUsers,
   examineAccess,
+  lookedAtMax,
   ownRights,
 } from "../examine.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
@@ -23,7 +26,8 @@ export function define(command: Command): void {
   command.addHelpText("after", help).action(async () => {
     const { api, connection, namespace, printDone } = contextOf(command);
     api.waitsForStart = false;
-    const examined = examine(connection, true);
+    const isTimeoutGiven = command.getOptionValueSourceWithGlobals("timeout") !== "default";
+    const examined = examine(connection, isTimeoutGiven ? "timeout" : "longer");
     const caller = ownRights(api);
     let unread = "";
     // A member that starts or is overloaded refuses lists. The cluster's problem is the finding then.
@@ -35,12 +39,16 @@ export function define(command: Command): void {
       unread = " Not all services could be read.";
       return [];
     };
-    const [{ cluster, problems: ofCluster, load }, services, ofTeams] = await Promise.all([
+    const [{ cluster, problems: ofCluster, load, isOutside }, services, ofTeams] = await Promise.all([
       examined,
       examineServices(api, namespace).catch(orNone),
       caller.then((rights) => examineTeams(api, rights)),
     ]);
-    const general = [...(await nameLargestUsers(api, ofCluster)), ...ofTeams];
+    const isUnasked = ({ code }: Verdict): boolean => isOutside && code === "member_not_reached";
+    const notAsked = ofCluster.filter(isUnasked).flatMap(({ member }) => member ?? []);
+    const general = [...(await nameLargestUsers(api, ofCluster)), ...ofTeams].filter(
+      (one) => !isUnasked(one),
+    );
     const problems = worstFirst([
       ...withServices(general, cluster, services, Date.now()),
       ...(await examineInstances(api, services).catch(orNone)),
@@ -53,27 +61,46 @@ export function define(command: Command): void {
     const server = isServerTyped
       ? `\n\nThese commands need --server ${connection.servers.join(",")} too.`
       : "";
-    const consoleUrl = cluster.members.find(({ id }) => id === cluster.member)?.clientUrl;
+    const consoleUrl = isOutside
+      ? connection.servers[0]
+      : cluster.members.find(({ id }) => id === cluster.member)?.clientUrl;
     const text =
       problems.length === 0
-        ? `${looked} All is well.`
+        ? `${looked} ${notAsked.length === 0 ? "All is well." : "Found no problem."}`
         : `${looked}\n${inWords(problems, consoleUrl)}${server}`;
-    const notes = openAccess.map(({ state, advice }) => `\n\n${state}\n${advice}`).join("");
-    const busiest = [...load]
-      .map(([member, requests]) => `\n\n${requestsInWords(member, requests)}`)
-      .join("");
+    const paragraphs = [
+      text,
+      notAskedInWords(notAsked, cluster),
+      services.length > lookedAtMax
+        ? `Overrides and traffic splits were checked for ${lookedAtMax} of the services.`
+        : "",
+      learnersInWords(cluster),
+      ...[...load].map(([member, requests]) => requestsInWords(member, requests)),
+      ...openAccess.map(({ state, advice }) => `${state}\n${advice}`),
+    ];
+    const learners = cluster.members.filter(({ voter }) => !voter).map(({ id }) => id);
     const json = {
       members: cluster.members.length,
       services: services.length,
       problems,
+      ...(notAsked.length > 0 && { notAsked }),
+      ...(learners.length > 0 && { learners }),
       ...(load.size > 0 && { requests: Object.fromEntries(load) }),
     };
-    printDone(text + busiest + notes, openAccess.length === 0 ? json : { ...json, openAccess }, [
-      ...new Set(problems.map(({ code }) => code)),
-    ]);
+    printDone(
+      paragraphs.filter((one) => one !== "").join("\n\n"),
+      openAccess.length === 0 ? json : { ...json, openAccess },
+      [...new Set(problems.map(({ code }) => code))],
+    );
     // Holds may be off for good, and an exit status that is always 1 would hide every other problem.
     if (problems.some(({ code }) => code !== "holds_off")) throw new CommandFailure(exitCodes.failed, "");
   });
+}
+
+function notAskedInWords(ids: readonly string[], { platform }: Cluster): string {
+  if (ids.length === 0) return "";
+  const where = platform === "kubernetes" ? "in a pod, with kubectl exec" : "in the members' network";
+  return `Not asked, because the members' own addresses do not work from here: ${ids.join(", ")}. The cluster hears from them.\nTo check their readiness, certificates and backups too, run this command ${where}.`;
 }
 
 function inWords(problems: readonly Verdict[], consoleUrl: string | undefined): string {
@@ -94,4 +121,5 @@ function inWords(problems: readonly Verdict[], consoleUrl: string | undefined): 
 
 const help = `
 The worst problem comes first, each with a link to the manual. The exit status is 1 if there is a problem.
-Notes on the busiest clients, and on clients without a token or without TLS, follow. They do not change the exit status.`;
+Notes follow on learners, on members that a tunnel does not reach, on the busiest clients, and on clients without a token
+or without TLS. They do not change the exit status. With --timeout, each member gets that long to respond.`;

@@ -6,6 +6,7 @@ import { pipeline } from "node:stream/promises";
 import { constants, createGzip } from "node:zlib";
 import { heldCheck } from "../../../api/diagnosis/holds.ts";
 import type { ClusterMember, Json } from "../../../api/types.ts";
+import { platform } from "../../../base/config/platform.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
 import type { Caller } from "../../../serving/contract.ts";
 import type { ClusterPicture, MemberFacts } from "../../../serving/member.ts";
@@ -233,6 +234,7 @@ export async function clusterFacts({ member, core, request, rights }: Caller): P
       peerTls: picture.health.get(id)?.peerTls ?? null,
     })),
     checks: [...core.checks(), ...(expiry.holds.length > 0 ? [heldCheck] : [])],
+    platform,
     expiry,
     requests: rights.may("read", clusterResource) ? core.requests.report() : undefined,
   };
