@@ -17,6 +17,8 @@ import type { Context } from "./context.ts";
 import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { serviceName } from "./instance-arguments.ts";
 import { changeEach, mustAgree, mustHaveWorked, parallelMax } from "./many.ts";
+import { ownRights } from "./examine.ts";
+import { warningOnOthers } from "./other-namespaces.ts";
 import { asText, forPeople, note, type Column } from "./output.ts";
 import { instancesOf, namespaceNames, servicesIn } from "./registry.ts";
 
@@ -49,6 +51,8 @@ export interface Change<Result extends object> {
   readonly make: (target: Target) => Promise<Result>;
   /** What is still missing once they are changed, in sentences. Such a command has not worked. It may update `results`. */
   readonly missing?: (results: readonly Result[]) => Promise<readonly string[]>;
+  /** Whether all consumers know of the change. */
+  readonly isKnownToAll?: (result: Result) => boolean;
 }
 
 const targetsShown = 1_000;
@@ -96,7 +100,13 @@ export async function changeSelected<Result extends object>(
   const all = await instancesIn(context, onlyService, options.allNamespaces === true);
   const selected = all.filter(({ instance }) => isSelected(instance, options));
   const targets = selected.filter(({ instance }) => change.concerns(instance));
+  const warnOfRest = async (): Promise<boolean> => {
+    const warning = await warningOnRest(context, onlyService, options, change.concerns);
+    if (warning !== "") note(warning);
+    return warning !== "";
+  };
   if (targets.length === 0) {
+    await warnOfRest();
     const statuses = [...new Set(selected.map(({ instance }) => instance.status))].join(" or ");
     const why =
       selected.length === 0 ? whatThereIs(all, options) : ` The matching instances are ${statuses}.`;
@@ -106,7 +116,8 @@ export async function changeSelected<Result extends object>(
     );
   }
   const columns = columnsFor(options, change.takesOut ? leftWithout(all, targets) : new Set());
-  note(`${counted(targets.length, "instance")} ${inWords(options)} will be ${change.done}:`);
+  const scope = options.allNamespaces === true ? "all namespaces" : `namespace ${context.namespace}`;
+  note(`In ${scope}, ${counted(targets.length, "instance")} ${inWords(options)} will be ${change.done}:`);
   note(asText({ rows: targets.slice(0, targetsShown), columns, json: null }, forPeople));
   if (targets.length > targetsShown) note(`And ${targets.length - targetsShown} more.`);
   if (options.yes !== true) await mustAgree();
@@ -121,7 +132,34 @@ export async function changeSelected<Result extends object>(
   const count = `${successes.length} of ${counted(targets.length, "instance")}`;
   const names = outcomes.flatMap(({ item, failure }) => (failure === undefined ? [writeInstance(item)] : []));
   context.printDone(`${count} ${inWords(options)} ${change.done}.`, { results }, names);
+  // Last, so that reading the whole registry does not delay the change.
+  const hasWarned = await warnOfRest();
   mustHaveWorked(outcomes, missing);
+  if (change.isKnownToAll !== undefined && successes.every(change.isKnownToAll))
+    note(hasWarned ? `The consumers of the ${change.done} instances know.` : "All consumers know.");
+}
+
+/** Hosts, zones and tags span namespaces and teams. Empty if the selection has covered all instances that match. */
+export async function warningOnRest(
+  context: Context,
+  onlyService: string | undefined,
+  options: SelectionOptions,
+  concerns: (instance: InstanceJson) => boolean,
+): Promise<string> {
+  const { host, zone, withTag, allNamespaces } = options;
+  if ((host ?? zone ?? withTag) === undefined) return "";
+  const { api } = context;
+  const find = async (namespaces: readonly string[]) => {
+    const services = (await servicesIn(api, namespaces)).filter(({ name }) => name === (onlyService ?? name));
+    return (await targetsOf(api, services))
+      .filter(({ instance }) => isSelected(instance, options) && concerns(instance))
+      .map((one) => ({ namespace: one.namespace, name: `${writeInstance(one)} (${one.instance.status})` }));
+  };
+  const ofOthers = allNamespaces === true ? "" : await warningOnOthers(context, "matching instance", find);
+  const grants = onlyService === undefined ? (await ownRights(api))?.grants : undefined;
+  const isLimited = grants !== undefined && grants.read?.includes("services") !== true;
+  const ofToken = isLimited ? "warning: this covers only the services that your token may read." : "";
+  return `${ofOthers}\n${ofToken}`.trim();
 }
 
 /** `filter`: as for discovery; all instances if it is not given. */
@@ -136,6 +174,14 @@ export async function instancesIn(
     onlyService === undefined
       ? await servicesIn(api, namespaces)
       : namespaces.map((one) => ({ namespace: one, name: onlyService }));
+  return targetsOf(api, services, filter);
+}
+
+async function targetsOf(
+  api: Context["api"],
+  services: readonly Pick<ServiceJson, "namespace" | "name">[],
+  filter?: Parameters<typeof instancesOf>[3],
+): Promise<readonly Target[]> {
   const found = await inParallel(
     services,
     async ({ namespace: where, name: service }) => {

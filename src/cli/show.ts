@@ -11,6 +11,8 @@ export interface Shown<Row> extends Table<Row> {
   /** Sentences above and below the table, for people. */
   readonly above?: string;
   readonly below?: string;
+  /** For standard error, in every format. */
+  readonly warning?: string;
 }
 
 export interface WatchOptions {
@@ -28,24 +30,32 @@ export async function show<Row>(
   { watch }: WatchOptions,
   read: () => Promise<Shown<Row>>,
 ): Promise<void> {
-  if (watch !== true) return print(textOf(await read(), context));
+  if (watch !== true) {
+    const { warning = "", ...shown } = await read();
+    print(textOf(shown, context));
+    if (warning !== "") note(warning);
+    return;
+  }
   let before: readonly string[] = [];
-  let failure = "";
+  let noted = "";
   for (;;) {
     try {
-      const shown = await read();
+      const { warning = "", ...shown } = await read();
       const text = context.isJson ? asJson(shown.json, 0) : textOf(shown, context);
       // What was noted on standard error is drawn over.
       if (process.stdout.isTTY && !context.isJson)
-        redraw([text, context.api.warning].filter((part) => part !== "").join("\n"));
-      else print(newLines(text, before));
+        redraw([text, warning, context.api.warning].filter((part) => part !== "").join("\n"));
+      else {
+        print(newLines(text, before));
+        if (warning !== "" && warning !== noted) note(warning);
+      }
       before = text.split("\n");
-      failure = "";
+      noted = warning;
     } catch (error) {
       // Keep watching: the cluster may come back.
       if (!(error instanceof CommandFailure)) throw error;
-      if (error.message !== failure) note(error.message);
-      failure = error.message;
+      if (error.message !== noted) note(error.message);
+      noted = error.message;
     }
     await sleep(intervalMs);
   }

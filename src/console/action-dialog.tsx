@@ -6,6 +6,8 @@ import { asCommand, asCurl, type Action, type Input } from "./actions.ts";
 import { memberUrl, token } from "./api.ts";
 import type { App } from "./app.ts";
 import { Code } from "./code.tsx";
+import { Scope } from "./form-dialog.tsx";
+import { isOfCluster } from "./route.ts";
 import { runAction, type Progress } from "./run-action.ts";
 
 export function ActionDialog(props: {
@@ -55,6 +57,7 @@ export function ActionDialog(props: {
     <dialog ref={dialog} onClose={close} aria-labelledby="action">
       <form onSubmit={(event) => void run(event)}>
         <div class="body">
+          {!isOfCluster(app.route.page) && <Scope namespace={app.route.namespace} />}
           <h2 id="action">{title}</h2>
           {children}
           {action === undefined ? (

@@ -41,7 +41,13 @@ export function ConfigurationDialog({ app, name, onClose }: Props & { readonly n
   const edit = useEdit(requests, { read, textOf: ({ content }) => content }, readEvenIfDeleted);
   /** The position of the version that is compared with the draft; -1 is the published one. */
   const [compared, setCompared] = useState(-1);
-  const dialog = { title: name.dataId, isWide: true, requests, onClose } as const;
+  const dialog = {
+    title: name.dataId,
+    namespace: app.route.namespace,
+    isWide: true,
+    requests,
+    onClose,
+  } as const;
   if (edit === null) return <FormDialog {...dialog} />;
 
   const { base, present, draft, texts } = edit;
@@ -63,7 +69,8 @@ export function ConfigurationDialog({ app, name, onClose }: Props & { readonly n
     return "Published. Its subscribers are notified.";
   };
   const remove = async (): Promise<void> => {
-    if (!confirm(`Delete ${name.dataId}? You can restore it later.`)) return;
+    if (!confirm(`Delete ${name.dataId} in namespace ${app.route.namespace}? You can restore it later.`))
+      return;
     if (await edit.write(() => ask(`${path}&ifMd5=${known.md5}`, { method: "DELETE" }))) onClose();
   };
   const restore = async (): Promise<string> => {

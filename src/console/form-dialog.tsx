@@ -38,8 +38,19 @@ export function Status({ requests: { status } }: { readonly requests: Requests }
   );
 }
 
+/** A dialog dims the page, which is the only other place that names the namespace. */
+export function Scope({ namespace }: { readonly namespace: string }) {
+  return (
+    <p class="scope">
+      Namespace <strong>{namespace}</strong>
+    </p>
+  );
+}
+
 export function FormDialog(props: {
   readonly title: string;
+  /** For what belongs to a namespace, unless a field of the form names it. */
+  readonly namespace?: string;
   readonly isWide?: true;
   /** Whether closing would lose an edit. */
   readonly isUnsaved?: boolean;
@@ -75,6 +86,7 @@ export function FormDialog(props: {
     >
       <form onSubmit={submit}>
         <div class="body">
+          {props.namespace !== undefined && <Scope namespace={props.namespace} />}
           <h2 id="form-title">{title}</h2>
           {children}
         </div>

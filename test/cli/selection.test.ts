@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { aToken } from "../guarantees/world.ts";
 import { rollcall } from "./commands.ts";
 import { servedMember } from "./served-member.ts";
 
@@ -106,4 +107,58 @@ test("deregister removes the instances of a host, or all of one service", async 
   expect(printed).toContain("1 of 1 instance of this service deregistered.");
   expect(await left("web")).toBe("");
   expect(await left("solo")).toContain("x");
+});
+
+async function withProd(): Promise<string> {
+  const url = await twoHosts();
+  await rollcall(
+    ..."register pay p1 --host 10.0.0.1 --port 80 --zone eu --ttl 1h -n prod".split(" "),
+    "-s",
+    url,
+  );
+  return url;
+}
+
+test.each([
+  ["drain --host 10.0.0.1 --yes", 0],
+  ["drain --zone eu --yes", 0],
+  ["drain --host 10.0.0.1 --yes -n empty", 3],
+  ["deregister --host 10.0.0.1 --yes", 0],
+  ["override --host 10.0.0.1 --status down --reason disk --yes", 0],
+  ["instances --host 10.0.0.1", 0],
+])("%s names what it leaves out in other namespaces", async (line, status) => {
+  const words = [...line.split(" "), "-s", await withProd()];
+  const result = await rollcall(...words);
+  expect(result).toMatchObject({ status, noted: expect.stringContaining("prod: pay/p1 (up)") });
+  expect(result.noted).not.toContain("All consumers know");
+  expect((await rollcall(...words, "-A")).noted).not.toContain("warning");
+});
+
+test("other namespaces are named only if something there matches", async () => {
+  const url = await withProd();
+  const noted = async (line: string): Promise<string> =>
+    (await rollcall(...line.split(" "), "-s", url)).noted;
+  expect(await noted("services --unhealthy")).toBe("");
+  expect(await noted("instances --host 10.0.0.1 --status down")).toBe("");
+  expect(await noted("drain --host 10.0.0.2 --yes")).not.toContain("warning");
+  await noted("drain pay/p1 -n prod");
+  expect(await noted("drain --host 10.0.0.1 --yes")).not.toContain("warning");
+  expect(await noted("undrain --host 10.0.0.1 --yes")).toContain("prod: pay/p1 (draining)");
+  expect(await noted("services --unhealthy")).toMatch(/1 unhealthy service\..*\n +prod: pay\n/);
+});
+
+test("a team learns that its drain may not cover the machine, and no name of another team", async () => {
+  const tokens = [
+    aToken("admin"),
+    aToken("team", { read: ["default/services"], write: ["default/services"] }),
+  ];
+  const { url } = await servedMember({ tokens });
+  const noted = async (token: string, line: string): Promise<string> =>
+    (await rollcall(...line.split(" "), "--host", "10.0.0.1", "--token", token, "-s", url)).noted;
+  await noted("admin", "register pay p1 --port 80 -n prod");
+  await noted("team", "register web a1 --port 80");
+  const ofTeam = await noted("team", "drain -A --yes");
+  expect(ofTeam).toContain("only the services that your token may read");
+  expect(ofTeam).not.toMatch(/prod|pay/);
+  expect(await noted("admin", "drain -A --yes")).not.toContain("warning");
 });

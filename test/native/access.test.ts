@@ -203,3 +203,15 @@ test("the history names the token that was used for a change", async () => {
     { type: "registered", by: "only-web" },
   ]);
 });
+
+test("the health of a namespace counts all services that the token may read, and no others", async () => {
+  const { as } = await serveWithTokens();
+  const down = { body: { ...body, status: "down" } };
+  for (const name of ["web-1", ...Array.from({ length: 501 }, (_, index) => `db-${index}`)])
+    await as("all-of-it", "PUT", `/v1/services/${name}/instances/a`, down);
+  await as("all-of-it", "PUT", "/v1/services/web-2/instances/a", { body });
+  const seenBy = async (secret: string): Promise<unknown> =>
+    (await as(secret, "GET", "/v1/namespaces?health=true")).json.namespaces;
+  expect(await seenBy("all-of-it")).toMatchObject([{ unhealthy: 502 }]);
+  expect(await seenBy("only-web")).toMatchObject([{ unhealthy: 1 }]);
+});

@@ -258,7 +258,11 @@ async function exportAll(context: Context, file: string): Promise<void> {
       ? new CommandFailure(exitCodes.conflict, `${file} exists already.`)
       : new CommandFailure(exitCodes.failed, `${file} cannot be written: ${error.message}.`);
   });
-  context.printDone(`The configurations were saved in ${file}.`, { file, bytes: zip.length }, [file]);
+  context.printDone(
+    `The configurations of namespace ${context.namespace} were saved in ${file}.`,
+    { file, bytes: zip.length },
+    [file],
+  );
 }
 
 async function importAll(context: Context, file: string, ifPresent: string): Promise<void> {

@@ -56,17 +56,15 @@ export function define(command: Command): void {
         const late = await lateMembers(context, [...drains.values()], options);
         return late.length > 0 ? late : latePollers(context, drains, options);
       };
-      if (selects(options)) {
-        await changeSelected(context, [first, second], options, {
+      if (selects(options))
+        return changeSelected(context, [first, second], options, {
           done: "drained",
           takesOut: true,
           concerns: isDrainable,
           make,
           missing,
+          isKnownToAll,
         });
-        if (drains.values().every(isKnownToAll)) note("All consumers know.");
-        return;
-      }
       const name = { namespace: context.namespace, ...namedInstance(command, first, second) };
       const drained = await make(name);
       const written = writeInstance(name);
@@ -160,4 +158,4 @@ consumers know, you can stop the process. Otherwise it names those that may not 
 ran out while one of them was still expected to read.
 The drain outlasts reconnects. It ends with undrain, or when the process deregisters.
   ${rollcall} drain web/a1 --reason "deploy 7"
-  ${rollcall} drain --host 10.0.0.7`;
+  ${rollcall} drain --host 10.0.0.7 --all-namespaces`;

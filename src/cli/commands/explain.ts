@@ -72,7 +72,14 @@ export function define(command: Command): void {
 /** The remarks on checks also say since when, so they replace the reason for a status that checks have caused. */
 function withChecks(row: Explanation, instance: InstanceJson | undefined): Explanation {
   const remarks = remarksOnChecks(instance?.checks ?? [], Date.now());
-  if (instance === undefined || remarks.length === 0) return row;
+  if (instance === undefined) return row;
+  if (
+    instance.status === "down" &&
+    instance.statusReason === undefined &&
+    instance.override?.status === undefined
+  )
+    remarks.unshift("its client has set this status, so look at the program's own log");
+  if (remarks.length === 0) return row;
   const cause = isCausedByChecks(instance) ? ` (${instance.statusReason})` : "";
   return { ...row, reasons: [...row.reasons.map((reason) => reason.replace(cause, "")), ...remarks] };
 }

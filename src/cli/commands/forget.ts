@@ -29,8 +29,12 @@ export function define(command: Command): void {
       if (options.allEmpty === true) {
         const empty = (await allServices(api, namespace)).filter(({ instances }) => instances.total === 0);
         if (empty.length === 0)
-          return context.printDone("Every service has instances.", { forgotten: [] }, []);
-        note(`${counted(empty.length, "service")} will be forgotten:`);
+          return context.printDone(
+            `Every service of namespace ${namespace} has instances.`,
+            { forgotten: [] },
+            [],
+          );
+        note(`In namespace ${namespace}, ${counted(empty.length, "service")} will be forgotten:`);
         note(asText({ rows: empty, columns, json: null }, forPeople));
         if (options.yes !== true) await mustAgree();
         names.push(...empty.map(({ name }) => name));

@@ -13,7 +13,7 @@ import { serviceAndId, serviceName } from "../instance-arguments.ts";
 import { asText, note, type Column } from "../output.ts";
 import { writeSplit } from "../../base/lib/traffic-split.ts";
 import { existingInstance, instancesOf, knowsService, mustKnowService } from "../registry.ts";
-import { instancesIn, isSelected, type SelectionOptions, type Target } from "../selection.ts";
+import { instancesIn, isSelected, warningOnRest, type SelectionOptions, type Target } from "../selection.ts";
 import { show, watchOption, type WatchOptions } from "../show.ts";
 import { linkMarks } from "../../base/lib/link-marks.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
@@ -99,6 +99,8 @@ function showService(context: Context, service: string, options: Options): Promi
 function showAll(context: Context, service: string | undefined, options: Options): Promise<void> {
   const { status, tag, allNamespaces } = options;
   const isEverywhere = allNamespaces === true;
+  const passesFilter = (one: InstanceJson): boolean =>
+    (status === "any" || status.split(",").includes(one.status)) && isSelected(one, { withTag: tag ?? [] });
   return show(context, options, async () => {
     const found = await instancesIn(context, service, isEverywhere, { status, tag });
     const rows = found.filter(({ instance }) => isSelected(instance, options));
@@ -106,6 +108,7 @@ function showAll(context: Context, service: string | undefined, options: Options
       rows,
       columns: isEverywhere ? [...columnsOfAll, namespaceColumn] : columnsOfAll,
       json: { instances: rows.map(({ instance }) => instance) },
+      warning: await warningOnRest(context, service, options, passesFilter),
     };
   });
 }

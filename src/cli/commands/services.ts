@@ -5,6 +5,7 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { writeName } from "../../base/lib/written-names.ts";
 import type { Command } from "commander";
 import { contextOf } from "../context.ts";
+import { warningOnOthers } from "../other-namespaces.ts";
 import type { Column } from "../output.ts";
 import { lastInstanceInWords, namespaceNames, servicesIn } from "../registry.ts";
 import { show, watchOption, type WatchOptions } from "../show.ts";
@@ -26,6 +27,10 @@ export function define(command: Command): void {
       const context = contextOf(command);
       const { api, namespace } = context;
       const isEverywhere = options.allNamespaces === true;
+      const unhealthyIn = async (namespaces: readonly string[]) =>
+        (await servicesIn(api, namespaces))
+          .filter(hasProblem)
+          .map((one) => ({ ...one, name: writeName(one.name) }));
       await show(context, options, async () => {
         const namespaces = isEverywhere ? await namespaceNames(api, namespace) : [namespace];
         const services = await servicesIn(api, namespaces);
@@ -36,6 +41,10 @@ export function define(command: Command): void {
           rows: shown,
           columns: isEverywhere ? [...columns, namespaceColumn] : columns,
           json: wanted,
+          warning:
+            options.unhealthy === true && !isEverywhere
+              ? await warningOnOthers(context, "unhealthy service", unhealthyIn)
+              : "",
           below:
             hidden === 0 || !process.stdout.isTTY
               ? ""

@@ -14,8 +14,8 @@ export function FirstSteps({ namespace }: { readonly namespace: string }) {
     <div class="first">
       <h1>Register your first instance</h1>
       <p>
-        Nothing is registered {namespace === "default" ? "yet" : `in namespace ${namespace} yet`}. Try one of
-        these, or read <a href={manualAddress()}>the manual</a>.
+        Nothing is registered in namespace {namespace} yet. Try one of these, or read{" "}
+        <a href={manualAddress()}>the manual</a>.
       </p>
       <div class="tabs" role="tablist" aria-label="Ways to register">
         {(Object.keys(ways) as (keyof typeof ways)[]).map((name) => (

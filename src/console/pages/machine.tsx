@@ -39,7 +39,10 @@ export function MachinePage({ app }: { readonly app: App }) {
         <p class="state">No instance of this namespace is registered at this address.</p>
       ) : (
         <p class="state">
-          <Mark sign={sign} /> {[word, remarksOn(counts), ...counts.zones].filter(Boolean).join(" · ")}
+          <Mark sign={sign} />{" "}
+          {[`${word} in namespace ${namespace}`, remarksOn(counts), ...counts.zones]
+            .filter(Boolean)
+            .join(" · ")}
         </p>
       )}
       <div class="tools">
@@ -60,7 +63,7 @@ export function MachinePage({ app }: { readonly app: App }) {
           onClose={() => open(null)}
         >
           <p class="state quiet">
-            This covers only the namespace {namespace}, and the services that you may read.
+            Instances of other namespaces, and of services that you may not read, stay as they are.
           </p>
           {opened.title === "Drain" && alone.length > 0 && (
             <div class="problem">

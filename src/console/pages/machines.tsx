@@ -34,7 +34,9 @@ export function MachinesPage({ app }: { readonly app: App }) {
   return (
     <>
       <NamespaceChoice app={app} />
-      <h1>{counted(machines.size, "machine")}</h1>
+      <h1>
+        {counted(machines.size, "machine")} in namespace {namespace}
+      </h1>
       <div class="tools">
         <Search app={app} label="Search machines" />
       </div>

@@ -6,6 +6,7 @@ import { failingOf, healths } from "../../api/diagnosis/service.ts";
 import { counted, timeInWords } from "../../base/lib/in-words.ts";
 import type { App } from "../app.ts";
 import { Mark, stateOfService } from "../marks.tsx";
+import { TroubledNamespaces, useOtherNamespaces, type OtherNamespaces } from "../namespaces.tsx";
 import type { Departure, WatchedRegistry, Service } from "../registry.ts";
 import { writeRoute } from "../route.ts";
 import { findsDeparture, findsName, findsService, parseQuery, type Query } from "../search.ts";
@@ -19,12 +20,14 @@ export function ServicesPage({ app }: { readonly app: App }) {
   const [showsStopped, showStopped] = useState(false);
   const { registry } = app.live;
   const { search, namespace } = app.route;
+  const others = useOtherNamespaces(namespace);
   if (!registry.isLoaded) return <p class="quiet">Loading the services …</p>;
   const services = [...registry.services.values()];
   if (services.length === 0)
     return (
       <>
         <NamespaceChoice app={app} />
+        <TroubledNamespaces troubled={others.troubled} />
         <FirstSteps namespace={namespace} />
       </>
     );
@@ -39,7 +42,8 @@ export function ServicesPage({ app }: { readonly app: App }) {
   return (
     <>
       <NamespaceChoice app={app} />
-      <h1>{headline(services, holdsOf(app.live.cluster).length > 0)}</h1>
+      <h1>{headline(services, holdsOf(app.live.cluster).length > 0, namespace, others)}</h1>
+      <TroubledNamespaces troubled={others.troubled} />
       <div class="columns">
         <section aria-label="Services">
           <Search app={app} label="Search services" />
@@ -79,13 +83,24 @@ function worstFirst(left: Service, right: Service): number {
   return order !== 0 ? order : left.name < right.name ? -1 : 1;
 }
 
-function headline(services: readonly Service[], isHeld: boolean): string {
+function headline(
+  services: readonly Service[],
+  isHeld: boolean,
+  namespace: string,
+  { exist, areKnown, troubled }: OtherNamespaces,
+): string {
   const bad = services.filter(({ needsAttention }) => needsAttention).length;
   const used = services.filter(({ health }) => health !== "empty").length;
-  if (bad > 0) return `${bad} of ${counted(used, "service")} ${bad === 1 ? "needs" : "need"} attention`;
-  if (used === 0) return "Nothing is registered now";
+  const here = exist || !areKnown ? ` in ${namespace}` : "";
+  if (bad > 0)
+    return `${bad} of ${counted(used, "service")} ${bad === 1 ? "needs" : "need"} attention${here}`;
+  if (troubled.length > 0)
+    return troubled.length === 1
+      ? "Another namespace needs attention"
+      : `${troubled.length} other namespaces need attention`;
+  if (used === 0) return `Nothing is registered now${here}`;
   if (isHeld) return "Some listed instances may be gone";
-  return used === 1 ? "The service is healthy" : `All ${used} services are healthy`;
+  return used === 1 ? `The service is healthy${here}` : `All ${used} services are healthy${here}`;
 }
 
 function Row(props: { readonly service: Service; readonly namespace: string; readonly query: Query }) {

@@ -8,8 +8,12 @@ import { read, write, type Endpoint } from "../../../serving/listeners/http/endp
 import { policies } from "../../../serving/policy.ts";
 import * as schemas from "../../../api/schemas.ts";
 import { noBody } from "../../../serving/listeners/http/body.ts";
-import { badCursor, pageParameters } from "../../../serving/listeners/http/parameters.ts";
+import { badCursor, flagParameter, pageParameters } from "../../../serving/listeners/http/parameters.ts";
 import { allRecords } from "../../nacos/records.ts";
+import { problemsOfService } from "../../../api/diagnosis/service.ts";
+import type { Steps } from "../../../base/lib/steps.ts";
+import type { RegistryView } from "../../../state/registry/view.ts";
+import { inTurns } from "../../../serving/long-work.ts";
 import { serviceJson } from "../schema/render.ts";
 import { serviceName, text } from "../../../serving/input/schema-parts.ts";
 import { ifChangedHeader } from "../../../serving/listeners/http/preconditions.ts";
@@ -79,9 +83,12 @@ export const listNamespaces: Endpoint = read({
   policy: policies.listServices,
   path: "/v1/namespaces",
   summary: "The namespaces that have services or configurations, sorted by name.",
-  query: pageParameters,
+  query: {
+    health: flagParameter.describe("Also count the services that have a problem."),
+    ...pageParameters,
+  },
   responses: [{ status: 200, description: "One page.", schema: schemas.namespaces }],
-  handle: ({ caller, query: { limit, cursor } }) => {
+  handle: async ({ caller, query: { health, limit, cursor } }) => {
     const after = nameIn(cursor);
     const withServices = caller.view.namespaces();
     const others = new Set(configurationCounts(allRecords(caller), caller.view).keys());
@@ -89,9 +96,31 @@ export const listNamespaces: Endpoint = read({
     const rows = [...withServices, ...[...others].map((name) => ({ name, services: 0, instances: 0 }))]
       .filter(({ name }) => after === null || name > after)
       .sort((left, right) => compareText(left.name, right.name));
-    return json(200, { namespaces: rows.slice(0, limit), next: nextOf(rows, limit) });
+    const page = rows.slice(0, limit);
+    const namespaces = health ? await inTurns(withHealth(caller.view, page), caller) : page;
+    return json(200, { namespaces, next: nextOf(rows, limit) });
   },
 });
+
+type Namespaces = Json<"namespaces">["namespaces"];
+
+const servicesPerStep = 500;
+
+function* withHealth(view: RegistryView, namespaces: Namespaces): Steps<Namespaces> {
+  const rows = namespaces.map((namespace) => ({ ...namespace, unhealthy: 0 }));
+  for (const row of rows.filter(({ services }) => services > 0)) {
+    let after: string | null = null;
+    do {
+      const page = view.services(row.name, { prefix: "", after, limit: servicesPerStep });
+      row.unhealthy += page.filter(
+        (one) => problemsOfService(serviceJson(one), Date.now()).length > 0,
+      ).length;
+      after = page[servicesPerStep - 1]?.name ?? null;
+      yield;
+    } while (after !== null);
+  }
+  return rows;
+}
 
 /** A cursor is the last name of the previous page. */
 function nameIn(cursor: string | undefined): string | null {
