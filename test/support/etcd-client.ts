@@ -98,6 +98,10 @@ export class EtcdConnection {
     return this.#session.closed || this.#session.destroyed;
   }
 
+  get isConnecting(): boolean {
+    return this.#session.connecting;
+  }
+
   kill(): void {
     this.#session.destroy();
   }

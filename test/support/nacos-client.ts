@@ -19,8 +19,8 @@ export class NacosSession {
   /** From logging in. */
   accessToken = "";
 
-  constructor(port: number) {
-    this.#session = connect(`http://127.0.0.1:${port}`);
+  constructor(url: string) {
+    this.#session = connect(url);
     this.#session.on("error", () => {});
     this.#stream = this.#open("/BiRequestStream/requestBiStream");
     this.#pushes = new MessageReader(this.#stream, Infinity, read);
@@ -77,7 +77,7 @@ export class NacosSession {
 /** Disconnects when the test ends. */
 export class NacosClient extends NacosSession {
   constructor(port: number) {
-    super(port);
+    super(`http://127.0.0.1:${port}`);
     onTestFinished(() => this.kill());
   }
 }

@@ -1,6 +1,7 @@
 /** A client of ZooKeeper for tests. Requests that are made in one turn leave together. */
 
 import { connect, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
 import { zooKeeperErrors } from "../../src/protocols/zookeeper/errors.ts";
 import { JuteReader, JuteWriter } from "../../src/base/lib/jute.ts";
 import { operations } from "../../src/protocols/zookeeper/operations.ts";
@@ -39,8 +40,8 @@ export class ZooKeeperClient {
   #number = 0;
   #lastAnswer: Promise<unknown> = Promise.resolve();
 
-  constructor(port: number) {
-    this.#socket = connect(port, "127.0.0.1");
+  constructor(port: number, { host = "127.0.0.1", hasTls = false } = {}) {
+    this.#socket = hasTls ? connectTls(port, host) : connect(port, host);
     this.#socket.on("error", () => {});
     // Each answer is waited for with listeners of its own.
     this.#socket.setMaxListeners(0);

@@ -12,6 +12,7 @@ import { untilReady } from "../../bench/cluster.ts";
 import { Links } from "../links.ts";
 import { BrokenDisk, compileShim } from "../power.ts";
 import { Balancer } from "./balancer.ts";
+import type { Target } from "./clients/protocol.ts";
 
 /** From the first port of a member. */
 const offsets = {
@@ -27,14 +28,11 @@ const offsets = {
 const gateways = ["consul", "etcd", "zookeeper", "nacos"] as const;
 const balanced = ["http", "consul", "etcd", "zookeeper", "nacosGrpc"] as const;
 
-export interface Site {
+export interface Site extends Target {
   readonly members: readonly MemberProcess[];
   readonly links: Links;
   readonly disks: BrokenDisk;
   readonly balancer: Balancer;
-  /** The balancer's ports. */
-  readonly ports: Readonly<Record<(typeof balanced)[number], number>>;
-  readonly token: string;
 }
 
 export async function startSite(): Promise<Site> {
@@ -69,5 +67,14 @@ export async function startSite(): Promise<Site> {
   const ports = await Promise.all(
     balanced.map(async (name) => [name, await balancer.listen(firsts.map((first) => first + offsets[name]))]),
   );
-  return { members, links, disks, balancer, token, ports: Object.fromEntries(ports) as Site["ports"] };
+  return {
+    members,
+    links,
+    disks,
+    balancer,
+    token,
+    host: "127.0.0.1",
+    hasTls: false,
+    ports: Object.fromEntries(ports) as Site["ports"],
+  };
 }

@@ -7,13 +7,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { waitFor } from "../../../../../test/support/wait-for.ts";
 import type { Site } from "../site.ts";
 import { httpCaller, type Call } from "./http.ts";
-import { port, repeat, type Deliver, type Protocol, type Provider } from "./protocol.ts";
+import { port, repeat, type Deliver, type Protocol, type Provider, type Target, urlOf } from "./protocol.ts";
 
 const timeoutMs = 600_000;
 const heartbeatMs = 20_000;
 
-async function register(site: Site, { service, host }: Provider, Port: number, check: object): Promise<Call> {
-  const call = httpCaller(site.ports.consul, site.token, timeoutMs);
+async function register(
+  site: Target,
+  { service, host }: Provider,
+  Port: number,
+  check: object,
+): Promise<Call> {
+  const call = httpCaller(urlOf(site, "consul"), site.token, timeoutMs);
   const Check = { ...check, DeregisterCriticalServiceAfter: "1m" };
   const body = { ID: host, Name: service, Address: host, Port, Check };
   const isRegistered = async (): Promise<boolean> =>
@@ -22,8 +27,8 @@ async function register(site: Site, { service, host }: Provider, Port: number, c
   return call;
 }
 
-function consume({ ports, token }: Site, service: string, deliver: Deliver): Promise<void> {
-  const call = httpCaller(ports.consul, token, 15_000);
+function consume(site: Target, service: string, deliver: Deliver): Promise<void> {
+  const call = httpCaller(urlOf(site, "consul"), site.token, 15_000);
   let index = 0;
   return repeat(500, async () => {
     const { status, headers, body } = await call(
@@ -36,7 +41,7 @@ function consume({ ports, token }: Site, service: string, deliver: Deliver): Pro
   });
 }
 
-export const consulHttp: Protocol = {
+export const consulHttp: Protocol<Site> = {
   title: "Consul HTTP",
   consume,
   async provide(site, provider) {

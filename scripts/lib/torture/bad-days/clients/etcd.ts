@@ -6,21 +6,28 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventTypes, type KeyValue } from "../../../../../src/protocols/etcd/messages.ts";
 import { EtcdConnection } from "../../../../../test/support/etcd-client.ts";
-import type { Site } from "../site.ts";
-import { port, repeat, type Protocol } from "./protocol.ts";
+import { port, repeat, type Protocol, type Target, urlOf } from "./protocol.ts";
 
 const ttlMs = 10_000;
 /** The Go client sends a keep-alive that is due this often, until it has a response. */
 const resendMs = 500;
 const retryMs = 1_000;
+/** gRPC's default. */
+const connectMsMax = 20_000;
 
 type Channel = () => EtcdConnection;
 
-function channelTo({ ports, token }: Site): Channel {
+function connect(site: Target): EtcdConnection {
+  const connection = new EtcdConnection(urlOf(site, "etcd"));
+  setTimeout(() => connection.isConnecting && connection.kill(), connectMsMax);
+  return connection;
+}
+
+function channelTo(site: Target): Channel {
   let connection: EtcdConnection | undefined;
   return () => {
-    if (connection?.isClosed !== false) connection = new EtcdConnection(`http://127.0.0.1:${ports.etcd}`);
-    connection.headers["token"] = token;
+    if (connection?.isClosed !== false) connection = connect(site);
+    connection.headers["token"] = site.token;
     return connection;
   };
 }

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitFor } from "../../../../../test/support/wait-for.ts";
 import { httpCaller } from "./http.ts";
-import { port, repeat, type Protocol } from "./protocol.ts";
+import { port, repeat, type Protocol, urlOf } from "./protocol.ts";
 
 const timeoutMs = 8_000;
 const heartbeatMs = 30_000;
@@ -18,8 +18,8 @@ interface Listing {
 
 export const eureka: Protocol = {
   title: "Eureka",
-  async provide({ ports, token }, { service, host }) {
-    const call = httpCaller(ports.http, token, timeoutMs);
+  async provide(site, { service, host }) {
+    const call = httpCaller(urlOf(site, "http"), site.token, timeoutMs);
     const path = `/eureka/apps/${service.toUpperCase()}`;
     const instance = {
       instanceId: host,
@@ -35,8 +35,8 @@ export const eureka: Protocol = {
       if ((await call("PUT", `${path}/${host}`)).status === 404) await register();
     });
   },
-  consume({ ports, token }, service, deliver) {
-    const call = httpCaller(ports.http, token, timeoutMs);
+  consume(site, service, deliver) {
+    const call = httpCaller(urlOf(site, "http"), site.token, timeoutMs);
     return repeat(fetchMs, async () => {
       const response = await call("GET", `/eureka/apps/${service.toUpperCase()}`);
       if (response.status === 404) return deliver([]);

@@ -1,6 +1,8 @@
 /** The HTTP client of one program. Unlike `fetch`, it shares its keep-alive connection with no other program. */
 
-import { Agent, request, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
+import http, { type IncomingHttpHeaders, type IncomingMessage } from "node:http";
+import https from "node:https";
+import type { Socket } from "node:net";
 import { text } from "node:stream/consumers";
 
 interface Response {
@@ -11,8 +13,17 @@ interface Response {
 
 export type Call = (method: string, path: string, body?: object) => Promise<Response>;
 
-export function httpCaller(port: number, token: string, timeoutMs: number): Call {
-  const agent = new Agent({ keepAlive: true });
+/** As in Spring Cloud Consul. The kernel would try an address that is gone for two minutes. */
+const connectMsMax = 10_000;
+
+function limitConnecting(socket: Socket): void {
+  if (!socket.connecting) return;
+  setTimeout(() => socket.connecting && socket.destroy(new Error("connect timeout")), connectMsMax);
+}
+
+export function httpCaller(url: string, token: string, timeoutMs: number, { keepAlive = true } = {}): Call {
+  const { Agent, request } = url.startsWith("https:") ? https : http;
+  const agent = new Agent({ keepAlive });
   const headers = {
     authorization: `Bearer ${token}`,
     accept: "application/json",
@@ -21,7 +32,8 @@ export function httpCaller(port: number, token: string, timeoutMs: number): Call
   return async (method, path, body) => {
     const signal = AbortSignal.timeout(timeoutMs);
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request({ host: "127.0.0.1", port, method, path, headers, agent, signal }, resolve)
+      request(url + path, { method, headers, agent, signal }, resolve)
+        .on("socket", limitConnecting)
         .on("error", reject)
         .end(JSON.stringify(body));
     });

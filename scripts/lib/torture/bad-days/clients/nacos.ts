@@ -4,8 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { NacosSession } from "../../../../../test/support/nacos-client.ts";
 import { checkEveryMs } from "../../../bench/nacos-connection.ts";
 import { java } from "../../../bench/reconnect/subscribers.ts";
-import type { Site } from "../site.ts";
-import { port, repeat, within, type Protocol } from "./protocol.ts";
+import { port, repeat, within, type Protocol, type Target, urlOf } from "./protocol.ts";
 
 const retryMsMax = 5_000;
 
@@ -23,10 +22,10 @@ function succeeds(session: NacosSession, type: string, fields?: object): Promise
   );
 }
 
-async function connect({ ports, token }: Site): Promise<NacosSession> {
+async function connect(site: Target): Promise<NacosSession> {
   for (let attempt = 1; ; attempt += 1) {
-    const session = new NacosSession(ports.nacosGrpc);
-    session.accessToken = token;
+    const session = new NacosSession(urlOf(site, "nacosGrpc"));
+    session.accessToken = site.token;
     if (await succeeds(session, "ServerCheckRequest")) {
       session.say("ConnectionSetupRequest", { labels: { source: "sdk", module: "naming" } });
       return session;
@@ -52,7 +51,7 @@ async function untilUnhealthy(session: NacosSession): Promise<void> {
   }
 }
 
-async function run(site: Site, type: string, fields: object, take: Take = () => {}): Promise<void> {
+async function run(site: Target, type: string, fields: object, take: Take = () => {}): Promise<void> {
   let session = await connect(site);
   let doneOn: NacosSession | null = null;
   void repeat(java.redoEveryMs, async () => {

@@ -1,11 +1,10 @@
 /** The real Node client, with its defaults. */
 
 import { Registry } from "../../../../../src/client/registry.ts";
-import type { Site } from "../site.ts";
-import { port, type Deliver, type Protocol } from "./protocol.ts";
+import { port, type Deliver, type Protocol, type Target, urlOf } from "./protocol.ts";
 
-function connect({ ports, token }: Site): Registry {
-  return new Registry({ servers: [`http://127.0.0.1:${ports.http}`], token });
+function connect(site: Target): Registry {
+  return new Registry({ servers: [urlOf(site, "http")], token: site.token });
 }
 
 export function follow(registry: Registry, service: string, deliver: Deliver): void {

@@ -1,7 +1,19 @@
 /** What the clients of all protocols have in common. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Site } from "../site.ts";
+
+/** Where the clients connect: a balancer or a Service. */
+export interface Target {
+  readonly host: string;
+  readonly ports: Readonly<Record<"http" | "consul" | "etcd" | "zookeeper" | "nacosGrpc", number>>;
+  /** The process must trust the certificate authority, for example through NODE_EXTRA_CA_CERTS. */
+  readonly hasTls: boolean;
+  readonly token: string;
+}
+
+export function urlOf({ host, ports, hasTls }: Target, name: keyof Target["ports"]): string {
+  return `${hasTls ? "https" : "http"}://${host}:${ports[name]}`;
+}
 
 export interface Provider {
   readonly service: string;
@@ -13,7 +25,7 @@ export interface Provider {
 /** Takes the hosts that a consumer would call. */
 export type Deliver = (hosts: readonly string[]) => void;
 
-export interface Protocol {
+export interface Protocol<Site = Target> {
   readonly title: string;
   readonly provide: (site: Site, provider: Provider) => Promise<void>;
   readonly consume: (site: Site, service: string, deliver: Deliver) => Promise<void> | void;

@@ -2,17 +2,19 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { flags, ZooKeeperClient } from "../../../../../test/support/zookeeper-client.ts";
-import type { Site } from "../site.ts";
-import { port, repeat, within, type Protocol } from "./protocol.ts";
+import { port, repeat, within, type Protocol, type Target } from "./protocol.ts";
 
 const sessionMs = 30_000;
 
 /** Runs `work` on each new connection. */
-function run({ ports, token }: Site, work: (client: ZooKeeperClient) => Promise<void>): Promise<void> {
+function run(
+  { host, ports, hasTls, token }: Target,
+  work: (client: ZooKeeperClient) => Promise<void>,
+): Promise<void> {
   let before: ZooKeeperClient | undefined;
   return repeat(1_000, async () => {
     await sleep(Math.random() * 1_000);
-    const client = new ZooKeeperClient(ports.zookeeper);
+    const client = new ZooKeeperClient(ports.zookeeper, { host, hasTls });
     try {
       await within(sessionMs, client.start(sessionMs, before));
       const hasExpired = client.session.timeoutMs === 0;
