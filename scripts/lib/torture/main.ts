@@ -11,6 +11,7 @@ import { Tally } from "./tally.ts";
 
 const help = `Usage: ./scripts/torture KIND [--count N] [--seed S] [--seconds T]
        ./scripts/torture bad-days [--days DAY,...] [--at-once N] [--no-holds]
+       ./scripts/torture kubernetes --help
 
 Breaks a real cluster of three members again and again while clients write, read and watch. Compares what the members
 answer and hold with what was acknowledged. Exits with status 1 if something acknowledged was lost or a wrong value served.
@@ -41,6 +42,11 @@ const runs: Readonly<Record<string, Run>> = {
   power: powerLosses,
   broken: brokenDisks,
 };
+
+if (process.argv[2] === "kubernetes") {
+  const { firstMonth } = await import("./kubernetes/run.ts");
+  process.exit(await firstMonth(process.argv.slice(3)));
+}
 
 const text = { type: "string" } as const;
 const { values, positionals } = parseArgs({

@@ -1,0 +1,117 @@
+/** What happens to the chart in its first month. The repairs are the recipes of src/manual/kubernetes.md. */
+
+import { waitFor } from "../../../../test/support/wait-for.ts";
+import { patience, type Release } from "./release.ts";
+import { timeOfDay, type Cost } from "./report.ts";
+
+interface Step {
+  readonly title: string;
+  readonly cost: Cost;
+  readonly run: (release: Release) => Promise<void>;
+}
+
+export const steps: Readonly<Record<string, Step>> = {
+  "from-1.0.0": {
+    title: "Upgrade from release 1.0.0 and its chart",
+    // A member of 1.0.0 closes its ports before the Service has removed it.
+    cost: "requests",
+    async run(release) {
+      await release.upgrade(`image=${release.plan.image}`);
+      await release.untilRolledOut();
+    },
+  },
+  upgrade: {
+    title: "Replace all pods with helm upgrade",
+    cost: "nothing",
+    async run(release) {
+      for (let round = 1; round <= release.plan.count; round += 1) {
+        say(`upgrade ${round}`);
+        await release.upgrade(`podAnnotations.upgrade=number-${round}`);
+        await release.untilRolledOut();
+      }
+    },
+  },
+  evict: {
+    title: "Evict each pod as soon as the disruption budget allows",
+    cost: "nothing",
+    async run(release) {
+      for (let round = 1; round <= release.plan.count; round += 1) {
+        for (const pod of release.pods) await evict(release, pod);
+      }
+    },
+  },
+  "delete-all": {
+    title: "Delete all pods at once",
+    cost: "requests",
+    run: async ({ namespace, pods }) => void (await namespace.kubectl("delete", "pod", ...pods)),
+  },
+  "lose-volume": {
+    title: "Delete the leader's volume, and admit its new pod",
+    cost: "requests",
+    async run(release) {
+      const leader = await waitFor(async () => (await release.status()).leader, {
+        what: "a leader",
+        ...patience,
+      });
+      await release.namespace.kubectl("delete", `pvc/data-${leader}`, `pod/${leader}`);
+      say(`deleted the volume of ${leader}`);
+      await release.plugin("admit");
+    },
+  },
+  grow: {
+    title: "Grow to five voters",
+    cost: "nothing",
+    async run(release) {
+      release.members = 5;
+      await release.upgrade("members=5");
+      await release.plugin("admit");
+    },
+  },
+  restore: {
+    title: "Restore a scheduled backup",
+    cost: "recent state",
+    async run(release) {
+      const { clusterId } = await release.status();
+      const backup = await nextBackup(release);
+      say(`restoring ${backup}`);
+      await release.plugin("restore", backup);
+      if ((await release.status()).clusterId === clusterId)
+        throw new Error("The restore made no new cluster.");
+    },
+  },
+};
+
+export function say(event: string): void {
+  console.log(`  ${timeOfDay()} ${event}`);
+}
+
+/** A backup that has all writes so far. A member's first new backup may have begun already, so this is its second. */
+async function nextBackup(release: Release): Promise<string> {
+  let before: readonly string[] | undefined;
+  const second = async (): Promise<string | undefined> => {
+    const names = (await release.plugin("backups")).split("\n");
+    const old = (before ??= names);
+    return names.filter((name) => name.startsWith("rollcall-1-") && !old.includes(name))[1];
+  };
+  return waitFor(second, { what: "a scheduled backup", ...patience, everyMs: 10_000 });
+}
+
+/** Resolves when a new pod has the name. That pod need not be ready. */
+async function evict({ namespace }: Release, name: string): Promise<void> {
+  const uid = (): Promise<string> =>
+    namespace.kubectl("get", "pod", name, "--output=jsonpath={.metadata.uid}");
+  const old = await uid();
+  const eviction = JSON.stringify({ apiVersion: "policy/v1", kind: "Eviction", metadata: { name } });
+  const path = `/api/v1/namespaces/${namespace.name}/pods/${name}/eviction`;
+  const isEvicted = async (): Promise<string> => {
+    await namespace.kubectl(
+      "wait",
+      "poddisruptionbudget/rollcall",
+      "--for=jsonpath={.status.disruptionsAllowed}=1",
+    );
+    return namespace.send(eviction, "create", `--raw=${path}`, "--filename=-");
+  };
+  await waitFor(isEvicted, { what: `${name} is evicted`, ...patience });
+  say(`evicted ${name}`);
+  await waitFor(async () => (await uid()) !== old, { what: `${name} is replaced`, ...patience });
+}
