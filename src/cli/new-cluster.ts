@@ -51,12 +51,9 @@ export async function makeCluster(
 }
 
 export function clusterInWords(founded: CreatedCluster, member: NewMember): string {
-  const { data, id, clientUrl } = member;
   const { clusterId, instances, revision, revisionBefore } = founded;
   return `The new cluster ${clusterId} has ${counted(instances, "instance")}. Its revision is ${revision}; it was ${revisionBefore}.
-Start its first member:
-  ${rollcall} serve --id ${id} --data ${data}${listenFlags(member)}
-Then start others with empty data folders and --join ${clientUrl}
+${startInWords(member)}
 Members of the old cluster are refused, and clients resynchronize.
 
 Later writes are lost. Instances with heartbeats or a session register again by themselves.
@@ -65,6 +62,18 @@ These are missing if they were added later, and have their old values if they we
   Nacos' persistent instances, Consul's catalog registrations, and other instances without heartbeats
   keys, configurations, settings, overrides, drains, tokens and quotas
 Later removals are undone.${tokensInWords(founded.tokens)}`;
+}
+
+function startInWords(member: NewMember): string {
+  const { data, id, peerUrl, clientUrl } = member;
+  // The image sets this variable. There, Compose or Kubernetes starts the members, with the options that they had.
+  if (process.env["ROLLCALL_DATA"] !== undefined)
+    return `Its first member is ${id}. The others start with empty data folders, and are then added to it.`;
+  const hasTls = [peerUrl, clientUrl].some((url) => url.startsWith("https:"));
+  return `Start its first member${hasTls ? ", and add your options for TLS and tokens" : ""}:
+  ${rollcall} serve --id ${id} --data ${data}${listenFlags(member)}
+Then start others with empty data folders and --join ${clientUrl}
+Make each of them a voter: ${rollcall} members promote ID`;
 }
 
 /** With `-o json` all are listed. */

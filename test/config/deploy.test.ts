@@ -1,4 +1,5 @@
 import { execFileSync } from "node:child_process";
+import { X509Certificate } from "node:crypto";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -53,6 +54,12 @@ test("the manual's commands make the files that Kubernetes and compose.yml read,
   // A stored token needs running members. The manual writes it to its file with a redirection.
   const isMade = (file: string): boolean => existsSync(join(folder, file)) || manual.includes(`> ${file}`);
   expect(named.filter((file) => !isMade(file))).toEqual([]);
+  const certificate = new X509Certificate(readFileSync(join(folder, "certificates/rollcall.crt")));
+  const hosts = ["rollcall", "rollcall-4.rollcall-members"].flatMap((name) =>
+    [".default", ".default.svc", ".default.svc.cluster.local"].map((domain) => name + domain),
+  );
+  for (const host of ["localhost", "rollcall", ...hosts])
+    expect(certificate.checkHost(host), host).toBeDefined();
   const mounted = new Set(read("compose.yml").match(/(?<=\/etc\/rollcall\/)\w+\.(?:crt|key|json)/g));
   expect(new Set(readdirSync(join(folder, "certificates/members")))).toEqual(mounted);
 });

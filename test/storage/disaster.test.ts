@@ -138,6 +138,24 @@ test("a restore into a folder with data is refused", async () => {
   expect(fs.readdirSync(dir)).toEqual(before);
 });
 
+test("a restore takes a new volume with lost+found, and no member starts on an interrupted one", async () => {
+  await (await aMember("n1", { count: 3, snapshotAt: 4 })).close();
+  const records = must((await readSurvivor(join(root, "n1"))).records(), "a state");
+  const dir = join(root, "volume");
+  fs.mkdirSync(join(dir, "lost+found"), { recursive: true });
+  const onWritten = (): never => {
+    throw new Error("interrupted");
+  };
+  await expect(createCluster({ restoration, dir, member, records, onWritten })).rejects.toThrow(
+    "interrupted",
+  );
+  await expect(openMemberStorage({ dir, memberId: "m1" })).rejects.toThrow("restore again");
+
+  await createCluster({ restoration, dir, member, records });
+  expect((await registryIn(dir)).instanceCount).toBe(3);
+  expect(fs.readdirSync(dir)).toContain("lost+found");
+});
+
 test("a damaged, shortened or edited backup is refused, wherever the damage is", async () => {
   const storage = await aMember("n1", { count: 50, snapshotAt: 51 });
   const file = join(root, "backup");

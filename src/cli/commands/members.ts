@@ -133,7 +133,11 @@ async function replace(
     await patiently(() => api.writeOnce("POST", "/v1/cluster/members", { id, peerUrl, clientUrl }));
   }
   await promote(context, id);
-  context.printDone(`${id} was replaced: it has caught up and votes again.`, { id, peerUrl, clientUrl });
+  const outcome =
+    known === undefined
+      ? "was added: it has caught up and votes"
+      : "was replaced: it has caught up and votes again";
+  context.printDone(`${id} ${outcome}.`, { id, peerUrl, clientUrl });
 }
 
 function refuseToReplace(id: string): never {

@@ -1,6 +1,8 @@
 /** Opens the data folder of a member on a real disk. The rest of the process uses it through promises. */
 
 import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import type { Membership, NodeId } from "../raft/types.ts";
 import type { Clock, LogStore, RecoveredState, Scheduler, StateStore } from "../replica/ports.ts";
@@ -17,6 +19,9 @@ import { promiseOf } from "./steps.ts";
 import { defaultWalLimits, type WalLimits } from "./wal/write-ahead-log.ts";
 import { keptStateIn, setWrongStateAside, type KeptState } from "./wrong-state.ts";
 
+/** A restore onto a volume writes into this subfolder, and removes it last. */
+export const unfinishedRestore = "restore.unfinished";
+
 export interface OpenMemberOptions {
   /** The data folder; it is created if it is missing. */
   readonly dir: string;
@@ -32,6 +37,8 @@ export interface OpenMemberOptions {
 export async function openMemberStorage(options: OpenMemberOptions): Promise<OpenedStorage> {
   const { dir, memberId, disk, clock, scheduler, limits } = options;
   const startedMs = performance.now();
+  if (existsSync(join(dir, unfinishedRestore)))
+    throw new StorageRefusal(`a restore into ${dir} has not finished: empty the folder, and restore again`);
   await makeDurablePath(dir);
   const lock = await lockFolder(dir);
   try {

@@ -7,14 +7,14 @@
 import { randomUUID } from "node:crypto";
 import * as fs from "node:fs/promises";
 import { existsSync, readdirSync, statSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { must } from "../../raft/assert.ts";
 import type { LogBase, Member, Membership } from "../../raft/types.ts";
 import { checksumOf, RecordTotals, type StateRecord } from "../../../state/common/record-format.ts";
 import { Machine } from "../../../state/machine/machine.ts";
 import { continueAfterRestore, validTokens, type Restoration } from "../../../state/machine/restore.ts";
 import { syncPath } from "../disk/durable-path.ts";
-import { openMemberStorage, type OpenedStorage } from "../open-member.ts";
+import { openMemberStorage, unfinishedRestore, type OpenedStorage } from "../open-member.ts";
 import { StorageRefusal } from "../refusal.ts";
 import { promiseOf, type DiskSteps, wait } from "../steps.ts";
 
@@ -41,7 +41,7 @@ export interface CreatedCluster {
 }
 
 /**
- * The folder gets its name last, so it is complete or not there. Throws StorageRefusal when it is not empty.
+ * After a crash, the folder is complete, or missing, or refused by a member. Throws StorageRefusal when it is not empty.
  */
 export async function createCluster({
   dir,
@@ -51,12 +51,12 @@ export async function createCluster({
   onWritten,
 }: NewCluster): Promise<CreatedCluster> {
   mustBeEmpty(dir);
-  mustBeRenamable(dir);
   const registry = Machine.load(records);
   const revisionBefore = registry.revision;
   continueAfterRestore(registry, restoration);
   const clusterId = randomUUID();
-  const unfinished = `${resolve(dir)}.unfinished`;
+  const isInPlace = isVolume(dir);
+  const unfinished = isInPlace ? join(dir, unfinishedRestore) : `${resolve(dir)}.unfinished`;
   await fs.rm(unfinished, { recursive: true, force: true });
   const storage = await openMemberStorage({ dir: unfinished, memberId: member.id });
   try {
@@ -74,25 +74,39 @@ export async function createCluster({
   } finally {
     await storage.close();
   }
-  await fs.rm(dir, { recursive: true, force: true });
-  await fs.rename(unfinished, dir);
-  await syncPath(dirname(dir));
+  await (isInPlace ? moveFiles(unfinished, dir) : replaceFolder(unfinished, dir));
   const { revision, instanceCount: instances } = registry;
   return { clusterId, revisionBefore, revision, instances, tokens: validTokens(registry, restoration.nowMs) };
 }
 
 function mustBeEmpty(dir: string): void {
-  if (!existsSync(dir) || readdirSync(dir).length === 0) return;
+  if (
+    !existsSync(dir) ||
+    readdirSync(dir).every((name) => name === "lost+found" || name === unfinishedRestore)
+  )
+    return;
   throw new StorageRefusal(
     `${dir} is not empty, and a restore never overwrites data: name a folder that does not exist yet`,
   );
 }
 
-function mustBeRenamable(dir: string): void {
-  if (!existsSync(dir) || statSync(dir).dev === statSync(dirname(resolve(dir))).dev) return;
-  throw new StorageRefusal(
-    `${dir} is a mount point, so it cannot be replaced in one step. Name a folder inside it, and then move that folder's files up`,
-  );
+/** The root of a volume cannot be replaced by another folder. */
+function isVolume(dir: string): boolean {
+  if (!existsSync(dir)) return false;
+  return existsSync(join(dir, "lost+found")) || statSync(dir).dev !== statSync(dirname(resolve(dir))).dev;
+}
+
+async function replaceFolder(from: string, dir: string): Promise<void> {
+  await fs.rm(dir, { recursive: true, force: true });
+  await fs.rename(from, dir);
+  await syncPath(dirname(dir));
+}
+
+async function moveFiles(from: string, dir: string): Promise<void> {
+  for (const name of readdirSync(from)) await fs.rename(join(from, name), join(dir, name));
+  await syncPath(dir);
+  await fs.rmdir(from);
+  await syncPath(dir);
 }
 
 function membershipOf(member: Member): Membership {
