@@ -58,7 +58,7 @@ test("through a tunnel, doctor tells a healthy pod from one that is down and fro
   expect(said).not.toContain("is down");
   expect((await doctor()).status).toBe(1);
 
-  await rollcall(["members", "replace", lost.id, "--force", "--server", url]);
+  expect(await rollcall(["members", "replace", lost.id, "--server", url])).toMatchObject({ status: 0 });
   await expect.poll(() => doctor()).toMatchObject(healthy);
 });
 

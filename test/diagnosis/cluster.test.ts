@@ -271,6 +271,7 @@ test.each([
   const problems = problemsOf({ views, cluster: { ...cluster, leader: null, members, platform } });
   const tools = problems.flatMap(({ advice }) => advice.match(/kubectl|docker|systemctl|supervisor/g));
   expect(new Set(tools)).toEqual(new Set([tool]));
+  expect(problems[0]?.advice.includes("kubectl rollcall recover")).toBe(platform === "kubernetes");
 });
 
 test("through a tunnel, members that are connected during an election are not called down", () => {

@@ -134,9 +134,11 @@ function noLeader(views: readonly View[], cluster: Cluster): Verdict {
     .map(({ id }) => id);
   const responding = voters.length - silent.length;
   const problem = `There is no leader: nothing can be registered or changed, and reads are stale. ${responding} of ${voters.length} voters can be reached, and ${quorum} are needed.`;
+  const recover =
+    cluster.platform === "kubernetes" ? "kubectl rollcall recover POD" : `${rollcall} recover --help`;
   const advice =
     responding < quorum
-      ? `Start ${inList(silent)} again: ${howToStart(cluster)}. If the disks of a majority are lost permanently: ${rollcall} recover --help`
+      ? `Start ${inList(silent)} again: ${howToStart(cluster)}. If the disks of a majority are lost permanently: ${recover}`
       : checkNetwork(voters);
   return verdict("no_leader", { problem, advice });
 }
@@ -172,6 +174,11 @@ const wipedCheckName = "peer_data";
 export function wipedCheck(id: string): ReadinessCheck {
   const detail = `${id} runs with a new data folder, and waits to be replaced`;
   return { name: wipedCheckName, ok: true, detail, code: "member_not_ready", member: id };
+}
+
+/** Whether the responding member has found a new data folder at the peer URL of this member. */
+export function isWiped(id: string, { checks = [] }: Cluster): boolean {
+  return checks.some(({ name, member }) => name === wipedCheckName && member === id);
 }
 
 /** A note and no problem, because learners may be kept for reads. Empty if there are none. */
@@ -251,7 +258,7 @@ function onSilence(
   cluster: Cluster,
   isOutside: boolean,
 ): Verdict {
-  const { leader, member: responding, checks = [] } = cluster;
+  const { leader, member: responding } = cluster;
   const { id, clientUrl, reachable, lastContactMs } = member;
   if (kind === "silent") {
     const isLeader = leader === id ? " It is the leader, so another member takes over in a few seconds." : "";
@@ -278,12 +285,11 @@ function onSilence(
       advice: `Its process may be fine. ${newCertificate}`,
     });
   }
-  const wiped = checks.find((check) => check.name === wipedCheckName && check.member === id);
-  if (wiped !== undefined) {
+  if (isWiped(id, cluster)) {
     return verdict("member_not_ready", {
       member: id,
       state: "not ready",
-      problem: `${wiped.detail}.`,
+      problem: `${wipedCheck(id).detail}.`,
       advice: `If its old disk or volume still exists, start it with that. Otherwise: ${rollcall} members replace ${id}`,
     });
   }

@@ -1,4 +1,5 @@
 import type { Cluster } from "../../api/types.ts";
+import { isWiped } from "../../api/diagnosis/cluster.ts";
 import { readStart } from "../../api/diagnosis/member.ts";
 import type { Command } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -119,7 +120,12 @@ async function replace(
   const isAdded = known?.reachable === true && !known.voter && force !== true;
   if (!isAdded) {
     if (force !== true) {
-      const newOneWaits = (): Promise<void> => mustWaitForCluster(context, id, clientUrl);
+      const newOneWaits = async (): Promise<void> => {
+        // Through a tunnel, only the other members reach the new one.
+        const isInPlace = peerUrl === known?.peerUrl && clientUrl === known.clientUrl;
+        if (isInPlace && isWiped(id, await api.get<Cluster>("/v1/cluster"))) return;
+        await mustWaitForCluster(context, id, clientUrl);
+      };
       const early = [exitCodes.unavailable];
       // The leader notices only after a moment that a voter was lost, so what runs there now decides.
       if (known?.reachable === true)
