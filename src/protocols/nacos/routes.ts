@@ -9,6 +9,7 @@ import * as configurations from "./http-configurations.ts";
 import * as health from "./http-health.ts";
 import * as history from "./http-history.ts";
 import * as instances from "./http-instances.ts";
+import { waitForChange } from "./http-long-poll.ts";
 import * as namespaces from "./http-namespaces.ts";
 import * as nodes from "./http-nodes.ts";
 import { listTargets } from "./http-prometheus.ts";
@@ -88,7 +89,7 @@ export const nacosRoutes: readonly Route[] = [
   route("GET", "v1/cs/configs", readConfiguration, readVersion1),
   route("POST", "v1/cs/configs", writeConfiguration, writeVersion1),
   route("DELETE", "v1/cs/configs", writeConfiguration, configurations.erase),
-  route("POST", "v1/cs/configs/listener", listenToConfigurations, configurations.waitForChange),
+  route("POST", "v1/cs/configs/listener", listenToConfigurations, waitForChange),
   route("GET", "v1/cs/history", readConfiguration, readHistory),
   route("GET", "v2/cs/config", readConfiguration, configurations.read),
   route("POST", "v2/cs/config", writeConfiguration, configurations.write),
