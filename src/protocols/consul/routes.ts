@@ -7,6 +7,7 @@ import { text } from "../../serving/listeners/http/response.ts";
 import type { Method, Route, Handler } from "../../serving/listeners/http/endpoint.ts";
 import { policies, type Policy } from "../../serving/policy.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
+import { consoleLink } from "../common/console-link.ts";
 import * as agent from "./agent.ts";
 import * as agentReads from "./agent-reads.ts";
 import * as catalog from "./catalog.ts";
@@ -126,8 +127,9 @@ const refusals = Object.entries(missing).flatMap(([path, [status, why]]) =>
 
 /** `datacenter`: the name that clients know the cluster by. */
 export function consulRoutes(datacenter: string): readonly Route[] {
-  return [...entries, ...refusals].map(([method, path, policy, handle]) => {
+  const api = [...entries, ...refusals].map(([method, path, policy, handle]) => {
     const served = method === "GET" ? withoutToken(path, policy, handle) : ([policy, handle] as const);
     return consulRoute(method, `/v1/${path}`, ...served, datacenter);
   });
+  return [...api, ...["/", "/ui", "/ui/{page*}"].map(consoleLink)];
 }

@@ -2,6 +2,7 @@
 
 import type { Route } from "../../serving/listeners/http/endpoint.ts";
 import { policies } from "../../serving/policy.ts";
+import { consoleLink } from "../common/console-link.ts";
 import { listenToConfigurations } from "./configuration-requests.ts";
 import { nacosRoute as route, type Handler } from "./http-call.ts";
 import * as search from "./http-configuration-search.ts";
@@ -42,6 +43,7 @@ const readHistory: Handler = (call) =>
 
 export const nacosRoutes: readonly Route[] = [
   ...serverInfoRoutes,
+  consoleLink("/nacos"),
 
   ...["v1/core/cluster/nodes", "v2/core/cluster/node/list"].map((path) =>
     route("GET", path, inspectMember, nodes.list),

@@ -3,6 +3,7 @@
  * elsewhere, so it works without the internet. Its content security policy allows only its own style sheet.
  */
 
+import { escapeHtml } from "../../common/escape-html.ts";
 import { callsOf, type DocumentedCall } from "./calls.ts";
 import { guide } from "./guide.ts";
 
@@ -18,11 +19,11 @@ export function docsPage(document: object): string {
   const groups = [...new Set(calls.map(({ group }) => group))];
   const parts = groups.map((group) => {
     const ofGroup = calls.filter((call) => call.group === group);
-    return `<h2 id="${escape(group)}">${escape(group)}</h2>${ofGroup.map(section).join("")}`;
+    return `<h2 id="${escapeHtml(group)}">${escapeHtml(group)}</h2>${ofGroup.map(section).join("")}`;
   });
   const contents = calls.map(
     ({ id, method, path, brief }) =>
-      `<li><a href="#${id}"><b>${method}</b> ${escape(path)}</a> <span>${withCode(brief)}</span></li>`,
+      `<li><a href="#${id}"><b>${method}</b> ${escapeHtml(path)}</a> <span>${withCode(brief)}</span></li>`,
   );
   return (
     '<!doctype html><html lang="en"><head><meta charset="utf-8"><title>Rollcall: the HTTP API</title>' +
@@ -40,18 +41,18 @@ const beginning =
 function guideParts(): string[] {
   return guide.map(
     ({ title, points }) =>
-      `<h2>${escape(title)}</h2><ul>${points.map((point) => `<li>${withCode(point)}</li>`).join("")}</ul>`,
+      `<h2>${escapeHtml(title)}</h2><ul>${points.map((point) => `<li>${withCode(point)}</li>`).join("")}</ul>`,
   );
 }
 
 function section(call: DocumentedCall): string {
   return (
-    `<section id="${call.id}"><h3><b>${call.method}</b> ${escape(call.path)}</h3><p>${withCode(call.summary)}</p>` +
+    `<section id="${call.id}"><h3><b>${call.method}</b> ${escapeHtml(call.path)}</h3><p>${withCode(call.summary)}</p>` +
     `<p class="policy">${call.access}</p>` +
     table(["Parameter", "In", "Meaning"], call.parameters) +
     table(["Field of the body", "Meaning"], call.fields) +
-    `<pre class="call">${escape(call.command)}</pre>` +
-    (call.output === "" ? "" : `<pre>${escape(call.output)}</pre>`) +
+    `<pre class="call">${escapeHtml(call.command)}</pre>` +
+    (call.output === "" ? "" : `<pre>${escapeHtml(call.output)}</pre>`) +
     table(["Status", "Meaning"], call.responses) +
     "</section>"
   );
@@ -66,13 +67,7 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
 
 /** Text between backticks is code. */
 function withCode(text: string): string {
-  return escape(text).replaceAll(/`([^`]+)`/g, "<code>$1</code>");
-}
-
-const entities: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;" };
-
-function escape(text: string): string {
-  return text.replaceAll(/[&<>"]/g, (character) => entities[character] ?? "");
+  return escapeHtml(text).replaceAll(/`([^`]+)`/g, "<code>$1</code>");
 }
 
 export const pageStyle = `:root { color-scheme: light dark; }

@@ -1,0 +1,25 @@
+/** The paths at which Consul and Nacos have their consoles. */
+
+import { expect, test } from "vitest";
+import { consulRoutes } from "../../src/protocols/consul/routes.ts";
+import { nacosRoutes } from "../../src/protocols/nacos/routes.ts";
+import { serveNothing } from "../native/harness.ts";
+import { LocalMember } from "../support/local-member.ts";
+
+const token = { name: "ops", sha256: Buffer.alloc(32), rights: [], namespace: null, servicePrefix: null };
+
+test.for(["/", "/ui", "/ui/", "/ui/dc1/services", "/nacos", "/nacos/"])(
+  "%s needs no token, and links to the console once the member runs",
+  async (path) => {
+    const { server, core } = await serveNothing({ tokens: [token] });
+    const routes = path.startsWith("/nacos") ? nacosRoutes : consulRoutes("dc1");
+    const url = `http://127.0.0.1:${await server.open({ host: "127.0.0.1", port: 0 }, routes)}${path}`;
+    expect((await fetch(url)).status).toBe(503);
+
+    const member = new LocalMember();
+    member.clientUrl = 'https://registry.example:7400/"<';
+    core.setMember(member);
+    expect((await fetch(url, { method: "HEAD", redirect: "manual" })).status).toBe(200);
+    expect(await (await fetch(url)).text()).toContain('<a href="https://registry.example:7400/&quot;&lt;">');
+  },
+);
