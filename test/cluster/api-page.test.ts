@@ -5,6 +5,7 @@ import { hash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { platform } from "../../src/base/config/platform.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
 import { needs } from "../support/needs.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -66,7 +67,10 @@ test("every example in http-api.md prints what the page shows", async (context) 
       .replaceAll(/\b4[12]\b/g, (shown) => String(revision - 42 + Number(shown)));
     const printed = await run(here, cluster.folder);
     if (call === `PUT ${one}`) revision = (JSON.parse(printed) as { readonly revision: number }).revision;
-    return printed.replace(/(?<="token":")[\w-]{32}/, "THE-SECRET");
+    // Whether a member names a platform depends on the machine that runs this test.
+    return printed
+      .replace(new RegExp(`"platform": ?"${platform}",`), "")
+      .replace(/(?<="token":")[\w-]{32}/, "THE-SECRET");
   };
 
   await runHere(`PUT ${one}`);
