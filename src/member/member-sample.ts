@@ -4,7 +4,7 @@ import type { MemberSample } from "../base/observability/metrics.ts";
 import type { RaftStatus } from "../cluster/raft/io.ts";
 import { instanceStatuses } from "../state/registry/model.ts";
 import type { RegistryView } from "../state/registry/view.ts";
-import { isReachable } from "../cluster/replica/members/admin.ts";
+import { isReachable } from "../cluster/replica/leadership/successors.ts";
 import { failuresTolerated, type Replica } from "../cluster/replica/replica.ts";
 import type { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 

@@ -5,6 +5,7 @@
 
 import type { ReadinessCheck } from "../api/types.ts";
 import type { Logger } from "../base/observability/logger.ts";
+import type { PeerView } from "../cluster/replica/ports.ts";
 import type { Replica } from "../cluster/replica/replica.ts";
 import type { HttpPeerNetwork } from "../cluster/transport/http-peer-network.ts";
 import { unknownStaleMs } from "../serving/member.ts";
@@ -14,7 +15,7 @@ export const rejoiningTickMs = 200;
 /** Longer than two DNS caches of 30 s in a row. A firewall between two followers must not keep both out for ever. */
 export const rejoiningMsMax = 120_000;
 
-type OwnReplica = Pick<Replica, "id" | "isLeader" | "status" | "staleMs" | "cluster">;
+type OwnReplica = Pick<Replica, "id" | "isLeader" | "status" | "staleMs" | "admin">;
 
 export class Rejoining {
   readonly #replica: OwnReplica;
@@ -53,10 +54,10 @@ export class Rejoining {
         "not connected in both directions with all voters: check the peer ports before you stop another member",
       );
     }
-    const { peers, raft } = await this.#replica.cluster();
-    // If the leader has not responded, this is the member's own view, which has no times of contact.
-    if (!peers.some(({ id, lastContactMs }) => id === raft.leader && lastContactMs !== null)) return;
-    this.#down = new Set(peers.filter(({ reachable }) => !reachable).map(({ id }) => id));
+    const peers = await new Promise<readonly PeerView[] | null>((resolve) =>
+      this.#replica.admin.clusterStatus((views, isFromLeader) => resolve(isFromLeader ? views : null)),
+    );
+    if (peers !== null) this.#down = new Set(peers.filter(({ reachable }) => !reachable).map(({ id }) => id));
   }
 
   get #hasCaughtUp(): boolean {

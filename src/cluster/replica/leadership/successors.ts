@@ -1,6 +1,6 @@
 /** Which voters a leader should transfer leadership to. A follower that cannot dial the leader cannot forward writes. */
 
-import type { RaftStatus } from "../../raft/io.ts";
+import type { PeerStatus, RaftStatus } from "../../raft/io.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { MemberReport } from "../ports.ts";
 
@@ -22,7 +22,7 @@ export function successors(
   const unreached = [...reports.values()].flatMap(({ report }) => report.unreached ?? []);
   return peers
     .filter(({ id, recovering }) => membership.voters.includes(id) && !recovering)
-    .filter(({ recentlyActive, isResponsive }) => recentlyActive || isResponsive)
+    .filter(isReachable)
     .map(({ id, matchIndex }) => ({
       id,
       matchIndex,
@@ -32,4 +32,9 @@ export function successors(
     .toSorted(
       (a, b) => a.unreachedBy - b.unreachedBy || a.unready - b.unready || b.matchIndex - a.matchIndex,
     );
+}
+
+/** The leader clears `recentlyActive` of all peers now and then, to see who responds after that. */
+export function isReachable({ recentlyActive, isResponsive }: PeerStatus): boolean {
+  return recentlyActive || isResponsive;
 }

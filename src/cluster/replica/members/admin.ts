@@ -9,6 +9,7 @@ import type { RaftCore } from "../../raft/raft-core.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type { Health } from "../leadership/health.ts";
+import { isReachable } from "../leadership/successors.ts";
 import type { PeerOutcome, PeerResponse, PeerRequest, PeerView } from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 import type { Proposals } from "../writes/proposals.ts";
@@ -33,12 +34,13 @@ export class Admin {
   }
 
   /** All members as the leader sees them, or as this member does when no leader responds. */
-  clusterStatus(done: (views: readonly PeerView[]) => void): void {
+  clusterStatus(done: (views: readonly PeerView[], isFromLeader: boolean) => void): void {
     const { leader } = this.#core;
-    if (leader === null || this.#driver.isLeader) return done(this.#views());
+    if (leader === null || this.#driver.isLeader) return done(this.#views(), this.#driver.isLeader);
     this.#options.ports.peers.request(leader, { kind: "clusterStatus" }, clusterStatusWaitMs, (outcome) => {
       const response = outcome.kind === "response" ? outcome.response : null;
-      done(response?.kind === "clusterStatus" ? response.members : this.#views());
+      if (response?.kind === "clusterStatus") done(response.members, true);
+      else done(this.#views(), false);
     });
   }
 
@@ -306,9 +308,4 @@ function refusal(
         retryAfterMs: 500,
       });
   }
-}
-
-/** The leader clears `recentlyActive` of all peers now and then, to see who responds after that. */
-export function isReachable({ recentlyActive, isResponsive }: PeerStatus): boolean {
-  return recentlyActive || isResponsive;
 }
