@@ -5,7 +5,9 @@ import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { decode, encode, streamEncode, type Answer, type DecodedPacket, type Packet } from "dns-packet";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { hostLookups } from "../../src/base/net/host-lookups.ts";
+import { AliasAddresses } from "../../src/protocols/dns/alias-addresses.ts";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { DnsServer } from "../../src/protocols/dns/server.ts";
 import type { Core } from "../../src/serving/contract.ts";
@@ -120,12 +122,58 @@ test("a machine has the name under which it was registered, or else its address"
   expect(codeOf(await ask(query("db-1.node.consul", "SRV")))).toBe(codes.done);
 });
 
-test("instances with a host name lead there", async () => {
+function mockLookups(...addresses: readonly string[]) {
+  const found = addresses.map((address) => ({ address, family: address.includes(":") ? 6 : 4 }));
+  const lookups = vi.spyOn(hostLookups, "addressesOf").mockResolvedValue(found);
+  onTestFinished(() => lookups.mockRestore());
+  return lookups;
+}
+
+test("a host name comes with its addresses, and only registered names are looked up", async () => {
+  const lookups = mockLookups("10.0.0.9", "2001:db8::9");
   const { member, resolver, ask } = await serveDns();
   member.commit(register("a", { host: "web.example.com" }));
   expect(await resolver.resolveSrv("web.service.consul")).toMatchObject([{ name: "web.example.com" }]);
-  const { answers } = await ask(query("web.service.consul", "A"));
-  expect(answers).toMatchObject([{ type: "CNAME", data: "web.example.com" }]);
+  expect(await resolver.resolveCname("web.service.consul")).toEqual(["web.example.com"]);
+  expect((await ask(query("web.service.consul", "A"))).answers).toMatchObject([
+    { type: "CNAME", name: "web.service.consul", data: "web.example.com" },
+    { type: "A", name: "web.example.com", data: "10.0.0.9" },
+  ]);
+  expect(await resolver.resolve6("web.service.consul")).toEqual(["2001:db8::9"]);
+  for (const name of ["db.example.com", "db.example.com.node.consul", "db.service.consul"])
+    expect((await ask(query(name, "A"))).answers).toEqual([]);
+  expect(new Set(lookups.mock.calls.flat())).toEqual(new Set(["web.example.com"]));
+});
+
+test("a host name in our own domain is followed without a lookup, and a loop ends", async () => {
+  const lookups = mockLookups();
+  const { member, resolver, ask } = await serveDns();
+  member.commit(register("a", { host: "10.0.0.5.node.consul" }));
+  expect(await resolver.resolve4("web.service.consul")).toEqual(["10.0.0.5"]);
+  member.commit(register("a", { host: "web.service.consul" }));
+  expect((await ask(query("web.service.consul", "A"))).answers).toHaveLength(4);
+  expect(lookups).not.toHaveBeenCalled();
+});
+
+test("a host name keeps its address while the resolver hangs or fails, and loses it once the name is gone", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const lookups = mockLookups("10.0.0.9");
+  const aliases = new AliasAddresses();
+  const after = async (ms: number): Promise<readonly string[]> => {
+    await vi.advanceTimersByTimeAsync(ms);
+    return (await Promise.all([aliases.of("db"), vi.advanceTimersByTimeAsync(1_000)]))[0];
+  };
+  expect([await after(0), await after(3_000)]).toEqual([["10.0.0.9"], ["10.0.0.9"]]);
+  const hanging = Promise.withResolvers<never>();
+  lookups.mockReturnValue(hanging.promise);
+  expect(await after(5_000)).toEqual(["10.0.0.9"]);
+  expect(await aliases.of("db")).toEqual(["10.0.0.9"]);
+  hanging.reject({ code: "EAI_AGAIN" });
+  expect(await after(0)).toEqual(["10.0.0.9"]);
+  expect(lookups).toHaveBeenCalledTimes(2);
+  lookups.mockRejectedValue({ code: "ENOTFOUND" });
+  expect(await after(5_000)).toEqual([]);
 });
 
 test("the members are the name servers of the domain, and the service consul until somebody registers one", async () => {

@@ -171,7 +171,9 @@ function withRecords(head: Buffer, records: Records, last: readonly Buffer[], by
     }
     return taken;
   };
-  const answers = take(records.answers, encodeAnswer);
+  const answers = take(records.answers, (record) =>
+    record.name === records.answers[0]!.name ? encodeAnswer(record) : encodeRecord(record),
+  );
   const additionals = [...take(records.additionals, encodeRecord), ...last];
   const response = Buffer.concat([head, ...answers, ...additionals]);
   if (answers.length < records.answers.length)
@@ -185,7 +187,7 @@ function encodeRecord(record: Answer): Buffer {
   return encode({ answers: [record] }).subarray(headerBytes);
 }
 
-/** Every answer has the name of the question. dns-packet cannot compress names, and writes the root as one byte. */
+/** For a record with the name of the question, as the first answer has. dns-packet cannot compress names, and writes the root as one byte. */
 function encodeAnswer(record: Answer): Buffer {
   return Buffer.concat([questionPointer, encodeRecord({ ...record, name: "." }).subarray(1)]);
 }

@@ -21,7 +21,8 @@ import { regionsOf } from "../common/regions.ts";
 import { instancesNamed } from "../common/services.ts";
 import { filterInSteps, finish, type Steps } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
-import { labelOfIp, meaningOf, type Meaning } from "./names.ts";
+import { AliasAddresses } from "./alias-addresses.ts";
+import { domainOf, labelOfIp, meaningOf, type Meaning } from "./names.ts";
 import { hostOfRegisteredNode } from "./nodes.ts";
 
 /**
@@ -47,7 +48,25 @@ interface RecordQuery {
   readonly instancesMax: number;
 }
 
-export async function recordsFor(query: RecordQuery): Promise<Records> {
+const hostTypes: ReadonlySet<string> = new Set(["A", "AAAA", "CNAME"]);
+
+/** Follows a CNAME to its addresses. `hopsLeft` ends a loop of names in our own domain. */
+export async function recordsFor(query: RecordQuery, hopsLeft = 3): Promise<Records> {
+  const { question, domain, caller } = query;
+  const records = await ownRecords(query);
+  const [alias] = records.answers;
+  if (alias?.type !== "CNAME" || question.type === "CNAME" || hopsLeft === 0) return records;
+  const name = alias.data.replace(/\.$/, "");
+  if (domainOf(name, [domain]) !== null) {
+    const { answers } = await recordsFor({ ...query, question: { ...question, name } }, hopsLeft - 1);
+    return known([alias, ...answers]);
+  }
+  const addresses = await caller.core.shared(AliasAddresses).of(alias.data);
+  const found = addresses.flatMap((address) => addressRecords(name, address));
+  return known([alias, ...found.filter(({ type }) => type === question.type)]);
+}
+
+async function ownRecords(query: RecordQuery): Promise<Records> {
   const { question, domain, datacenter, caller, instancesMax } = query;
   const {
     view,
@@ -70,8 +89,7 @@ export async function recordsFor(query: RecordQuery): Promise<Records> {
     case "node": {
       const host = await hostOfNode(caller, meaning.name);
       if (host === null) return unknownName;
-      const isAddress = type === "A" || type === "AAAA";
-      return known(isAddress ? hostRecords(name, type, [{ host, port: 0, weight: 1 }]) : []);
+      return known(hostTypes.has(type) ? hostRecords(question, [{ host, port: 0, weight: 1 }]) : []);
     }
     case "service": {
       const found = await inTurns(findInstances(view, meaning), caller);
@@ -80,7 +98,7 @@ export async function recordsFor(query: RecordQuery): Promise<Records> {
       const order = { order: "weighted", random, nearZone: "", turn: () => 0 } as const;
       const declared =
         found.length === 0 ? await consulServers(member) : finish(ordered(some, order)).map(effective);
-      if (type === "A" || type === "AAAA") return known(hostRecords(name, type, declared));
+      if (hostTypes.has(type)) return known(hostRecords(question, declared));
       // One type is enough for ANY (RFC 8482, 4.1).
       return ["SRV", "ANY"].includes(type) ? serviceRecords(name, domain, declared) : known([]);
     }
@@ -188,8 +206,8 @@ function part(instances: readonly Instance[], max: number, random: () => number)
   return [...instances.slice(start), ...instances.slice(0, start)].slice(0, max);
 }
 
-/** Addresses. If all instances have names instead, one of these, which the resolver then looks up. */
-function hostRecords(name: string, type: "A" | "AAAA", declared: readonly Target[]): readonly Answer[] {
+/** Addresses. If all instances have names instead, a CNAME for one of these. */
+function hostRecords({ name, type }: Question, declared: readonly Target[]): readonly Answer[] {
   const hosts = [...new Set(declared.map(({ host }) => host))];
   const records = hosts
     .flatMap((host) => addressRecords(name, host))

@@ -1,0 +1,48 @@
+/**
+ * The addresses of the host names that instances and nodes have registered. A response needs them beside its CNAME,
+ * because forwarders such as dnsmasq, and the C library, do not follow one.
+ */
+
+import { LRUCache } from "lru-cache";
+import { hostLookups } from "../../base/net/host-lookups.ts";
+
+/** How long a result counts. Managed databases fail over through names with this TTL. */
+const freshMs = 5_000;
+
+/** Queries wait only for the beginning of a lookup, so that a hanging DNS server holds few of them. */
+const waitMs = 1_000;
+
+interface Alias {
+  addresses: readonly string[];
+  /** Infinite during a lookup. */
+  freshUntilMs: number;
+  wait: Promise<void>;
+}
+
+export class AliasAddresses {
+  readonly #aliases = new LRUCache<string, Alias>({ maxSize: 10_000, sizeCalculation: () => 1 });
+
+  /** While the DNS server fails or hangs, these are the last known ones. Never rejects. */
+  async of(host: string): Promise<readonly string[]> {
+    const alias = this.#aliases.get(host) ?? { addresses: [], freshUntilMs: 0, wait: Promise.resolve() };
+    if (performance.now() >= alias.freshUntilMs) {
+      this.#aliases.set(host, alias);
+      alias.wait = new Promise((resolve) => {
+        setTimeout(resolve, waitMs).unref();
+        void refresh(host, alias).then(resolve);
+      });
+    }
+    await alias.wait;
+    return alias.addresses;
+  }
+}
+
+async function refresh(host: string, alias: Alias): Promise<void> {
+  alias.freshUntilMs = Infinity;
+  try {
+    alias.addresses = [...new Set((await hostLookups.addressesOf(host)).map(({ address }) => address))];
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOTFOUND") alias.addresses = [];
+  }
+  alias.freshUntilMs = performance.now() + freshMs;
+}
