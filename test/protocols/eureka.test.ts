@@ -351,3 +351,37 @@ test("every list leaves out what a limited token does not cover, and its hash co
   );
   expect(statuses).toEqual([200, 403, 404]);
 });
+
+test("a provider reports its own status with write, and undoes neither a drain nor an override", async () => {
+  const grants = {
+    web: { write: ["services:web"] },
+    ops: { operate: ["services:web"] },
+    reader: { read: ["services"] },
+  };
+  const tokens = Object.entries(grants).map(([name, granted]) => aToken(name, granted));
+  const { url, member } = await serve({ gateways: await gatewayRoutes(defaultConfig()), tokens });
+  const ask = (token: string, method: string, path: string, body: string | null = null): Promise<Response> =>
+    fetch(`${url}/eureka/apps/WEB${path}`, { method, body, headers: { Authorization: `Bearer ${token}` } });
+  const after = async (token: string, method: string, value: string): Promise<string> => {
+    const { status } = await ask(token, method, `/a/status?value=${value}`);
+    return `${status} ${/<status>(\w+)/.exec(await (await ask("reader", "GET", "/a")).text())?.[1]}`;
+  };
+  const register = (overriddenStatus: string): Promise<Response> =>
+    ask("web", "POST", "", JSON.stringify({ instance: { ...web, instanceId: "a", overriddenStatus } }));
+  await register("UNKNOWN");
+  expect(await after("reader", "PUT", "DOWN")).toBe("403 UP");
+  for (const value of ["DOWN", "UNKNOWN", "UP", "OUT_OF_SERVICE"])
+    expect(await after("web", "PUT", value)).toBe(`200 ${value}`);
+  expect(await after("web", "DELETE", "UP")).toBe("200 UP");
+
+  await after("ops", "PUT", "OUT_OF_SERVICE");
+  expect(await after("web", "PUT", "UP")).toBe("200 OUT_OF_SERVICE");
+  expect(await after("web", "DELETE", "UP")).toBe("403 OUT_OF_SERVICE");
+  expect(await after("ops", "PUT", "UP")).toBe("200 UP");
+  expect(await after("web", "PUT", "DOWN")).toBe("200 DOWN");
+
+  const key = { namespace: "default", service: "web", id: "a" };
+  member.commit({ kind: "patch", ...key, changes: { drained: true }, incarnation: null, ifRevision: null });
+  expect((await register("UP")).status).toBe(204);
+  for (const method of ["PUT", "DELETE"]) expect(await after("web", method, "UP")).toBe("200 OUT_OF_SERVICE");
+});

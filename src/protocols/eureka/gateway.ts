@@ -10,7 +10,10 @@ import * as queries from "./queries.ts";
 import * as registrations from "./registrations.ts";
 import { serverStatus } from "./status.ts";
 
-const { listServices, readService, writeInstance, keepInstance, operateService } = policies;
+const { listServices, readService, writeInstance, keepInstance } = policies;
+
+/** Operators and providers use the same routes, so the handler checks the right. */
+const changeStatus = { ...writeInstance, right: "any" } as const;
 
 /** Newer servers have the first path, and older ones the second. */
 export const eurekaRoutes = ["/eureka", "/eureka/v2"].flatMap((root) => [
@@ -28,8 +31,8 @@ export const eurekaRoutes = ["/eureka", "/eureka/v2"].flatMap((root) => [
   route("PUT", `${root}/apps/{app}/{id}`, keepInstance, registrations.beat),
   route("DELETE", `${root}/apps/{app}/{id}`, keepInstance, registrations.deregister),
   route("PUT", `${root}/apps/{app}/{id}/metadata`, writeInstance, registrations.setMetadata),
-  route("PUT", `${root}/apps/{app}/{id}/status`, operateService, registrations.overrideStatus),
-  route("DELETE", `${root}/apps/{app}/{id}/status`, operateService, registrations.removeStatusOverride),
+  route("PUT", `${root}/apps/{app}/{id}/status`, changeStatus, registrations.setStatus),
+  route("DELETE", `${root}/apps/{app}/{id}/status`, changeStatus, registrations.removeStatusOverride),
 ]);
 
 export const gateway: Gateway = { routes: () => eurekaRoutes };

@@ -7,6 +7,8 @@ import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { bodySizes, readText } from "../../serving/listeners/http/body.ts";
 import type { Instance, InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
+import { policies } from "../../serving/policy.ts";
+import { serviceResource } from "../../serving/rights.ts";
 import { overrideStatusOf } from "../common/services.ts";
 import { serviceInPath } from "./applications.ts";
 import { fieldsOf, prefixes } from "./fields.ts";
@@ -31,15 +33,26 @@ export async function register(call: HttpCall): Promise<HttpResponse> {
   const isOutdated = present !== null && dirtyMsAfter(present, lastDirtyTimestamp) < 0;
   const latest = isOutdated ? present.declared : declared;
   const { instance, created } = await call.caller.register({ ...key, declared: latest });
-  const overridden = instance.override?.status ?? null;
-  // In Eureka an override ends with its instance, and never keeps an instance up that says it is not.
-  const isOver =
-    overridden !== null &&
-    instance.override?.reason === overrideReason &&
-    (created || (overridden === "up" && latest.status !== "up"));
-  if (isOver || (overridden === null && overriddenStatus !== null))
-    await overrideStatusOf(call, key, isOver && !created ? null : overriddenStatus, overrideReason);
+  // In Eureka an override ends with its instance.
+  const isOver = hasEurekaOverride(instance) && (created || isKeptUp(instance));
+  // An override wins over a drain, which a provider must not undo by registering.
+  const wanted = overriddenStatus === "up" && instance.drain !== null ? null : overriddenStatus;
+  if (isOver || (!hasOverriddenStatus(instance) && wanted !== null))
+    await overrideStatusOf(call, key, isOver && !created ? null : wanted, overrideReason);
   return registered;
+}
+
+function hasOverriddenStatus(instance: Instance | null): boolean {
+  return typeof instance?.override?.status === "string";
+}
+
+function hasEurekaOverride(instance: Instance): boolean {
+  return hasOverriddenStatus(instance) && instance.override?.reason === overrideReason;
+}
+
+/** In Eureka an override never keeps an instance up that says it is not. */
+function isKeptUp({ override, declared }: Instance): boolean {
+  return override?.status === "up" && declared.status !== "up";
 }
 
 /** A heartbeat never changes the status. After a 404, the client registers again. */
@@ -89,26 +102,53 @@ export async function setMetadata(call: HttpCall): Promise<HttpResponse> {
   return done;
 }
 
-export async function overrideStatus(call: HttpCall): Promise<HttpResponse> {
-  await overrideStatusOf(call, keyOf(call), statusIn(call) ?? "down", overrideReason);
+/** An operator overrides the status. A provider reports its own, as Micronaut does. */
+export async function setStatus(call: HttpCall): Promise<HttpResponse> {
+  const key = keyOf(call);
+  if (!isOperator(call, key)) return reportOwnStatus(call, key);
+  await overrideStatusOf(await asOperator(call), key, statusIn(call) ?? "down", overrideReason);
   return done;
 }
 
 /** `value` is the status from now on. Without it, the instance has the status that it registered. */
 export async function removeStatusOverride(call: HttpCall): Promise<HttpResponse> {
   const key = keyOf(call);
-  const status = call.query.has("value") ? statusIn(call) : null;
   const present = call.caller.view.instance(key);
-  if (
-    status !== null &&
-    typeof present?.override?.status === "string" &&
-    status !== present.declared.status
-  ) {
-    const changes = { status, metadata: [[`${prefixes.field}isStatusUnknown`, null] as const] };
-    await call.caller.write({ kind: "patch", ...key, changes, incarnation: null, ifRevision: null });
-  }
-  await overrideStatusOf(call, key, null, overrideReason);
+  if (!isOperator(call, key) && !hasOverriddenStatus(present) && call.query.has("value"))
+    return reportOwnStatus(call, key);
+  const operator = await asOperator(call);
+  const status = call.query.has("value") ? statusIn(call) : null;
+  if (status !== null && hasOverriddenStatus(present) && status !== present?.declared.status)
+    await declareStatus(operator, key, status);
+  await overrideStatusOf(operator, key, null, overrideReason);
   return done;
+}
+
+function isOperator({ caller }: HttpCall, key: InstanceKey): boolean {
+  return caller.rights.may("operate", serviceResource(key));
+}
+
+async function asOperator(call: HttpCall): Promise<HttpCall> {
+  return { ...call, caller: await call.caller.admit(policies.operateService) };
+}
+
+async function reportOwnStatus(call: HttpCall, key: InstanceKey): Promise<HttpResponse> {
+  const instance = await declareStatus(call, key, statusIn(call));
+  if (hasEurekaOverride(instance) && isKeptUp(instance))
+    await overrideStatusOf(call, key, null, overrideReason);
+  return done;
+}
+
+/** Changes what the instance has registered, so drains and overrides stay. Null is `UNKNOWN`. */
+async function declareStatus(
+  { caller }: HttpCall,
+  key: InstanceKey,
+  status: InstanceStatus | null,
+): Promise<Instance> {
+  const isUnknown = [`${prefixes.field}isStatusUnknown`, status === null ? "true" : null] as const;
+  const changes = { status: status ?? "down", metadata: [isUnknown] };
+  return (await caller.write({ kind: "patch", ...key, changes, incarnation: null, ifRevision: null }))
+    .instance;
 }
 
 /** Null for `UNKNOWN`. */
