@@ -387,6 +387,36 @@ test("the metadata of Nacos' own export is read, with folded lines and an indent
   }
 });
 
+test.each([
+  ["comments", "---\nmetadata: # all\n# first\n\n- dataId: '1.10'\n  # why\n  group: G\n# end\n"],
+  ["nulls", "metadata:\n- dataId: 1.10\n  group: G\n  desc: null\n  type: ~\n  appName:\n"],
+  ["the form of JSON", '{"metadata": [{"dataId": "1.10", "group": "G", "desc": null},\n]}'],
+])("metadata with %s is read as YAML", async (_, metadata) => {
+  const { ask, upload } = await serveConfigurations();
+  const { json } = await upload(zipOf({ "G/1.10": "1", ".metadata.yml": metadata }));
+  expect(json.data).toEqual({ succCount: 1, skipCount: 0 });
+  expect((await ask("GET", "cs/configs?dataId=1.10&group=G&show=all")).json).toMatchObject({
+    desc: "",
+    type: "text",
+  });
+});
+
+test.each([
+  ["  - dataId: b\n", "error in line 4: an item needs a group"],
+  ["- {dataId: b, group: G}\n", "error in line 4"],
+  ["type: yaml\n", "error in line 4"],
+  ["   type: yaml\n", "error in line 4"],
+  ["    dataId: b\n", "error in line 4"],
+  ["metadata:\n- {dataId: b, group: G}\n", "error in line 4"],
+  ["---\nmetadata:\n- {dataId: b, group: G}\n", "error in line 5"],
+  [`  - ${"[".repeat(50)}`, "nested too deeply"],
+  ["  - {dataId: a, group: G, type: json}\n", "line 2 (G/a is repeated further down)"],
+])("metadata that goes on with %j loses nothing silently", async (rest, says) => {
+  const { upload } = await serveConfigurations();
+  const zip = zipOf({ "G/a": "1", ".metadata.yml": `metadata:\n  - dataId: a\n    group: G\n${rest}` });
+  expect((await upload(zip)).text).toContain(says);
+});
+
 test("a ZIP that is too large, understates its size, or is not UTF-8 is refused whole", async () => {
   const { member, upload } = await serveConfigurations();
   const large = Buffer.from(zipOf({ "G/a": "1", "G/b": "x".repeat(2_000_000) }));

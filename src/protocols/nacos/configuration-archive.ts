@@ -4,8 +4,8 @@
  */
 
 import { isUtf8 } from "node:buffer";
-import { parse, stringify } from "yaml";
-import { z } from "zod";
+import { isDeepStrictEqual } from "node:util";
+import { stringify } from "yaml";
 import type { ConfigurationName } from "../../state/keyspace/configuration-keys.ts";
 import { keyspaceLimits } from "../../state/keyspace/limits.ts";
 import { decodeText } from "../../base/lib/decode-text.ts";
@@ -13,6 +13,7 @@ import { RollcallError } from "../../base/lib/errors.ts";
 import { printableLine } from "../../base/lib/printable.ts";
 import type { Steps } from "../../base/lib/steps.ts";
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
+import { metadataFile, readMetadata } from "./archive-metadata.ts";
 import { readName, readPublication } from "./configuration-fields.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { inTurns } from "../../serving/long-work.ts";
@@ -20,7 +21,6 @@ import { configurationResource, type Listed, type Publication } from "./configur
 import { decodeConfiguration } from "./stored-configuration.ts";
 import { filesInZip, unzip, zippedFilesMax, zipTexts, type ZippedFile } from "./zip.ts";
 
-const metadataFile = ".metadata.yml";
 const oldMetadataFile = ".meta.yml";
 
 /** Enough for 10,000 configurations with long descriptions. */
@@ -84,7 +84,7 @@ function oldMetadataKey({ group, dataId }: FileName): string {
 
 interface Archive {
   readonly configurations: readonly { readonly name: ConfigurationName; readonly publication: Publication }[];
-  /** Files that are not configurations, and configurations that only the metadata names. */
+  /** Files that are not configurations, and items of the metadata that have no file or are repeated. */
   readonly unrecognized: readonly string[];
 }
 
@@ -96,18 +96,23 @@ export function readArchive(caller: Caller, zip: Uint8Array, namespace: string):
 function* archiveIn(caller: Caller, zip: Uint8Array, namespace: string): Steps<Archive> {
   const files = yield* filesInZip(zip);
   const root = rootOf([...files.keys()].filter((path) => !addedBySystem.test(path)));
-  const items = yield* readMetadata(yield* metadataText(files.get(root + metadataFile)));
+  const metadata = yield* metadataText(files.get(root + metadataFile));
+  const listed = metadata === undefined ? [] : yield* readMetadata(metadata);
+  const items = new Map(listed.map((item) => [pathOf(item), item]));
   const appNames = readOldMetadata((yield* metadataText(files.get(root + oldMetadataFile))) ?? "");
   const configurations = [];
-  const unrecognized = [...(items?.keys() ?? [])].filter((path) => !files.has(root + path));
+  const unrecognized = [...items.keys()].filter((path) => !files.has(root + path));
+  for (const item of listed)
+    if (!isDeepStrictEqual({ ...items.get(pathOf(item)), line: item.line }, item))
+      unrecognized.push(`${metadataFile} line ${item.line} (${pathOf(item)} is repeated further down)`);
   for (const file of files.values()) {
     yield;
     const path = file.path.startsWith(root) ? file.path.slice(root.length) : "";
     if (path === metadataFile || path === oldMetadataFile) continue;
     const name = nameAt(path);
-    const item = items?.get(path);
+    const item = items.get(path);
     if (item === undefined && addedBySystem.test(file.path)) continue;
-    if (name === null || (items !== null && item === undefined)) {
+    if (name === null || (metadata !== undefined && item === undefined)) {
       unrecognized.push(file.path);
       continue;
     }
@@ -173,53 +178,8 @@ function* metadataText(file: ZippedFile | undefined): Steps<string | undefined> 
   }
 }
 
-const optional = z.string().optional();
-const described = z.object({
-  group: z.string(),
-  dataId: z.string(),
-  type: optional,
-  desc: optional,
-  appName: optional,
-  configTags: optional,
-  encryptedDataKey: optional,
-});
-
-/** YAML is slow to parse, so the list is parsed item by item, with other work in between. */
-const itemCharsMax = 16_384;
-
-/** By path. Null if the archive has no such file. */
-function* readMetadata(text: string | undefined): Steps<Map<string, z.output<typeof described>> | null> {
-  if (text === undefined) return null;
-  const list = /^metadata:\s*?\n( *)-[^]*/m.exec(text);
-  if (list === null) throw invalidMetadata();
-  const items = new Map<string, z.output<typeof described>>();
-  for (const part of list[0].split(`\n${list[1]}-`).slice(1)) {
-    const item = part.length > itemCharsMax ? undefined : parseItem(`${list[1]}-${part}\n`);
-    if (item === undefined) throw invalidMetadata();
-    items.set(pathOf(item), item);
-    yield;
-  }
-  return items;
-}
-
-function parseItem(text: string): z.output<typeof described> | undefined {
-  try {
-    // With the failsafe schema every value is a string, so the data id 1.10 stays as it is.
-    return z.tuple([described]).parse(parse(text, { schema: "failsafe", logLevel: "error" }))[0];
-  } catch {
-    return undefined;
-  }
-}
-
-function invalidMetadata(): RollcallError {
-  return new RollcallError(
-    "invalid_argument",
-    `${metadataFile} must be as Nacos writes it: the line "metadata:", and a list of items that have a group and a dataId.`,
-  );
-}
-
 function readOldMetadata(text: string): ReadonlyMap<string, string | undefined> {
-  const pairs = text.split(/[\r\n]+/).map((line) => line.split("=", 2));
+  const pairs = text.split(/[\r\n]+/).map((line) => line.split(/=(.*)/));
   return new Map(pairs.map(([key = "", value]) => [key, value]));
 }
 
