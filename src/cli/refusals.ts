@@ -43,7 +43,7 @@ const sameNames = new Set(
 export function refusalInWords({ errors, detail }: RegistryError): string {
   // The detail repeats the first error.
   if (errors.length > 0)
-    return errors.map((error) => `${nameOf(error.pointer)} ${withTimes(error.detail)}`).join("\n");
+    return errors.map((error) => `${nameOf(error.pointer)} ${withTimes(error)}`).join("\n");
   return detailInFlags(detail);
 }
 
@@ -78,7 +78,10 @@ function nameOf(pointer: string): string {
   return flag === "--check" && parts.length > 0 ? `The ${parts[0]} of --check` : flag;
 }
 
-function withTimes(detail: string): string {
+function withTimes({ pointer, detail }: RegistryError["errors"][number]): string {
+  // Every value of a query is text. In a body, the quotes are the mistake.
+  if (pointer.startsWith("/") && /integer.*; got "\d+"$/.test(detail))
+    return `${detail}. Write the number without quotes`;
   return detail.replace(
     /an integer from (\d+) to (\d+), in milliseconds; got "?(\d+)"?$/,
     (_, min: string, max: string, got: string) =>

@@ -3,7 +3,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { chmodSync, chownSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { readTokensFile } from "../base/config/read-file.ts";
-import { readTokens } from "../base/config/read-tokens.ts";
+import { readTokens, type Doubt } from "../base/config/read-tokens.ts";
 import { readFileText } from "../base/config/text-file.ts";
 import { grantsJson, type AccessToken } from "../base/lib/access-token.ts";
 import { note } from "./output.ts";
@@ -16,7 +16,7 @@ export function newToken(): { readonly token: string; readonly sha256: Uint8Arra
 }
 
 /** Null if there is no such file. Throws a ConfigError if it cannot be used. */
-export function tokensIn(path: string, doubt: (doubt: string) => void = note): readonly AccessToken[] | null {
+export function tokensIn(path: string, doubt: Doubt = (one) => note(one)): readonly AccessToken[] | null {
   try {
     return readTokensFile(path, doubt);
   } catch (error) {
@@ -33,7 +33,9 @@ export function changeTokens(
   path: string,
   change: (tokens: readonly AccessToken[]) => readonly AccessToken[],
 ): void {
-  const refuse = (doubt: string): never => {
+  const ignored = new Set<string>();
+  const refuse: Doubt = (doubt, kind) => {
+    if (kind === "ignored") return void ignored.add(doubt);
     throw new CommandFailure(exitCodes.failed, `${doubt}. Mend that in an editor first.`);
   };
   const before = tokensIn(path, refuse);
@@ -63,6 +65,7 @@ export function changeTokens(
         : message;
     throw new CommandFailure(exitCodes.failed, `${path} was not changed: ${why}`);
   }
+  for (const one of ignored) note(`${one}. That entry was removed.`);
 }
 
 function keepOwnerAndMode(from: string, to: string): void {

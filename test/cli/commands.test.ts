@@ -169,6 +169,20 @@ test("a file of instances is registered, and each refusal is told", async () => 
     ]),
   );
   expect((await rollcall("register", "-f", file, "-s", url)).printed).toBe("2 of 2 instances registered.\n");
+  writeFileSync(
+    file,
+    JSON.stringify([
+      { ...instance, id: "a1" },
+      { ...instance, id: "a1", namespace: "default" },
+    ]),
+  );
+  expect(await rollcall("register", "-f", file, "-s", url)).toMatchObject({
+    status: 0,
+    printed: "1 of 2 instances registered.\n",
+    noted: expect.stringContaining("instance 2 replaced instance 1, because both are web/a1") as string,
+  });
+  writeFileSync(file, JSON.stringify({ ...instance, id: "a1", ttlMs: "600000" }));
+  expect((await rollcall("register", "-f", file, "-s", url)).noted).toContain("without quotes");
   writeFileSync(file, JSON.stringify({ ...instance, id: "a1", hots: "h" }));
   const { status, noted } = await rollcall("register", "-f", file, "-s", url);
   expect(status).toBe(8);

@@ -67,3 +67,19 @@ test("a list that was written as one grant stays one grant, with a warning", () 
   expect(token?.grants).toMatchObject([{ on: "services", prefix: "a-, keys" }]);
   expect(doubts).toEqual([expect.stringContaining('"services:a-, keys" as one grant of the token a')]);
 });
+
+test("grants beside the list that reach no token are named with their line", () => {
+  const doubts: string[] = [];
+  const grants = JSON.stringify({ read: ["keys"] });
+  const text = `{"tokens": [{"name": "a", "sha256": "${sha256}", "grants": {"read": ["services"]}}], "note": "ours",
+    "grants": {"a": ${grants},
+      "b": ${grants}},
+    "grant": {"a": ${grants}}}`;
+  const [token] = readTokens({ path: "t.json", text, doubt: (one) => doubts.push(one) });
+  expect(token?.grants).toMatchObject([{ on: "services" }]);
+  expect(doubts).toEqual([
+    't.json in line 2: the grants of "a" are ignored, because that token has grants of its own',
+    't.json in line 3: the grants of "b" are ignored, because no token has this name',
+    't.json in line 4: "grant" is ignored, because the file has only tokens and grants',
+  ]);
+});

@@ -4,7 +4,7 @@ import { createSecureContext } from "node:tls";
 import type { AccessToken } from "../lib/access-token.ts";
 import type { TlsCredentials } from "../lib/tls-credentials.ts";
 import { ConfigError } from "./start-error.ts";
-import { readTokens } from "./read-tokens.ts";
+import { readTokens, type Doubt } from "./read-tokens.ts";
 import { readFileBytes, readFileText, readFirstLine, readPem } from "./text-file.ts";
 
 /** A member starts with a character that cannot be decoded, such as in a comment. `parseJsonFile` warns of it. */
@@ -31,7 +31,7 @@ function longEnough(secret: string, file: string): string {
 }
 
 /** The access tokens that the file lists. `doubt` receives a warning for each likely mistake. */
-export function readTokensFile(path: string, doubt?: (doubt: string) => void): readonly AccessToken[] {
+export function readTokensFile(path: string, doubt?: Doubt): readonly AccessToken[] {
   return readTokens({ path, text: readFileText(`The token file ${path}`, path, ofMember), doubt });
 }
 

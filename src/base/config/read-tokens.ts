@@ -18,6 +18,9 @@ import { ConfigError } from "./start-error.ts";
 const fields = ["name", "sha256", "rights", "namespace", "servicePrefix", "grants"] as const;
 type TokenFields = Partial<Record<(typeof fields)[number], unknown>>;
 
+/** Receives a warning for each likely mistake. `ignored`: the entry has no effect, so removing it changes no token. */
+export type Doubt = (warning: string, kind?: "ignored") => void;
+
 /**
  * `{"tokens": [{"name", "sha256", "rights"?, "namespace"?, "servicePrefix"?, "grants"?}]}`, with at least one token.
  * A token's grants may also stand in `"grants": {NAME: ...}` beside the list. Throws a ConfigError with all problems. No message repeats a digest.
@@ -29,12 +32,12 @@ export function readTokens({
 }: {
   readonly path: string;
   readonly text: string;
-  /** Receives a warning for each likely mistake. */
-  readonly doubt?: ((doubt: string) => void) | undefined;
+  readonly doubt?: Doubt | undefined;
 }): readonly AccessToken[] {
   const problems: string[] = [];
-  const { list, lineOf, doubts } = listIn(text, problems);
+  const { list, lineOf, doubts, ignored } = listIn(text, problems);
   for (const one of doubts) doubt?.(`${path} ${one}`);
+  for (const one of ignored) doubt?.(`${path} ${one}`, "ignored");
   const tokens = list.map((given, i) =>
     token(given, `token ${i + 1} in line ${lineOf("tokens", i)}`, problems),
   );
@@ -59,18 +62,38 @@ export function readTokens({
 function listIn(
   text: string,
   problems: string[],
-): Pick<JsonFile, "lineOf" | "doubts"> & { readonly list: readonly TokenFields[] } {
+): Pick<JsonFile, "lineOf" | "doubts"> & {
+  readonly list: readonly TokenFields[];
+  readonly ignored: readonly string[];
+} {
   try {
     const { value, lineOf, doubts } = parseJsonFile(text);
-    const { tokens, grants } = (value ?? {}) as { readonly tokens?: unknown; readonly grants?: object };
+    const { tokens, grants, ...others } = (value ?? {}) as {
+      readonly tokens?: unknown;
+      readonly grants?: object;
+    };
     const grantsByName = new Map<unknown, unknown>(Object.entries(grants ?? {}));
-    if (Array.isArray(tokens) && tokens.length > 0 && tokens.every(isRecord))
-      return { list: tokens.map((one) => ({ grants: grantsByName.get(one.name), ...one })), lineOf, doubts };
+    if (Array.isArray(tokens) && tokens.length > 0 && tokens.every(isRecord)) {
+      const ignored = Object.keys(grants ?? {}).flatMap((name) => {
+        const owner = tokens.find((one) => one.name === name);
+        if (owner !== undefined && owner.grants === undefined) return [];
+        const why = owner === undefined ? "no token has this name" : "that token has grants of its own";
+        return `in line ${lineOf("grants", name)}: the grants of ${JSON.stringify(name)} are ignored, because ${why}`;
+      });
+      // A text may be a comment, or the address of a schema.
+      for (const [name, given] of Object.entries(others))
+        if (typeof given === "object")
+          ignored.push(
+            `in line ${lineOf(name)}: ${JSON.stringify(name)} is ignored, because the file has only tokens and grants`,
+          );
+      const list = tokens.map((one) => ({ grants: grantsByName.get(one.name), ...one }));
+      return { list, lineOf, doubts, ignored };
+    }
     problems.push('it must have the form {"tokens": [{...}, ...]}, with at least one token');
   } catch (error) {
     problems.push(`there is an error ${(error as Error).message}`);
   }
-  return { list: [], lineOf: () => 0, doubts: [] };
+  return { list: [], lineOf: () => 0, doubts: [], ignored: [] };
 }
 
 function isRecord(value: unknown): value is TokenFields {

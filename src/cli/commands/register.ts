@@ -104,8 +104,20 @@ async function registerFile(context: Context, file: string): Promise<void> {
   const refusals = results.flatMap((result, index) =>
     "detail" in result ? [`${nameIn(instances[index])}: ${result.detail}`] : [],
   );
-  const names = instances.filter((_, index) => (results[index]?.status ?? 0) < 300).map(nameIn);
-  const count = `${results.length - refusals.length} of ${counted(instances.length, "instance")}`;
+  const registered = new Map<string, number>();
+  for (const [index, result] of results.entries()) {
+    if (!("instance" in result)) continue;
+    const { namespace, service, id } = result.instance;
+    const key = JSON.stringify([namespace, service, id]);
+    const earlier = registered.get(key);
+    if (earlier !== undefined)
+      note(
+        `${file}: instance ${index + 1} replaced instance ${earlier + 1}, because both are ${nameIn(result.instance)}. Give each its own id.`,
+      );
+    registered.set(key, index);
+  }
+  const names = [...registered.values()].map((index) => nameIn(instances[index]));
+  const count = `${registered.size} of ${counted(instances.length, "instance")}`;
   context.printDone(`${count} registered.`, { results }, names);
   if (refusals.length > 0) throw new CommandFailure(exitCodes.failed, refusals.join("\n"));
 }
