@@ -171,6 +171,8 @@ export interface Core {
   readonly hasTokens: boolean;
   /** Who the client is if it sends no secret: by its certificate, or anonymous. For a protocol whose token may follow. */
   withoutSecret(request: IncomingRequest): Identity;
+  /** What Nacos' login returns for the secret of a token. Throws `unauthenticated` or `unavailable`. */
+  temporarySecret(secret: string, lifetimeMs: number): string;
   /** The tokens of --auth-tokens-file. The others are in the replicated state. */
   readonly fileTokens: readonly AccessToken[];
   /** The rights of every token, and the anonymous ones. */

@@ -179,6 +179,10 @@ export class MemberCore implements ServingCore {
     return shown === null ? reader : this.#tokens.withoutSecret({ ...shown, token: null }, request.address);
   }
 
+  temporarySecret(secret: string, lifetimeMs: number): string {
+    return this.#tokens.temporarySecret(secret, lifetimeMs);
+  }
+
   turnsAway(address: string): boolean {
     return this.#running?.sendingAway.turnsAway(address) ?? false;
   }
@@ -189,7 +193,7 @@ export class MemberCore implements ServingCore {
     if (this.#tokens.isOpen) return unlimited;
     if (right === "open") return nobody;
     const shown = shownBy(request, token);
-    return shown === null ? reader : this.#tokens.identify(shown, request.address);
+    return shown === null ? reader : this.#tokens.identify(shown, request);
   }
 
   /** Refuses a token that this member does not know. */

@@ -15,6 +15,9 @@ import { Anonymous } from "./anonymous.ts";
 import type { Credentials, Identity } from "./identity.ts";
 import { OwnLinks } from "./legacy/own-links.ts";
 import { Rights } from "./rights.ts";
+import type { IncomingRequest } from "./request.ts";
+import { hintOf, isSealed, seal, unseal } from "./temporary-secrets.ts";
+import { isInForce } from "../state/common/versions.ts";
 import { hasExpired, type Secret, type Token, type TokensView } from "../state/administration/view.ts";
 import { unknownStaleMs, type RegistryMember } from "../cluster/replica/registry-member.ts";
 
@@ -26,7 +29,11 @@ export const failureLimits = { failuresMax: 20, windowMs: 60_000, addressesMax: 
 
 const rotated = "-old";
 
+/** `echo TOKEN | sha256sum` makes the digest of a token and a line break. */
+const endings = ["", "\n", "\r\n"];
+
 type Member = Pick<RegistryMember, "registry" | "staleMs">;
+type Origin = Pick<IncomingRequest, "protocol" | "address">;
 
 export class Tokens {
   readonly #member: () => Member | null;
@@ -43,6 +50,9 @@ export class Tokens {
   #isOpen = true;
   #byDigest = new Map<string, Identity>();
   #byName = new Map<string, Identity>();
+  /** Made for the first temporary secret after a change of the tokens. */
+  #hints: { readonly edition: object | undefined; readonly digests: ReadonlyMap<string, string> } | null =
+    null;
   #failures = new Map<string, number>();
   #windowEndsMs = 0;
 
@@ -56,6 +66,7 @@ export class Tokens {
     const known = (tokens ?? []).map((token) => ({ token, rights: new Rights(grantsOf(token)) }));
     this.inFile = tokens ?? [];
     this.#isOpen = tokens === null;
+    this.#hints = null;
     this.#byDigest = new Map(known.map((one) => [digestOf(one.token), one]));
     this.#byName = new Map(known.map((one) => [one.token.name, one]));
   }
@@ -72,17 +83,46 @@ export class Tokens {
   }
 
   /** Null for a token that this member does not know. Without a token the identity may be anonymous, and have no grant. */
-  identify(shown: Credentials, address: string): Identity | null {
+  identify(shown: Credentials, { protocol, address }: Origin): Identity | null {
     const { token, certificateName } = shown;
-    const found = token === null ? this.withoutSecret(shown, address) : this.#withSecret(token);
+    const found =
+      token === null
+        ? this.withoutSecret(shown, address)
+        : (this.#withTemporary(token, protocol) ?? this.#withSecret(token));
     const isMissing =
       found === undefined || (certificateName !== null && found.token?.name === anonymousName);
     if (isMissing && this.areUnknown) throw stillStarting();
     return found ?? null;
   }
 
+  /**
+   * A value that stands for this secret in Nacos' protocol. It is the secret itself until all members can read such values.
+   * Throws `unauthenticated` for a temporary secret, and `unavailable` while the member starts.
+   */
+  temporarySecret(secret: string, lifetimeMs: number): string {
+    const digests = endings
+      .map((ending) => hash("sha256", secret + ending))
+      .filter((one) => this.#isOpen || this.#withDigest(one) !== undefined);
+    if (digests.length === 0)
+      throw new RollcallError(
+        "unauthenticated",
+        "The password must be a token, and not the result of a login.",
+      );
+    const registry = this.#member()?.registry;
+    if (registry !== undefined && isInForce("temporarySecrets", registry))
+      return seal({ secret, endsAt: Date.now() + lifetimeMs }, digests);
+    if (this.areUnknown) throw stillStarting();
+    return secret;
+  }
+
   /** Counts a wrong token. Returns `unauthenticated`, or `rate_limited` after too many from the address. */
   refusalOf(token: string, address: string): RollcallError {
+    // Not counted: a whole fleet's logins may end together, and clients do not log in again after `rate_limited`.
+    if (isSealed(token) && unseal(token, this.#digestsByHint()) !== null)
+      return new RollcallError(
+        "unauthenticated",
+        "An access token from Nacos' login works only for Nacos' API, and only until it or its token ends. Log in again.",
+      );
     const expired = this.#storedTokens?.withDigest(hash("sha256", token)) ?? null;
     const why =
       expired === null
@@ -192,13 +232,35 @@ export class Tokens {
     return identity;
   }
 
-  /**
-   * The duration of this lookup depends only on digests, so it reveals nothing about tokens. `echo TOKEN | sha256sum` makes the
-   * digest of a token and a line break.
-   */
+  /** The duration of this lookup depends only on digests, so it reveals nothing about tokens. */
   #withSecret(secret: string): Identity | undefined {
-    const find = (ending: string): Identity | undefined => this.#withDigest(hash("sha256", secret + ending));
-    return find("") ?? find("\n") ?? find("\r\n");
+    for (const ending of endings) {
+      const found = this.#withDigest(hash("sha256", secret + ending));
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  }
+
+  /** In our own API, an administrator's temporary secret could make a lasting token. */
+  #withTemporary(value: string, protocol: string): Identity | undefined {
+    if (protocol !== "nacos" || !isSealed(value)) return undefined;
+    const temporary = unseal(value, this.#digestsByHint());
+    return temporary !== null && Date.now() < temporary.endsAt
+      ? this.#withSecret(temporary.secret)
+      : undefined;
+  }
+
+  #digestsByHint(): ReadonlyMap<string, string> {
+    const stored = this.#storedTokens;
+    if (this.#hints === null || this.#hints.edition !== stored?.edition) {
+      const secrets = [...(stored?.all() ?? [])].flatMap(({ secret, previous }) => [
+        secret,
+        previous ?? secret,
+      ]);
+      const all = [...secrets.map(({ digest }) => digest), ...this.#byDigest.keys()];
+      this.#hints = { edition: stored?.edition, digests: new Map(all.map((one) => [hintOf(one), one])) };
+    }
+    return this.#hints.digests;
   }
 
   #countFailure(address: string): RollcallError | null {

@@ -31,7 +31,7 @@ async function serveWith(kind: "etcd" | "zookeeper" | "nacos") {
   const { member, server, url } = await serve();
   member.commit({ kind: "expire" });
   const port = await (kind === "nacos"
-    ? server.open(anyPort, nacosRoutes)
+    ? server.open(anyPort, nacosRoutes, "nacos")
     : server.openProtocol(anyPort, kind === "etcd" ? (shared) => etcdServer(shared, []) : zooKeeperServer));
   return { url, port, at: `127.0.0.1:${port}` };
 }

@@ -45,7 +45,7 @@ test("an instance that registered through any protocol is found through all othe
     lease: id,
   });
 
-  const nacos = new NacosClient(await server.openProtocol(listen, nacosServer));
+  const nacos = new NacosClient(await server.openProtocol(listen, nacosServer, "nacos"));
   nacos.say("ConnectionSetupRequest", {});
   const ofNacos = { ip: "10.0.0.1", port: 6 };
   await nacos.ask("InstanceRequest", { serviceName: "web", type: "registerInstance", instance: ofNacos });

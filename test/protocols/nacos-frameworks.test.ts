@@ -240,7 +240,7 @@ test("brpc logs in, and reads the fields that it needs of each instance", async 
     tokens: [{ name: "brpc", sha256, rights, namespace: null, servicePrefix: null }],
   });
   const { json: login } = await ask("POST", "auth/login", { username: "brpc", password: "secret" });
-  expect(login).toMatchObject({ accessToken: "secret", tokenTtl: expect.any(Number) as number });
+  expect(login).toMatchObject({ tokenTtl: expect.any(Number) as number });
   const registration = { serviceName: "echo", ip: "10.0.0.1", port: "8000", weight: "2" };
   await ask("POST", "ns/instance", { ...registration, accessToken: login.accessToken as string });
   expect(member.registry.instanceCount).toBe(1);

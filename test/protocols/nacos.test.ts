@@ -317,7 +317,7 @@ test("what cannot be answered is an error with Nacos' code", async () => {
 test("a client logs in with any name, and a token as the password", async () => {
   const tokens = [token("all", ["read", "write"]), token("limited", ["read"], "pay")];
   const { connect, server, member } = await serveNacos({ tokens });
-  const port = await server.open(listen, nacosRoutes);
+  const port = await server.open(listen, nacosRoutes, "nacos");
   const logIn = async (password: string) => {
     const body = new URLSearchParams({ username: "nacos", password });
     return fetch(`http://127.0.0.1:${port}/nacos/v1/auth/users/login`, { method: "POST", body });

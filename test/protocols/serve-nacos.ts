@@ -21,14 +21,14 @@ export const listen = { host: "127.0.0.1", port: 0 };
 /** `connect`: a client that has announced itself, by default as Go's does. */
 export async function serveNacos(options: ServeOptions = {}) {
   const served = await serve(options);
-  const port = await served.server.openProtocol(listen, nacosServer);
+  const port = await served.server.openProtocol(listen, nacosServer, "nacos");
   return { ...served, connect: (setup?: object) => announced(port, setup) };
 }
 
 /** With the HTTP port too. `ask` takes paths below `/nacos/v1/`, and those that begin with a version. */
 export async function serveHttp(options: ServeOptions = {}) {
   const { ask: askNative, ...served } = await serveNacos(options);
-  const port = await served.server.open(listen, nacosRoutes);
+  const port = await served.server.open(listen, nacosRoutes, "nacos");
   const ask = async (method: string, target: string, given?: Body, headers = {}) => {
     const isRaw = given instanceof Uint8Array || given instanceof FormData;
     const body = given === undefined ? null : isRaw ? given : new URLSearchParams(given);

@@ -10,12 +10,13 @@ import { Parameters } from "./parameters.ts";
 /** Seconds until a client logs in again, as in Nacos. */
 const tokenTtl = 18_000;
 
-/** The password is one of our tokens, and the client gets it back as its access token. The user name is ignored. */
+/** The password is one of our tokens. The user name is ignored. */
 async function logIn(call: HttpCall): Promise<HttpResponse> {
   const parameters = new Parameters(call.exchange.request.url ?? "");
   await readForm(call, parameters, false);
-  const accessToken = parameters.text("password");
-  await call.caller.admit(policies.logIn, accessToken);
+  const password = parameters.text("password").trim();
+  const { core } = await call.caller.admit(policies.logIn, password);
+  const accessToken = password === "" ? "" : core.temporarySecret(password, tokenTtl * 1_000);
   return json(200, { accessToken, tokenTtl, globalAdmin: false, username: parameters.text("username") });
 }
 

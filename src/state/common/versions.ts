@@ -126,6 +126,8 @@ export const ruleVersions = {
 
   /** As `barrier`, for release 1.0.0. */
   thirdBarrier: 9,
+  /** Members accept the temporary secrets that Nacos' login returns. */
+  temporarySecrets: 9,
   /** Members report to each other whether they can serve clients, and which voters they cannot dial. */
   standingReports: 9,
   /** A sequential node gets a number above those of the nodes that were copied beside it. */

@@ -81,8 +81,8 @@ test("clients for Go and Java log in with a token, over TLS", async (context) =>
     tokens: [{ name: "app", sha256, rights: ["read", "write"], namespace: null, servicePrefix: "echo" }],
   });
   const port = await freePortRun([0, grpcPortOffset]);
-  await server.open({ host: "127.0.0.1", port }, nacosRoutes);
-  await server.openProtocol({ host: "127.0.0.1", port: port + grpcPortOffset }, nacosServer);
+  await server.open({ host: "127.0.0.1", port }, nacosRoutes, "nacos");
+  await server.openProtocol({ host: "127.0.0.1", port: port + grpcPortOffset }, nacosServer, "nacos");
 
   const registry = `https://127.0.0.1:${port}`;
   const clientForGo = `env TOKEN=secret CA_FILE=${authority} ${go}`;
