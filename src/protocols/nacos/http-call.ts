@@ -12,12 +12,12 @@ import type { Policy } from "../../serving/policy.ts";
 import { longJson } from "../../serving/listeners/http/long-response.ts";
 import { archiveBytesMax } from "./configuration-fields.ts";
 import { placeOf, registryPlace, type Place } from "./names.ts";
-import { Parameters } from "./parameters.ts";
+import { MissingParameter, Parameters } from "./parameters.ts";
 
 export interface NacosCall extends HttpCall {
   readonly parameters: Parameters;
-  /** The version in the path. */
-  readonly api: 1 | 2 | 3;
+  /** The version in the path. Version 3 has two APIs: 3 is the one for clients. */
+  readonly api: 1 | 2 | 3 | "admin";
 }
 
 export type Handler = (call: NacosCall) => Promise<HttpResponse> | HttpResponse;
@@ -25,8 +25,13 @@ export type Handler = (call: NacosCall) => Promise<HttpResponse> | HttpResponse;
 /** Clients may have their token in the form. Then it can be checked only after this much has been read. */
 const bodyBytesMaxWithoutToken = 512 * 1024;
 
+function apiOf(path: string): NacosCall["api"] {
+  if (path.startsWith("v3/")) return path.startsWith("v3/admin/") ? "admin" : 3;
+  return path.startsWith("v2/") ? 2 : 1;
+}
+
 export function nacosRoute(method: Method, path: string, policy: Policy, handle: Handler): Route {
-  const api = path.startsWith("v2/") ? 2 : path.startsWith("v3/") ? 3 : 1;
+  const api = apiOf(path);
   const open = async (call: HttpCall): Promise<HttpResponse> => {
     const { exchange } = call;
     const parameters = new Parameters(exchange.request.url ?? "");
@@ -62,24 +67,25 @@ export function placeIn({ parameters, caller, exchange }: NacosCall): Place {
 /** Version 1 sends the data alone. Later versions wrap it. */
 export function success(
   { api }: Pick<NacosCall, "api">,
-  data: object | string | boolean | null,
+  data: object | string | number | boolean | null,
 ): HttpResponse {
-  if (api > 1) return json(200, { code: 0, message: "success", data });
+  if (api !== 1) return json(200, { code: 0, message: "success", data });
   return typeof data === "object" ? json(200, data) : text(200, String(data));
 }
 
 /** `success` for data with long lists. `jsonText` says how to write them. */
 export function longSuccess(call: NacosCall, data: object): Promise<HttpResponse> {
-  return longJson(call, 200, call.api > 1 ? { code: 0, message: "success", data } : data);
+  return longJson(call, 200, call.api !== 1 ? { code: 0, message: "success", data } : data);
 }
 
 /** The wrapper that version 1 has for requests of Nacos' console. */
 export function consoleSuccess(call: NacosCall, data: object | string | boolean | null): HttpResponse {
-  return call.api > 1 ? success(call, data) : json(200, { code: 200, message: null, data });
+  return call.api !== 1 ? success(call, data) : json(200, { code: 200, message: null, data });
 }
 
 /** The errors of Nacos' `ErrorCode`, each with the HTTP status that Nacos sends with it. */
 const failures = {
+  missing: { status: 400, code: 10_000, message: "parameter missing" },
   denied: { status: 403, code: 10_001, message: "access denied" },
   invalid: { status: 400, code: 20_002, message: "parameter validate error" },
   notFound: { status: 404, code: 20_004, message: "resource not found" },
@@ -89,6 +95,7 @@ const failures = {
   serviceNotEmpty: { status: 400, code: 21_009, message: "service delete failure" },
   illegalNamespace: { status: 400, code: 22_000, message: "illegal namespace" },
   noNamespace: { status: 404, code: 22_001, message: "namespace not exist" },
+  namespaceExists: { status: 400, code: 22_002, message: "namespace already exist" },
   other: { status: 500, code: 30_000, message: "server error" },
 } as const;
 
@@ -113,7 +120,9 @@ const failureOf: Partial<Record<ErrorCode, Failure>> = {
   not_registered: "notFound",
 };
 
-export function refusal(api: NacosCall["api"], { code, message }: RollcallError): HttpResponse {
+export function refusal(api: NacosCall["api"], error: RollcallError): HttpResponse {
+  const { code, message } = error;
+  if (api === "admin" && error instanceof MissingParameter) return failure({ api }, "missing", message);
   const { status } = problemKinds[code];
   // After 403 clients log in again.
   return failure({ api }, failureOf[code] ?? "other", message, status === 401 ? 403 : status);

@@ -2,7 +2,7 @@
 
 import { configurationKeyName } from "../../state/keyspace/configuration-keys.ts";
 import type { Key } from "../../state/keyspace/model.ts";
-import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
+import { text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { readLimits } from "../common/read-budget.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { longJson } from "../../serving/listeners/http/long-response.ts";
@@ -16,10 +16,10 @@ import {
   publish,
   type Listed,
 } from "./configurations.ts";
-import { consoleSuccess, longSuccess, type NacosCall } from "./http-call.ts";
-import { nameIn, tenantIn } from "./http-configurations.ts";
-import { namespaceOf, readNamespace, tenantOf } from "./names.ts";
-import { invalidParameter, pageOf } from "./parameters.ts";
+import { consoleSuccess, failure, longSuccess, success, type NacosCall } from "./http-call.ts";
+import { nameFields, nameIn, tenantIn } from "./http-configurations.ts";
+import { namespaceOf, readNamespace } from "./names.ts";
+import { invalidParameter, pageIn } from "./parameters.ts";
 import type { Configuration } from "./stored-configuration.ts";
 
 /** `*` stands for any text. An empty pattern matches everything. */
@@ -50,9 +50,13 @@ async function select(call: NacosCall, isBlur: boolean): Promise<readonly Listed
   const { parameters, caller } = call;
   const fits = isBlur ? matches : (wanted: string, value: string) => wanted === "" || wanted === value;
   const [dataId, group] = [parameters.text("dataId"), parameters.text("group", "groupName")];
-  const [appName, content] = [parameters.text("appName"), parameters.text("config_detail")];
+  const filters =
+    call.api === "admin"
+      ? { content: "configDetail", tags: "configTags", types: "type" }
+      : { content: "config_detail", tags: "config_tags", types: "types" };
+  const [appName, content] = [parameters.text("appName"), parameters.text(filters.content)];
   const setOf = (name: string): ReadonlySet<string> => new Set(listIn(parameters.text(name)));
-  const [ids, tags, types] = [setOf("ids"), setOf("config_tags"), setOf("types")];
+  const [ids, tags, types] = [setOf("ids"), setOf(filters.tags), setOf(filters.types)];
   const named = await listConfigurations(caller, namespaceOf(call.caller, tenantIn(call)), (one) =>
     ids.size > 0 ? ids.has(idOf(one)) : fits(dataId, one.dataId) && fits(group, one.group),
   );
@@ -70,42 +74,32 @@ async function select(call: NacosCall, isBlur: boolean): Promise<readonly Listed
   return named.filter(({ key }) => selected.has(key));
 }
 
-function itemOf(call: NacosCall, listed: Listed & Configuration) {
-  const { dataId, group, namespace, content, md5, encryptedDataKey, appName, type } = listed;
-  return {
-    id: idOf(listed),
-    dataId,
-    group,
-    content,
-    md5,
-    encryptedDataKey,
-    tenant: tenantOf(call.caller, namespace),
-    appName,
-    type,
-  };
+function timesOf({ createdAt, modifiedAt }: Key) {
+  return { createTime: createdAt, modifyTime: modifiedAt };
 }
 
-/** Nacos' `Page`. */
-export function pageIn<Item>({ parameters }: NacosCall, all: readonly Item[]) {
-  const pageNumber = Math.max(parameters.number("pageNo") ?? 1, 1);
-  const pageSize = Math.max(parameters.number("pageSize") ?? 100, 1);
-  const pagesAvailable = Math.ceil(all.length / pageSize);
-  return { totalCount: all.length, pageNumber, pagesAvailable, pageItems: pageOf(all, pageNumber, pageSize) };
+/** The lists of the admin API have no contents. */
+function itemOf(call: NacosCall, listed: Listed & Configuration) {
+  const { key, content, md5, encryptedDataKey, appName, type } = listed;
+  const others = call.api === "admin" ? timesOf(key) : { content, encryptedDataKey };
+  return { id: idOf(listed), ...nameFields(call, listed), md5, appName, type, ...others };
 }
 
 /** Version 2 does not wrap this response. */
 export async function search(call: NacosCall): Promise<HttpResponse> {
   const kind = call.parameters.text("search") || "blur";
   if (kind !== "blur" && kind !== "accurate") throw invalidParameter("search", "must be accurate or blur");
-  const page = pageIn(call, await select(call, kind === "blur"));
-  if (page.pageItems.reduce((sum, { key }) => sum + key.value.length, 0) > readLimits.bytes)
+  const page = pageIn(call.parameters, await select(call, kind === "blur"));
+  const isAdmin = call.api === "admin";
+  if (!isAdmin && page.pageItems.reduce((sum, { key }) => sum + key.value.length, 0) > readLimits.bytes)
     throw new RollcallError(
       "too_large",
       `A page can have ${readLimits.bytes} bytes. Choose a smaller pageSize.`,
     );
   const pageItems = [];
   for await (const found of decoded(page.pageItems)) pageItems.push(itemOf(call, found));
-  return longJson(call, 200, { ...page, pageItems: pageItems.values() });
+  const data = { ...page, pageItems: pageItems.values() };
+  return isAdmin ? longSuccess(call, data) : longJson(call, 200, data);
 }
 
 /** The names in a namespace, without contents. */
@@ -113,33 +107,41 @@ export async function names(call: NacosCall): Promise<HttpResponse> {
   const items = [];
   const leftOut = { content: null, md5: null, encryptedDataKey: null };
   for await (const found of decoded(await select(call, false)))
-    items.push({ ...itemOf(call, found), ...leftOut, lastModified: found.modifiedAt });
+    items.push({
+      ...itemOf(call, found),
+      ...(call.api !== "admin" && { ...leftOut, lastModified: found.modifiedAt }),
+    });
   return longSuccess(call, items.values());
 }
 
-/** `show=all`. Nacos responds with an empty body if there is no such configuration. */
+/** In version 1 this is `show=all`, which responds with an empty body if there is no such configuration. */
 export function details(call: NacosCall): HttpResponse {
   const { view } = call.caller;
   const name = nameIn(call);
   const [key, found] = [view.key(configurationKeyName(name)), findConfiguration(view, name)];
-  if (key === null || found === null) return text(200, "");
-  const { by: createUser, description: desc, tags: configTags, use, effect, schema } = found;
-  const times = { createTime: key.createdAt, modifyTime: key.modifiedAt };
-  return json(200, {
+  const isAdmin = call.api === "admin";
+  if (key === null || found === null) {
+    call.caller.requireCaughtUp();
+    return isAdmin
+      ? failure(call, "notFound", "Config not exist, please publish Config first.")
+      : text(200, "");
+  }
+  const { content, encryptedDataKey, use, effect, schema } = found;
+  return success(call, {
     ...itemOf(call, { ...name, key, ...found }),
-    ...times,
-    createUser,
+    ...timesOf(key),
+    content,
+    encryptedDataKey,
+    createUser: found.by,
     createIp: null,
-    desc,
-    use,
-    effect,
-    schema,
-    configTags,
+    desc: found.description,
+    configTags: found.tags,
+    ...(!isAdmin && { use, effect, schema }),
   });
 }
 
 export async function exportZip(call: NacosCall): Promise<HttpResponse> {
-  const format = call.parameters.flag("exportV2") === true ? "current" : "old";
+  const format = call.api === "admin" || call.parameters.flag("exportV2") === true ? "current" : "old";
   return exportArchive(call.caller, await select(call, true), format);
 }
 
@@ -151,7 +153,10 @@ export async function importZip(call: NacosCall): Promise<HttpResponse> {
     throw invalidParameter("policy", "must be ABORT, SKIP or OVERWRITE");
   if (parameters.file === null)
     throw invalidParameter("file", "is required: upload the ZIP as multipart/form-data");
-  const namespace = readNamespace(call.caller, parameters.text("namespace", "tenant"));
+  const namespace = readNamespace(
+    call.caller,
+    call.api === 1 ? parameters.text("namespace", "tenant") : tenantIn(call),
+  );
   const { configurations, unrecognized } = await readArchive(call.caller, parameters.file, namespace);
   const failData: object[] = [];
   const skipData: object[] = [];

@@ -5,6 +5,7 @@ import { json, type HttpResponse } from "../../serving/listeners/http/response.t
 import { readName, readPublication } from "./configuration-fields.ts";
 import { always, findConfiguration, ifCasMd5, publish, remove } from "./configurations.ts";
 import { absent, consoleSuccess, failure, success, type NacosCall } from "./http-call.ts";
+import { namespaceIdOf, tenantOf } from "./names.ts";
 import { invalidParameter } from "./parameters.ts";
 
 /** Version 1 calls it `tenant`, and later versions `namespaceId`. */
@@ -14,8 +15,16 @@ export function tenantIn({ parameters, api }: NacosCall): string {
 
 export function nameIn(call: NacosCall): ConfigurationName {
   const { parameters } = call;
-  const group = parameters.text("group", "groupName");
+  const group =
+    call.api === "admin" ? parameters.required("groupName") : parameters.text("group", "groupName");
   return readName(call.caller, { dataId: parameters.required("dataId"), group, tenant: tenantIn(call) });
+}
+
+/** The name of a configuration in a response. */
+export function nameFields({ api, caller }: NacosCall, { namespace, group, dataId }: ConfigurationName) {
+  return api === "admin"
+    ? { namespaceId: namespaceIdOf(caller, namespace), groupName: group, dataId }
+    : { dataId, group, tenant: tenantOf(caller, namespace) };
 }
 
 /** No configuration has a variant for a beta or a tag, because publishing one is refused. */

@@ -6,9 +6,8 @@
 import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import { findConfiguration, findDeleted } from "./configurations.ts";
 import { absent, success, type NacosCall } from "./http-call.ts";
-import { pageIn } from "./http-configuration-search.ts";
-import { nameIn } from "./http-configurations.ts";
-import { tenantOf } from "./names.ts";
+import { nameFields, nameIn } from "./http-configurations.ts";
+import { pageIn } from "./parameters.ts";
 import { md5Of, type Version } from "./stored-configuration.ts";
 
 /** The newest first. */
@@ -20,10 +19,7 @@ function rowsOf(call: NacosCall) {
   const row = (version: Version, opType: "I" | "U" | "D", srcUser: string | null, at: number) => ({
     // A version has up to two rows.
     id: String(2 * (version.revision ?? version.modifiedAt) + (opType === "I" ? 0 : 1)),
-    lastId: -1,
-    dataId: name.dataId,
-    group: name.group,
-    tenant: tenantOf(call.caller, name.namespace),
+    ...nameFields(call, name),
     appName: version.appName,
     md5: md5Of(version.content),
     content: version.content,
@@ -31,8 +27,13 @@ function rowsOf(call: NacosCall) {
     srcUser,
     opType,
     publishType: "formal",
-    createdTime: new Date(at).toISOString(),
-    lastModifiedTime: new Date(at).toISOString(),
+    ...(call.api === "admin"
+      ? { type: version.type, createTime: at, modifyTime: at }
+      : {
+          lastId: -1,
+          createdTime: new Date(at).toISOString(),
+          lastModifiedTime: new Date(at).toISOString(),
+        }),
     encryptedDataKey: version.encryptedDataKey,
   });
   return versions.flatMap((version, i) => {
@@ -47,7 +48,7 @@ function rowsOf(call: NacosCall) {
 
 export function list(call: NacosCall): HttpResponse {
   const rows = rowsOf(call).map((row) => ({ ...row, content: null, md5: null }));
-  return success(call, pageIn(call, rows));
+  return success(call, pageIn(call.parameters, rows));
 }
 
 export function read(call: NacosCall): HttpResponse {

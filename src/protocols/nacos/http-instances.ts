@@ -127,8 +127,9 @@ export async function patchUpdate(call: NacosCall): Promise<HttpResponse> {
     }),
     { endsDrain: enabled === true },
   );
+  if (!isFound) return failure(call, "notFound", "no matched ip found!");
   // Version 2 does not wrap this response.
-  return isFound ? success({ api: 1 }, "ok") : failure(call, "notFound", "no matched ip found!");
+  return success(call.api === 2 ? { api: 1 } : call, "ok");
 }
 
 export function addMetadata(call: NacosCall): Promise<HttpResponse> {

@@ -60,7 +60,7 @@ function describe(call: NacosCall, namespace: string, configCount: number): obje
   const record = recordOf(call, namespace);
   const id = tenantOf(call.caller, namespace);
   return {
-    namespace: id,
+    namespace: call.api === "admin" ? id || "public" : id,
     namespaceShowName: record?.namespaceName ?? (id || "public"),
     namespaceDesc: record?.namespaceDesc ?? null,
     // Nacos' default. Neither it nor this gateway enforces it.
@@ -75,12 +75,18 @@ export function readAny(call: NacosCall): HttpResponse {
   const { parameters } = call;
   if (parameters.text("show") === "all") return read(call);
   if (parameters.flag("checkNamespaceIdExist") !== true) return list(call);
-  const id = parameters.text("customNamespaceId");
-  // Scripts ask this before they create a namespace, so it is true only if creating would fail.
-  return success(
-    call,
-    id !== "" && (namespaceOf(call.caller, id) === "default" || recordOf(call, id) !== null),
-  );
+  return success(call, isTaken(call, parameters.text("customNamespaceId")));
+}
+
+export function check(call: NacosCall): HttpResponse {
+  return success(call, Number(isTaken(call, call.parameters.text("namespaceId"))));
+}
+
+/** Scripts ask this before they create a namespace, so it is true only if creating would fail. */
+function isTaken(call: NacosCall, id: string): boolean {
+  if (id !== "" && (namespaceOf(call.caller, id) === "default" || recordOf(call, id) !== null)) return true;
+  call.caller.requireCaughtUp();
+  return false;
 }
 
 export function list(call: NacosCall): HttpResponse {
@@ -122,7 +128,8 @@ export function create(call: NacosCall): Promise<HttpResponse> {
   return changeRecord(call, namespace, (name) => {
     if (namespace !== "default" && recordOf(call, namespace) === null)
       return { operations: [putRecord(name, record)], result: success(call, true) };
-    const exists = failure(call, "illegalNamespace", `The namespace ${namespace} exists already.`);
+    const kind = call.api === "admin" ? "namespaceExists" : "illegalNamespace";
+    const exists = failure(call, kind, `The namespace ${namespace} exists already.`);
     return { operations: [], result: call.api === 1 ? success(call, false) : exists };
   });
 }

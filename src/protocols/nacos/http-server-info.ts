@@ -24,7 +24,9 @@ const alive = { v1: text(200, "OK"), v2: success({ api: 2 }, "ok") };
 const up = json(200, { status: "UP" });
 
 function probe(path: string, respond: (server: ServerState) => HttpResponse): Route {
-  return route("GET", `/nacos/${path}`, policies.probe, ({ exchange }) => respond(exchange.server));
+  return route("GET", path.startsWith("/") ? path : `/nacos/${path}`, policies.probe, ({ exchange }) =>
+    respond(exchange.server),
+  );
 }
 
 /** Ready means the same as at `/readyz`. */
@@ -45,12 +47,21 @@ export const serverInfoRoutes: readonly Route[] = [
   })),
   probe("v1/console/health/liveness", () => alive.v1),
   readiness("v1/console/health/readiness", alive.v1, (reason) => text(500, reason)),
-  ...["v2/console/health", "v3/console/health", "v3/admin/core/state"].flatMap((path) => [
-    probe(`${path}/liveness`, () => alive.v2),
-    readiness(`${path}/readiness`, alive.v2, wrappedDown),
-  ]),
+  // The console of Nacos 3 has a port of its own, where paths lack `/nacos`.
+  ...["v2/console/health", "v3/console/health", "/v3/console/health", "v3/admin/core/state"].flatMap(
+    (path) => [
+      probe(`${path}/liveness`, () => alive.v2),
+      readiness(`${path}/readiness`, alive.v2, wrappedDown),
+    ],
+  ),
   readiness("actuator/health", up, down),
   readiness("v1/ns/operator/metrics", up, down),
-  readiness("v2/ns/operator/metrics", success({ api: 2 }, { status: "UP" }), wrappedDown),
+  ...["v2/ns/operator/metrics", "v3/admin/ns/ops/metrics"].map((path) =>
+    readiness(path, success({ api: 2 }, { status: "UP" }), wrappedDown),
+  ),
+  // Setup scripts create the first administrator, and continue if there is one.
+  route("POST", "/nacos/v3/auth/user/admin", policies.probe, () =>
+    json(200, { code: 409, message: "have admin user cannot use it.", data: null }),
+  ),
   readiness("v1/cs/health", text(200, "UP"), (reason) => text(503, `DOWN:${reason}`)),
 ];

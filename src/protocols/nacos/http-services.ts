@@ -13,12 +13,12 @@ import {
   checkPlace,
   defaultGroup,
   groupedName,
+  namespaceIdOf,
   namespaceOf,
   registryServiceName,
-  tenantOf,
   type Place,
 } from "./names.ts";
-import { invalidParameter, pageOf, type Parameters } from "./parameters.ts";
+import { invalidParameter, pageIn, pageOf, type Parameters } from "./parameters.ts";
 import { putRecord } from "./records.ts";
 import { allHosts } from "./service-info.ts";
 import {
@@ -47,7 +47,7 @@ function recordFrom({ parameters, api }: NacosCall): ServiceRecord {
     throw invalidParameter("protectThreshold", "must be from 0 to 1");
   if (parameters.text("metadata").length > metadataCharsMax)
     throw invalidParameter("metadata", `must have at most ${metadataCharsMax} characters`);
-  const ephemeral = api > 1 && parameters.flag("ephemeral") === true;
+  const ephemeral = api !== 1 && parameters.flag("ephemeral") === true;
   return { protectThreshold, metadata: metadataIn(parameters) ?? {}, ephemeral };
 }
 
@@ -117,13 +117,15 @@ function isEphemeral(record: ServiceRecord | null, registry: MachineView, place:
   return first === undefined ? (record?.ephemeral ?? true) : !isPersistent(first);
 }
 
-function* describe({ caller: { view } }: NacosCall, place: Place) {
+function* describe({ caller }: NacosCall, place: Place) {
+  const { view } = caller;
   const record = findServiceRecord(view, place);
   const ephemeral = isEphemeral(record, view, place);
   const hosts = yield* allHosts(view, place);
   const { name, group: groupName } = place.service;
   const { protectThreshold = 0, metadata = {} } = record ?? {};
   return {
+    namespace: namespaceIdOf(caller, place.namespace),
     name,
     groupName,
     hosts,
@@ -141,11 +143,9 @@ function clusterJson({ checker, metadata }: ClusterSettings): object {
 export async function read(call: NacosCall): Promise<HttpResponse> {
   const place = placeIn(call);
   if (!serviceExists(call.caller.view, place)) return notFound(call, place);
-  const { name, groupName, clusters, settingsOf, ephemeral, settings } = await inTurns(
-    describe(call, place),
-    call.caller,
-  );
-  const namespace = tenantOf(call.caller, place.namespace) || "public";
+  const described = await inTurns(describe(call, place), call.caller);
+  if (call.api === "admin") return success(call, adminService(described, { withHosts: false }));
+  const { namespace, name, groupName, clusters, settingsOf, ephemeral, settings } = described;
   if (call.api === 1) {
     const listed = clusters.map(([cluster]) => ({ name: cluster, ...clusterJson(settingsOf(cluster)) }));
     return success(call, { namespaceId: namespace, groupName, name, ...settings, clusters: listed });
@@ -167,28 +167,43 @@ function placesIn({ parameters, caller }: NacosCall, group: string | null): read
   return services.map((service) => ({ namespace, service }));
 }
 
-function pageIn<Item>(parameters: Parameters, items: readonly Item[]): readonly Item[] {
+function itemsOfPage<Item>(parameters: Parameters, items: readonly Item[]): readonly Item[] {
   return pageOf(items, parameters.number("pageNo") ?? 1, parameters.number("pageSize") ?? 20);
 }
 
 /** Nacos 2 ignores the parameter `selector` too. */
 export function list(call: NacosCall): HttpResponse {
   const places = placesIn(call, call.parameters.text("groupName") || defaultGroup);
-  const names = pageIn(call.parameters, places).map(({ service }) => service.name);
+  const names = itemsOfPage(call.parameters, places).map(({ service }) => service.name);
   return success(call, { count: places.length, [call.api === 1 ? "doms" : "services"]: names });
 }
 
-export async function catalogServices(call: NacosCall): Promise<HttpResponse> {
+function searchedPlaces(call: NacosCall): readonly Place[] {
   const { parameters, caller } = call;
   const [name, group] = [parameters.text("serviceNameParam"), parameters.text("groupNameParam")];
-  const needsInstances = parameters.flag("hasIpCount") === true;
-  const places = placesIn(call, null)
+  const needsInstances = parameters.flag("hasIpCount", "ignoreEmptyService") === true;
+  return placesIn(call, null)
     .filter(({ service }) => service.name.includes(name) && service.group.includes(group))
     .filter((place) => !needsInstances || hasInstances(caller.view, place));
+}
+
+export async function catalogServices(call: NacosCall): Promise<HttpResponse> {
+  const { parameters } = call;
+  const places = searchedPlaces(call);
   // The catalog reports no revision, so each service may be of another moment.
-  const page = await inTurns(describeAll(call, pageIn(parameters, places)), call.caller);
+  const page = await inTurns(describeAll(call, itemsOfPage(parameters, places)), call.caller);
   if (parameters.flag("withInstances") === true) return longSuccess(call, page.map(serviceWithInstances));
   return longSuccess(call, { count: places.length, serviceList: page.values().map(serviceSummary) });
+}
+
+export async function adminServices(call: NacosCall): Promise<HttpResponse> {
+  const page = pageIn(call.parameters, searchedPlaces(call));
+  const described = await inTurns(describeAll(call, page.pageItems), call.caller);
+  const pageItems =
+    call.parameters.flag("withInstances") === true
+      ? described.map((one) => adminService(one, { withHosts: true }))
+      : described.values().map(serviceSummary);
+  return longSuccess(call, { ...page, pageItems });
 }
 
 type Described = ReturnType<typeof describe> extends Steps<infer Result> ? Result : never;
@@ -230,6 +245,23 @@ function serviceWithInstances({ name: serviceName, groupName, clusters, settings
   return { serviceName, groupName, clusterMap, metadata: settings.metadata };
 }
 
+function adminService(described: Described, { withHosts }: { readonly withHosts: boolean }): object {
+  const { namespace: namespaceId, name: serviceName, groupName, settingsOf, settings, ephemeral } = described;
+  const clusterMap = Object.fromEntries(
+    described.clusters.map(([clusterName, hosts]) => [
+      clusterName,
+      {
+        clusterName,
+        ...clusterJson(settingsOf(clusterName)),
+        healthyCheckPort: settingsOf(clusterName).checkPort,
+        useInstancePortForCheck: settingsOf(clusterName).usesInstancePort,
+        hosts: withHosts ? hosts.values() : null,
+      },
+    ]),
+  );
+  return { namespaceId, serviceName, groupName, clusterMap, ...settings, ephemeral };
+}
+
 export async function catalogService(call: NacosCall): Promise<HttpResponse> {
   const place = placeIn(call);
   if (!serviceExists(call.caller.view, place)) return notFound(call, place, 404);
@@ -257,5 +289,12 @@ export async function catalogInstances(call: NacosCall): Promise<HttpResponse> {
   const hosts = (await inTurns(allHosts(caller.view, place), call.caller)).filter(({ clusterName }) =>
     ["", clusterName].includes(cluster),
   );
-  return longSuccess(call, { list: pageIn(parameters, hosts).values(), count: hosts.length });
+  if (call.api === "admin") {
+    const isHealthyOnly = parameters.flag("healthyOnly") === true;
+    return longSuccess(
+      call,
+      hosts.values().filter(({ healthy }) => healthy || !isHealthyOnly),
+    );
+  }
+  return longSuccess(call, { list: itemsOfPage(parameters, hosts).values(), count: hosts.length });
 }

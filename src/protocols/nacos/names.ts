@@ -42,6 +42,11 @@ export function tenantOf(token: Token, namespace: string): string {
   return namespace === "default" && token.namespace === "default" ? "" : namespace;
 }
 
+/** How the API for services, and all of the admin API, write a namespace. */
+export function namespaceIdOf(token: Token, namespace: string): string {
+  return tenantOf(token, namespace) || "public";
+}
+
 export function placeOf(token: Token, namespace: string, serviceName: string, groupName: string): Place {
   return { namespace: namespaceOf(token, namespace), service: readService(serviceName, groupName) };
 }

@@ -39,7 +39,7 @@ export class Parameters {
   /** Throws `invalid_argument` if it is missing or empty. */
   required(name: string): string {
     const value = this.text(name);
-    if (value === "") throw invalidParameter(name, "is required");
+    if (value === "") throw new MissingParameter(name);
     return value;
   }
 
@@ -98,6 +98,12 @@ export class Parameters {
 /** Tomcat's limit. */
 const parametersMax = 1_000;
 
+export class MissingParameter extends RollcallError {
+  constructor(name: string) {
+    super("invalid_argument", `The parameter ${preview(name)} is required.`);
+  }
+}
+
 export function invalidParameter(name: string, detail: string): RollcallError {
   return new RollcallError("invalid_argument", `The parameter ${preview(name)} ${detail}.`);
 }
@@ -143,4 +149,12 @@ function decode(bytes: Buffer, charset: string | null, culprit: string): string 
 export function pageOf<Item>(items: readonly Item[], pageNo: number, pageSize: number): readonly Item[] {
   const first = Math.max(pageNo - 1, 0) * pageSize;
   return items.slice(first, first + Math.max(pageSize, 0));
+}
+
+/** Nacos' `Page`. */
+export function pageIn<Item>(parameters: Parameters, all: readonly Item[]) {
+  const pageNumber = Math.max(parameters.number("pageNo") ?? 1, 1);
+  const pageSize = Math.max(parameters.number("pageSize") ?? 100, 1);
+  const pagesAvailable = Math.ceil(all.length / pageSize);
+  return { totalCount: all.length, pageNumber, pagesAvailable, pageItems: pageOf(all, pageNumber, pageSize) };
 }

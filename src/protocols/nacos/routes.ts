@@ -41,9 +41,51 @@ const writeVersion1: Handler = (call) =>
 const readHistory: Handler = (call) =>
   call.parameters.text("search") === "" ? history.read(call) : history.list(call);
 
+const admin: typeof route = (method, path, ...rest) => route(method, `v3/admin/${path}`, ...rest);
+
+const adminRoutes: readonly Route[] = [
+  admin("GET", "core/cluster/node/list", inspectMember, nodes.list),
+  admin("GET", "core/cluster/node/self", inspectMember, nodes.self),
+
+  admin("GET", "ns/instance", read, instances.read),
+  admin("POST", "ns/instance", write, instances.register),
+  admin("PUT", "ns/instance", write, instances.replaceUpdate),
+  admin("DELETE", "ns/instance", keep, instances.deregister),
+  admin("GET", "ns/instance/list", read, services.catalogInstances),
+  admin("PUT", "ns/instance/partial", write, instances.patchUpdate),
+  admin("PUT", "ns/instance/metadata/batch", write, instances.addMetadata),
+  admin("DELETE", "ns/instance/metadata/batch", write, instances.removeMetadata),
+  admin("PUT", "ns/health/instance", write, health.setHealth),
+  admin("PUT", "ns/cluster", write, health.updateCluster),
+  admin("GET", "ns/service", read, services.read),
+  admin("POST", "ns/service", write, services.create),
+  admin("PUT", "ns/service", write, services.update),
+  admin("DELETE", "ns/service", write, services.remove),
+  admin("GET", "ns/service/list", list, services.adminServices),
+
+  admin("GET", "cs/config", readConfiguration, search.details),
+  admin("POST", "cs/config", writeConfiguration, configurations.write),
+  admin("DELETE", "cs/config", writeConfiguration, configurations.erase),
+  admin("GET", "cs/config/list", readConfiguration, search.search),
+  admin("GET", "cs/config/export", readConfiguration, search.exportZip),
+  admin("POST", "cs/config/import", writeConfiguration, search.importZip),
+  admin("GET", "cs/history", readConfiguration, history.read),
+  admin("GET", "cs/history/list", readConfiguration, history.list),
+  admin("GET", "cs/history/previous", readConfiguration, history.readNewest),
+  admin("GET", "cs/history/configs", readConfiguration, search.names),
+
+  admin("GET", "core/namespace", readNamespaces, namespaces.read),
+  admin("POST", "core/namespace", writeConfiguration, namespaces.create),
+  admin("PUT", "core/namespace", writeConfiguration, namespaces.update),
+  admin("DELETE", "core/namespace", writeConfiguration, namespaces.remove),
+  admin("GET", "core/namespace/list", readNamespaces, namespaces.list),
+  admin("GET", "core/namespace/check", readNamespaces, namespaces.check),
+];
+
 export const nacosRoutes: readonly Route[] = [
   ...serverInfoRoutes,
   consoleLink("/nacos"),
+  ...adminRoutes,
 
   ...["v1/core/cluster/nodes", "v2/core/cluster/node/list"].map((path) =>
     route("GET", path, inspectMember, nodes.list),
