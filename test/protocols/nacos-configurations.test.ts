@@ -3,6 +3,7 @@
 import fc from "fast-check";
 import { strFromU8, strToU8, unzipSync, zipSync } from "fflate";
 import { expect, test } from "vitest";
+import { readMetadata } from "../../src/protocols/nacos/archive-metadata.ts";
 import { exportArchive, readArchive } from "../../src/protocols/nacos/configuration-archive.ts";
 import { listConfigurations } from "../../src/protocols/nacos/configurations.ts";
 import { configurationEndpoints } from "../../src/protocols/nacos/endpoints.ts";
@@ -415,6 +416,15 @@ test.each([
   const { upload } = await serveConfigurations();
   const zip = zipOf({ "G/a": "1", ".metadata.yml": `metadata:\n  - dataId: a\n    group: G\n${rest}` });
   expect((await upload(zip)).text).toContain(says);
+});
+
+test.each([
+  ["block", (items: readonly string[]) => `metadata:\n- ${items.join("\n# next\n- ")}`],
+  ["flow", (items: readonly string[]) => `{metadata: [${items.join(",\n")}]}`],
+])("a long %s list of metadata is read to its end", (_, write) => {
+  const ids = Array.from({ length: 2_000 }, (_, i) => `${i}`);
+  const items = finish(readMetadata(write(ids.map((id) => `{dataId: ${id}, group: G}`))));
+  expect(items.map(({ dataId }) => dataId)).toEqual(ids);
 });
 
 test("a ZIP that is too large, understates its size, or is not UTF-8 is refused whole", async () => {

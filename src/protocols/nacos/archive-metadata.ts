@@ -1,17 +1,17 @@
 /**
  * Reads `.metadata.yml`, the list of configurations in Nacos' ZIP. Parsing 10,000 items at once would block the member
- * for seconds. So this runs the YAML library's stages itself, with other work in between.
+ * for seconds, and take 100 MB. So this runs the YAML library's stages itself, one item at a time.
  */
 
-import { Composer, CST, Lexer, LineCounter, Parser } from "yaml";
+import { Composer, CST, Lexer, Parser } from "yaml";
 import { z } from "zod";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { Steps } from "../../base/lib/steps.ts";
 
 export const metadataFile = ".metadata.yml";
 
-/** An item with all fields has 56 lexemes, and a ZIP has up to 10,000 items. */
-const limits = { lexemes: 800_000, depth: 32, itemChars: 16_384 };
+/** `lexemes`: between two items. An item has about 50, and a line of comment has two. */
+const limits = { lexemes: 20_000, depth: 32, itemChars: 16_384 };
 
 const optional = z
   .string()
@@ -40,18 +40,17 @@ class Mistake extends Error {
 
 /** Throws `invalid_argument`, with the line. */
 export function* readMetadata(text: string): Steps<readonly Item[]> {
-  const lines = new LineCounter();
-  lines.addNewLine(0);
+  const lineAt = lineCounter(text);
   try {
     const items: Item[] = [];
-    for (const { key, value = key } of listIn(yield* parse(text, new Parser(lines.addNewLine)))) {
-      if (value) items.push({ ...itemOf(value), line: lines.linePos(value.offset).line });
+    for (const { key, value = key } of entriesIn(text)) {
+      if (value) items.push({ ...itemOf(value), line: lineAt(value.offset) });
       yield;
     }
     return items;
   } catch (error) {
     if (!(error instanceof Mistake)) throw error;
-    const { line } = lines.linePos(error.offset);
+    const line = lineCounter(text)(error.offset);
     throw new RollcallError(
       "invalid_argument",
       `${metadataFile} has an error in line ${line}: ${error.message}.`,
@@ -59,17 +58,40 @@ export function* readMetadata(text: string): Steps<readonly Item[]> {
   }
 }
 
-function* parse(text: string, parser: Parser): Steps<readonly CST.Token[]> {
+/** For rising offsets. The library's own counter keeps a number for every line. */
+function lineCounter(text: string): (offset: number) => number {
+  let [at, line] = [0, 1];
+  return (offset) => {
+    for (; at < offset; at += 1) if (text[at] === "\n") line += 1;
+    return line;
+  };
+}
+
+/** Takes each entry of the list out of the syntax tree as soon as it is complete. */
+function* entriesIn(text: string): Generator<CST.CollectionItem> {
+  const parser = new Parser();
   const tokens = [];
-  let count = 0;
+  let lexemes = 0;
+  let firstList: CST.Token | undefined;
   for (const lexeme of new Lexer().lex(text)) {
     tokens.push(...parser.next(lexeme));
-    count += 1;
-    if (count > limits.lexemes || parser.stack.length > limits.depth)
-      throw new Mistake(parser.offset, "the file is too long, or nested too deeply");
-    if (count % 100 === 0) yield;
+    lexemes += 1;
+    if (lexemes > limits.lexemes || parser.stack.length > limits.depth)
+      throw new Mistake(parser.offset, "this part is too long, or nested too deeply");
+    const [, root, list] = parser.stack;
+    // The parser may still change the last two entries.
+    if (!CST.isCollection(root) || !CST.isCollection(list) || list.items.length <= 2) continue;
+    if (!isMetadata(root.items.at(-1))) continue;
+    // Only one list earns more lexemes, so that the rest of the tree stays small.
+    firstList ??= list;
+    if (list === firstList) lexemes = 0;
+    yield list.items.shift()!;
   }
-  return [...tokens, ...parser.end()];
+  yield* listIn([...tokens, ...parser.end()]);
+}
+
+function isMetadata(entry: CST.CollectionItem | undefined): boolean {
+  return CST.resolveAsScalar(entry?.key, false, () => {})?.value === "metadata";
 }
 
 /** Whatever follows the list is refused, because it may be an item with a wrong indentation. */
@@ -78,9 +100,7 @@ function listIn(tokens: readonly CST.Token[]): readonly CST.CollectionItem[] {
   if (error !== undefined) throw new Mistake(error.offset, error.message);
   const [root, nextRoot] = tokens.flatMap((token) => (token.type === "document" && token.value) || []);
   const entries: readonly CST.CollectionItem[] = CST.isCollection(root) ? root.items : [];
-  const index = entries.findIndex(
-    ({ key }) => CST.resolveAsScalar(key, false, () => {})?.value === "metadata",
-  );
+  const index = entries.findIndex(isMetadata);
   const list = entries[index]?.value;
   if (!CST.isCollection(list) || list.type === "block-map")
     throw new Mistake(list?.offset ?? 0, 'the file must have "metadata:", and a list of items below it');
