@@ -28,6 +28,7 @@ import { unknownStaleMs, type RegistryMember } from "../cluster/replica/registry
 export const failureLimits = { failuresMax: 20, windowMs: 60_000, addressesMax: 10_000 } as const;
 
 const rotated = "-old";
+const unsealedMax = 20_000;
 
 /** `echo TOKEN | sha256sum` makes the digest of a token and a line break. */
 const endings = ["", "\n", "\r\n"];
@@ -53,6 +54,8 @@ export class Tokens {
   /** Made for the first temporary secret after a change of the tokens. */
   #hints: { readonly edition: object | undefined; readonly digests: ReadonlyMap<string, string> } | null =
     null;
+  /** By the digest of a temporary secret. Decrypting one took 50 µs, and clients send it with every request. */
+  readonly #unsealed = new Map<string, { readonly digest: string; readonly endsAt: number }>();
   #failures = new Map<string, number>();
   #windowEndsMs = 0;
 
@@ -244,10 +247,17 @@ export class Tokens {
   /** In our own API, an administrator's temporary secret could make a lasting token. */
   #withTemporary(value: string, protocol: string): Identity | undefined {
     if (protocol !== "nacos" || !isSealed(value)) return undefined;
-    const temporary = unseal(value, this.#digestsByHint());
-    return temporary !== null && Date.now() < temporary.endsAt
-      ? this.#withSecret(temporary.secret)
-      : undefined;
+    const key = hash("sha256", value);
+    let known = this.#unsealed.get(key);
+    if (known === undefined) {
+      const temporary = unseal(value, this.#digestsByHint());
+      const token = temporary && this.#withSecret(temporary.secret)?.token;
+      if (!token) return undefined;
+      if (this.#unsealed.size >= unsealedMax) this.#unsealed.clear();
+      known = { digest: digestOf(token), endsAt: temporary.endsAt };
+      this.#unsealed.set(key, known);
+    }
+    return Date.now() < known.endsAt ? this.#withDigest(known.digest) : undefined;
   }
 
   #digestsByHint(): ReadonlyMap<string, string> {
