@@ -63,6 +63,14 @@ test("without a service, instances lists those of all services, by names that ca
   );
 });
 
+test("explain says when the program itself has reported that it is down", async () => {
+  const { url } = await servedMember();
+  const body = JSON.stringify({ host: "10.0.0.1", port: 80, status: "down" });
+  const headers = { "content-type": "application/json" };
+  await fetch(`${url}/v1/services/web/instances/a1`, { method: "PUT", headers, body });
+  expect((await rollcall("explain", "web", "-s", url)).printed).toContain("its client has set this status");
+});
+
 test("-o name prints what was changed, or what it happened to, once and without a sentence", async () => {
   const { url } = await servedMember();
   const named = async (...args: readonly string[]): Promise<string> =>
