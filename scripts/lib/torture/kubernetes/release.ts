@@ -56,6 +56,14 @@ export class Release {
     await this.untilRolledOut();
   }
 
+  /** The manual's step before an upgrade from 1.0.0. */
+  async keepOldAddresses(): Promise<void> {
+    const flags = ["--profile=restricted", `--image=${this.plan.oldImage}`];
+    for (const pod of this.pods) await this.namespace.kubectl("debug", pod, ...flags, "--", "sleep", "1d");
+    const isRunning = "--for=jsonpath={.status.ephemeralContainerStatuses[0].state.running}";
+    await this.namespace.kubectl("wait", "pod", ...this.pods, isRunning);
+  }
+
   /** Does not wait for the pods. */
   upgrade(...values: readonly string[]): Promise<void> {
     return this.namespace.helm(

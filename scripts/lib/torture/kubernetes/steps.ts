@@ -16,6 +16,7 @@ export const steps: Readonly<Record<string, Step>> = {
     // A member of 1.0.0 closes its ports before the Service has removed it.
     cost: "requests",
     async run(release) {
+      await release.keepOldAddresses();
       await release.upgrade(`image=${release.plan.image}`);
       await release.untilRolledOut();
     },
