@@ -139,6 +139,28 @@ test("what is no longer kept is compacted, for reads and for watches", async () 
   expect((await client.ask("range", { key: bytes("a/x"), revision: compactRevision })).count).toBe(1);
 });
 
+test("an idle watcher can resume at its compact_revision for long, and all kept revisions stay watchable", async () => {
+  const { client, member } = await serveEtcd();
+  const writeOthers = async (count: number): Promise<void> => {
+    for (let i = 0; i < count; i += 1)
+      await client.ask("put", { key: bytes("busy"), value: Buffer.alloc(1_000_000, i) });
+  };
+  const watchFrom = async (startRevision: number) => {
+    const watch = client.watch();
+    watch.send({ create: { ...below, startRevision } });
+    await watch.next();
+    watch.send({ progress: {} });
+    return watch.next();
+  };
+  while (member.registry.compactedRevision === 0) await writeOthers(1);
+  const { canceled, compactRevision } = await watchFrom(1);
+  expect(canceled).toBe(true);
+  await writeOthers(10);
+  expect(await watchFrom(compactRevision)).toMatchObject({ canceled: false });
+  expect(await watchFrom(member.registry.compactedRevision + 1)).toMatchObject({ canceled: false });
+  expect(await watchFrom(member.registry.compactedRevision)).toMatchObject({ canceled: true });
+});
+
 test("after a compaction, older revisions can be neither read nor watched, and no client sees how it is kept", async () => {
   const { client, post } = await serveEtcd();
   for (const value of ["1", "2", "3"]) await client.ask("put", { key: bytes("a/x"), value: bytes(value) });

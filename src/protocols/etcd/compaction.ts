@@ -39,6 +39,17 @@ export function firstWatchable(caller: Caller): number {
   return Math.max(chosen(caller), caller.view.compactedRevision + 1);
 }
 
+/**
+ * The `compact_revision` for a watch that cannot continue. Clients such as APISIX read their keys again, and then keep
+ * watching from this revision. Once the registry drops changes, it drops its oldest revision at the next write. The
+ * middle of its history lasts much longer.
+ */
+export function revisionToResume(caller: Caller): number {
+  const { compactedRevision, revision } = caller.view;
+  if (chosen(caller) >= compactedRevision) return firstWatchable(caller);
+  return Math.floor((compactedRevision + revision) / 2) + 1;
+}
+
 function chosen(caller: Caller): number {
   const key = readRecord(caller, record);
   return key === null ? 0 : Number(Buffer.from(key.value).toString());

@@ -11,7 +11,7 @@ import { selectKeys } from "../common/keys/key-selection.ts";
 import { drained, isBlocked } from "../../base/net/slow-reader.ts";
 import type { GrpcCall, Stream } from "../../serving/listeners/grpc/method.ts";
 import { tooManyNames, WatchedNames } from "../../serving/watched-names.ts";
-import { firstWatchable } from "./compaction.ts";
+import { firstWatchable, revisionToResume } from "./compaction.ts";
 import { headerOf } from "./header.ts";
 import {
   eventTypes,
@@ -145,8 +145,7 @@ class Watches implements TrackedStream {
     const opened: Watch = { id, range, request, leave, source: null, next, past: null };
     this.#open.set(id, opened);
     this.#send({ watchId: id, created: true });
-    if (request.startRevision < 0 || isFarAhead(this.#caller, request))
-      this.#lose(opened, firstWatchable(this.#caller));
+    if (request.startRevision < 0 || isFarAhead(this.#caller, request)) this.#lose(opened);
     else this.#start(opened);
   }
 
@@ -204,8 +203,7 @@ class Watches implements TrackedStream {
   }
 
   #start(watch: Watch): void {
-    const first = firstWatchable(this.#caller);
-    if (watch.next < first) return this.#lose(watch, first);
+    if (watch.next < firstWatchable(this.#caller)) return this.#lose(watch);
     watch.past = new PastEvents();
     const sink: Sink<KeyChange> = {
       changed: (revision, changes) => this.#changed(watch, revision, changes),
@@ -218,8 +216,9 @@ class Watches implements TrackedStream {
     watch.source = this.#caller.follow(selectKeys(watch.range), sink, watch.next);
   }
 
-  /** From the revision `compactRevision` on, the client can watch again. */
-  #lose(watch: Watch, compactRevision: number): void {
+  /** Tells the client a revision from which it can watch again, at least `first`. */
+  #lose(watch: Watch, first = 0): void {
+    const compactRevision = Math.max(first, revisionToResume(this.#caller));
     this.#forget(watch);
     this.#send({ watchId: watch.id, canceled: true, compactRevision });
   }
