@@ -13,6 +13,8 @@ export interface Wait {
   readonly waitMs: number;
   /** The condition is checked this often too, for state that changes without an event. Milliseconds. */
   readonly lookEveryMs?: number;
+  /** Gets a function that ends the wait with an early `timeout`. Returns a function to call when the wait is over. */
+  readonly endsEarly?: (end: () => void) => () => void;
 }
 
 /**
@@ -53,6 +55,7 @@ export async function waitFor(caller: Caller, wait: Wait, isMet?: () => boolean)
   const followed = followAll(caller, awaited, look);
   const timeout = setTimeout(() => resolve("timeout"), waitMs);
   const looking = lookEveryMs === undefined ? undefined : setInterval(look, lookEveryMs);
+  const cancelEarlyEnd = wait.endsEarly?.(() => resolve("timeout"));
   try {
     const end = await promise;
     // Behind a load balancer, only a new connection can reach another member.
@@ -66,6 +69,7 @@ export async function waitFor(caller: Caller, wait: Wait, isMet?: () => boolean)
     for (const following of followed) following.close();
     clearTimeout(timeout);
     clearInterval(looking);
+    cancelEarlyEnd?.();
   }
 }
 

@@ -312,3 +312,30 @@ test("an unknown path is not explained by a page that this port does not have", 
   expect((await ask("GET", "/config/service-defaults")).text).not.toContain("/docs");
   expect((await ask("DELETE", "/agent/self")).text).not.toContain("/docs");
 });
+
+test.for([
+  ["10.0.0.7", "10.0.0.7"],
+  ["fd00::7", "fd00::7"],
+  ["no address", "pod-1"],
+])("with Eureka's ipAddr %s, every route shows the node of a host name at %s", async ([ipAddr, Address]) => {
+  const consul = await serveConsul();
+  await consul.register("plain", { host: "pod-1" }, "admin");
+  await consul.register("a", { host: "pod-1", metadata: { "rollcall.eureka.ipAddr": ipAddr } });
+  const read = async (path: string): Promise<unknown> => (await consul.read(path)).body;
+  const Node = { Node: "pod-1", Address, TaggedAddresses: { lan: Address } };
+  expect(await read("/health/service/web")).toMatchObject([{ Node, Service: { Address: "pod-1" } }]);
+  expect(await read("/catalog/service/web")).toMatchObject([{ ...Node, ServiceAddress: "pod-1" }]);
+  expect(await read('/catalog/nodes?filter=Node=="pod-1"')).toMatchObject([Node]);
+  expect(await read("/catalog/node/pod-1")).toMatchObject({ Node });
+  expect(await read("/catalog/node-services/pod-1")).toMatchObject({ Node });
+});
+
+test("another instance's ipAddr does not move a service that is reached at the address of its node", async () => {
+  const consul = await serveConsul();
+  await consul.register("a", { host: "box", metadata: { "rollcall.eureka.ipAddr": "10.0.0.7" } });
+  consul.moveTo("box");
+  await consul.put("/agent/service/register", { Name: "db" });
+  consul.moveTo("10.0.0.9");
+  expect((await consul.read("/health/service/db")).body[0].Node.Address).toBe("box");
+  expect((await consul.read("/catalog/node/box")).body.Node.Address).toBe("box");
+});

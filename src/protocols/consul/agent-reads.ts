@@ -1,5 +1,6 @@
 /** The reads of Consul's agent API. An agent knows only its own services: here those of the caller's machine. */
 
+import { createHash } from "node:crypto";
 import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { isNode, type Instance } from "../../state/registry/model.ts";
 import { serviceResource } from "../../serving/rights.ts";
@@ -67,12 +68,16 @@ function checksOfNode(call: ConsulCall, node: string, service?: Instance): Check
   return nodeChecksJson(call, node, service).filter(({ CheckID }) => CheckID !== aliveCheckId);
 }
 
-/** A client that sends the hash of the present state waits until the state changes. */
+/** A client that sends the hash of the present definition waits until the definition changes. */
 export async function agentService(call: ConsulCall): Promise<HttpResponse> {
   const find = async (): Promise<Instance> =>
     (await mustFindAtAgent(call, "service", call.names["id"] ?? "")).instance;
   const first = await find();
-  const hash = (): string => (call.caller.view.instance(first)?.revision ?? 0).toString(16).padStart(16, "0");
+  const hash = (): string => {
+    const instance = call.caller.view.instance(first);
+    const definition = JSON.stringify(instance && agentServiceJson(call, instance));
+    return createHash("sha256").update(definition).digest("hex").slice(0, 16);
+  };
   const seen = call.query.get("hash") ?? "";
   if (seen !== "") await waitUntil(call, [first], () => hash() !== seen);
   const service = agentServiceJson(call, await find());

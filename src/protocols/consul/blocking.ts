@@ -75,7 +75,9 @@ export async function respondWithServers(
   if (call.region !== undefined) return respondForAll(call, make, machine);
   const lists = call.caller.core.shared(ServerLists);
   const ofServices = (): number =>
-    service === "" ? call.directory.servicesRevision : serviceRevision(call, service);
+    service === ""
+      ? call.directory.servicesRevision
+      : Math.max(serviceRevision(call, service), nodesRevision(call));
   const revisionOf = (list: ServerList): number => Math.max(ofServices(), list.revision);
   // A list that is not recorded has a lower index, so that its client gets the next recorded one at once.
   const shownOf = (list: ServerList): number => Math.max(0, revisionOf(list) - Number(!list.isRecorded));
@@ -91,6 +93,17 @@ export async function respondWithServers(
   if (await waitForChange(call, awaited, revision, serversEveryMs)) await setTimeout(gatherMs);
   const list = lists.latest;
   return encoded({ ...call, servers: list.servers }, () => shownOf(list), machine + list.text, make);
+}
+
+/** For lists that are always empty here, such as those of a service mesh. No change ends a blocking query. */
+export async function nothing(call: ConsulCall): Promise<HttpResponse> {
+  if (seenRevision(call) !== null) await waitUntil(call, [], () => false);
+  return encoded(
+    call,
+    () => call.directory.servicesRevision,
+    "",
+    () => ["[]"],
+  );
 }
 
 /** For responses that are quick to make, or that change without a revision. */

@@ -27,19 +27,20 @@ import {
 } from "../../base/lib/steps.ts";
 import { respondForAll, respondForService, respondWithServers } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
-import { factsOf, originalOf } from "./facts.ts";
+import { factsOf } from "./facts.ts";
 import { shapes } from "./filter/selectors.ts";
 import { goFlag } from "./go-values.ts";
 import {
   catalogJson,
   checksJson,
+  describesNode,
   nodeChecksJson,
   nodeJson,
   serviceJson,
   tagsOf,
   type CheckJson,
 } from "./instances.ts";
-import { nodeNamed, servicesOn, isRegistered } from "./lookup.ts";
+import { nodeNamed, nodeRecord, servicesOn, isRegistered } from "./lookup.ts";
 import { isSameName } from "./machine.ts";
 import { consulService, machineChecksJson } from "./members.ts";
 
@@ -129,8 +130,8 @@ export function healthState(call: ConsulCall): Promise<HttpResponse> {
         (check) =>
           (state === "any" || check.Status === state) && isMeant(check.Node, service) && isKept(check),
       );
-    const { names, copies } = yield* nodeNames(now, services);
-    const ofNodes = itemsOf(names, (node) => kept(machineChecksJson(now, node), copies.get(node)));
+    const { names, describers } = yield* nodeNames(now, services);
+    const ofNodes = itemsOf(names, (node) => kept(machineChecksJson(now, node), describers.get(node)));
     const checksIn = ({ instances }: ListedService) =>
       itemsOf(instances, (instance) => kept(checksJson(instance), instance));
     if (query.has("near") || query.has("node-meta")) {
@@ -188,11 +189,11 @@ export function services(call: ConsulCall): Promise<HttpResponse> {
 export function nodes(call: ConsulCall): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.node);
   function* list(now: ConsulCall): LongText {
-    const { names: all, copies } = yield* nodeNames(now, listedServices(now.caller.view, now.namespace));
+    const { names: all, describers } = yield* nodeNames(now, listedServices(now.caller.view, now.namespace));
     const isMeant = isMeantNode(now);
-    const meant = yield* filterInSteps(all, (name) => isMeant(name, copies.get(name)));
+    const meant = yield* filterInSteps(all, (name) => isMeant(name, describers.get(name)));
     const names = yield* nearFirst(now, meant, (name) => name);
-    yield* jsonText(itemsOf(names, (name) => [nodeJson(now, name, copies.get(name))].filter(isKept)));
+    yield* jsonText(itemsOf(names, (name) => [nodeJson(now, name, describers.get(name))].filter(isKept)));
   }
   return respondWithServers(call, list, call.machine);
 }
@@ -215,8 +216,8 @@ function withServices(
   shape: (services: IteratorObject<ReturnType<typeof serviceJson> | undefined>) => object,
 ): Promise<HttpResponse> {
   const isKept = filterOf(call, shapes.service);
-  return respondForNode(call, null, (now, node, services) => ({
-    Node: nodeJson(now, node),
+  return respondForNode(call, null, (now, node, services, describer) => ({
+    Node: nodeJson(now, node, describer),
     Services: shape(itemsOf(services, (instance) => [serviceJson(instance)].filter(isKept))),
   }));
 }
@@ -224,7 +225,7 @@ function withServices(
 function respondForNode(
   call: ConsulCall,
   unknown: object | null,
-  make: (now: ConsulCall, node: string, services: readonly Instance[]) => object,
+  make: (now: ConsulCall, node: string, services: readonly Instance[], describer?: Instance) => object,
 ): Promise<HttpResponse> {
   const { node: given = "" } = call.names;
   function* describe(now: ConsulCall): LongText {
@@ -232,7 +233,8 @@ function respondForNode(
       nodeNamed(now, given) ?? now.servers?.find((server) => isSameName(server.node, given))?.node ?? null;
     const services = node === null ? [] : yield* servicesOn(now, node);
     if (services.length === 0) now.caller.requireCaughtUp();
-    yield* jsonText(node === null ? unknown : make(now, node, services));
+    const describers = yield* describersOf(now, services);
+    yield* jsonText(node === null ? unknown : make(now, node, services, describers.get(node)));
   }
   // A machine without services is a node only for its own clients.
   return respondWithServers(call, describe, isSameName(given, call.machine) ? call.machine : "");
@@ -240,35 +242,40 @@ function respondForNode(
 
 /**
  * The machines of the caller and the members, the nodes of the services that it may read, and the registered nodes if it
- * may read those. `copies` has one instance for each node that only links' copies are on.
+ * may read those.
  */
 function* nodeNames(
-  { caller, machine, region, nodes = [], servers = [] }: ConsulCall,
+  call: ConsulCall,
   services: readonly ListedService[],
-): Steps<{ names: string[]; copies: ReadonlyMap<string, Instance> }> {
+): Steps<{ names: string[]; describers: Describers }> {
+  const { caller, machine, region, nodes = [], servers = [] } = call;
   const names = new Set(region === undefined ? [machine, ...servers.map(({ node }) => node)] : []);
   if (region === undefined && caller.rights.sees(serviceResource(nodesPlace)))
     yield* forEachInSteps(nodes, ({ id }) => names.add(id));
-  const copies = new Map<string, Instance>();
-  yield* forEachInSteps(
+  const describers = yield* describersOf(
+    call,
     services.values().flatMap(({ instances }) => instances),
-    (instance) => {
-      const { node } = factsOf(instance);
-      if (originalOf(instance).node === undefined) copies.delete(node);
-      else if (!names.has(node)) copies.set(node, instance);
-      names.add(node);
-    },
   );
-  return { names: yield* sortInSteps([...names], compareText), copies };
+  yield* forEachInSteps(describers.keys(), (node) => names.add(node));
+  return { names: yield* sortInSteps([...names], compareText), describers };
+}
+
+/** For each node, the instance to give to `nodeJson`. A node that this cluster knows by itself has none. */
+type Describers = ReadonlyMap<string, Instance | undefined>;
+
+function* describersOf(call: ConsulCall, instances: Iterable<Instance>): Steps<Describers> {
+  const machines = new Set([call.machine, ...(call.servers ?? []).map(({ node }) => node)]);
+  const describers = new Map<string, Instance | undefined>();
+  yield* forEachInSteps(instances, (instance) => {
+    const { node } = factsOf(instance);
+    const isKnown = call.region === undefined && (machines.has(node) || nodeRecord(call, node) !== null);
+    if (describesNode(instance, describers.get(node))) describers.set(node, isKnown ? undefined : instance);
+  });
+  return describers;
 }
 
 export function datacenters({ datacenter, namespace, caller }: ConsulCall): HttpResponse {
   return json(200, [...new Set([datacenter, ...regionsOf(caller.core, namespace).map(({ name }) => name)])]);
-}
-
-/** For lists that are empty in a cluster without a service mesh. */
-export function nothing(call: ConsulCall): Promise<HttpResponse> {
-  return respondForAll(call, () => ["[]"]);
 }
 
 function serviceIn({ names }: ConsulCall): string {

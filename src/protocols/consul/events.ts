@@ -5,7 +5,7 @@
 
 import { randomUUID } from "node:crypto";
 import { z } from "zod";
-import type { Key } from "../../state/keyspace/model.ts";
+import { keyRoots, type Key } from "../../state/keyspace/model.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { anyKey } from "../../serving/follow/selection.ts";
 import { readBytes } from "../../serving/listeners/http/body.ts";
@@ -100,7 +100,8 @@ export async function listEvents(call: ConsulCall): Promise<HttpResponse> {
   const all = (): readonly Event[] => eventsIn(readRecord(caller, record));
   const index = (): string => indexOf(all().findLast(isMeant));
   const seen = query.get("index") ?? "";
-  if (!["", "0"].includes(seen)) await waitUntil(call, [anyKey], () => index() !== seen);
+  if (!["", "0"].includes(seen))
+    await waitUntil(call, [anyKey(keyRoots.members + record)], () => index() !== seen);
   const events = all().filter(isMeant);
   if (events.length === 0) caller.requireCaughtUp();
   return json(200, events, { ...queryHeaders(call, 0), "X-Consul-Index": index() });
@@ -126,7 +127,7 @@ function matches(pattern: string, text: string): boolean {
   }
 }
 
-/** Each waiting client asks at each change of any key. */
+/** Each waiting client asks at each new event. */
 const decoded = new WeakMap<Key, readonly Event[]>();
 
 function eventsIn(stored: Key | null): readonly Event[] {

@@ -16,7 +16,7 @@ import { durationText } from "./go-values.ts";
 import { nodeRecord } from "./lookup.ts";
 import { version } from "./servers.ts";
 
-/** With `service`, the node as that service has it: a link's copy shows the node of its original. */
+/** With `service`, the node as that service has it: see `describesNode`. */
 export function nodeJson(call: ConsulCall, name: string, service?: Instance) {
   const copied = service && originalOf(service).node;
   if (service && copied)
@@ -28,7 +28,8 @@ export function nodeJson(call: ConsulCall, name: string, service?: Instance) {
       ModifyIndex: service.revision,
     };
   const own = nodeRecord(call, name);
-  const { isExternal = false, address = own?.declared.host ?? name, nodeId = "" } = own ? factsOf(own) : {};
+  const host = own?.declared.host ?? (service && ipOfNamedNode(service)) ?? name;
+  const { isExternal = false, address = host, nodeId = "" } = own ? factsOf(own) : {};
   return {
     ID: isExternal ? nodeId : machineId(name),
     Node: name,
@@ -46,6 +47,32 @@ export function nodeJson(call: ConsulCall, name: string, service?: Instance) {
     CreateIndex: own?.incarnation ?? 1,
     ModifyIndex: own?.revision ?? 1,
   };
+}
+
+/**
+ * An agent's node has an IP address, and Micronaut reports itself as critical if it cannot resolve the node of any
+ * service. An instance of another protocol may be on a node with the name of a pod.
+ */
+function ipOfNamedNode(service: Instance): string | undefined {
+  if (isOfConsul(service) || isIP(factsOf(service).node) !== 0) return undefined;
+  const { host, metadata } = service.declared;
+  const [, ofEureka = ""] = metadata.find(([key]) => key === "rollcall.eureka.ipAddr") ?? [];
+  return [host, ofEureka].find((address) => isIP(address) !== 0);
+}
+
+/**
+ * Whether this instance describes its node better than `other` does. Consul's own services come first: they may be reached
+ * at the address of the node, so no other instance may change it. A link's copy has the node of its original. Other
+ * instances may know an IP address.
+ */
+export function describesNode(instance: Instance, other: Instance | undefined): boolean {
+  const rank = (one: Instance): number => {
+    if (isOfConsul(one)) return 3;
+    return originalOf(one).node === undefined ? Number(ipOfNamedNode(one) !== undefined) : 2;
+  };
+  return (
+    other === undefined || (rank(instance) - rank(other) || other.incarnation - instance.incarnation) > 0
+  );
 }
 
 /** A UUID for each machine. Traefik distinguishes instances by the ids of their node and their service. */

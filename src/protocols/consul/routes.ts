@@ -17,6 +17,7 @@ import * as external from "./external.ts";
 import * as events from "./events.ts";
 import * as keys from "./keys/store.ts";
 import * as sessions from "./keys/sessions.ts";
+import { nothing } from "./blocking.ts";
 import { consulRoute, type ConsulCall } from "./call.ts";
 import { transact } from "./keys/transaction.ts";
 import { withoutToken } from "./without-token.ts";
@@ -68,16 +69,16 @@ const entries: readonly Entry[] = [
   ["GET", "catalog/node-services/{node*}", listServices, catalog.nodeServices],
   ["GET", "catalog/services", listServices, catalog.services],
   ["GET", "catalog/service/{service*}", policies.discover, catalog.catalogService],
-  ["GET", "catalog/connect/{service*}", readService, catalog.nothing],
-  ["GET", "catalog/gateway-services/{service*}", readService, catalog.nothing],
+  ["GET", "catalog/connect/{service*}", readService, nothing],
+  ["GET", "catalog/gateway-services/{service*}", readService, nothing],
   ["GET", "health/service/{service*}", policies.discover, catalog.healthService],
-  ["GET", "health/connect/{service*}", readService, catalog.nothing],
-  ["GET", "health/ingress/{service*}", readService, catalog.nothing],
+  ["GET", "health/connect/{service*}", readService, nothing],
+  ["GET", "health/ingress/{service*}", readService, nothing],
   ["GET", "health/checks/{service*}", policies.discover, catalog.healthChecks],
   ["GET", "health/node/{node*}", listServices, catalog.healthNode],
   ["GET", "health/state/{state}", listServices, catalog.healthState],
-  ["GET", "coordinate/nodes", inspectMember, catalog.nothing],
-  ["GET", "query", inspectMember, catalog.nothing],
+  ["GET", "coordinate/nodes", inspectMember, nothing],
+  ["GET", "query", inspectMember, nothing],
   ["GET", "status/leader", inspectMember, members.leader],
   ["GET", "status/peers", inspectMember, members.peers],
   ["GET", "operator/raft/configuration", inspectMember, members.raftConfiguration],

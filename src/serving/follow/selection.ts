@@ -80,13 +80,15 @@ export function selectServices(consumed?: readonly Consumed[]): Selection<Servic
   };
 }
 
-/** Reports that a key has changed, but not which one. */
-export const anyKey: Selection<null> = {
-  id: "any key",
-  keyPrefixes: [""],
-  servicePrefixes: [],
-  consumed: [],
-  isBatched: true,
-  changesIn: (event) => (isOfService(event) ? [] : [null]),
-  visibleTo: (_, changes) => changes,
-};
+/** Reports that a key with this prefix has changed, but not which one. */
+export function anyKey(prefix = ""): Selection<null> {
+  return {
+    id: `any key ${prefix}`,
+    keyPrefixes: [prefix],
+    servicePrefixes: [],
+    consumed: [],
+    isBatched: true,
+    changesIn: (event) => (isOfService(event) ? [] : [null]),
+    visibleTo: (_, changes) => changes,
+  };
+}

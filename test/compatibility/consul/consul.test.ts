@@ -65,6 +65,28 @@ test("Spring Cloud 2025.0.0 as provider and consumer", async (context) => {
   await comeAndGo(servers, { command, registry: servers.balancer, leaseMs: 8_000 });
 });
 
+test("Spring Cloud 2025.0.0 gets each change of its configuration within 3 s", async (context) => {
+  const command = build(context, "consul/spring-config");
+  const { addresses, balancer } = await startServers("consul-listen", {
+    tokens: tokensFor("keys:config/shop"),
+  });
+  const publish = (greeting: string): Promise<unknown> =>
+    fetch(`http://${addresses[1]}/v1/kv/config/shop/data`, {
+      method: "PUT",
+      headers,
+      body: `greeting: ${greeting}`,
+    });
+  await publish("hello");
+  const program = startAs("consumer", `${command} ${balancer}`);
+  await program.printed("greeting is hello");
+  for (const greeting of ["one", "two", "three", "four"]) {
+    await publish(greeting);
+    const publishedAt = performance.now();
+    await program.printed(`greeting is ${greeting}`);
+    expect(performance.now() - publishedAt).toBeLessThan(3_000);
+  }
+});
+
 test("py-consul 1.8.0, with a check that is registered apart", async (context) => {
   const command = build(context, "consul/python");
   const servers = await startServers("consul-listen");

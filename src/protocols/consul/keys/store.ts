@@ -4,18 +4,23 @@ import { json, type HttpResponse } from "../../../serving/listeners/http/respons
 import { readBytes } from "../../../serving/listeners/http/body.ts";
 import { invalidArgument } from "../../../serving/input/invalid.ts";
 import { waitFor } from "../../../serving/wait.ts";
-import type { RegistryEvent } from "../../../state/machine/commands.ts";
-import { isWithin } from "../../../state/keyspace/keys-before.ts";
 import { keyRoots, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
-import type { MachineView } from "../../../state/machine/view.ts";
-import { changesForConsumers, recordConsumer } from "../../common/keys/consumer-keys.ts";
+import { recordConsumer } from "../../common/keys/consumer-keys.ts";
 import { selectKeys } from "../../common/keys/key-selection.ts";
 import { anyKey } from "../../../serving/follow/selection.ts";
 import { queryHeaders, reaches, seenRevision, waitMsOf } from "../blocking.ts";
 import { hasFlag, type ConsulCall } from "../call.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { changeKeys, revisionOf, treeOf, type Change } from "./change.ts";
+import { EmptyWaits } from "./empty-waits.ts";
 import { entriesOf, entryJson, entryOf, keysIn, nameText, valueBytesMax } from "./entry.ts";
+import { RecentChanges } from "./recent-changes.ts";
+
+/**
+ * Spring keeps the first index of an empty prefix for ever. A client with an index of this age sets its own pace, so it
+ * need not queue in `EmptyWaits`.
+ */
+const oldIndexMs = 10_000;
 
 export async function readKeys(call: ConsulCall): Promise<HttpResponse> {
   const isList = hasFlag(call, "keys");
@@ -41,31 +46,31 @@ export async function readKeys(call: ConsulCall): Promise<HttpResponse> {
 /**
  * Waits for a change if the client wants it, and gives the revision of the response. For one key it is the key's
  * revision, because libkv sends it back in `cas`. Otherwise the response has all changes up to the revision, which
- * stays the same after a wait that timed out.
+ * stays the same after a wait that timed out, unless there are no keys.
  */
 async function revisionAfter(call: ConsulCall, range: KeyRange): Promise<number> {
   const { caller } = call;
   const keyRevision = (): number | null =>
     range.end === undefined ? (caller.view.key(range.name)?.modRevision ?? null) : null;
   const seen = seenRevision(call);
-  const isWaiting = seen !== null && (await reaches(call, [anyKey], () => caller.view.revision >= seen));
+  const isWaiting = seen !== null && (await reaches(call, [anyKey()], () => caller.view.revision >= seen));
   const revision = keyRevision();
   if (!isWaiting) return revision ?? caller.view.revision;
-  const waitMs = call.exchange.startedAtMs + waitMsOf(call) - performance.now();
-  const hasChanged =
-    (revision === null ? hasChangedSince(caller.view, range, seen) : revision > seen) ||
-    (await waitFor(caller, { awaited: [selectKeys(range)], waitMs })) === "met";
-  return keyRevision() ?? (hasChanged ? caller.view.revision : seen);
-}
-
-/** Without the events, the client may have missed a deletion. */
-function hasChangedSince(registry: MachineView, range: KeyRange, seen: number): boolean {
-  return registry.eventsSince(seen)?.some((event) => isAbout(registry, range, event)) ?? true;
-}
-
-function isAbout(registry: MachineView, range: KeyRange, event: RegistryEvent): boolean {
-  if (event.type !== "keys") return changesForConsumers(registry, range, event).length > 0;
-  return event.changes.some(({ before, after }) => isWithin(range, (after ?? before)!.name));
+  const changes = caller.core.shared(RecentChanges);
+  const newest = keysIn(caller.view, range).reduce((max, key) => Math.max(max, key.modRevision), -1);
+  const isEmpty = newest < 0;
+  const isOutdated = (): boolean => isEmpty && changes.storeRevision > seen;
+  const hasMissed = newest > seen || (revision === null && changes.hasListChanged(range, seen));
+  if (hasMissed || (isOutdated() && caller.member.clusterNow() - caller.view.timeOf(seen) >= oldIndexMs))
+    return revision ?? caller.view.revision;
+  // As in current Consul, other keys do not end a wait for one absent key once it has begun.
+  const followsStore = isOutdated() || (isEmpty && range.end !== undefined);
+  const end = await waitFor(caller, {
+    awaited: [selectKeys(range)],
+    waitMs: call.exchange.startedAtMs + waitMsOf(call) - performance.now(),
+    ...(followsStore && { endsEarly: (end) => caller.core.shared(EmptyWaits).add(seen, end) }),
+  });
+  return keyRevision() ?? (end === "met" || isOutdated() ? caller.view.revision : seen);
 }
 
 /** The names up to the next separator after the prefix, each once. */
