@@ -54,7 +54,7 @@ interface Made {
 
 /** The values of the names in paths, and of parameters. */
 const names = { service: "web", app: "web", vip: "web", node: "127.0.0.1", state: "any", store: "consul" };
-const namesAboutMember = { file: "index.html", code: "conflict", rest: "tokens" };
+const namesAboutMember = { page: "dc1/services", file: "index.html", code: "conflict", rest: "tokens" };
 const parameters = {
   id: "first",
   key: "web-key",
