@@ -96,7 +96,8 @@ export class Connection implements Watcher {
       cause === "stopping" || cause === "moved" ? this.end() : this.#disconnect(),
     );
     this.#subscription.allowMove({
-      isSafe: () => this.#openRequests === 0 && this.#session?.canMove === true,
+      isSafe: () =>
+        this.#openRequests === 0 && this.#session?.canMove === true && !this.#watches.hasPersistent(this),
     });
     port.connections.requested(socket, socket, true);
   }

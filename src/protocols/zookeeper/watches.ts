@@ -113,6 +113,12 @@ export class Watches {
     return this.#byWatcher.get(watcher)?.paths.size ?? 0;
   }
 
+  /** Such watches do not report what has changed while their client was disconnected. */
+  hasPersistent(watcher: Watcher): boolean {
+    const paths = this.#byWatcher.get(watcher)?.paths.values();
+    return paths?.some((path) => (this.of(watcher, path) & ~once) !== 0) === true;
+  }
+
   remove(watcher: Watcher, path: string, what: number): void {
     const watchers = this.#byPath.get(path);
     const left = this.of(watcher, path) & ~what;
