@@ -45,6 +45,36 @@ export interface ImportResult {
   readonly unrecognized: readonly string[];
 }
 
+/** A gRPC connection, or an HTTP client that polls. */
+export interface ConfigurationListener {
+  readonly address: string;
+  /** What the client calls its program and its library. */
+  readonly application: string | null;
+  readonly client: string | null;
+  readonly token: string | null;
+  readonly member: string;
+  /** Of the content that it has reported. Empty if it has none. */
+  readonly md5: string;
+  /** How many versions it is behind. Null if its content is not in the history. */
+  readonly back: number | null;
+  /** Milliseconds since 1970. */
+  readonly reportedAt: number;
+}
+
+export interface ListenerList {
+  /** Of the present version. Empty if the configuration does not exist. */
+  readonly md5: string;
+  readonly total: number;
+  /** How many listeners have the present version. */
+  readonly current: number;
+  /** Null if that is not known, because a member is silent. */
+  readonly allCurrent: boolean | null;
+  /** The members that did not respond, or run a release that does not report listeners. */
+  readonly silentMembers: readonly string[];
+  /** Those without the present version come first. */
+  readonly listeners: readonly ConfigurationListener[];
+}
+
 export function configurationPath({ group, dataId }: ConfigurationName): string {
   return `/v1/configurations/${encodeURIComponent(group)}/${encodeURIComponent(dataId)}`;
 }
@@ -55,4 +85,23 @@ const types: readonly string[] = ["json", "xml", "yaml", "html", "properties", "
 export function typeOfName(dataId: string): string {
   const extension = /\.(\w+)$/.exec(dataId)?.[1]?.toLowerCase().replace(/^yml$/, "yaml") ?? "";
   return types.includes(extension) ? extension : "text";
+}
+
+/** `version`: such as "this version". */
+export function listenersInWords({ total, current, silentMembers }: ListenerList, version: string): string {
+  const listeners = total === 1 ? "1 listener" : `${total} listeners`;
+  const share = `${current} of ${listeners} ${current === 1 || total === 1 ? "has" : "have"}`;
+  if (silentMembers.length === 0)
+    return total === 0 ? "No client listens to this configuration." : `${share} ${version}.`;
+  const others = total === 0 ? "" : ` At the other members, ${share} it.`;
+  return `It is not known how many listeners have ${version}: ${silenceInWords(silentMembers)}.${others}`;
+}
+
+export function silenceInWords(members: readonly string[]): string {
+  return `${members.join(", ")} did not respond, or ${members.length === 1 ? "runs" : "run"} an older release`;
+}
+
+export function listenerVersionInWords({ md5, back }: ConfigurationListener): string {
+  if (md5 === "") return "none";
+  return back === null ? "unknown" : back === 0 ? "present" : `${back} back`;
 }

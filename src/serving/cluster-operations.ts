@@ -4,7 +4,8 @@ import type { Action } from "../state/administration/view.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { MembershipRequest, RegistryMember } from "../cluster/replica/registry-member.ts";
 import type { Caller } from "./contract.ts";
-import type { ClusterOperations } from "./member.ts";
+import { keyResource } from "./key-resources.ts";
+import type { ClusterOperations, SeenListener } from "./member.ts";
 import { pollingOf } from "./polling.ts";
 import { clusterResource, serviceResource } from "./rights.ts";
 import type { Slot } from "./slot.ts";
@@ -58,6 +59,12 @@ export function clusterOperations(
     clients: (query) => {
       caller.must("read", query === null ? clusterResource : serviceResource(query));
       return member.clients(query);
+    },
+    listeners: async (query) => {
+      const isCovered = ({ subject }: SeenListener): boolean => caller.rights.sees(keyResource(subject)!);
+      const found = await member.configurationListeners(query);
+      if (!caller.rights.isLimited) return found;
+      return new Map([...found].map(([id, listeners]) => [id, listeners?.filter(isCovered) ?? null]));
     },
     awaitSubscribers: (revision, budgetMs) => {
       slot?.release();

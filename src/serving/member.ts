@@ -3,12 +3,12 @@
 import type { Json } from "../api/types.ts";
 import type { InstanceKey } from "../state/registry/model.ts";
 import { RollcallError } from "../base/lib/errors.ts";
-import type { ClientsByMember } from "../cluster/replica/members/clients.ts";
-import type { ClientsQuery } from "../cluster/replica/ports.ts";
+import type { ClientsByMember, ListenersByMember } from "../cluster/replica/members/clients.ts";
+import type { ClientsQuery, ListenersQuery } from "../cluster/replica/ports.ts";
 import type { RegistryMember, RenewalResult } from "../cluster/replica/registry-member.ts";
 
 export type { ClientsByMember } from "../cluster/replica/members/clients.ts";
-export type { ClientsQuery, SeenClient } from "../cluster/replica/ports.ts";
+export type { ClientsQuery, ListenersQuery, SeenClient, SeenListener } from "../cluster/replica/ports.ts";
 export {
   unknownStaleMs,
   type ClusterPicture,
@@ -34,6 +34,7 @@ export type MemberFacts = Pick<
   | "leader"
   | "term"
   | "staleMs"
+  | "holdsReads"
   | "trouble"
   | "clusterNow"
   | "cluster"
@@ -46,6 +47,8 @@ export type ClusterOperations = Pick<
 > & {
   /** Asks every member. Throws `forbidden` unless the token covers the service, or for all clients, the cluster. */
   clients(query: ClientsQuery): Promise<ClientsByMember>;
+  /** Asks every member. Leaves out the listeners of configurations that the token does not cover. */
+  listeners(query: ListenersQuery): Promise<ListenersByMember>;
   /** Resolves with the members where some subscriber was not sent `revision` within `budgetMs`. */
   awaitSubscribers(revision: number, budgetMs: number): Promise<readonly string[]>;
   /**

@@ -2,6 +2,7 @@
 
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
 import { CatchUp } from "./catch-up.ts";
+import { ConfigurationListeners } from "./configuration-listeners.ts";
 import { Cursor } from "./follow/cursor.ts";
 import type { ServingCore } from "./contract.ts";
 import { whenSent } from "./propagation.ts";
@@ -37,6 +38,7 @@ export class RunningMember {
     });
     member.setWatchProgress((revision, budgetMs, done) => whenSent(this, { revision, budgetMs }, done));
     member.setLocalClients((query) => core.clients.report(query, core.hasTokens));
+    member.setLocalListeners((query) => core.shared(ConfigurationListeners).report(query));
     const startedAtMs = performance.now();
     member.setServingReport(() => ({
       isReady: core.readiness().every(({ ok }) => ok),

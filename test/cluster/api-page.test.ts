@@ -6,7 +6,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { platform } from "../../src/base/config/platform.ts";
+import { grpcPortOffset } from "../../src/protocols/nacos/server.ts";
 import { steadyLeader, TestCluster } from "../support/cluster.ts";
+import { freePortRun } from "../support/free-ports.ts";
+import { NacosClient } from "../support/nacos-client.ts";
 import { needs } from "../support/needs.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { MemberProcess } from "../support/member-process.ts";
@@ -41,11 +44,17 @@ const before: Readonly<Record<string, string>> = {
   "DELETE /v1/services/{service}": `DELETE ${one}`,
   "GET /v1/keys/{store}": "PUT /v1/keys/{store}/value",
   "GET /v1/configurations": "PUT /v1/configurations/{group}/{dataId}",
+  "GET /v1/configurations/{group}/{dataId}/listeners": "PUT /v1/configurations/{group}/{dataId}",
+  "POST /v1/configurations/{group}/{dataId}/restore": "DELETE /v1/configurations/{group}/{dataId}",
 };
 
 test("every example in http-api.md prints what the page shows", async (context) => {
   needs(context, "curl");
-  const cluster = await TestCluster.start({ flags: steadyLeader });
+  const cluster = await TestCluster.prepare({ flags: steadyLeader });
+  const nacosPort = await freePortRun([0, grpcPortOffset]);
+  for (const member of cluster.members)
+    member.start(member.id === "n2" ? { "nacos-listen": `127.0.0.1:${nacosPort}` } : {});
+  await cluster.ready();
   // Only a leader measures how long a commit takes.
   const leader = cluster.member(await cluster.leader());
   const n4 = await cluster.add("n4", {});
@@ -85,6 +94,7 @@ test("every example in http-api.md prints what the page shows", async (context) 
     if (revision > 0) await runHere(`DELETE ${one}`);
     if (call !== `PUT ${one}`) await runHere(`PUT ${one}`);
     if (before[call] !== undefined) await runHere(before[call]);
+    if (call.endsWith("/listeners")) await listenAt(nacosPort);
     const printed = await waitFor(
       async () => {
         const answer = await runHere(call);
@@ -98,6 +108,16 @@ test("every example in http-api.md prints what the page shows", async (context) 
   }
   expect(wrong).toEqual([]);
 });
+
+async function listenAt(nacosPort: number): Promise<void> {
+  const client = new NacosClient(nacosPort + grpcPortOffset);
+  client.say("ConnectionSetupRequest", {
+    clientVersion: "Nacos-Java-Client:v3.2.1",
+    labels: { AppName: "cart" },
+  });
+  const configListenContexts = [{ dataId: "shop.yaml", md5: hash("md5", "limit: 20") }];
+  await client.ask("ConfigBatchListenRequest", { listen: true, configListenContexts });
+}
 
 /** Only a cluster that asks for tokens stores any. */
 async function securedMember(): Promise<MemberProcess> {

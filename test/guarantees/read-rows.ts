@@ -52,6 +52,8 @@ export const notAsked: Readonly<Record<string, readonly string[]>> = {
   "its response has no data": ofZooKeeper("auth sasl ping sync removeWatches closeSession"),
 };
 
+const listenersByAddress = ["nacos /nacos/v1/cs/listener", "nacos /nacos/v3/admin/cs/listener"];
+
 /** Their responses have no names or values, or are always empty. So only the rows about statuses can fail for them. */
 export const showNoSample: readonly string[] = [
   "consul /v1/catalog/connect/{service*}",
@@ -75,6 +77,11 @@ export const showNoSample: readonly string[] = [
   "native /v1/services/{service}/leases",
   "native /v1/services/{service}/settings",
   "nacos POST /nacos/v1/cs/configs/listener",
+  // The sample has no listeners. nacos-listeners.test.ts checks who may see them.
+  "native /v1/configurations/{group}/{dataId}/listeners",
+  "nacos /nacos/v1/cs/configs/listener",
+  "nacos /nacos/v3/admin/cs/config/listener",
+  ...listenersByAddress,
   ...ofZooKeeper("exists getAcl getAllChildrenNumber"),
 ];
 
@@ -125,6 +132,7 @@ export const readRows: Readonly<Record<ReadGuarantee, ReadRow>> = {
     },
     exceptions: {
       ...needMajority,
+      "listeners are not on disk, so its list is empty": listenersByAddress,
       "its list is always empty": showNoSample.filter((name) => name.startsWith("consul ")),
     },
   },

@@ -152,7 +152,7 @@ const local = [
   ],
   [
     "Services, keys and paths that clients watch, in all protocols",
-    "a quarter of the heap, at about 300 bytes each",
+    "a quarter of the heap, at about 300 bytes each. A listener of a configuration counts twice",
     "serving/watched-names.ts",
   ],
   [

@@ -672,7 +672,10 @@ test("people search configurations, and change what nobody else has changed", as
 test("services that a client no longer provides do not count against its limit", async () => {
   const output = new Writable();
   const caller = localCore().core.identify(aRequest(output), policies.probe);
-  const client = new Client(caller.subscribe(), { output, end: () => {} } as unknown as PayloadStream);
+  const client = new Client(caller.subscribe(), { output, end: () => {} } as unknown as PayloadStream, {
+    application: "",
+    client: "",
+  });
   const provide = (i: number) => client.provide(caller, placeOf(caller, "", `job${i}`, ""), []);
   for (let i = 0; i < 10_000; i += 1) await provide(i);
   await expect(provide(10_000)).resolves.toBeUndefined();
@@ -686,7 +689,10 @@ test("a connection renews its address after an update, and after another connect
     const caller = core.identify(aRequest(output), policies.keepInstance);
     return {
       caller,
-      client: new Client(caller.subscribe(), { output, end: () => {} } as unknown as PayloadStream),
+      client: new Client(caller.subscribe(), { output, end: () => {} } as unknown as PayloadStream, {
+        application: "",
+        client: "",
+      }),
     };
   });
   const declared = declarationOf({ ip: "10.0.0.1", port: 1 }, leaseMs);

@@ -1,9 +1,12 @@
 import { PassThrough } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
 import type { Move } from "../../src/serving/contract.ts";
 import { policies } from "../../src/serving/policy.ts";
 import { waitFor } from "../../src/serving/wait.ts";
+import { listen, serveNacos } from "../protocols/serve-nacos.ts";
 import { aRequest, localCore } from "../support/local-core.ts";
+import { ZooKeeperClient } from "../support/zookeeper-client.ts";
 
 type Id = "n1" | "n2" | "n3";
 type Counts = Record<Id, number>;
@@ -148,4 +151,29 @@ test("a long poll that is moved ends as after its timeout, and closes its connec
   await vi.advanceTimersByTimeAsync(15_500);
   expect(ends).toEqual(["timeout", "timeout"]);
   expect(outputs.filter(({ shouldKeepAlive }) => !shouldKeepAlive)).toHaveLength(2);
+});
+
+test("Go's listeners of configurations and ZooKeeper's persistent watches stay, because they would miss changes", async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval", "performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { core, member, server, connect } = await serveNacos();
+  await vi.advanceTimersByTimeAsync(20_000);
+  const port = await server.openProtocol(listen, zooKeeperServer);
+  const session = () => new ZooKeeperClient(port).start(40_000);
+  const [listener, idle, persistent, once] = [connect(), connect(), await session(), await session()];
+  await listener.ask("ConfigBatchListenRequest", { listen: true, configListenContexts: [{ dataId: "a" }] });
+  await idle.ask("HealthCheckRequest");
+  await persistent.ask("addWatch", (request) => request.text("/").int(1));
+  await once.children("/", true);
+  // These cannot be moved, so the member asks every client that can.
+  for (let i = 0; i < 30; i += 1)
+    core.identify(aRequest(new PassThrough()), policies.listServices).subscribe();
+  member.otherReports = () => [["n2", { isReady: true, uptimeMs: 15_000, subscriptions: 0 }]];
+  await vi.advanceTimersByTimeAsync(4_000);
+
+  await once.closed();
+  await expect(idle.heard()).rejects.toThrow(/ended|closed/);
+  expect((await listener.ask("HealthCheckRequest"))[0]).toBe("HealthCheckResponse");
+  await persistent.create("/a");
+  await persistent.untilEvents(1);
 });

@@ -10,10 +10,8 @@ import { EtcdClient } from "../support/etcd-client.ts";
 import { XdsClient } from "../support/xds-client.ts";
 import { ZooKeeperClient } from "../support/zookeeper-client.ts";
 
-const namesBytesMax = 700;
-
-/** Two short names fit. `isUnused`: whether exactly the whole budget is free. */
-async function serveSmall() {
+/** By default two short names fit. `isUnused`: whether exactly the whole budget is free. */
+async function serveSmall(namesBytesMax = 700) {
   const served = await serveHttp({ watchLimits: { namesBytesMax } });
   const watched = served.core.shared(WatchedNames);
   const fits = (bytes: number): boolean => {
@@ -63,7 +61,7 @@ test("the names of an xDS request replace those of the one before, and too many 
 });
 
 test("Nacos' subscriptions, listeners and long polls count", async () => {
-  const { connect, ask, isUnused } = await serveSmall();
+  const { connect, ask, isUnused } = await serveSmall(1_000);
   const client = connect();
   const subscribe = async (serviceName: string): Promise<string> =>
     (await client.ask("SubscribeServiceRequest", { serviceName, groupName: "G", subscribe: true }))[0];
@@ -75,7 +73,8 @@ test("Nacos' subscriptions, listeners and long polls count", async () => {
     const listening = { "Listening-Configs": "d\u0002G\u0002\u0001" };
     return (await ask("POST", "cs/configs/listener", listening, { "Long-Pulling-Timeout": "800" })).status;
   };
-  expect(await poll()).toBe(200);
+  expect([await poll(), await poll()]).toEqual([200, 200]);
+  await expect.poll(isUnused, { timeout: 10_000 }).toBe(true);
   expect([await subscribe("a"), await listenTo("a"), await subscribe("a")]).not.toContain("ErrorResponse");
   expect([await subscribe("b"), await listenTo("b")]).toEqual(["ErrorResponse", "ErrorResponse"]);
   expect(await poll()).toBe(503);

@@ -19,8 +19,13 @@ import type {
   RenewalResult,
   WriteOptions,
 } from "../../src/cluster/replica/registry-member.ts";
-import type { ClientsByMember, LocalClients } from "../../src/cluster/replica/members/clients.ts";
-import type { ClientsQuery, ServingReport } from "../../src/cluster/replica/ports.ts";
+import type {
+  ClientsByMember,
+  ListenersByMember,
+  LocalClients,
+  LocalListeners,
+} from "../../src/cluster/replica/members/clients.ts";
+import type { ClientsQuery, ListenersQuery, ServingReport } from "../../src/cluster/replica/ports.ts";
 import type { WatchProgress } from "../../src/cluster/replica/members/watch-progress.ts";
 import { commandVersion } from "../../src/state/common/versions.ts";
 import { originFor } from "../../src/state/machine/command-facts.ts";
@@ -59,6 +64,8 @@ export class LocalMember implements RegistryMember {
   unreachable: string[] = [];
   otherReports = (): readonly (readonly [string, ServingReport | null])[] => [];
   #servingReport = (): ServingReport | null => null;
+  starting = false;
+  #localListeners: LocalListeners = () => [];
   #localClients: LocalClients = () => ({ clients: [], security: null });
   #watchProgress: WatchProgress = (_revision, _budgetMs, end) => end(true);
   /** Everything that was applied. */
@@ -217,6 +224,20 @@ export class LocalMember implements RegistryMember {
     return Promise.resolve(
       new Map([[this.id, this.#localClients(query)], ...this.unreachable.map((id) => [id, null] as const)]),
     );
+  }
+
+  setLocalListeners(local: LocalListeners): void {
+    this.#localListeners = local;
+  }
+
+  configurationListeners(query: ListenersQuery): Promise<ListenersByMember> {
+    return Promise.resolve(
+      new Map([[this.id, this.#localListeners(query)], ...this.unreachable.map((id) => [id, null] as const)]),
+    );
+  }
+
+  holdsReads(): boolean {
+    return this.starting;
   }
 
   async cluster(): Promise<ClusterPicture> {

@@ -39,6 +39,7 @@ const requests: readonly PeerRequest[] = [
   { kind: "transfer", to: null },
   { kind: "clusterStatus" },
   { kind: "awaitWatches", revision: 2 ** 50, budgetMs: 10 },
+  { kind: "listeners", query: { by: "subject", value: "nacos/default/G/\u00e4" } },
   { kind: "clients", query: null },
   { kind: "clients", query: { namespace: "default", service: "web" } },
   { kind: "report", report: { writeMs: 0.25, isSpaceShort: true, lagMs: 12.5, checkpoints: [] } },
@@ -71,6 +72,12 @@ const replies: readonly PeerResponse[] = [
   { kind: "rejected", reason: "expired", leader: null },
   { kind: "unknown" },
   { kind: "done", index: 12 },
+  {
+    kind: "listeners",
+    listeners: [
+      { subject: "s", address: "::1", token: null, application: "a", client: "c", md5: "m", idleMs: 0.5 },
+    ],
+  },
   { kind: "clients", clients: [seenClient], security: null },
   {
     kind: "clients",

@@ -110,6 +110,7 @@ export type PeerRequest =
   | { readonly kind: "awaitWatches"; readonly revision: number; readonly budgetMs: number }
   /** The response has the clients that the receiver has seen. */
   | { readonly kind: "clients"; readonly query: ClientsQuery }
+  | { readonly kind: "listeners"; readonly query: ListenersQuery }
   /** The response has the receiver's own report. The asker's is read by members of the first release only. */
   | { readonly kind: "report"; readonly report: MemberReport };
 
@@ -194,6 +195,7 @@ export type PeerResponse =
   | { readonly kind: "clusterStatus"; readonly members: readonly PeerView[] }
   | { readonly kind: "watches"; readonly reached: boolean }
   | ({ readonly kind: "clients" } & ClientsReport)
+  | { readonly kind: "listeners"; readonly listeners: readonly SeenListener[] }
   | { readonly kind: "report"; readonly report: MemberReport };
 
 /** The consumers of this service; null for all clients. */
@@ -243,6 +245,25 @@ export interface SeenClient {
   readonly isSubscribed: boolean;
   /** False if it has only read lists of many services. */
   readonly isByName: boolean;
+}
+
+/** The listeners of one subject, or those at one address. */
+export interface ListenersQuery {
+  readonly by: "subject" | "address";
+  readonly value: string;
+}
+
+/** A client that waits at one member for changes of a configuration. */
+export interface SeenListener extends Pick<SeenClient, "address" | "token"> {
+  /** Identifies the configuration. */
+  readonly subject: string;
+  /** What the client calls its program and its library. Both may be empty. */
+  readonly application: string;
+  readonly client: string;
+  /** Of the content that the client has reported. Empty if it has none. */
+  readonly md5: string;
+  /** The time since that report, milliseconds. */
+  readonly idleMs: number;
 }
 
 /** How the leader sees a member. */

@@ -46,6 +46,10 @@ export class Reads {
     this.#startedAtMs = options.ports.clock.monotonicMs();
   }
 
+  get isStarting(): boolean {
+    return this.#isStarting;
+  }
+
   /** Calls `allowed` once, when the read is allowed or when it is clear that it will not be. */
   allow(options: ReadOptions, allowed: Allowed): void {
     if (this.#waitingCount >= this.#options.settings.waitingReadsMax)

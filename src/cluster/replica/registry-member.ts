@@ -9,9 +9,9 @@ import type { ErrorCode, Outcome } from "../../base/lib/errors.ts";
 import type { Command, CommandResult } from "../../state/machine/commands.ts";
 import type { InstanceKey, InstanceStatus } from "../../state/registry/model.ts";
 import type { MachineView } from "../../state/machine/view.ts";
-import type { ClientsQuery, MemberReport, PeerView, ServingReport } from "./ports.ts";
+import type { ClientsQuery, ListenersQuery, MemberReport, PeerView, ServingReport } from "./ports.ts";
 import type { EventListener } from "./driver/applier.ts";
-import type { ClientsByMember, LocalClients } from "./members/clients.ts";
+import type { ClientsByMember, ListenersByMember, LocalClients, LocalListeners } from "./members/clients.ts";
 import type { WatchProgress } from "./members/watch-progress.ts";
 import type { Origin } from "../../state/common/shared-state.ts";
 
@@ -95,6 +95,8 @@ export interface RegistryMember {
   term(): number;
   /** How old this member's state may be at most, milliseconds; `unknownStaleMs` while unknown. */
   staleMs(): number;
+  /** Whether local reads still wait for this member to catch up. That ends a few seconds after its start. */
+  holdsReads(): boolean;
   /** Why this member cannot serve clients; null while it can. */
   trouble(): MemberTrouble | null;
   /** This member's estimate of cluster time, milliseconds. */
@@ -138,6 +140,9 @@ export interface RegistryMember {
   setLocalClients(local: LocalClients): void;
   /** Asks every member. */
   clients(query: ClientsQuery): Promise<ClientsByMember>;
+  /** The same for the listeners of configurations. */
+  setLocalListeners(local: LocalListeners): void;
+  configurationListeners(query: ListenersQuery): Promise<ListenersByMember>;
 
   cluster(): Promise<ClusterPicture>;
   transferLeadership(to: NodeId | null, timeoutMs: number): Promise<void>;

@@ -20,7 +20,13 @@ import type { Command, CommandResult } from "../../state/machine/commands.ts";
 import type { Machine } from "../../state/machine/machine.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import { Admin } from "./members/admin.ts";
-import { ClusterClients, type ClientsByMember, type LocalClients } from "./members/clients.ts";
+import {
+  ClusterClients,
+  type ClientsByMember,
+  type ListenersByMember,
+  type LocalClients,
+  type LocalListeners,
+} from "./members/clients.ts";
 import { UpgradeWrites } from "./members/upgrade-writes.ts";
 import { appliedEverywhere, mayGiveRights } from "./members/new-rights.ts";
 import { OwnAddresses } from "./members/own-addresses.ts";
@@ -45,6 +51,7 @@ import type {
 } from "./registry-member.ts";
 import type {
   ClientsQuery,
+  ListenersQuery,
   CommandVersions,
   PeerHandler,
   PeerResponse,
@@ -328,6 +335,10 @@ export class Replica implements RegistryMember, PeerHandler {
     return this.core.term;
   }
 
+  holdsReads(): boolean {
+    return this.reads.isStarting;
+  }
+
   staleMs(): number {
     return this.#driver.staleMs;
   }
@@ -438,6 +449,14 @@ export class Replica implements RegistryMember, PeerHandler {
   clients(query: ClientsQuery): Promise<ClientsByMember> {
     const mayAsk = isInForce("clientReports", this.registry);
     return new Promise((resolve) => this.#clients.collect(query, mayAsk, resolve));
+  }
+
+  setLocalListeners(local: LocalListeners): void {
+    this.#clients.localListeners = local;
+  }
+
+  configurationListeners(query: ListenersQuery): Promise<ListenersByMember> {
+    return new Promise((resolve) => this.#clients.collectListeners(query, resolve));
   }
 
   async cluster(): Promise<ClusterPicture> {
@@ -563,6 +582,8 @@ export class Replica implements RegistryMember, PeerHandler {
           ...(isKnown ? report : { clients: report.clients, security: null }),
         });
       }
+      case "listeners":
+        return respond({ kind: "listeners", listeners: this.#clients.localListeners(request.query) });
       case "awaitWatches":
         return this.#watches.local(request.revision, request.budgetMs, (reached) =>
           respond({ kind: "watches", reached }),

@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { serviceResource, type Resource } from "../../serving/rights.ts";
-import { configurationKeyName } from "../../state/keyspace/configuration-keys.ts";
+import { namesOfListener, type Program } from "../../serving/configuration-listeners.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { joinNames } from "../../base/lib/names.ts";
 import { connectionSession, type Declaration } from "../../state/registry/model.ts";
@@ -16,9 +16,10 @@ import {
 import { GrpcError } from "../../serving/listeners/grpc/errors.ts";
 import { frameOf } from "../../serving/listeners/grpc/framing.ts";
 import { WatchedNames } from "../../serving/watched-names.ts";
-import { nameOf, type GivenName } from "./configuration-fields.ts";
-import { selectKeys } from "../common/keys/key-selection.ts";
+import type { GivenName } from "./configuration-fields.ts";
 import { configurationResource } from "./configurations.ts";
+import type { Accepted } from "./listen-batch.ts";
+import { ListenedConfiguration } from "./listened-configuration.ts";
 import { registryPlace, registryServiceName, type Place } from "./names.ts";
 import { messageOf, type PayloadStream } from "./payload.ts";
 import { ProvidedService } from "./provided-service.ts";
@@ -42,6 +43,13 @@ export const leaseMs = 30_000;
 /** The most services that one client can provide. It can subscribe to as many services and configurations together. */
 const servicesMax = 10_000;
 
+interface Subscribed {
+  readonly resource: Resource;
+  readonly end: () => void;
+  /** What it takes in `WatchedNames`. */
+  readonly names: readonly string[];
+}
+
 export class Client implements PresentClient {
   readonly checkEveryMs = 5_000;
   readonly silenceMsMax = 25_000;
@@ -54,10 +62,14 @@ export class Client implements PresentClient {
   readonly #session = connectionSession + randomUUID();
   readonly #provided = new Map<string, ProvidedService>();
   /** By topic. */
-  readonly #subscriptions = new Map<string, { readonly resource: Resource; readonly end: () => void }>();
+  readonly #subscriptions = new Map<string, Subscribed>();
+  /** The subscriptions that are to configurations. */
+  readonly #listened = new Map<string, ListenedConfiguration>();
+  readonly #program: Program;
   #wasAskedToMove = false;
 
-  constructor(connection: Subscription, stream: PayloadStream) {
+  constructor(connection: Subscription, stream: PayloadStream, program: Program) {
+    this.#program = program;
     this.#core = connection.caller.core;
     this.#connection = connection;
     this.#stream = stream;
@@ -65,16 +77,22 @@ export class Client implements PresentClient {
     this.requests = new RequestOutcomes(this.#core);
     connection.waitInDrains(this.pushes);
     this.presence = new Presence(connection, this);
+    this.#allowMove();
+  }
+
+  get isGo(): boolean {
+    return this.#program.client.startsWith("Nacos-Go-Client:");
   }
 
   /**
-   * `version`: as the client names itself. The clients for Java and Go register and subscribe again within 3 s of a new
-   * connection. Python's takes up to 30 s, which is the whole lease, so it stays, like every unknown client.
+   * The clients for Java and Go register and subscribe again within 3 s of a new connection. Python's takes up to 30 s,
+   * which is the whole lease, so it stays, like every unknown client.
    */
-  allowMove(version: string): void {
-    // It ignores a reset while its member is healthy, so its stream ends instead.
-    if (version.startsWith("Nacos-Go-Client:")) this.#connection.allowMove();
-    if (!version.startsWith("Nacos-Java-Client:")) return;
+  #allowMove(): void {
+    // It ignores a reset while its member is healthy, so its stream ends instead. Before 2.3.0 it takes up to five minutes
+    // to listen to its configurations again, and later releases still call themselves 2.2.7.
+    if (this.isGo) this.#connection.allowMove({ isSafe: () => this.#listened.size === 0 });
+    if (!this.#program.client.startsWith("Nacos-Java-Client:")) return;
     const ask = (): void => {
       this.#wasAskedToMove = true;
       this.#stream.sendFrame(reset);
@@ -118,16 +136,28 @@ export class Client implements PresentClient {
     this.#unsubscribe(topicOf(wanted));
   }
 
-  /** The caller has checked the right. Clients repeat this from time to time, for all their configurations. */
-  listen(caller: Caller, given: GivenName): void {
-    const topic = JSON.stringify(given);
+  /** Returns the configurations that the client must read. Clients repeat this from time to time, for all of them. */
+  listen(caller: Caller, batch: readonly Accepted[]): readonly GivenName[] {
+    const changed = new Set<string>();
+    for (const one of batch) {
+      const topic = JSON.stringify(one.given);
+      if (this.#listenTo(caller, topic, one).report(caller, one.md5)) changed.add(topic);
+    }
+    // Go's client takes every configuration that the response does not name as current, even after a push.
+    if (this.isGo) for (const [topic, { isAwaited }] of this.#listened) if (isAwaited) changed.add(topic);
+    return Array.from(changed, (topic) => JSON.parse(topic) as GivenName);
+  }
+
+  #listenTo(caller: Caller, topic: string, { given, name }: Accepted): ListenedConfiguration {
     this.#admit(caller, topic, this.#subscriptions);
-    if (this.#subscriptions.has(topic)) return;
-    const notify = (): void =>
+    const known = this.#listened.get(topic);
+    if (known !== undefined) return known;
+    const push = (): void =>
       this.pushes.push(topic, notificationOf("ConfigChangeNotifyRequest", { ...given, module: "config" }));
-    const name = nameOf(caller, given);
-    const key = selectKeys({ name: configurationKeyName(name) });
-    this.#keep(topic, configurationResource(name), caller.follow(key, { changed: notify }).close);
+    const listened = new ListenedConfiguration(caller, name, this.#program, push);
+    this.#keep(topic, configurationResource(name), () => listened.close(), namesOfListener(topic));
+    this.#listened.set(topic, listened);
+    return listened;
   }
 
   ignore(given: GivenName): void {
@@ -135,10 +165,10 @@ export class Client implements PresentClient {
   }
 
   /** Ends the subscription at once, and throws, if the member has no room for it. */
-  #keep(topic: string, resource: Resource, end: () => void): void {
+  #keep(topic: string, resource: Resource, end: () => void, names: readonly string[] = [topic]): void {
     try {
-      this.#core.shared(WatchedNames).mustTake(this.#connection.holder, [topic]);
-      this.#subscriptions.set(topic, { resource, end });
+      this.#core.shared(WatchedNames).mustTake(this.#connection.holder, names);
+      this.#subscriptions.set(topic, { resource, end, names });
     } catch (error) {
       end();
       throw error;
@@ -146,9 +176,12 @@ export class Client implements PresentClient {
   }
 
   #unsubscribe(topic: string): void {
-    this.#subscriptions.get(topic)?.end();
-    if (this.#subscriptions.delete(topic))
-      this.#core.shared(WatchedNames).giveBack(this.#connection.holder, [topic]);
+    const subscribed = this.#subscriptions.get(topic);
+    if (subscribed === undefined) return;
+    subscribed.end();
+    this.#subscriptions.delete(topic);
+    this.#listened.delete(topic);
+    this.#core.shared(WatchedNames).giveBack(this.#connection.holder, subscribed.names);
     this.pushes.cancel(topic);
   }
 

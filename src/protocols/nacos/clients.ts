@@ -2,6 +2,7 @@
 
 import type { Socket } from "node:net";
 import { z } from "zod";
+import { shortCopy, type Program } from "../../serving/configuration-listeners.ts";
 import { parseWith } from "../../serving/input/json.ts";
 import { GrpcError } from "../../serving/listeners/grpc/errors.ts";
 import type { GrpcCall } from "../../serving/listeners/grpc/method.ts";
@@ -11,7 +12,11 @@ import { fieldsOf, typeOf, type PayloadStream } from "./payload.ts";
 /** Clients send their first request shortly after their setup, without waiting for a response. It may be read first. */
 const setUpWithinMs = 2_000;
 
-const setup = z.object({ clientVersion: z.string().catch("") }).catch({ clientVersion: "" });
+const label = z.string().transform(shortCopy).catch("");
+const setup = z
+  .object({ clientVersion: label, labels: z.object({ AppName: label }).catch({ AppName: "" }) })
+  .transform(({ clientVersion, labels }): Program => ({ client: clientVersion, application: labels.AppName }))
+  .catch({ client: "", application: "" });
 const acknowledgement = z.object({ requestId: z.string().nullish(), resultCode: z.number().nullish() });
 
 export class Clients {
@@ -43,8 +48,8 @@ export class Clients {
         if (client === null) {
           if (typeOf(message) !== "ConnectionSetupRequest")
             throw new GrpcError("failedPrecondition", "the first message must be a ConnectionSetupRequest");
-          client = new Client(call.stayOpen(), stream);
-          client.allowMove(parseWith(setup, fieldsOf(message)).clientVersion);
+          const program = parseWith(setup, fieldsOf(message));
+          client = new Client(call.stayOpen(), stream, program);
           this.#byConnection.set(call.socket, client);
           this.#awaited.get(call.socket)?.resolve();
         } else {

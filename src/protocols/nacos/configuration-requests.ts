@@ -3,7 +3,8 @@
 import { z } from "zod";
 import { policies } from "../../serving/policy.ts";
 import { givenName, listenedMax, nameOf, readPublication } from "./configuration-fields.ts";
-import { always, findConfiguration, hasChanged, ifCasMd5, publish, remove } from "./configurations.ts";
+import { always, findConfiguration, ifCasMd5, publish, remove } from "./configurations.ts";
+import { acceptedOf } from "./listen-batch.ts";
 import { successOf, optionalText as text, failureOf } from "./payload.ts";
 import { requestType, type RequestType } from "./request-type.ts";
 
@@ -15,6 +16,12 @@ const taggedName = givenName.extend({ tag: text });
 
 /** A listener learns only which configurations to read again. */
 export const listenToConfigurations = { ...policies.readConfigurations, shows: "nothing" } as const;
+
+/**
+ * Without a scope, a starting member does not hold the request. After an outage Python's client connects twice, and it
+ * stops listening for good if a request is still open on its first connection.
+ */
+const listenAtOnce = { ...listenToConfigurations, scope: "nothing" } as const;
 
 export const configurationRequests: readonly (readonly [name: string, type: RequestType])[] = [
   [
@@ -58,23 +65,17 @@ export const configurationRequests: readonly (readonly [name: string, type: Requ
   [
     "ConfigBatchListenRequest",
     requestType(
-      listenToConfigurations,
+      listenAtOnce,
       z.object({
         listen: z.boolean(),
-        configListenContexts: z.array(givenName.extend({ md5: text })).max(listenedMax),
+        configListenContexts: z.array(z.looseObject({ md5: text })).max(listenedMax),
       }),
       ({ client, caller }, { listen, configListenContexts }) => {
-        const changed = configListenContexts.filter(({ md5, ...given }) => {
-          if (!listen) {
-            client.ignore(given);
-            return false;
-          }
-          // Throws unless the token covers the configuration.
-          const isChanged = hasChanged(caller.view, nameOf(caller, given), md5);
-          client.listen(caller, given);
-          return isChanged;
-        });
-        const changedConfigs = changed.map(({ dataId, group, tenant }) => ({ dataId, group, tenant }));
+        for (const one of listen ? [] : configListenContexts) {
+          const given = givenName.safeParse(one).data;
+          if (given !== undefined) client.ignore(given);
+        }
+        const changedConfigs = listen ? client.listen(caller, acceptedOf(caller, configListenContexts)) : [];
         return successOf("ConfigChangeBatchListenResponse", { changedConfigs });
       },
     ),

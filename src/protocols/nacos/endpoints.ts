@@ -6,6 +6,7 @@ import type {
   ConfigurationList,
   ConfigurationName,
   ImportResult,
+  ListenerList,
 } from "../../api/configurations.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
@@ -17,6 +18,7 @@ import { name, oneOf, serviceName, strict, text } from "../../serving/input/sche
 import { policies } from "../../serving/policy.ts";
 import { archiveBytesMax, readPublication } from "./configuration-fields.ts";
 import * as configurations from "./configurations.ts";
+import { listenersOf } from "./listener-list.ts";
 
 const path = "/v1/configurations/{group}/{dataId}";
 const params = { group: serviceName, dataId: serviceName };
@@ -149,6 +151,24 @@ export const configurationEndpoints: readonly Endpoint[] = [
         "not_found",
         `There is no ${deleted ? "deleted " : ""}configuration ${group}/${dataId}.`,
       );
+    },
+  }),
+  read({
+    id: "listConfigurationListeners",
+    policy: { ...policies.readConfigurations, priority: "list" },
+    path: `${path}/listeners`,
+    summary:
+      "The clients that listen to a configuration at any member, with the version that each has. `allCurrent` is null if a member is silent.",
+    params,
+    query: { ...query, limit: integerParameter(1, 100_000).default(1_000) },
+    responses: [
+      { status: 200, description: "Listeners without the present version come first.", schema: null },
+    ],
+    handle: async ({ caller, params: { group, dataId }, query: { namespace = caller.namespace, limit } }) => {
+      const list = await listenersOf(caller, { namespace, group, dataId });
+      if (list.md5 === "" && list.total === 0)
+        throw new RollcallError("not_found", `There is no configuration ${group}/${dataId}.`);
+      return json<ListenerList>(200, { ...list, listeners: list.listeners.slice(0, limit) });
     },
   }),
   write({

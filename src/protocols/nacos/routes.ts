@@ -10,6 +10,7 @@ import * as configurations from "./http-configurations.ts";
 import * as health from "./http-health.ts";
 import * as history from "./http-history.ts";
 import * as instances from "./http-instances.ts";
+import * as listeners from "./http-listeners.ts";
 import { waitForChange } from "./http-long-poll.ts";
 import * as namespaces from "./http-namespaces.ts";
 import * as nodes from "./http-nodes.ts";
@@ -27,6 +28,7 @@ const {
 const { readConfigurations: readConfiguration, writeConfigurations: writeConfiguration } = policies;
 /** A namespace is listed for a token that may read some of its services or configurations. */
 const readNamespaces = { ...list, scope: "nothing" } as const;
+const listListeners = { ...readConfiguration, priority: "list" } as const;
 
 /** Version 1 distinguishes the operations at one path by their parameters. */
 const readVersion1: Handler = (call) => {
@@ -134,6 +136,10 @@ export const nacosRoutes: readonly Route[] = [
   route("POST", "v1/cs/configs", writeConfiguration, writeVersion1),
   route("DELETE", "v1/cs/configs", writeConfiguration, configurations.erase),
   route("POST", "v1/cs/configs/listener", listenToConfigurations, waitForChange),
+  route("GET", "v1/cs/configs/listener", listListeners, listeners.ofConfiguration),
+  route("GET", "v3/admin/cs/config/listener", listListeners, listeners.ofConfiguration),
+  route("GET", "v1/cs/listener", listListeners, listeners.ofAddress),
+  route("GET", "v3/admin/cs/listener", listListeners, listeners.ofAddress),
   route("GET", "v1/cs/history", readConfiguration, readHistory),
   route("GET", "v2/cs/config", readConfiguration, configurations.read),
   route("POST", "v2/cs/config", writeConfiguration, configurations.write),

@@ -14,6 +14,7 @@ import { namingRequests } from "./naming-requests.ts";
 import {
   successOf,
   errorResponse,
+  failureOf,
   fieldsOf,
   payload,
   tokenOf,
@@ -75,7 +76,32 @@ async function dispatch(clients: Clients, call: GrpcCall, request: Payload): Pro
   } catch (error) {
     if (!(error instanceof RollcallError) || error.code === "internal") throw error;
     const { status } = problemKinds[error.code];
-    // After this code clients log in again.
-    return errorResponse(status, status === 401 ? codes.forbidden : status, error.message);
+    if (status !== 401 && status !== 403) return errorResponse(status, status, error.message);
+    // With any other type, Go's client returns no error to its program, and takes a refused list as empty.
+    if (client.isGo) return errorResponse(status, codes.forbidden, error.message);
+    return refusalOf(name, status, error.message);
   }
+}
+
+/** The responses that are not named after their requests. */
+const responseTypes: Readonly<Record<string, string>> = {
+  ConfigBatchListenRequest: "ConfigChangeBatchListenResponse",
+  PersistentInstanceRequest: "InstanceResponse",
+  ServiceQueryRequest: "QueryServiceResponse",
+};
+
+/** Strict clients cannot decode a response without these. */
+const requiredFields: Readonly<Record<string, object>> = {
+  ConfigQueryRequest: { lastModified: 0, beta: false },
+  ConfigBatchListenRequest: { changedConfigs: [] },
+  ServiceListRequest: { count: 0, serviceNames: [] },
+};
+
+/**
+ * As in Nacos, a refusal has the type of the request's own response. Then Java's client logs in again. After an
+ * `ErrorResponse` it would retry, and take its connection as unhealthy.
+ */
+function refusalOf(request: string, status: number, reason: string): NacosResponse {
+  const type = responseTypes[request] ?? request.replace(/Request$/, "Response");
+  return failureOf(type, status, codes.forbidden, reason, requiredFields[request]);
 }

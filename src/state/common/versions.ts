@@ -130,6 +130,8 @@ export const ruleVersions = {
   temporarySecrets: 9,
   /** Members report to each other whether they can serve clients, and which voters they cannot dial. */
   standingReports: 9,
+  /** Members ask each other for the listeners of configurations. */
+  listenerReports: 9,
   /** A sequential node gets a number above those of the nodes that were copied beside it. */
   sequencesSkip: 9,
   /** An instance stays while any of the keys that announce it is left. */

@@ -1,8 +1,16 @@
 /** Asks every member which clients it has seen. Each member knows only its own, and none of it is in the log. */
 
+import { isInForce } from "../../../state/common/versions.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
-import type { ClientsQuery, ClientsReport } from "../ports.ts";
+import type {
+  ClientsQuery,
+  ClientsReport,
+  ListenersQuery,
+  PeerRequest,
+  PeerResponse,
+  SeenListener,
+} from "../ports.ts";
 import type { ReplicaOptions } from "../settings.ts";
 
 export type LocalClients = (query: ClientsQuery) => ClientsReport;
@@ -10,13 +18,26 @@ export type LocalClients = (query: ClientsQuery) => ClientsReport;
 /** Null for a member that did not respond. */
 export type ClientsByMember = ReadonlyMap<NodeId, ClientsReport | null>;
 
+export type LocalListeners = (query: ListenersQuery) => readonly SeenListener[];
+
+/** Null for a member that did not respond, or runs a release that does not report listeners. */
+export type ListenersByMember = ReadonlyMap<NodeId, readonly SeenListener[] | null>;
+
 const budgetMs = 2_000;
+
+interface Question<Report> {
+  readonly request: PeerRequest;
+  readonly own: Report;
+  mayAsk(id: NodeId): boolean;
+  reportIn(response: PeerResponse): Report | null;
+}
 
 export class ClusterClients {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
   /** Set when the member begins to serve. */
   local: LocalClients = () => ({ clients: [], security: null });
+  localListeners: LocalListeners = () => [];
 
   constructor(options: ReplicaOptions, driver: RaftDriver) {
     this.#options = options;
@@ -25,22 +46,42 @@ export class ClusterClients {
 
   /** `mayAsk`: false while members of an earlier release may be left, which would refuse the request as malformed. */
   collect(query: ClientsQuery, mayAsk: boolean, done: (found: ClientsByMember) => void): void {
+    this.#askAll(done, {
+      request: { kind: "clients", query },
+      own: this.local(query),
+      mayAsk: () => mayAsk,
+      reportIn: (response) => (response.kind === "clients" ? response : null),
+    });
+  }
+
+  collectListeners(query: ListenersQuery, done: (found: ListenersByMember) => void): void {
+    const { peers } = this.#options.ports;
+    this.#askAll(done, {
+      request: { kind: "listeners", query },
+      own: this.localListeners(query),
+      mayAsk: (id) =>
+        isInForce("listenerReports", { commandVersion: peers.connection(id).commandVersion ?? 0 }),
+      reportIn: (response) => (response.kind === "listeners" ? response.listeners : null),
+    });
+  }
+
+  #askAll<Report>(
+    done: (found: ReadonlyMap<NodeId, Report | null>) => void,
+    question: Question<Report>,
+  ): void {
     const { self, ports } = this.#options;
     const others = this.#driver.core.membership.members.map(({ id }) => id).filter((id) => id !== self.id);
-    const found = new Map<NodeId, ClientsReport | null>();
-    const add = (id: NodeId, report: ClientsReport | null): void => {
+    const found = new Map<NodeId, Report | null>();
+    const add = (id: NodeId, report: Report | null): void => {
       found.set(id, report);
       if (found.size > others.length) done(found);
     };
-    add(self.id, this.local(query));
+    add(self.id, question.own);
     for (const id of others) {
-      if (!mayAsk) add(id, null);
+      if (!question.mayAsk(id)) add(id, null);
       else
-        ports.peers.request(id, { kind: "clients", query }, budgetMs, (outcome) =>
-          add(
-            id,
-            outcome.kind === "response" && outcome.response.kind === "clients" ? outcome.response : null,
-          ),
+        ports.peers.request(id, question.request, budgetMs, (outcome) =>
+          add(id, outcome.kind === "response" ? question.reportIn(outcome.response) : null),
         );
     }
   }

@@ -12,6 +12,7 @@ import type {
   PeerRequest,
   PeerView,
   SeenClient,
+  SeenListener,
   SeenPoller,
   ClientsReport,
 } from "../../replica/ports.ts";
@@ -59,6 +60,8 @@ function requestFields(request: PeerRequest): readonly unknown[] {
       return [request.revision, request.budgetMs];
     case "clients":
       return request.query === null ? [] : [request.query.namespace, request.query.service];
+    case "listeners":
+      return [request.query.by, request.query.value];
     case "report":
       return [reportFields(request.report)];
   }
@@ -79,6 +82,8 @@ export function readRequest(fields: FieldReader): PeerRequest {
       return { kind, revision: fields.integer(0), budgetMs: fields.number(0) };
     case "clients":
       return { kind, query: fields.hasMore() ? { namespace: fields.text(), service: fields.text() } : null };
+    case "listeners":
+      return { kind, query: { by: fields.oneOf(["subject", "address"]), value: fields.text() } };
     case "report":
       return { kind, report: fields.nested("report", readReport) };
     default:
@@ -122,6 +127,8 @@ function responseFields(response: PeerResponse): readonly unknown[] {
       return [response.reached];
     case "clients":
       return clientsFields(response);
+    case "listeners":
+      return [response.listeners.map(listenerFields)];
     case "report":
       return [reportFields(response.report)];
   }
@@ -156,6 +163,8 @@ export function readResponse(fields: FieldReader): PeerResponse {
       return { kind, reached: fields.boolean() };
     case "clients":
       return { kind, ...readClients(fields) };
+    case "listeners":
+      return { kind, listeners: fields.list("listeners", (item) => item.nested("listener", readListener)) };
     case "report":
       return { kind, report: fields.nested("report", readReport) };
     default:
@@ -231,6 +240,23 @@ function readClient(fields: FieldReader): SeenClient {
     isSubscribed: fields.boolean(),
     isByName: fields.boolean(),
     isEncrypted: fields.hasMore() ? fields.boolean() : null,
+  };
+}
+
+function listenerFields(listener: SeenListener): readonly unknown[] {
+  const { subject, address, token, application, client, md5, idleMs } = listener;
+  return [subject, address, token, application, client, md5, idleMs];
+}
+
+function readListener(fields: FieldReader): SeenListener {
+  return {
+    subject: fields.text(),
+    address: fields.text(),
+    token: fields.textOrNull(),
+    application: fields.text(),
+    client: fields.text(),
+    md5: fields.text(),
+    idleMs: fields.number(0),
   };
 }
 

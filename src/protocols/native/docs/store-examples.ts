@@ -46,6 +46,28 @@ export const allExamples: Readonly<Record<string, Example>> = {
       earlier: [],
     },
   },
+  listConfigurationListeners: {
+    names: name,
+    response: {
+      md5: "6b2896af585623b1723e1bab2c8d9f34",
+      total: 1,
+      current: 1,
+      allCurrent: true,
+      silentMembers: [],
+      listeners: [
+        {
+          address: "10.0.0.7",
+          application: "cart",
+          client: "Nacos-Java-Client:v3.2.1",
+          token: null,
+          member: "n2",
+          md5: "6b2896af585623b1723e1bab2c8d9f34",
+          back: 0,
+          reportedAt: published.modifiedAt + 40,
+        },
+      ],
+    },
+  },
   putConfiguration: { names: name, body: { content: "limit: 20", type: "yaml" }, response: written },
   deleteConfiguration: { names: name, response: written },
   restoreConfiguration: { names: name, response: written },
