@@ -11,6 +11,7 @@ import {
 import { counted } from "../base/lib/in-words.ts";
 import { ask } from "./api.ts";
 import type { App } from "./app.ts";
+import { ConfigurationListeners } from "./configuration-listeners.tsx";
 import { Conflict, EditButtons, hasCode, titleOfChange, useEdit } from "./edit.tsx";
 import { FormDialog, TextField, useRequests } from "./form-dialog.tsx";
 import { writeRoute } from "./route.ts";
@@ -130,6 +131,13 @@ export function ConfigurationDialog({ app, name, onClose }: Props & { readonly n
         before={earlier?.content ?? texts.present}
         after={texts.draft}
       />
+      {!isDeleted && (
+        <ConfigurationListeners
+          key={known.md5}
+          path={`${configurationPath(name)}/listeners${queryOf(app.route.namespace)}`}
+          md5={known.md5}
+        />
+      )}
     </FormDialog>
   );
 }

@@ -1,10 +1,12 @@
 import { isUtf8 } from "node:buffer";
+import { hash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { Option, type Command } from "commander";
 import { namedNamespace, queryString } from "../../client/paths.ts";
 import {
   configurationPath,
+  listenersInWords,
   typeOfName,
   type Configuration,
   type ConfigurationList,
@@ -14,7 +16,9 @@ import {
 } from "../../api/configurations.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { rollcall } from "../../base/lib/own-command.ts";
-import { numberBetween, wholeNumber } from "../arguments.ts";
+import { duration, numberBetween, wholeNumber } from "../arguments.ts";
+import { limitOption } from "../client-table.ts";
+import { awaitListeners, printListeners } from "../configuration-listeners.ts";
 import { bytesOfFile, fileOption, givenValue, printValue } from "../contents.ts";
 import { contextOf, type Context } from "../context.ts";
 import { CommandFailure, exitCodes } from "../exit-codes.ts";
@@ -29,6 +33,8 @@ interface Options {
   readonly ifMd5?: string;
   readonly ifPresent: string;
   readonly back?: number;
+  readonly limit: number;
+  readonly wait?: number;
 }
 
 /** The most that the API lists. */
@@ -67,8 +73,19 @@ export function define(configurations: Command): void {
       "such as yaml or properties (default: its present type, or that of the data id's extension)",
     )
     .option("--if-md5 <md5>", "only if its present content has this MD5")
+    .addOption(
+      new Option("--wait [time]", "waits until all listeners have it, and fails after this time")
+        .preset("30s")
+        .argParser(duration),
+    )
     .action(async (dataId: string, text: string | undefined, options: Options, command: Command) =>
       publish(contextOf(command), dataId, await givenValue(command, text, options.file), options),
+    );
+
+  onOne("listeners", "lists the clients that listen to a configuration, with their versions")
+    .addOption(limitOption())
+    .action((dataId: string, { group, limit }: Options, command: Command) =>
+      printListeners(contextOf(command), { group, dataId }, limit),
     );
 
   onOne("history", "lists the versions of a configuration, the newest first")
@@ -231,7 +248,7 @@ async function publish(
   context: Context,
   dataId: string,
   bytes: Buffer,
-  { group, type, ifMd5 }: Options,
+  { group, type, ifMd5, wait }: Options,
 ): Promise<void> {
   if (!isUtf8(bytes)) throw new CommandFailure(exitCodes.invalid, "A configuration must be text in UTF-8.");
   const path = pathOf(context, { group, dataId });
@@ -240,9 +257,12 @@ async function publish(
     throw error;
   });
   const body = { content: bytes.toString(), type: type ?? present?.type ?? typeOfName(dataId), ifMd5 };
-  context.printDone(`${group}/${dataId} was published.`, await context.api.writeOnce("PUT", path, body), [
-    dataId,
-  ]);
+  const written = await context.api.writeOnce<object>("PUT", path, body);
+  const published = `${group}/${dataId} was published.`;
+  if (wait === undefined) return context.printDone(published, written, [dataId]);
+  const list = await awaitListeners(context, { group, dataId }, hash("md5", bytes), wait);
+  const sentence = `${published} ${listenersInWords(list, "this version")}`;
+  context.printDone(sentence, { ...written, listeners: list.total }, [dataId]);
 }
 
 async function exportAll(context: Context, file: string): Promise<void> {

@@ -1,0 +1,42 @@
+// Who has which version of a configuration.
+
+import { expect, test } from "vitest";
+import { grpcPortOffset } from "../../src/protocols/nacos/server.ts";
+import { md5Of } from "../../src/protocols/nacos/stored-configuration.ts";
+import { TestCluster } from "../support/cluster.ts";
+import { freePortRun } from "../support/free-ports.ts";
+import { NacosClient } from "../support/nacos-client.ts";
+import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.ts";
+
+useBrowser();
+
+test("a configuration shows how many listeners have its version, and names the others", async (context) => {
+  const cluster = await TestCluster.prepare({ size: 1 });
+  const [member, port] = [cluster.member("n1"), await freePortRun([0, grpcPortOffset])];
+  member.start({ "nacos-listen": `127.0.0.1:${port}` });
+  await cluster.ready();
+  for (const content of ["old", "new"])
+    await cluster.request(member, "PUT", "/v1/configurations/G/shop", { content });
+  const clients = Array.from({ length: 14 }, () => new NacosClient(port + grpcPortOffset));
+  const report = (client: NacosClient, content: string) =>
+    client.ask("ConfigBatchListenRequest", {
+      listen: true,
+      configListenContexts: [{ dataId: "shop", group: "G", md5: md5Of(content) }],
+    });
+  const page = await openPage(context);
+  await page.goto(`${member.clientUrl}/#/configurations`);
+  await page.getByRole("link", { name: "shop" }).click();
+  await expectShown(page.getByText("No client listens to this configuration."));
+  for (const [i, client] of clients.entries()) {
+    client.say("ConnectionSetupRequest", { labels: { AppName: `<b>cart-${i}` } });
+    await report(client, i < 2 ? "old" : "new");
+  }
+  await expectShown(page.getByText("12 of 14 listeners have this version."));
+  expect(await page.getByRole("cell", { name: "cart" }).allTextContents()).toEqual([
+    "<b>cart-0",
+    "<b>cart-1",
+  ]);
+  await expectAccessible(page);
+  for (const client of clients) await report(client, "new");
+  await expectShown(page.getByText("14 of 14 listeners have this version."));
+});
