@@ -33,8 +33,9 @@ test("other keys end waits at a limited rate, which delays neither an old index 
   onTestFinished(() => void vi.useRealTimers());
   let ended = 0;
   for (let i = 0; i < 10_000; i += 1) core.shared(EmptyWaits).add(0, () => (ended += 1));
-  vi.advanceTimersByTime(3_000);
-  expect(ended).toBeGreaterThan(5_000);
+  vi.advanceTimersByTime(2_000);
+  expect(ended).toBe(1_000);
+  vi.advanceTimersByTime(1_000);
   ended = 0;
   vi.advanceTimersByTime(10_000);
   expect(ended).toBe(1_000);

@@ -9,8 +9,11 @@ import { RecentChanges } from "./recent-changes.ts";
 
 const tickMs = 100;
 
-/** How many waits end: in one tick, after a quiet time, and in each tick while keys keep changing. */
-const limits = { tick: 250, burst: 5_000, refill: 10 } as const;
+/**
+ * How many waits end: in one tick, after a quiet time, and in each tick while keys keep changing. With five times the
+ * first two, 5,000 waiters overloaded a member that had a third of a core.
+ */
+const limits = { tick: 50, burst: 1_000, refill: 10 } as const;
 
 interface Waiter {
   readonly seen: number;
