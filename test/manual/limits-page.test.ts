@@ -198,7 +198,7 @@ const local = [
     "serving/catch-up.ts",
   ],
   [
-    "Tables by address or name: rate limits, wrong tokens, lock delays, round-robin turns, looked-up hosts, problems with peers",
+    "Tables by address or name: rate limits, wrong tokens, Nacos logins, lock delays, deleted Consul keys, round-robin turns, looked-up hosts, problems with peers",
     "a fixed number of entries each, at most 100,000",
     "beside each table",
   ],
