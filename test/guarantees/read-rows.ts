@@ -49,6 +49,9 @@ export const notAsked: Readonly<Record<string, readonly string[]>> = {
   "it writes, or is part of a write": ofZooKeeper(
     "create create2 createContainer delete setData setAcl check multi",
   ),
+  "it writes, with one of two rights, and its response has no body": ["/eureka", "/eureka/v2"].flatMap(
+    (root) => ["PUT", "DELETE"].map((method) => `eureka ${method} ${root}/apps/{app}/{id}/status`),
+  ),
   "its response has no data": ofZooKeeper("auth sasl ping sync removeWatches closeSession"),
 };
 
