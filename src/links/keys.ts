@@ -4,6 +4,8 @@
  */
 
 import { hash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
+import { sorted } from "./instances.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Listing } from "./listing.ts";
 import { providerOf, type Provider } from "./provider-keys.ts";
@@ -18,6 +20,11 @@ export interface Key {
   readonly facts: string;
   /** The other fields of a Nacos configuration, such as its description. Undefined if all are empty. */
   readonly details?: Readonly<Record<string, string>> | undefined;
+  /**
+   * The fields that Nacos 3 stores but does not show; undefined there. The digest leaves them out, so that a copy is still
+   * known after Nacos is upgraded.
+   */
+  readonly extras?: Readonly<Record<string, string>> | undefined;
   /** The provider that it announces. */
   readonly provider: Provider | null;
   /** Whether it ends with a lease or a session. If it announces no provider, it may be a lock. */
@@ -51,6 +58,16 @@ function digestOfKey({ name, facts, bytes, details }: Key): string {
   return digestOf(name, facts, hash("sha256", bytes), ...(details === undefined ? [] : [details]));
 }
 
+/** The ledgers of earlier releases have this digest. */
+const digestWithExtras = remembered((key: Key): string => {
+  const fields = Object.entries({ ...key.details, ...key.extras }).filter(([, value]) => value !== "");
+  return digestOfKey({ ...key, details: fields.length === 0 ? undefined : sorted(fields) });
+});
+
+function haveOtherExtras(left: Key, right: Key | undefined): boolean {
+  return left.extras !== undefined && right?.extras !== undefined && !isDeepStrictEqual(left.extras, right.extras);
+}
+
 /** Providers' keys are copied under the link's lease or session, which also marks them. */
 export function providerRules(isSelected: (key: Key, provider: Provider) => boolean): Rules<Key> {
   return {
@@ -77,12 +94,17 @@ export function persistentRules(
   const isMine = (key: Key): boolean => isPersistent(key) && isSelected(key);
   return {
     copyOf: remembered(({ value }) => (isMine(value) ? copyOfKey(value) : null)),
-    owns: ({ id, value, digest }) =>
-      isMine(value) &&
-      (ledger.has(digest) || (value.isBareNode === true && source.entries?.has(id) === true)),
+    owns: ({ id, value, digest }) => {
+      const original = source.entries?.get(id);
+      // The reconciler compares only digests, so `onTaken` must see a copy that differs only in its extras.
+      if (!isMine(value) || (original?.digest === digest && haveOtherExtras(value, original.value))) return false;
+      if (ledger.has(digest) || (value.extras !== undefined && ledger.has(digestWithExtras(value)))) return true;
+      return value.isBareNode === true && original !== undefined;
+    },
     placeOf: () => null,
     onTaken: ({ value, digest }, present) => {
-      if (present.digest === digest) return null;
+      if (present.digest === digest)
+        return haveOtherExtras(value, present.value) ? { id: value.name, value, digest: digestOf(digest, value.extras) } : null;
       // Links of earlier releases copied no details. After a reversal, only the target has them, and it keeps them.
       const { details } = present.value;
       if (details !== undefined && ledger.has(digestOfKey({ ...present.value, details: undefined })))

@@ -153,15 +153,16 @@ async function missingAtNacos({ credentials }: LinkContext, settings: LinkSettin
   const isExporting = settings.direction !== "in";
   const hasGateway = settings.gateway !== null;
   const trials = [
-    ["r", "GET", "ns/instance", true],
-    ["w", "PUT", "ns/instance/beat", isExporting],
-    ["r", "GET", "cs/configs", hasGateway],
-    ["w", "POST", "cs/configs", settings.keys.length > 0 || (hasGateway && isExporting)],
+    // Nacos 3.0 has switched this one off in version 1, so the others are then tried in version 3 too.
+    ["r", "instances", true],
+    ["w", "register", isExporting],
+    ["r", "configuration", hasGateway],
+    ["w", "publish", settings.keys.length > 0 || (hasGateway && isExporting)],
   ] as const;
   const denied = new Set<string>();
   try {
-    for (const [action, method, below, isNeeded] of trials)
-      if (isNeeded && (await api.ask(method, below, place, { signal }))[1].status === 403) denied.add(action);
+    for (const [action, operation, isNeeded] of trials)
+      if (isNeeded && (await api.ask(operation, place, { signal }))[1].status === 403) denied.add(action);
   } finally {
     api.close();
   }

@@ -12,24 +12,25 @@ import { sorted } from "../instances.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import { bodyOf, isSuccess, refusalOf, unexpected, type Remote } from "../remote.ts";
 import { digestOf, type Listener, type Put, type Refusal, type Target } from "../side.ts";
-import { NacosApi } from "./nacos-api.ts";
+import { dataOf, isAbsent, NacosApi } from "./nacos-api.ts";
 
 const text = z.string().nullish();
-const names = z.array(
-  z.object({ dataId: z.string(), group: z.string(), lastModified: z.number().nullish() }),
-);
-const searchPage = z.object({ totalCount: z.number() });
+const time = z.number().nullish();
+const listedInVersion3 = z.object({ dataId: z.string(), groupName: z.string(), modifyTime: time, md5: text });
+const names = [
+  z.array(z.object({ dataId: z.string(), group: z.string(), lastModified: time })),
+  z.array(listedInVersion3.transform((one) => ({ ...one, group: one.groupName, lastModified: one.modifyTime }))),
+] as const;
+const total = z.object({ totalCount: z.number() });
+const overview = total.extend({ pageItems: z.array(listedInVersion3) });
 const betaRelease = z.object({ data: z.object({}).nullish() });
 const details = z.object({
   appName: text,
   desc: text,
   configTags: text,
-  use: text,
-  effect: text,
-  schema: text,
   encryptedDataKey: text,
 });
-const configuration = details.extend({ content: z.string(), type: text });
+const configuration = details.extend({ content: z.string(), type: text, md5: text, use: text, effect: text, schema: text });
 
 /** Nacos stores any other type as `text`. */
 const nacosTypes = ["properties", "xml", "json", "text", "html", "yaml", "toml", "unset"];
@@ -55,6 +56,8 @@ export class NacosConfigurationsSide implements Target<Key> {
   readonly #settings: Settings;
   /** The names that must be read again. */
   readonly #changed = new Set<string>();
+  /** Of the configurations that were read, as Nacos states them. For an encrypted one, it is not that of the content. */
+  readonly #md5s = new Map<string, string>();
   readonly #hasWritten = new Bell();
 
   constructor(remote: Remote, settings: Settings) {
@@ -69,8 +72,9 @@ export class NacosConfigurationsSide implements Target<Key> {
     const entries = new Map<string, KeyEntry>();
     let modifiedAt = new Map<string, number>();
     let [knownCount, namesDueAt] = [0, -Infinity];
+    this.#md5s.clear();
     for (;;) {
-      const count = await this.#count(signal);
+      const count = await this.#poll(signal);
       if (count !== knownCount || clock.now() >= namesDueAt) {
         const before = modifiedAt;
         modifiedAt = await this.#names(signal);
@@ -94,39 +98,36 @@ export class NacosConfigurationsSide implements Target<Key> {
       // Nacos' listener may lag behind its database, and then reports the same change at once.
       await sleep(clock, pollMs, signal);
       const poll = async (over: AbortSignal): Promise<void> => {
-        while (
-          this.#changed.size === 0 &&
-          clock.now() < namesDueAt &&
-          (await this.#count(over)) === knownCount
-        )
+        const isQuiet = (): boolean => this.#changed.size === 0 && clock.now() < namesDueAt;
+        while (isQuiet() && (await this.#poll(over)) === knownCount && isQuiet())
           await this.#hasWritten.wait(pollMs, over);
       };
-      const read = [...entries.values()].filter(({ id }) => isRead(id));
+      const read = this.#api.version === 1 ? [...entries.values()].filter(({ id }) => isRead(id)) : [];
       const batches = Map.groupBy(read, (_, i) => Math.floor(i / listenedMax)).values();
       const listeners = batches.map((batch) => (over: AbortSignal) => this.#listen(batch, over));
       await untilFirstEnds(signal, [poll, ...listeners]);
     }
   }
 
-  /** Nacos has no listener for new names. A page beyond the last one has only the count. */
-  async #count(signal: AbortSignal): Promise<number> {
+  /**
+   * Returns the number of configurations, because Nacos has no listener for new names. Version 3 has no listener at all,
+   * so there this also notes the changed contents.
+   */
+  async #poll(signal: AbortSignal): Promise<number> {
     const search = { search: "accurate", dataId: "", group: "", tenant: this.#api.namespace };
-    const parameters = { ...search, pageNo: "1000000", pageSize: "1" };
-    return bodyOf(...(await this.#api.ask("GET", "cs/configs", parameters, { signal })), searchPage)
-      .totalCount;
+    const asked = await this.#api.ask("overview", search, { signal });
+    const page = dataOf<z.output<typeof total | typeof overview>>(asked, total, overview);
+    if ("pageItems" in page) {
+      const listed = new Map(page.pageItems.map((one) => [`${one.groupName}/${one.dataId}`, one.md5]));
+      for (const [id, md5] of this.#md5s) if (listed.get(id) !== md5) this.#changed.add(id);
+    }
+    return page.totalCount;
   }
 
   /** With the time of each one's last change. */
   async #names(signal: AbortSignal): Promise<Map<string, number>> {
-    const asked = await this.#api.ask(
-      "GET",
-      "cs/history/configs",
-      { tenant: this.#api.namespace },
-      { signal },
-    );
-    return new Map(
-      bodyOf(...asked, names).map((one) => [`${one.group}/${one.dataId}`, one.lastModified ?? 0]),
-    );
+    const asked = await this.#api.ask("names", { tenant: this.#api.namespace }, { signal });
+    return new Map(dataOf(asked, ...names).map((one) => [`${one.group}/${one.dataId}`, one.lastModified ?? 0]));
   }
 
   /** Resolves when the content of one of these has changed, or after `listenMs`. */
@@ -137,8 +138,7 @@ export class NacosConfigurationsSide implements Target<Key> {
       return fields.join(betweenFields) + afterEach;
     });
     const [request, response] = await this.#api.ask(
-      "POST",
-      "cs/configs/listener",
+      "listen",
       // Nacos checks the user's rights against this `tenant`, and not against those in the lines.
       { "Listening-Configs": lines.join(""), tenant: this.#api.namespace },
       { signal, headers: { "long-pulling-timeout": String(listenMs) }, waitMs: listenMs },
@@ -152,19 +152,22 @@ export class NacosConfigurationsSide implements Target<Key> {
 
   async #read(id: string, signal: AbortSignal): Promise<KeyEntry | null> {
     const found = await this.#stored(id, signal);
+    this.#md5s.delete(id);
     if (found === null) return null;
+    this.#md5s.set(id, found.md5 ?? "");
     if (this.#nameOf(id).dataId.startsWith("cipher-"))
       return entryOf(id, found, { unsupported: "Nacos encrypts it with a key of its own" });
     if (this.isHome) return entryOf(id, found);
-    const asked = await this.#api.ask("GET", "cs/configs", { ...this.#nameOf(id), beta: "true" }, { signal });
-    const hasBeta = Boolean(bodyOf(...asked, betaRelease).data);
+    const asked = await this.#api.ask("beta", this.#nameOf(id), { signal });
+    const hasBeta = !isAbsent(asked[1]) && Boolean(bodyOf(...asked, betaRelease).data);
     return entryOf(id, found, hasBeta ? { omitted: "its beta release is not copied" } : {});
   }
 
   /** From Nacos' database. The read for clients uses a cache, and may return a beta release. */
   async #stored(id: string, signal: AbortSignal): Promise<z.output<typeof configuration> | null> {
-    const asked = await this.#api.ask("GET", "cs/configs", { ...this.#nameOf(id), show: "all" }, { signal });
-    return isSuccess(asked[1]) && asked[1].body === "" ? null : bodyOf(...asked, configuration);
+    const asked = await this.#api.ask("configuration", this.#nameOf(id), { signal });
+    const isMissing = isSuccess(asked[1]) ? asked[1].body === "" : isAbsent(asked[1]);
+    return isMissing ? null : dataOf(asked, configuration);
   }
 
   put(puts: readonly Put<Key>[], signal: AbortSignal): Promise<readonly Refusal[]> {
@@ -173,9 +176,9 @@ export class NacosConfigurationsSide implements Target<Key> {
         const headers = present === undefined ? {} : { casMd5: hash("md5", present.value.bytes) };
         // A field that is left out may keep its value.
         const empty = Object.fromEntries(Object.keys(details.shape).map((field) => [field, ""]));
-        const { configTags: tags = "", ...others } = { ...empty, ...value.details };
+        const { configTags: tags = "", ...others } = { ...empty, ...value.details, ...value.extras };
         const fields = { ...others, config_tags: tags, content: value.bytes.toString(), type: value.facts };
-        return this.#api.ask("POST", "cs/configs", { ...this.#nameOf(id), ...fields }, { signal, headers });
+        return this.#api.ask("publish", { ...this.#nameOf(id), ...fields }, { signal, headers });
       }),
     );
   }
@@ -183,7 +186,7 @@ export class NacosConfigurationsSide implements Target<Key> {
   remove(copies: readonly KeyEntry[], signal: AbortSignal): Promise<readonly Refusal[]> {
     return inParallel(copies, (copy) =>
       this.#ifUnchanged(copy.id, copy, signal, () =>
-        this.#api.ask("DELETE", "cs/configs", this.#nameOf(copy.id), { signal }),
+        this.#api.ask("delete", this.#nameOf(copy.id), { signal }),
       ),
     );
   }
@@ -216,7 +219,7 @@ export class NacosConfigurationsSide implements Target<Key> {
 /** Has only what both sides store alike, so that a copy has the digest of its original. */
 function entryOf(
   name: string,
-  { content, type, ...others }: z.output<typeof configuration>,
+  { content, type, md5: _, use, effect, schema, ...others }: z.output<typeof configuration>,
   remarks: Pick<Key, "unsupported" | "omitted"> = {},
 ): KeyEntry {
   // Tags are a set in Nacos.
@@ -230,6 +233,7 @@ function entryOf(
     bytes: Buffer.from(content),
     facts: (isKnownType && type) || "text",
     details: given.length === 0 ? undefined : sorted(given),
+    extras: use === undefined ? undefined : { use: use ?? "", effect: effect ?? "", schema: schema ?? "" },
     isLeased: false,
     ...(!isKnownType && { omitted: `Nacos does not know the type ${type}` }),
     ...remarks,

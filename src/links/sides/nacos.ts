@@ -1,4 +1,4 @@
-/** The instances in one namespace of Nacos, through its HTTP API v1: https://nacos.io/en/docs/v1/open-api/ */
+/** The instances in one namespace of Nacos, through its HTTP API. */
 
 import { z } from "zod";
 import { inParallel } from "../../client/in-parallel.ts";
@@ -28,7 +28,7 @@ import {
   type LinkedInstance,
   type Metadata,
 } from "../instances.ts";
-import { bodyOf, isSuccess, refusalOf, unexpected, type Remote } from "../remote.ts";
+import { isSuccess, refusalOf, unexpected, type Remote } from "../remote.ts";
 import {
   digestOf,
   keepAliveMs,
@@ -38,28 +38,28 @@ import {
   type Refusal,
   type Target,
 } from "../side.ts";
-import { NacosApi } from "./nacos-api.ts";
+import { dataOf, isAbsent, NacosApi, onePage, wholePage } from "./nacos-api.ts";
 
-const address = z.object({ ip: z.string(), port: z.number() });
-const listedHost = address.extend({
+const listedHost = z.object({
+  ip: z.string(),
+  port: z.number(),
   valid: z.boolean().nullish(),
   healthy: z.boolean().nullish(),
   enabled: z.boolean().nullish(),
   weight: z.number().nullish(),
   metadata: z.record(z.string(), z.coerce.string()).nullish(),
+  // The catalog of version 1 leaves these details out.
+  ephemeral: z.boolean().optional(),
+  instanceId: z.string().nullish(),
 });
-const catalog = z.array(
-  z.object({
-    serviceName: z.string(),
-    groupName: z.string(),
-    clusterMap: z.record(z.string(), z.object({ hosts: z.array(listedHost).nullish() })).nullish(),
-  }),
-);
-/** The fields that the catalog leaves out. */
-const hostDetails = address.extend({ ephemeral: z.boolean(), instanceId: z.string().nullish() });
-const clusterDetails = z.object({ list: z.array(hostDetails) });
-
-type HostDetails = z.output<typeof hostDetails>;
+const hostList = z.array(listedHost);
+const listedService = z.object({
+  serviceName: z.string(),
+  groupName: z.string(),
+  clusterMap: z.record(z.string(), z.object({ hosts: hostList.nullish() })).nullish(),
+});
+const catalog = [z.array(listedService), wholePage(listedService)] as const;
+const clusterDetails = [z.object({ list: hostList }).transform(({ list }) => list), hostList] as const;
 
 interface Cluster {
   readonly service: NacosService;
@@ -97,7 +97,6 @@ export class NacosSide implements Target<LinkedInstance> {
   readonly #api: NacosApi;
   readonly #mark: string;
   readonly #pollMs: number;
-  #pageSize = 1_000;
   /** The entries of each cluster, by the digest of what the catalog says of it. */
   #clusters = new Map<string, readonly InstanceEntry[]>();
   /** The copies in the last list. */
@@ -154,15 +153,11 @@ export class NacosSide implements Target<LinkedInstance> {
 
   /**
    * The services whose name contains `part`. The list for clients hides disabled instances, and may call failing ones
-   * healthy. Pages are offsets into a set that changes, so this asks for one page that holds everything.
+   * healthy.
    */
   async #catalog(part: string, signal: AbortSignal): Promise<readonly Cluster[]> {
-    for (let pageSize = this.#pageSize; ; this.#pageSize = pageSize *= 4) {
-      const page = { withInstances: "true", pageNo: "1", pageSize: String(pageSize) };
-      const parameters = { ...page, ...this.#namespace, serviceNameParam: part };
-      const asked = await this.#api.ask("GET", "ns/catalog/services", parameters, { signal });
-      const services = bodyOf(...asked, catalog);
-      if (services.length >= pageSize) continue;
+    const parameters = { withInstances: "true", ...onePage, ...this.#namespace, serviceNameParam: part };
+    const services = dataOf(await this.#api.ask("services", parameters, { signal }), ...catalog);
       return services.flatMap(({ serviceName, groupName, clusterMap }) =>
         Object.entries(clusterMap ?? {}).map(([name, { hosts }]) => ({
           service: readService(serviceName, groupName),
@@ -170,15 +165,15 @@ export class NacosSide implements Target<LinkedInstance> {
           hosts: hosts ?? [],
         })),
       );
-    }
   }
 
   /** Without the instances that have gone since the catalog was read. */
   async #detailedEntries(cluster: Cluster, signal: AbortSignal): Promise<readonly InstanceEntry[]> {
+    if (cluster.hosts.every(({ ephemeral }) => ephemeral !== undefined))
+      return cluster.hosts.map((host) => this.#entryOf(cluster, host));
     const name = { ...this.#namespace, serviceName: groupedName(cluster.service), clusterName: cluster.name };
-    const page = { pageNo: "1", pageSize: "1000000" };
-    const asked = await this.#api.ask("GET", "ns/catalog/instances", { ...name, ...page }, { signal });
-    const list = asked[1].status === 404 ? [] : bodyOf(...asked, clusterDetails).list;
+    const asked = await this.#api.ask("instances", { ...name, ...onePage }, { signal });
+    const list = isAbsent(asked[1]) ? [] : dataOf(asked, ...clusterDetails);
     const details = new Map(list.map((one) => [`${one.ip} ${one.port}`, one]));
     return cluster.hosts.flatMap((host) => {
       const found = details.get(`${host.ip} ${host.port}`);
@@ -186,21 +181,21 @@ export class NacosSide implements Target<LinkedInstance> {
     });
   }
 
-  #entryOf({ service, name }: Cluster, host: Cluster["hosts"][number], details?: HostDetails): InstanceEntry {
-    const isGenerated = details?.instanceId === generatedId(host.ip, host.port, name, service);
+  #entryOf({ service, name }: Cluster, host: Cluster["hosts"][number], details = host): InstanceEntry {
+    const isGenerated = details.instanceId === generatedId(host.ip, host.port, name, service);
     const fields = registrationOf({
       ...host,
       metadata: this.#withUsualMarks(host.metadata ?? {}),
       healthy: host.valid ?? host.healthy,
       clusterName: name,
-      instanceId: isGenerated ? null : details?.instanceId,
+      instanceId: isGenerated ? null : details.instanceId,
     });
     const instance = {
       service: registryServiceName(service),
       id: hostAndPort(fields),
       ...fields,
       tags: [],
-      metadata: { ...fields.metadata, ...(details?.ephemeral === false && { [facts.persistent]: "true" }) },
+      metadata: { ...fields.metadata, ...(details.ephemeral === false && { [facts.persistent]: "true" }) },
     };
     const entry = foreignEntry(idOf(instance), instance, this.#mark);
     return entry.owner === "another link" ? { ...entry, id: `${entry.id} (copy of another link)` } : entry;
@@ -235,7 +230,7 @@ export class NacosSide implements Target<LinkedInstance> {
     const lacks = [
       ...(clusterName === host.clusterName ? [] : [`the cluster name ${host.clusterName}`]),
       ...(host.weight > weightMax ? [`a weight above ${weightMax}`] : []),
-      ...(isIdChosen ? [`the instance id ${host.instanceId}`] : []),
+      ...(isIdChosen ? ["an instance id that the provider chose"] : []),
     ];
     const fields = registrationOf({
       ...host,
@@ -309,7 +304,7 @@ export class NacosSide implements Target<LinkedInstance> {
       metadata: JSON.stringify(this.#marked(metadata, digest)),
     };
     const register = async (changes: object): Promise<Refusal> =>
-      refusalOf(...(await this.#api.ask("POST", "ns/instance", { ...fields, ...changes }, { signal })));
+      refusalOf(...(await this.#api.ask("register", { ...fields, ...changes }, { signal })));
     const refusal = await register({});
     if (!/can't register (?:ephemeral|persistent) instance/.test(refusal ?? "")) return refusal;
     return register({ ephemeral: String(!ephemeral), enabled: String(enabled && healthy) });
@@ -324,7 +319,7 @@ export class NacosSide implements Target<LinkedInstance> {
       if (this.#isUpdated(id, null)) return this.#unmarkUpdate(copy, signal);
       // The list lags behind the removal, or the provider has returned. It is too early to tell.
       if (this.#written.get(id)?.digest === null) return null;
-      const asked = await this.#api.ask("DELETE", "ns/instance", this.#nameOf(value), { signal });
+      const asked = await this.#api.ask("deregister", this.#nameOf(value), { signal });
       if (isSuccess(asked[1])) this.#noteWrite(id, null);
       return refusalOf(...asked);
     });
@@ -346,8 +341,8 @@ export class NacosSide implements Target<LinkedInstance> {
     const listed = await this.#listedAt(unhealthy, signal);
     await inParallel(due, async ({ id, value, digest }) => {
       if (!digest.startsWith(unhealthySign)) {
-        const asked = await this.#api.ask("PUT", "ns/instance/beat", this.#nameOf(value), { signal });
-        if (!isSuccess(asked[1])) throw unexpected(...asked);
+        const asked = await this.#api.ask("heartbeat", this.#nameOf(value), { signal });
+        if (!isSuccess(asked[1]) && !isAbsent(asked[1])) throw unexpected(...asked);
       } else if (!this.#written.has(id) && listed.get(id)?.some((one) => one.digest === digest) === true) {
         await this.#register({ ...value, status: "down" }, digest, signal);
         // It may have overtaken another write, which must then be repeated.
@@ -386,7 +381,7 @@ export class NacosSide implements Target<LinkedInstance> {
       instances: JSON.stringify([{ ip, port, clusterName, ephemeral }]),
       metadata: JSON.stringify(Object.fromEntries(keys.map((key) => [key, ""]))),
     };
-    const asked = await this.#api.ask("DELETE", "ns/instance/metadata/batch", parameters, { signal });
+    const asked = await this.#api.ask("removeMetadata", parameters, { signal });
     this.#updated.delete(id);
     this.#written.delete(id);
     return refusalOf(...asked);
