@@ -129,7 +129,8 @@ export async function reverse(context: Context, name: string, { force = false })
     const reversed = keysDirection === "in" ? "out" : "in";
     await storeKeysDirection(registry, name, reversed, signal);
     // The link no longer reports these once the copies have become the originals.
-    for (const { id, why } of link.report?.notes.items ?? []) note(`warning: ${id}: ${why}.`);
+    const notes = [link.report?.notes, link.report?.acknowledged].flatMap((sample) => sample?.items ?? []);
+    for (const { id, why } of notes) note(`warning: ${id}: ${why}.`);
     const [from, to] = reversed === "out" ? ["this cluster", settings.url] : [settings.url, "this cluster"];
     context.printDone(`Persistent keys are now copied from ${from} to ${to}.`, {
       name,

@@ -29,7 +29,7 @@ import { CommandFailure, exitCodes } from "./exit-codes.ts";
 import { asText, type Column } from "./output.ts";
 import { allServices } from "./registry.ts";
 
-async function instancesOf(api: Api, name: string): Promise<ServiceList["instances"]> {
+export async function instancesOf(api: Api, name: string): Promise<ServiceList["instances"]> {
   return (await api.get<ServiceList>(`${instancesPath(linksNamespace, name)}?status=any`)).instances;
 }
 
@@ -113,7 +113,7 @@ export async function showLink({ api, style, printDone }: Context, name: string)
   };
   const parts = [`${name}: ${url}, ${state}, ${standbys === 0 ? "no standby" : `${standbys} standing by`}.`];
   if (report !== null) {
-    const { flows, notes, foreign = none } = report;
+    const { flows, notes, acknowledged = none, foreign = none } = report;
     const left = survey?.left ?? report.left;
     const counts = (["copies", "pending", "held", "skipped"] as const).map((field) => ({
       title: field.toUpperCase(),
@@ -126,6 +126,9 @@ export async function showLink({ api, style, printDone }: Context, name: string)
         { title: "NOT COPIED AS IT IS", of: ({ id }) => id },
         { title: "WHY", of: ({ why }) => why },
       ),
+      state === "incomplete" && !report.missingRights?.length
+        ? `To accept these, and be alerted only to new ones: ${rollcall} links acknowledge ${name}` : "",
+      table(acknowledged, { title: "ACKNOWLEDGED", of: ({ id }) => id }, { title: "WHY", of: ({ why }) => why }),
       table(
         foreign,
         { title: "COPIES OF ANOTHER LINK", of: ([mark]) => mark },

@@ -49,6 +49,7 @@ export function instanceRules(
     owns: ({ owner }) => owner === "this link",
     // Eureka ignores the case of names.
     placeOf: remembered((instance) => `${instance.service.toLowerCase()} ${hostAndPort(instance)}`),
+    serviceOf: ({ service }) => service,
     isUp: ({ status }) => status === "up",
   };
 }

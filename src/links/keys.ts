@@ -77,6 +77,7 @@ export function providerRules(isSelected: (key: Key, provider: Provider) => bool
         : null,
     ),
     owns: ({ owner }) => owner === "this link",
+    serviceOf: ({ provider }) => provider?.service,
     placeOf: ({ provider }) => provider && `${provider.service} ${provider.address}`,
   };
 }

@@ -29,7 +29,7 @@ import {
   type LinkRecord,
   type StoredRecord,
 } from "./record.ts";
-import { reportOf } from "./report.ts";
+import { reportOf, unacknowledgedIn, type Standing } from "./report.ts";
 import type { LinkSettings } from "./settings.ts";
 import { untilFirstEnds } from "./tasks.ts";
 import type { LinkContext } from "./context.ts";
@@ -49,6 +49,7 @@ export class LinkProcess {
   #leadership: Leadership | null = null;
   #keysDirection: KeysDirection = "in";
   #missingRights: readonly string[] | null = null;
+  #acknowledged: ReadonlySet<string> = new Set();
   #answers: Answers = {};
   readonly #epochAtZero = Date.now() - clock.now();
 
@@ -143,6 +144,7 @@ export class LinkProcess {
     const read = async (over: AbortSignal): Promise<StoredRecord> => {
       const stored = await this.#patiently(over, () => readRecord(registry, name, over));
       if (stored?.mark !== record.mark) throw new LinkError(`The link ${name} was removed.`);
+      this.#acknowledged = new Set(stored.acknowledged);
       return { ...stored, settings: record.settings };
     };
     let latest = await read(signal);
@@ -205,6 +207,7 @@ export class LinkProcess {
         report?.failures.some(({ since }) => this.#epochAtZero + clock.now() - since > staleMs) === true;
       const metadata = {
         report: report ? JSON.stringify(report) : "",
+        unacknowledged: report ? unacknowledgedIn(wiring, this.#standing).join(",") : "",
         term: String(this.#leadership?.token ?? 0),
         ...Object.fromEntries(
           Object.entries(this.#answers).map(([question, answer]) => [question, JSON.stringify(answer)]),
@@ -237,10 +240,14 @@ export class LinkProcess {
     }
   }
 
+  get #standing(): Standing {
+    return { keysDirection: this.#keysDirection, missingRights: this.#missingRights, acknowledged: this.#acknowledged };
+  }
+
   #reportOf(wiring: Wiring): LinkReport {
     return reportOf(
       wiring,
-      { keysDirection: this.#keysDirection, missingRights: this.#missingRights },
+      this.#standing,
       (time) => Math.round(this.#epochAtZero + time),
     );
   }

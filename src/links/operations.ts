@@ -40,7 +40,7 @@ export async function dryRun(
       for (const { id } of plan.removals) steps.push({ flow, action: "remove", id });
       for (const { id } of plan.held)
         steps.push({ flow, action: "keep", id, why: "its original is missing; it goes after --hold" });
-      for (const note of plan.skipped) steps.push({ flow, action: "skip", ...note });
+      for (const { id, why } of plan.skipped) steps.push({ flow, action: "skip", id, why });
     }
     for (const { id, owner, value } of wiring.old.keys?.listing.entries?.values() ?? [])
       if (owner === "original" && value.isLeased && value.provider === null)

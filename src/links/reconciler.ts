@@ -15,6 +15,8 @@ export interface Rules<Value> {
   owns(entry: Entry<Value>): boolean;
   /** Equal for two entries that stand for one provider. Null if only the id can tell. */
   placeOf(value: Value): string | null;
+  /** For providers. */
+  serviceOf?(value: Value): string | undefined;
   /** Whether consumers would call it. Default: yes. */
   isUp?(value: Value): boolean;
   /** What to do if the id is taken by an entry that the flow does not own. Default: leave it, as that entry wins. */
@@ -28,6 +30,8 @@ export interface Rules<Value> {
 export interface Note {
   readonly id: string;
   readonly why: string;
+  /** Of a provider. */
+  readonly service?: string | undefined;
 }
 
 export interface Plan<Value> {
@@ -84,10 +88,11 @@ export class Reconciler<Value> {
     const { wanted, beaten, rivals } = this.#wanted(originals, entries, skipped);
     let pending = 0;
     /** Counts a difference, and says whether it is time to write it. */
-    const isDue = (id: string, digest: string | null): boolean => {
+    const isDue = (entry: Copy<Value>, digest: string | null): boolean => {
+      const { id } = entry;
       const last = this.#attempts.get(id);
       const isRepeat = last !== undefined && last.digest === digest && last.present === entries.get(id);
-      if (isRepeat && last.refusal !== null) skipped.push({ id, why: last.refusal });
+      if (isRepeat && last.refusal !== null) skipped.push(this.#note(entry, last.refusal));
       else pending += 1;
       return !isRepeat;
     };
@@ -99,11 +104,11 @@ export class Reconciler<Value> {
       if (isTaken) rivals.push(own.id);
       const copy = isTaken ? (rules.onTaken?.(own, present) ?? null) : own;
       if (copy === null) continue;
-      if ("unsupported" in copy) skipped.push({ id: own.id, why: copy.unsupported });
+      if ("unsupported" in copy) skipped.push(this.#note(own, copy.unsupported));
       else if (present?.digest === copy.digest) continue;
       // The original of a source that is silent may have gone since.
       else if (present === undefined && this.#source.outage !== null) continue;
-      else if (isDue(copy.id, copy.digest)) puts.push({ copy, present });
+      else if (isDue(copy, copy.digest)) puts.push({ copy, present });
     }
 
     const copies = this.copies();
@@ -115,10 +120,10 @@ export class Reconciler<Value> {
     );
     const isReplaced = (value: Value): boolean => beaten(value) || places.has(rules.placeOf(value) ?? "");
     const held = this.#held(orphans, isReplaced, copies.length, now);
-    const removals = orphans.filter((copy) => !held.has(copy) && isDue(copy.id, null));
-    const incomplete = [...wanted.values()].flatMap(({ id, omitted }) => {
-      const why = omitted ?? entries.get(id)?.warning;
-      return why ? [{ id, why }] : [];
+    const removals = orphans.filter((copy) => !held.has(copy) && isDue(copy, null));
+    const incomplete = [...wanted.values()].flatMap((copy) => {
+      const why = copy.omitted ?? entries.get(copy.id)?.warning;
+      return why ? [this.#note(copy, why)] : [];
     });
     return {
       puts: puts.sort((left, right) => compareText(left.copy.id, right.copy.id)),
@@ -144,6 +149,10 @@ export class Reconciler<Value> {
 
   removalDone(present: Entry<Value>, refusal: Refusal, now: number): void {
     this.#attempted(present.id, { present, digest: null, refusal }, now);
+  }
+
+  #note({ id, value }: Pick<Entry<Value>, "id" | "value">, why: string): Note {
+    return { id, why, service: this.#rules.serviceOf?.(value) };
   }
 
   #attempted(id: string, attempt: Omit<Attempt<Value>, "until">, now: number): void {
@@ -176,7 +185,7 @@ export class Reconciler<Value> {
       const copy = rules.copyOf(original);
       if (copy === null) continue;
       if ("unsupported" in copy) {
-        skipped.push({ id: original.id, why: copy.unsupported });
+        skipped.push(this.#note(original, copy.unsupported));
         continue;
       }
       // Another link's copy may stand for that very registration, and must not hide its failure.

@@ -8,7 +8,7 @@ import { RegistryError } from "../client/errors.ts";
 import { instancePath, servicesPath } from "../client/paths.ts";
 import type { Registry } from "../client/registry.ts";
 import type { DeclarationChange } from "../client/types.ts";
-import { recordId, type KeysDirection, type Question } from "../api/diagnosis/links.ts";
+import { digestsIn, recordId, type KeysDirection, type Question } from "../api/diagnosis/links.ts";
 import { linksNamespace } from "../base/lib/link-marks.ts";
 import { parseAddress } from "./address.ts";
 import { LinkError } from "./link-error.ts";
@@ -28,6 +28,8 @@ export interface StoredRecord extends LinkRecord {
   readonly revision: number;
   /** A text that changes whenever the question is asked. Empty if it never was. See `questions.ts`. */
   readonly questions: Readonly<Record<Question, string>>;
+  /** The digests of the notes that an operator has acknowledged. */
+  readonly acknowledged: readonly string[];
 }
 
 const dayMs = 86_400_000;
@@ -87,6 +89,7 @@ export async function readRecord(
       keysDirection: metadata["keysDirection"] === "out" ? "out" : "in",
       hasExported: metadata["hasExported"] === "true",
       revision,
+      acknowledged: digestsIn(metadata["acknowledged"]),
       questions: { survey: metadata["survey"] ?? "", comparison: metadata["comparison"] ?? "" },
     };
   } catch (error) {

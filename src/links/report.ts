@@ -1,16 +1,44 @@
 /** Sums up the sides and flows of a link as the report that it registers. */
 
-import type { KeysDirection, LinkReport } from "../api/diagnosis/links.ts";
+import { acknowledgedMax, type KeysDirection, type LinkReport } from "../api/diagnosis/links.ts";
 import { compareText, joinNames } from "../base/lib/names.ts";
 import { cut, fitted, leftIn, remainsFrom, sampleOf } from "./remains.ts";
+import type { Note } from "./reconciler.ts";
+import { digestOf } from "./side.ts";
 import type { Wiring } from "./wiring.ts";
+
+/** What the working process knows besides its sides and flows. */
+export interface Standing {
+  readonly keysDirection: KeysDirection;
+  readonly missingRights: readonly string[] | null;
+  /** The digests of notes. */
+  readonly acknowledged: ReadonlySet<string>;
+}
+
+/** A provider gets a new id with each deployment, so the digest of its note has its service instead. */
+function notesOf(wiring: Wiring, { keysDirection, acknowledged }: Standing) {
+  const all = (["skipped", "incomplete"] as const).flatMap((kind) =>
+    wiring.flows(keysDirection).flatMap(({ name, lastPlan }) =>
+      (lastPlan?.[kind] ?? []).map(({ id, why, service }) => ({ id, why, digest: digestOf(name, service ?? id, why) })),
+    ),
+  );
+  const { known = [], open = [] } = Object.groupBy(all, ({ digest }) => (acknowledged.has(digest) ? "known" : "open"));
+  return { known, open };
+}
+
+/** The digests that `links acknowledge` adds to the record. One beyond the limit tells it that there are too many. */
+export function unacknowledgedIn(wiring: Wiring, standing: Standing): readonly string[] {
+  const digests = new Set(notesOf(wiring, standing).open.map(({ digest }) => digest));
+  return [...digests].sort().slice(0, acknowledgedMax + 1);
+}
 
 /** `epochOf` turns a time of the link's clock into milliseconds since 1970. */
 export function reportOf(
   wiring: Wiring,
-  { keysDirection, missingRights }: { keysDirection: KeysDirection; missingRights: readonly string[] | null },
+  standing: Standing,
   epochOf: (time: number) => number,
 ): LinkReport {
+  const { keysDirection, missingRights } = standing;
   const flows = wiring.flows(keysDirection);
   const failures = [
     ...wiring.sides.map(({ side, listing, wasTried }) => ({
@@ -21,14 +49,10 @@ export function reportOf(
   ].flatMap(({ name, failure }) =>
     failure ? [{ name, since: epochOf(failure.since), reason: cut(failure.reason) }] : [],
   );
-  const plans = flows.flatMap(({ lastPlan }) => lastPlan ?? []);
-  const notes = [
-    ...plans.flatMap(({ skipped }) => skipped),
-    ...plans.flatMap(({ held }) =>
-      held.map(({ id }) => ({ id, why: "kept, although its original is missing" })),
-    ),
-    ...plans.flatMap(({ incomplete }) => incomplete),
-  ];
+  const { known, open } = notesOf(wiring, standing);
+  const held = flows.flatMap(({ lastPlan }) => lastPlan?.held ?? []);
+  const notes = [...open, ...held.map(({ id }) => ({ id, why: "kept, although its original is missing" }))];
+  const shorten = ({ id, why }: Note): Note => ({ id: cut(id), why: cut(why) });
   const counts = flows.map(({ name, lastPlan: plan }) => ({
     name,
     copies: plan?.copies.length ?? 0,
@@ -43,7 +67,8 @@ export function reportOf(
   return fitted((itemsMax) => ({
     failures,
     flows: counts,
-    notes: sampleOf(notes, itemsMax, ({ id, why }) => ({ id: cut(id), why: cut(why) })),
+    notes: sampleOf(notes, itemsMax, shorten),
+    acknowledged: sampleOf(known, itemsMax, shorten),
     left: isMove
       ? {
           ...remainsFrom(left, itemsMax),

@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { remainsInSurvey } from "../../src/api/diagnosis/links.ts";
+import { linksNamespace } from "../../src/base/lib/link-marks.ts";
 import { removeCopiesOf } from "../../src/links/operations.ts";
 import { readRecord, storeKeysDirection } from "../../src/links/record.ts";
 import type { ConsulRule } from "../../src/links/rights.ts";
@@ -20,8 +21,8 @@ import { serveConsul } from "../protocols/serve-consul.ts";
 import { rollcall } from "../support/command.ts";
 import { compileCache } from "../support/member-process.ts";
 import { flags, ZooKeeperClient } from "../support/zookeeper-client.ts";
-import { linkContext, startLink, statusOf } from "./in-process.ts";
-import { expectSoon, standIn } from "./nacos-round-trip.ts";
+import { linkContext, listed, startLink, statusOf } from "./in-process.ts";
+import { expectSoon, linkTo, standIn } from "./nacos-round-trip.ts";
 import { protocols } from "./protocols.ts";
 
 const { signal } = new AbortController();
@@ -288,4 +289,45 @@ test("the copies of an earlier cluster are reported and can be removed, and thos
   expect((await old.read("/catalog/service/db")).body).toHaveLength(1);
   expect((await command(home.url, "link", "clean", "old", mark)).stdout).toContain("1 copy of");
   expect(await passing()).toEqual([]);
+});
+
+test("after an acknowledgement, only another service or reason makes a link incomplete, also after a restart", async () => {
+  const { served, home, context, settings, link } = await linkTo((await standIn("prod")).nacos);
+  const acknowledge = (...more: string[]) => command(served.url, "links", "acknowledge", "old", ...more);
+  const heavy = { serviceName: "web", ip: "127.0.0.1", metadata: "preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000", port: 1, weight: 10_001 };
+  const expectReport = (state: string, open: number, known: number) =>
+    expectSoon(() => statusOf(context)).toMatchObject({ state, report: { notes: { total: open }, acknowledged: { total: known } } });
+  // The members raise the alert for a process that is starting.
+  const alerting = async () => (await listed(context, "old", linksNamespace)).filter((one) => one.endsWith("starting"));
+  // More than a report lists.
+  for (let i = 0; i < 70; i += 1) await home.ask("POST", "ns/instance", { ...heavy, serviceName: `web${i}`, port: 100 + i });
+  await expectReport("incomplete", 70, 0);
+  expect(await alerting()).toHaveLength(1);
+  expect((await acknowledge()).stdout).toContain("70 acknowledged differences");
+  expect(await alerting()).toEqual([]);
+
+  await link.stop();
+  expect((await acknowledge()).stderr).toContain("Nothing was acknowledged. No process");
+  startLink(context, settings);
+  await home.ask("POST", "ns/instance", { ...heavy, serviceName: "web0" });
+  await expectReport("in sync", 0, 71);
+
+  await home.ask("POST", "ns/instance", { ...heavy, port: 2 });
+  await home.ask("POST", "ns/instance", { ...heavy, serviceName: "web0", port: 3, clusterName: "eu.west" });
+  await expectReport("incomplete", 2, 71);
+  await acknowledge("--clear");
+  await expectReport("incomplete", 73, 0);
+});
+
+test("a key whose difference is acknowledged is still listed, and still stops a reversal", async () => {
+  const [home, old] = await Promise.all([serveWith("etcd"), serveWith("etcd")]);
+  const { keys } = protocols.etcd;
+  await Promise.all([keys!.write(home.at, "limit", "one"), keys!.write(old.at, "limit", "two")]);
+  const context = linkContext(home.url, "old");
+  startLink(context, { url: `etcd://${old.at}`, gateway: `etcd://${home.at}`, keys: [keys!.prefix] });
+  await expectSoon(() => statusOf(context)).toMatchObject({ state: "incomplete" });
+  await command(home.url, "links", "acknowledge", "old");
+
+  expect((await command(home.url, "links", "status", "old")).stdout).toMatch(/in sync.*ACKNOWLEDGED.*\/config\/limit.*Not equal on both sides/s);
+  expect((await command(home.url, "links", "reverse", "old")).stderr).toContain("They have 1 difference");
 });

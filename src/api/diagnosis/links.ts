@@ -11,6 +11,8 @@ export type KeysDirection = "in" | "out";
 export const recordId = "settings";
 /** A link that could not read or write for this long is stale, and registers itself as down. An incomplete one is starting. */
 export const staleMs = 30_000;
+/** The digests of this many notes fit into a value of metadata. */
+export const acknowledgedMax = 1_300;
 
 /** A list that may be cut short. */
 export interface Sample<Item> {
@@ -35,6 +37,8 @@ export interface LinkReport {
   readonly flows: readonly FlowReport[];
   /** What was skipped, held or copied in part. */
   readonly notes: Sample<{ readonly id: string; readonly why: string }>;
+  /** The notes that an operator has acknowledged. They are not in `notes`. An earlier release has none. */
+  readonly acknowledged?: LinkReport["notes"];
   /** What is still at the old registry, as far as the link follows it. Null for Kubernetes and regions. */
   readonly left: (Remains & { readonly keysDirection: KeysDirection | null }) | null;
   /** Sentences. Null until they are tested. An earlier release tests none, and answers no questions. */
@@ -119,6 +123,18 @@ export function answerIn<Asked extends Question>(
 ): Answers[Asked] | undefined {
   const text = workingOf(instances)?.metadata[question];
   return text ? (JSON.parse(text) as Answers[Asked]) : undefined;
+}
+
+export function digestsIn(text = ""): readonly string[] {
+  return text.split(",").filter((digest) => digest !== "");
+}
+
+/** The digests of notes: those in the record, and those that the working process reports besides. */
+export function acknowledgementsIn(instances: readonly Registered[]) {
+  return {
+    stored: digestsIn(instances.find(({ id }) => id === recordId)?.metadata["acknowledged"]),
+    open: digestsIn(workingOf(instances)?.metadata["unacknowledged"]),
+  };
 }
 
 function parsed(text: string | undefined): LinkReport | null {

@@ -4,6 +4,7 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { defaultSettings } from "../../links/settings.ts";
 import { collect, duration, numberBetween } from "../arguments.ts";
 import { contextOf } from "../context.ts";
+import { acknowledge, clearAcknowledged } from "../link-acknowledge.ts";
 import type { CredentialOptions, RemoveOptions, RunOptions } from "../link-process.ts";
 import { showLink, showLinks } from "../link-status.ts";
 
@@ -86,6 +87,14 @@ export function define(link: Command): void {
     .action((name: string | undefined) =>
       name === undefined ? showLinks(contextOf(status)) : showLink(contextOf(status), name),
     );
+
+  const accept = link
+    .command("acknowledge")
+    .argument("<name>")
+    .description("accepts what the link cannot copy now, so that its alert fires only for something new")
+    .option("--clear", "withdraws all acknowledgements instead")
+    .action((name: string, { clear }: { readonly clear?: true }) =>
+      (clear ? clearAcknowledged : acknowledge)(contextOf(accept), name));
 
   const reverse = link
     .command("reverse")

@@ -79,13 +79,16 @@ function LinkSection({ name }: { readonly name: string }) {
           <code>rollcall links status {name}</code>.
         </p>
       )}
+      {state === "incomplete" && !report?.missingRights?.length && (
+        <p>To accept what is not copied as it is, run <code>rollcall links acknowledge {name}</code>.</p>
+      )}
       {report && <Details report={report} />}
     </section>
   );
 }
 
 function Details({
-  report: { flows, notes, left, foreign },
+  report: { flows, notes, acknowledged, left, foreign },
 }: {
   readonly report: NonNullable<Link["report"]>;
 }) {
@@ -99,6 +102,7 @@ function Details({
         <Table titles={["Copies of another link", "Service"]} sample={foreign} cells={(row) => row} />
       )}
       <Table titles={["Not copied as it is", "Why"]} sample={notes} cells={({ id, why }) => [id, why]} />
+      {acknowledged && <Table titles={["Acknowledged", "Why"]} sample={acknowledged} cells={({ id, why }) => [id, why]} />}
       <Table
         titles={["Flow", "Copies", "Pending", "Held", "Skipped"]}
         sample={{ total: flows.length, items: flows }}
