@@ -127,8 +127,13 @@ export async function showLink({ api, style, printDone }: Context, name: string)
         { title: "WHY", of: ({ why }) => why },
       ),
       state === "incomplete" && !report.missingRights?.length
-        ? `To accept these, and be alerted only to new ones: ${rollcall} links acknowledge ${name}` : "",
-      table(acknowledged, { title: "ACKNOWLEDGED", of: ({ id }) => id }, { title: "WHY", of: ({ why }) => why }),
+        ? `To accept these, and be alerted only to new ones: ${rollcall} links acknowledge ${name}`
+        : "",
+      table(
+        acknowledged,
+        { title: "ACKNOWLEDGED", of: ({ id }) => id },
+        { title: "WHY", of: ({ why }) => why },
+      ),
       table(
         foreign,
         { title: "COPIES OF ANOTHER LINK", of: ([mark]) => mark },

@@ -65,7 +65,9 @@ const digestWithExtras = remembered((key: Key): string => {
 });
 
 function haveOtherExtras(left: Key, right: Key | undefined): boolean {
-  return left.extras !== undefined && right?.extras !== undefined && !isDeepStrictEqual(left.extras, right.extras);
+  return (
+    left.extras !== undefined && right?.extras !== undefined && !isDeepStrictEqual(left.extras, right.extras)
+  );
 }
 
 /** Providers' keys are copied under the link's lease or session, which also marks them. */
@@ -98,14 +100,18 @@ export function persistentRules(
     owns: ({ id, value, digest }) => {
       const original = source.entries?.get(id);
       // The reconciler compares only digests, so `onTaken` must see a copy that differs only in its extras.
-      if (!isMine(value) || (original?.digest === digest && haveOtherExtras(value, original.value))) return false;
-      if (ledger.has(digest) || (value.extras !== undefined && ledger.has(digestWithExtras(value)))) return true;
+      if (!isMine(value) || (original?.digest === digest && haveOtherExtras(value, original.value)))
+        return false;
+      if (ledger.has(digest) || (value.extras !== undefined && ledger.has(digestWithExtras(value))))
+        return true;
       return value.isBareNode === true && original !== undefined;
     },
     placeOf: () => null,
     onTaken: ({ value, digest }, present) => {
       if (present.digest === digest)
-        return haveOtherExtras(value, present.value) ? { id: value.name, value, digest: digestOf(digest, value.extras) } : null;
+        return haveOtherExtras(value, present.value)
+          ? { id: value.name, value, digest: digestOf(digest, value.extras) }
+          : null;
       // Links of earlier releases copied no details. After a reversal, only the target has them, and it keeps them.
       const { details } = present.value;
       if (details !== undefined && ledger.has(digestOfKey({ ...present.value, details: undefined })))

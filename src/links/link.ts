@@ -241,15 +241,15 @@ export class LinkProcess {
   }
 
   get #standing(): Standing {
-    return { keysDirection: this.#keysDirection, missingRights: this.#missingRights, acknowledged: this.#acknowledged };
+    return {
+      keysDirection: this.#keysDirection,
+      missingRights: this.#missingRights,
+      acknowledged: this.#acknowledged,
+    };
   }
 
   #reportOf(wiring: Wiring): LinkReport {
-    return reportOf(
-      wiring,
-      this.#standing,
-      (time) => Math.round(this.#epochAtZero + time),
-    );
+    return reportOf(wiring, this.#standing, (time) => Math.round(this.#epochAtZero + time));
   }
 
   /** Repeats a call to this cluster until it responds. */

@@ -19,10 +19,16 @@ export interface Standing {
 function notesOf(wiring: Wiring, { keysDirection, acknowledged }: Standing) {
   const all = (["skipped", "incomplete"] as const).flatMap((kind) =>
     wiring.flows(keysDirection).flatMap(({ name, lastPlan }) =>
-      (lastPlan?.[kind] ?? []).map(({ id, why, service }) => ({ id, why, digest: digestOf(name, service ?? id, why) })),
+      (lastPlan?.[kind] ?? []).map(({ id, why, service }) => ({
+        id,
+        why,
+        digest: digestOf(name, service ?? id, why),
+      })),
     ),
   );
-  const { known = [], open = [] } = Object.groupBy(all, ({ digest }) => (acknowledged.has(digest) ? "known" : "open"));
+  const { known = [], open = [] } = Object.groupBy(all, ({ digest }) =>
+    acknowledged.has(digest) ? "known" : "open",
+  );
   return { known, open };
 }
 
@@ -33,11 +39,7 @@ export function unacknowledgedIn(wiring: Wiring, standing: Standing): readonly s
 }
 
 /** `epochOf` turns a time of the link's clock into milliseconds since 1970. */
-export function reportOf(
-  wiring: Wiring,
-  standing: Standing,
-  epochOf: (time: number) => number,
-): LinkReport {
+export function reportOf(wiring: Wiring, standing: Standing, epochOf: (time: number) => number): LinkReport {
   const { keysDirection, missingRights } = standing;
   const flows = wiring.flows(keysDirection);
   const failures = [
@@ -50,8 +52,8 @@ export function reportOf(
     failure ? [{ name, since: epochOf(failure.since), reason: cut(failure.reason) }] : [],
   );
   const { known, open } = notesOf(wiring, standing);
-  const held = flows.flatMap(({ lastPlan }) => lastPlan?.held ?? []);
-  const notes = [...open, ...held.map(({ id }) => ({ id, why: "kept, although its original is missing" }))];
+  const held = flows.flatMap(({ lastPlan }) => lastPlan?.held.map(({ id }) => id) ?? []);
+  const notes = [...open, ...held.map((id) => ({ id, why: "kept, although its original is missing" }))];
   const shorten = ({ id, why }: Note): Note => ({ id: cut(id), why: cut(why) });
   const counts = flows.map(({ name, lastPlan: plan }) => ({
     name,

@@ -294,13 +294,24 @@ test("the copies of an earlier cluster are reported and can be removed, and thos
 test("after an acknowledgement, only another service or reason makes a link incomplete, also after a restart", async () => {
   const { served, home, context, settings, link } = await linkTo((await standIn("prod")).nacos);
   const acknowledge = (...more: string[]) => command(served.url, "links", "acknowledge", "old", ...more);
-  const heavy = { serviceName: "web", ip: "127.0.0.1", metadata: "preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000", port: 1, weight: 10_001 };
+  const heavy = {
+    serviceName: "web",
+    ip: "127.0.0.1",
+    metadata: "preserved.heart.beat.timeout=600000,preserved.ip.delete.timeout=600000",
+    port: 1,
+    weight: 10_001,
+  };
   const expectReport = (state: string, open: number, known: number) =>
-    expectSoon(() => statusOf(context)).toMatchObject({ state, report: { notes: { total: open }, acknowledged: { total: known } } });
+    expectSoon(() => statusOf(context)).toMatchObject({
+      state,
+      report: { notes: { total: open }, acknowledged: { total: known } },
+    });
   // The members raise the alert for a process that is starting.
-  const alerting = async () => (await listed(context, "old", linksNamespace)).filter((one) => one.endsWith("starting"));
+  const alerting = async () =>
+    (await listed(context, "old", linksNamespace)).filter((one) => one.endsWith("starting"));
   // More than a report lists.
-  for (let i = 0; i < 70; i += 1) await home.ask("POST", "ns/instance", { ...heavy, serviceName: `web${i}`, port: 100 + i });
+  for (let i = 0; i < 70; i += 1)
+    await home.ask("POST", "ns/instance", { ...heavy, serviceName: `web${i}`, port: 100 + i });
   await expectReport("incomplete", 70, 0);
   expect(await alerting()).toHaveLength(1);
   expect((await acknowledge()).stdout).toContain("70 acknowledged differences");
@@ -328,6 +339,8 @@ test("a key whose difference is acknowledged is still listed, and still stops a 
   await expectSoon(() => statusOf(context)).toMatchObject({ state: "incomplete" });
   await command(home.url, "links", "acknowledge", "old");
 
-  expect((await command(home.url, "links", "status", "old")).stdout).toMatch(/in sync.*ACKNOWLEDGED.*\/config\/limit.*Not equal on both sides/s);
+  expect((await command(home.url, "links", "status", "old")).stdout).toMatch(
+    /in sync.*ACKNOWLEDGED.*\/config\/limit.*Not equal on both sides/s,
+  );
   expect((await command(home.url, "links", "reverse", "old")).stderr).toContain("They have 1 difference");
 });

@@ -7,6 +7,9 @@ import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
 import fc from "fast-check";
 import { expect, onTestFinished } from "vitest";
+import { z } from "zod";
+import { parseAddress } from "../../src/links/address.ts";
+import { dataOf, isAbsent, NacosApi, type Operation } from "../../src/links/sides/nacos-api.ts";
 import { storeKeysDirection } from "../../src/links/record.ts";
 import type { ServeOptions } from "../native/harness.ts";
 import { serveHttp } from "../protocols/serve-nacos.ts";
@@ -21,12 +24,20 @@ type Parameters = Record<string, string | number | boolean>;
 export class NacosAt {
   readonly url: string;
   readonly #at: string;
+  readonly #api: NacosApi;
   readonly namespace: string;
 
   constructor(at: string, namespace: string) {
     this.url = `nacos://${at}/${namespace}`;
     this.#at = at;
     this.namespace = namespace;
+    this.#api = new NacosApi({
+      address: parseAddress(this.url),
+      tls: {},
+      user: "",
+      secret: async () => null,
+    });
+    onTestFinished(() => this.#api.close());
   }
 
   /** `path`: below `/nacos/v1/`. Null for 404 and for an empty body. */
@@ -45,19 +56,29 @@ export class NacosAt {
     return /^[[{]/.test(text) ? (JSON.parse(text) as Fields) : {};
   }
 
+  /** For the reads that Nacos 3.0 has switched off in version 1. Null if the subject does not exist. */
+  async read(operation: Operation, parameters: Parameters = {}): Promise<Fields> {
+    const all = Object.entries({ namespaceId: this.namespace, tenant: this.namespace, ...parameters });
+    const texts = Object.fromEntries(all.map(([name, value]) => [name, String(value)]));
+    const asked = await this.#api.ask(operation, texts, { signal: new AbortController().signal });
+    return isAbsent(asked[1]) || asked[1].body === "" ? null : dataOf(asked, z.any());
+  }
+
   /** Also the disabled ones. */
   async instances(serviceName: string, clusterName = "DEFAULT"): Promise<readonly Fields[]> {
     const page = { serviceName, clusterName, pageNo: 1, pageSize: 100 };
-    return (await this.ask("GET", "ns/catalog/instances", page))?.["list"] ?? [];
+    const found = await this.read("instances", page);
+    return found?.["list"] ?? found ?? [];
   }
 
   /** Without what each server notes of a write. */
   async configuration(name: Parameters): Promise<Fields> {
-    const found = await this.ask("GET", "cs/configs", { ...name, show: "all" });
+    const found = await this.read("configuration", name);
     if (found === null) return null;
-    const isOwn = (field: string): boolean => /^(?:id|create\w+|modifyTime)$/.test(field);
+    const isOwn = (field: string): boolean =>
+      /^(?:id|create\w+|modifyTime|tenant|namespaceId|groupName)$/.test(field);
     const tags = (found["configTags"] ?? "").split(",").sort().join(",");
-    const fields = Object.entries({ ...found, configTags: tags });
+    const fields = Object.entries({ group: found["groupName"], ...found, configTags: tags });
     return Object.fromEntries(fields.filter(([field, value]) => value && !isOwn(field)));
   }
 }
@@ -179,6 +200,9 @@ const configuration = fc.record(
 export async function expectEqualConfigurations(file: string, runs: number, old: NacosAt): Promise<void> {
   const history = fc.record({ group: word, versions: fc.tuple(configuration, configuration, configuration) });
   let names = 0;
+  // Nacos 3 does not show these.
+  const isVersion3 = "pageItems" in (await old.read("services", { pageNo: 1, pageSize: 1 }));
+  const hidden = isVersion3 ? { use: undefined, effect: undefined, schema: undefined } : {};
   await checkAsyncProperty(file, runs, batchOf(5, history), async (all) => {
     const named = all.map(({ group, versions }) => ({
       name: { group, dataId: `c${(names += 1)}` },
@@ -193,7 +217,7 @@ export async function expectEqualConfigurations(file: string, runs: number, old:
           await from.ask("POST", "cs/configs", { ...name, ...versions[step], content });
           const original = await from.configuration(name);
           expect(original).toMatchObject({ content });
-          await expectSoon(() => to.configuration(name)).toEqual(original);
+          await expectSoon(() => to.configuration(name)).toEqual({ ...original, ...hidden });
         }),
       );
     try {

@@ -128,6 +128,22 @@ test("a reversed link keeps the details that an earlier release did not copy", (
   expect(rules.onTaken?.(entry("two"), entry("foreign", described))).toHaveProperty("unsupported");
 });
 
+test("a copy is known by the digest that an earlier release made of all its fields", () => {
+  const entry = (fields: Pick<Key, "details" | "extras">) =>
+    keyEntry(
+      { name: "APP/a", bytes: Buffer.from("one"), facts: "text", isLeased: false, ...fields },
+      { version: "", mayAnnounce: false },
+    );
+  const ledger = new Set([entry({ details: { desc: "d", use: "u" } }).digest]);
+  const rules = persistentRules(
+    () => true,
+    new Listing({ holdMs: 0, isHome: true, durability: "durable" }, 0),
+    ledger,
+  );
+
+  expect(rules.owns(entry({ details: { desc: "d" }, extras: { use: "u", effect: "" } }))).toBe(true);
+});
+
 test("the namespace here defaults to that of the URL, unless the link exists with another", async () => {
   const { registry } = linkContext((await serve()).url, "old");
   const { signal } = new AbortController();

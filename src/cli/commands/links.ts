@@ -94,7 +94,8 @@ export function define(link: Command): void {
     .description("accepts what the link cannot copy now, so that its alert fires only for something new")
     .option("--clear", "withdraws all acknowledgements instead")
     .action((name: string, { clear }: { readonly clear?: true }) =>
-      (clear ? clearAcknowledged : acknowledge)(contextOf(accept), name));
+      (clear ? clearAcknowledged : acknowledge)(contextOf(accept), name),
+    );
 
   const reverse = link
     .command("reverse")

@@ -80,7 +80,9 @@ function LinkSection({ name }: { readonly name: string }) {
         </p>
       )}
       {state === "incomplete" && !report?.missingRights?.length && (
-        <p>To accept what is not copied as it is, run <code>rollcall links acknowledge {name}</code>.</p>
+        <p>
+          To accept what is not copied as it is, run <code>rollcall links acknowledge {name}</code>.
+        </p>
       )}
       {report && <Details report={report} />}
     </section>
@@ -102,7 +104,9 @@ function Details({
         <Table titles={["Copies of another link", "Service"]} sample={foreign} cells={(row) => row} />
       )}
       <Table titles={["Not copied as it is", "Why"]} sample={notes} cells={({ id, why }) => [id, why]} />
-      {acknowledged && <Table titles={["Acknowledged", "Why"]} sample={acknowledged} cells={({ id, why }) => [id, why]} />}
+      {acknowledged && (
+        <Table titles={["Acknowledged", "Why"]} sample={acknowledged} cells={({ id, why }) => [id, why]} />
+      )}
       <Table
         titles={["Flow", "Copies", "Pending", "Held", "Skipped"]}
         sample={{ total: flows.length, items: flows }}

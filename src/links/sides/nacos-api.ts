@@ -25,7 +25,10 @@ const operations = {
   removeMetadata: ["DELETE v1/ns/instance/metadata/batch", "DELETE v3/admin/ns/instance/metadata/batch"],
   search: ["GET v1/cs/configs", "GET v3/admin/cs/config/list"],
   // A page beyond the last one has only the count.
-  overview: ["GET v1/cs/configs pageNo=1000000&pageSize=1", "GET v3/admin/cs/config/list pageNo=1&pageSize=1000000"],
+  overview: [
+    "GET v1/cs/configs pageNo=1000000&pageSize=1",
+    "GET v3/admin/cs/config/list pageNo=1&pageSize=1000000",
+  ],
   names: ["GET v1/cs/history/configs", "GET v3/admin/cs/history/configs"],
   configuration: ["GET v1/cs/configs show=all", "GET v3/admin/cs/config"],
   beta: ["GET v1/cs/configs beta=true", "GET v3/admin/cs/config/beta"],
@@ -112,7 +115,13 @@ function requestOf(line: string, parameters: Parameters): Pick<Request, "method"
   return method === "POST" ? { method, path, body: form } : { method, path: `${path}?${form.toString()}` };
 }
 
-function inVersion3({ tenant, group, config_tags: configTags, serviceName, ...others }: Parameters): Parameters {
+function inVersion3({
+  tenant,
+  group,
+  config_tags: configTags,
+  serviceName,
+  ...others
+}: Parameters): Parameters {
   const service = serviceName === undefined ? undefined : readService(serviceName, "");
   return {
     ...others,
@@ -138,7 +147,10 @@ const notFoundCodes = [20_004, 21_003, 21_008];
 /** Whether Nacos says that the subject does not exist. A bare 404 may be about the path, and must remove no copy. */
 export function isAbsent(response: MemberResponse): boolean {
   const { status, body } = response;
-  return notFoundCodes.includes(codeIn(response)) || (status === 404 && /\b(?:service|cluster) .*not found/.test(body));
+  return (
+    notFoundCodes.includes(codeIn(response)) ||
+    (status === 404 && /\b(?:service|cluster) .*not found/.test(body))
+  );
 }
 
 function isUnknownPath(response: MemberResponse): boolean {
@@ -148,7 +160,11 @@ function isUnknownPath(response: MemberResponse): boolean {
 }
 
 /** Rejects a failure. `data` describes what version 3 has inside its wrapper. */
-export function dataOf<Result>(asked: Asked, version1: z.ZodType<Result>, data: z.ZodType<NoInfer<Result>> = version1): Result {
+export function dataOf<Result>(
+  asked: Asked,
+  version1: z.ZodType<Result>,
+  data: z.ZodType<NoInfer<Result>> = version1,
+): Result {
   return isVersion3(asked) ? bodyOf(...asked, z.object({ data })).data : bodyOf(...asked, version1);
 }
 

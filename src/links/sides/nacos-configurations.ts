@@ -19,7 +19,9 @@ const time = z.number().nullish();
 const listedInVersion3 = z.object({ dataId: z.string(), groupName: z.string(), modifyTime: time, md5: text });
 const names = [
   z.array(z.object({ dataId: z.string(), group: z.string(), lastModified: time })),
-  z.array(listedInVersion3.transform((one) => ({ ...one, group: one.groupName, lastModified: one.modifyTime }))),
+  z.array(
+    listedInVersion3.transform((one) => ({ ...one, group: one.groupName, lastModified: one.modifyTime })),
+  ),
 ] as const;
 const total = z.object({ totalCount: z.number() });
 const overview = total.extend({ pageItems: z.array(listedInVersion3) });
@@ -30,7 +32,14 @@ const details = z.object({
   configTags: text,
   encryptedDataKey: text,
 });
-const configuration = details.extend({ content: z.string(), type: text, md5: text, use: text, effect: text, schema: text });
+const configuration = details.extend({
+  content: z.string(),
+  type: text,
+  md5: text,
+  use: text,
+  effect: text,
+  schema: text,
+});
 
 /** Nacos stores any other type as `text`. */
 const nacosTypes = ["properties", "xml", "json", "text", "html", "yaml", "toml", "unset"];
@@ -127,7 +136,9 @@ export class NacosConfigurationsSide implements Target<Key> {
   /** With the time of each one's last change. */
   async #names(signal: AbortSignal): Promise<Map<string, number>> {
     const asked = await this.#api.ask("names", { tenant: this.#api.namespace }, { signal });
-    return new Map(dataOf(asked, ...names).map((one) => [`${one.group}/${one.dataId}`, one.lastModified ?? 0]));
+    return new Map(
+      dataOf(asked, ...names).map((one) => [`${one.group}/${one.dataId}`, one.lastModified ?? 0]),
+    );
   }
 
   /** Resolves when the content of one of these has changed, or after `listenMs`. */

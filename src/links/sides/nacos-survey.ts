@@ -3,7 +3,15 @@
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { inParallel } from "../../client/in-parallel.ts";
-import { dataOf, isAbsent, NoSuchOperation, onePage, wholePage, type NacosApi, type Operation } from "./nacos-api.ts";
+import {
+  dataOf,
+  isAbsent,
+  NoSuchOperation,
+  onePage,
+  wholePage,
+  type NacosApi,
+  type Operation,
+} from "./nacos-api.ts";
 
 /** These lists have a wrapper in all versions. */
 const listOf = <Item>(item: z.ZodType<Item>) =>
@@ -31,7 +39,8 @@ export async function namespacesOf(api: NacosApi, signal: AbortSignal): Promise<
   });
   await inParallel(clients === null ? [] : dataOf(clients, ...listOf(z.string())), async (clientId) => {
     const published = await get("servicesOfClient", { clientId });
-    if (!isAbsent(published[1])) for (const name of dataOf(published, ...listOf(itsNamespace))) names.add(name);
+    if (!isAbsent(published[1]))
+      for (const name of dataOf(published, ...listOf(itsNamespace))) names.add(name);
   });
   const search = {
     search: "blur",
@@ -41,14 +50,19 @@ export async function namespacesOf(api: NacosApi, signal: AbortSignal): Promise<
     pageSize: String(configurationsPerPage),
   };
   for (let pageNo = 1; ; pageNo += 1) {
-    const { pageItems } = dataOf(await get("search", { ...search, pageNo: String(pageNo) }), configurationsPage);
+    const { pageItems } = dataOf(
+      await get("search", { ...search, pageNo: String(pageNo) }),
+      configurationsPage,
+    );
     for (const name of pageItems) names.add(name);
     if (pageItems.length < configurationsPerPage) return names;
   }
 }
 
 const listedService = z.object({ name: z.string(), groupName: z.string() });
-const services = z.object({ serviceList: z.array(listedService) }).transform(({ serviceList }) => serviceList);
+const services = z
+  .object({ serviceList: z.array(listedService) })
+  .transform(({ serviceList }) => serviceList);
 const metadata = z.record(z.string(), z.string()).nullish();
 const typed = z.object({ type: z.string() });
 const serviceDetails = z.object({
@@ -64,8 +78,19 @@ const serviceDetails = z.object({
   ),
 });
 const clusterInVersion3 = z
-  .object({ clusterName: z.string(), healthChecker: typed, useInstancePortForCheck: z.boolean(), healthyCheckPort: z.number(), metadata })
-  .transform((one) => ({ ...one, name: one.clusterName, useIPPort4Check: one.useInstancePortForCheck, defaultCheckPort: one.healthyCheckPort }));
+  .object({
+    clusterName: z.string(),
+    healthChecker: typed,
+    useInstancePortForCheck: z.boolean(),
+    healthyCheckPort: z.number(),
+    metadata,
+  })
+  .transform((one) => ({
+    ...one,
+    name: one.clusterName,
+    useIPPort4Check: one.useInstancePortForCheck,
+    defaultCheckPort: one.healthyCheckPort,
+  }));
 const serviceInVersion3 = serviceDetails.shape.service
   .extend({ clusterMap: z.record(z.string(), clusterInVersion3) })
   .transform(({ clusterMap, ...service }) => ({ service, clusters: Object.values(clusterMap) }));

@@ -158,13 +158,13 @@ export class NacosSide implements Target<LinkedInstance> {
   async #catalog(part: string, signal: AbortSignal): Promise<readonly Cluster[]> {
     const parameters = { withInstances: "true", ...onePage, ...this.#namespace, serviceNameParam: part };
     const services = dataOf(await this.#api.ask("services", parameters, { signal }), ...catalog);
-      return services.flatMap(({ serviceName, groupName, clusterMap }) =>
-        Object.entries(clusterMap ?? {}).map(([name, { hosts }]) => ({
-          service: readService(serviceName, groupName),
-          name,
-          hosts: hosts ?? [],
-        })),
-      );
+    return services.flatMap(({ serviceName, groupName, clusterMap }) =>
+      Object.entries(clusterMap ?? {}).map(([name, { hosts }]) => ({
+        service: readService(serviceName, groupName),
+        name,
+        hosts: hosts ?? [],
+      })),
+    );
   }
 
   /** Without the instances that have gone since the catalog was read. */

@@ -1,4 +1,4 @@
-/** A link to a real Nacos without authentication, whose `HOST:PORT` is in NACOS_SERVER. */
+/** A link to a real Nacos 2 or 3.0 without authentication, whose `HOST:PORT` is in NACOS_SERVER. */
 
 import { randomUUID } from "node:crypto";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
@@ -11,7 +11,6 @@ import {
   expectReturnAfterEdit,
   expectSoon,
 } from "../../links/nacos-round-trip.ts";
-import type { Fields } from "../../support/nacos-client.ts";
 import { needsAddressIn } from "../../support/needs.ts";
 import { build, startServers } from "../clients.ts";
 import { keepCalling } from "./keep-calling.ts";
@@ -23,15 +22,10 @@ const file = "links/nacos";
 function realNacos(context: TestContext): NacosAt {
   const nacos = new NacosAt(needsAddressIn(context, "NACOS_SERVER"), `test-${randomUUID().slice(0, 8)}`);
   onTestFinished(async () => {
-    const list = async (path: string, parameters = {}): Promise<Fields[]> =>
-      Object.values((await nacos.ask("GET", path, parameters)) ?? []);
-    for (const { group, dataId } of await list("cs/history/configs"))
-      await nacos.ask("DELETE", "cs/configs", { group, dataId });
-    for (const service of await list("ns/catalog/services", {
-      withInstances: true,
-      pageNo: 1,
-      pageSize: 10_000,
-    }))
+    for (const { group, groupName, dataId } of await nacos.read("names"))
+      await nacos.ask("DELETE", "cs/configs", { group: group ?? groupName, dataId });
+    const services = await nacos.read("services", { withInstances: true, pageNo: 1, pageSize: 10_000 });
+    for (const service of services["pageItems"] ?? services)
       for (const cluster of Object.keys(service["clusterMap"])) {
         const instances = await nacos.instances(
           `${service["groupName"]}@@${service["serviceName"]}`,

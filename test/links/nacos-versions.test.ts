@@ -1,0 +1,69 @@
+/** A link to each version of Nacos. The old registry is a second Rollcall, behind a proxy that hides a part of its API. */
+
+import { expect, test } from "vitest";
+import { storeKeysDirection } from "../../src/links/record.ts";
+import { countRequests } from "./counting-proxy.ts";
+import { statusOf } from "./in-process.ts";
+import { expectSoon, linkTo, NacosAt, standIn } from "./nacos-round-trip.ts";
+
+type Hidden = readonly [paths: RegExp, status: number];
+
+const nacos2: Hidden = [/\/v3\//, 404];
+const nacos30: Hidden = [/\/v1\/.*(catalog|history|show=all|search=|beta=)/, 410];
+const nacos32: Hidden = [/\/v[12]\//, 404];
+const name = { group: "APP", dataId: "a" };
+
+async function linked(first: Hidden) {
+  const { served, nacos: old } = await standIn("prod");
+  const server = { hidden: first };
+  const { at } = await countRequests(`127.0.0.1:${served.httpPort}`, undefined, (path) => {
+    if (server.hidden[0].test(path)) return [server.hidden[1], "page not found"];
+    return path.includes("/config/beta") ? [404, '{"code":20004,"data":"Config is not in beta."}'] : null;
+  });
+  return { old, server, ...(await linkTo(new NacosAt(at, "prod"), ["APP/"])) };
+}
+
+async function expectCopied(from: NacosAt, to: NacosAt, fields: Record<string, string>): Promise<void> {
+  await from.ask("POST", "cs/configs", { ...name, ...fields });
+  await expectSoon(() => to.configuration(name)).toMatchObject(fields);
+}
+
+test.for(["in", "out"] as const)("a link copies %s while Nacos is upgraded and downgraded", async (way) => {
+  const { old, home, server, context } = await linked(nacos2);
+  const [from, to] = way === "in" ? [old, home] : [home, old];
+  await expectSoon(() => statusOf(context)).toMatchObject({ state: "in sync" });
+  await storeKeysDirection(context.registry, "old", way, new AbortController().signal);
+  await expectCopied(from, to, { content: "0", use: "first" });
+  await from.ask("POST", "cs/configs", { ...name, content: "0", use: "kept" });
+  // A new name makes the link look for changes other than contents at once.
+  await from.ask("POST", "cs/configs", { ...name, dataId: "b", content: "0" });
+  await expectSoon(() => to.configuration(name)).toMatchObject({ use: "kept" });
+
+  for (const [i, hidden] of [nacos30, nacos32, nacos2].entries()) {
+    server.hidden = hidden;
+    const instance = { serviceName: "G@@web", ip: "127.0.0.1", port: i + 1 };
+    await from.ask("POST", "ns/instance", instance);
+    await expectSoon(() => to.instances("G@@web")).toMatchObject([instance]);
+    for (const content of [`${i}a`, `${i}b`]) await expectCopied(from, to, { content, desc: content });
+    await from.ask("DELETE", "ns/instance", instance);
+    await expectSoon(() => to.instances("G@@web")).toEqual([]);
+    expect(await to.configuration(name)).toMatchObject({ use: "kept" });
+  }
+  await expectSoon(() => statusOf(context)).toMatchObject({ state: "in sync" });
+});
+
+test("a link starts without version 1, and takes only Nacos' own 404 for a deletion", async () => {
+  const { old, home, server, context } = await linked(nacos32);
+  for (const dataId of ["b", "c"]) await old.ask("POST", "cs/configs", { ...name, dataId, content: "1" });
+  await expectCopied(old, home, { content: "1" });
+
+  server.hidden = [/\/v1\/|\/cs\/config\?/, 404];
+  await old.ask("POST", "cs/configs", { ...name, content: "2" });
+  await expectSoon(() => statusOf(context)).toMatchObject({ state: "stale" });
+  expect(await home.configuration(name)).toMatchObject({ content: "1" });
+
+  server.hidden = nacos32;
+  await expectSoon(() => home.configuration(name)).toMatchObject({ content: "2" });
+  await old.ask("DELETE", "cs/configs", name);
+  await expectSoon(() => home.configuration(name)).toBeNull();
+});
