@@ -153,11 +153,14 @@ export function bodyOf<Schema extends z.ZodType>(
   return checked(request, response.body, schema);
 }
 
+/** Of Consul, and of Nacos' embedded database under parallel writes. */
+const passingFailure = /no cluster leader|lock could not be obtained/i;
+
 /** Consul and Nacos refuse invalid values with 500. */
 export function refusalOf(request: Request, response: MemberResponse): Refusal {
   if (isSuccess(response)) return null;
   const isGeneral =
-    [401, 429].includes(response.status) || response.status > 500 || /no cluster leader/i.test(response.body);
+    [401, 429].includes(response.status) || response.status > 500 || passingFailure.test(response.body);
   if (isGeneral) throw unexpected(request, response);
   return `refused with status ${response.status}: ${excerpt(response.body)}`;
 }

@@ -40,13 +40,13 @@ export class NacosAt {
     onTestFinished(() => this.#api.close());
   }
 
-  /** `path`: below `/nacos/v1/`. Null for 404 and for an empty body. */
+  /** `path`: below `/nacos/v1/`, unless it begins with `v3/`. Null for 404 and for an empty body. */
   async ask(method: string, path: string, parameters: Parameters, headers = {}): Promise<Fields> {
     const all = { namespaceId: this.namespace, tenant: this.namespace, ...parameters };
     const form = new URLSearchParams(
       Object.entries(all).map(([name, value]) => [name, String(value)] as [string, string]),
     );
-    const url = `http://${this.#at}/nacos/v1/${path}`;
+    const url = `http://${this.#at}/nacos/${path.startsWith("v3/") ? "" : "v1/"}${path}`;
     const response = await (method === "POST"
       ? fetch(url, { method, headers, body: form })
       : fetch(`${url}?${form.toString()}`, { method, headers }));
@@ -62,6 +62,10 @@ export class NacosAt {
     const texts = Object.fromEntries(all.map(([name, value]) => [name, String(value)]));
     const asked = await this.#api.ask(operation, texts, { signal: new AbortController().signal });
     return isAbsent(asked[1]) || asked[1].body === "" ? null : dataOf(asked, z.any());
+  }
+
+  async isVersion3(): Promise<boolean> {
+    return "pageItems" in (await this.read("services", { pageNo: 1, pageSize: 1 }));
   }
 
   /** Also the disabled ones. */
@@ -156,6 +160,8 @@ export async function expectEqualInstances(file: string, runs: number, old: Naco
   onTestFinished(() => void provider.close());
   const [openPort, [closedPort = 0]] = [(provider.address() as AddressInfo).port, await freePorts(1)];
   let services = 0;
+  // The HTTP API of Nacos 3 gives an instance no id.
+  const lackedAtOld = (await old.isVersion3()) && { instanceId: undefined };
 
   await checkAsyncProperty(file, runs, batchOf(10, instance), async (all) => {
     const roundTrips = all.map(async ({ isAtOld, group, name, metadata, ...given }) => {
@@ -171,7 +177,9 @@ export async function expectEqualInstances(file: string, runs: number, old: Naco
         const [original] = await read(from);
         // Nacos' own probe could not know why a persistent original is unhealthy, so its copy is disabled too.
         const isDisabled = !isAtOld && !ephemeral && !healthy;
-        await expectSoon(() => read(to)).toEqual([{ ...original, ...(isDisabled && { enabled: false }) }]);
+        await expectSoon(() => read(to)).toEqual([
+          { ...original, ...(!isAtOld && lackedAtOld), ...(isDisabled && { enabled: false }) },
+        ]);
       } finally {
         await from.ask("DELETE", "ns/instance", fields);
       }
@@ -201,8 +209,7 @@ export async function expectEqualConfigurations(file: string, runs: number, old:
   const history = fc.record({ group: word, versions: fc.tuple(configuration, configuration, configuration) });
   let names = 0;
   // Nacos 3 does not show these.
-  const isVersion3 = "pageItems" in (await old.read("services", { pageNo: 1, pageSize: 1 }));
-  const hidden = isVersion3 ? { use: undefined, effect: undefined, schema: undefined } : {};
+  const hidden = (await old.isVersion3()) ? { use: undefined, effect: undefined, schema: undefined } : {};
   await checkAsyncProperty(file, runs, batchOf(5, history), async (all) => {
     const named = all.map(({ group, versions }) => ({
       name: { group, dataId: `c${(names += 1)}` },
@@ -210,16 +217,18 @@ export async function expectEqualConfigurations(file: string, runs: number, old:
     }));
     const keys = named.map(({ name }) => `${name.group}/${name.dataId}`);
     const { home, context, link, notes } = await linkTo(old, keys);
-    const copy = (from: NacosAt, to: NacosAt, step: 0 | 1 | 2) =>
-      Promise.all(
-        named.map(async ({ name, versions }) => {
-          const content = versions[step].content + String(step);
-          await from.ask("POST", "cs/configs", { ...name, ...versions[step], content });
-          const original = await from.configuration(name);
-          expect(original).toMatchObject({ content });
-          await expectSoon(() => to.configuration(name)).toEqual({ ...original, ...hidden });
-        }),
-      );
+    const copy = async (from: NacosAt, to: NacosAt, step: 0 | 1 | 2): Promise<void> => {
+      // One by one, because Nacos' embedded database may refuse parallel writes.
+      for (const { name, versions } of named) {
+        const content = versions[step].content + String(step);
+        await from.ask("POST", "cs/configs", { ...name, ...versions[step], content });
+        expect(await from.configuration(name)).toMatchObject({ content });
+      }
+      for (const { name } of named) {
+        const original = await from.configuration(name);
+        await expectSoon(() => to.configuration(name)).toEqual({ ...original, ...hidden });
+      }
+    };
     try {
       await copy(old, home, 0);
       await copy(old, home, 1);
@@ -246,7 +255,13 @@ export async function expectReturnAfterEdit(old: NacosAt, edit: Parameters): Pro
   await home.ask("POST", "ns/instance", registration);
   await expectSoon(() => origins(old)).toEqual(["old@c-test"]);
   const [copy] = await old.instances(name.serviceName);
-  await old.ask("PUT", "ns/instance", { ...name, metadata: JSON.stringify(copy!["metadata"]), ...edit });
+  const path = (await old.isVersion3()) ? "v3/admin/ns/instance" : "ns/instance";
+  await old.ask("PUT", path, {
+    ...name,
+    serviceName: "edited",
+    metadata: JSON.stringify(copy!["metadata"]),
+    ...edit,
+  });
   await expectSoon(() => old.instances(name.serviceName)).toMatchObject([edit]);
 
   await home.ask("DELETE", "ns/instance", name);

@@ -20,7 +20,7 @@ async function linked(first: Hidden) {
     if (server.hidden[0].test(path)) return [server.hidden[1], "page not found"];
     return path.includes("/config/beta") ? [404, '{"code":20004,"data":"Config is not in beta."}'] : null;
   });
-  return { old, server, ...(await linkTo(new NacosAt(at, "prod"), ["APP/"])) };
+  return { old, oldMember: served.member, server, ...(await linkTo(new NacosAt(at, "prod"), ["APP/"])) };
 }
 
 async function expectCopied(from: NacosAt, to: NacosAt, fields: Record<string, string>): Promise<void> {
@@ -29,11 +29,12 @@ async function expectCopied(from: NacosAt, to: NacosAt, fields: Record<string, s
 }
 
 test.for(["in", "out"] as const)("a link copies %s while Nacos is upgraded and downgraded", async (way) => {
-  const { old, home, server, context } = await linked(nacos2);
+  const { old, oldMember, home, served, server, context } = await linked(nacos2);
   const [from, to] = way === "in" ? [old, home] : [home, old];
   await expectSoon(() => statusOf(context)).toMatchObject({ state: "in sync" });
   await storeKeysDirection(context.registry, "old", way, new AbortController().signal);
   await expectCopied(from, to, { content: "0", use: "first" });
+  for (const member of [oldMember, served.member]) member.advance(1);
   await from.ask("POST", "cs/configs", { ...name, content: "0", use: "kept" });
   // A new name makes the link look for changes other than contents at once.
   await from.ask("POST", "cs/configs", { ...name, dataId: "b", content: "0" });

@@ -54,7 +54,7 @@ export const adminScripts: Record<string, (admin: ReturnType<typeof adminAt>) =>
       { configTags: "t" },
       { configDetail: "*ne" },
     ]) {
-      const page = await data("GET", "cs/config/list", filter);
+      const page = await data("GET", "cs/config/list", { search: "blur", ...filter });
       expect(page).toMatchObject({ totalCount: 1, pageNumber: 1, pagesAvailable: 1, pageItems: [name] });
       expect(page["pageItems"][0]).not.toHaveProperty("content");
     }

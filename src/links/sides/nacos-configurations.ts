@@ -106,12 +106,14 @@ export class NacosConfigurationsSide implements Target<Key> {
 
       // Nacos' listener may lag behind its database, and then reports the same change at once.
       await sleep(clock, pollMs, signal);
+      const { version } = this.#api;
       const poll = async (over: AbortSignal): Promise<void> => {
-        const isQuiet = (): boolean => this.#changed.size === 0 && clock.now() < namesDueAt;
+        const isQuiet = (): boolean =>
+          this.#changed.size === 0 && clock.now() < namesDueAt && this.#api.version === version;
         while (isQuiet() && (await this.#poll(over)) === knownCount && isQuiet())
           await this.#hasWritten.wait(pollMs, over);
       };
-      const read = this.#api.version === 1 ? [...entries.values()].filter(({ id }) => isRead(id)) : [];
+      const read = version === 1 ? [...entries.values()].filter(({ id }) => isRead(id)) : [];
       const batches = Map.groupBy(read, (_, i) => Math.floor(i / listenedMax)).values();
       const listeners = batches.map((batch) => (over: AbortSignal) => this.#listen(batch, over));
       await untilFirstEnds(signal, [poll, ...listeners]);

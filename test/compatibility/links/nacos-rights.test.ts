@@ -22,11 +22,13 @@ test("a link works as a user of one namespace, and names each permission that th
     await asAdmin("POST", path, parameters);
     onTestFinished(async () => void (await asAdmin("DELETE", path, parameters)));
   };
+  const isVersion3 = (await old.ask("GET", "v3/admin/core/state/liveness", {}).catch(() => null)) !== null;
+  const auth = (subject: string): string => (isVersion3 ? `v3/auth/${subject}` : `auth/${subject}s`);
   const grant = (action: string, resource: string) =>
-    create("auth/permissions", { role: name, resource, action });
+    create(auth("permission"), { role: name, resource, action });
   const configuration = { group: "G", dataId: "a", content: "1" };
-  await create("auth/users", { username: name, password: name });
-  await create("auth/roles", { username: name, role: name });
+  await create(auth("user"), { username: name, password: name });
+  await create(auth("role"), { username: name, role: name });
   await create("cs/configs", configuration);
   await create("cs/configs", { ...configuration, tenant: `${name}-never-created` });
   await grant("r", `${name}:*:*`);
