@@ -161,6 +161,20 @@ test("an idle watcher can resume at its compact_revision for long, and all kept 
   expect(await watchFrom(member.registry.compactedRevision)).toMatchObject({ canceled: true });
 });
 
+test("a client that resumes at its compact_revision gets every kept change of its keys", async () => {
+  const { client, member } = await serveEtcd();
+  for (let i = 0; member.registry.compactedRevision === 0; i += 1)
+    await client.ask("put", { key: bytes(i === 5 ? "a/x" : "busy"), value: Buffer.alloc(1_000_000, i) });
+  const watch = client.watch();
+  watch.send({ create: { ...below, startRevision: 1 } });
+  await watch.next();
+  const { compactRevision } = await watch.next();
+  watch.send({ create: { ...below, startRevision: compactRevision } });
+  await watch.next();
+  watch.send({ progress: {} });
+  expect((await watch.next()).events).toHaveLength(1);
+});
+
 test("after a compaction, older revisions can be neither read nor watched, and no client sees how it is kept", async () => {
   const { client, post } = await serveEtcd();
   for (const value of ["1", "2", "3"]) await client.ask("put", { key: bytes("a/x"), value: bytes(value) });

@@ -40,7 +40,7 @@ export function firstWatchable(caller: Caller): number {
 }
 
 /**
- * The `compact_revision` for a watch that cannot continue. Clients such as APISIX read their keys again, and then keep
+ * The `compact_revision` for a watch of idle keys. Clients such as APISIX read their keys again, and then keep
  * watching from this revision. Once the registry drops changes, it drops its oldest revision at the next write. The
  * middle of its history lasts much longer.
  */

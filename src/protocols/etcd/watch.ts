@@ -145,7 +145,7 @@ class Watches implements TrackedStream {
     const opened: Watch = { id, range, request, leave, source: null, next, past: null };
     this.#open.set(id, opened);
     this.#send({ watchId: id, created: true });
-    if (request.startRevision < 0 || isFarAhead(this.#caller, request)) this.#lose(opened);
+    if (request.startRevision < 0 || isFarAhead(this.#caller, request)) this.#refuseCompacted(opened);
     else this.#start(opened);
   }
 
@@ -203,7 +203,7 @@ class Watches implements TrackedStream {
   }
 
   #start(watch: Watch): void {
-    if (watch.next < firstWatchable(this.#caller)) return this.#lose(watch);
+    if (watch.next < firstWatchable(this.#caller)) return this.#refuseCompacted(watch);
     watch.past = new PastEvents();
     const sink: Sink<KeyChange> = {
       changed: (revision, changes) => this.#changed(watch, revision, changes),
@@ -216,9 +216,20 @@ class Watches implements TrackedStream {
     watch.source = this.#caller.follow(selectKeys(watch.range), sink, watch.next);
   }
 
-  /** Tells the client a revision from which it can watch again, at least `first`. */
-  #lose(watch: Watch, first = 0): void {
-    const compactRevision = Math.max(first, revisionToResume(this.#caller));
+  /** Some clients resume at `compact_revision` without reading their keys again, so it must skip no kept change. */
+  #refuseCompacted(watch: Watch): void {
+    const [first, lasting] = [firstWatchable(this.#caller), revisionToResume(this.#caller)];
+    if (first === lasting) return this.#lose(watch, first);
+    const sink: Sink<KeyChange> = {
+      changed: (revision) => this.#lose(watch, Math.min(revision, lasting)),
+      caughtUp: () => this.#lose(watch, lasting),
+      lost: (revision) => this.#lose(watch, revision),
+    };
+    watch.source = this.#caller.follow(selectKeys(watch.range), sink, first);
+  }
+
+  /** From the revision `compactRevision` on, the client can watch again. */
+  #lose(watch: Watch, compactRevision: number): void {
     this.#forget(watch);
     this.#send({ watchId: watch.id, canceled: true, compactRevision });
   }
