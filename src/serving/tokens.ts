@@ -112,10 +112,13 @@ export class Tokens {
         "The password must be a token, and not the result of a login.",
       );
     const registry = this.#member()?.registry;
-    if (registry !== undefined && isInForce("temporarySecrets", registry))
-      return seal({ secret, endsAt: Date.now() + lifetimeMs }, digests);
-    if (this.areUnknown) throw stillStarting();
-    return secret;
+    if (registry === undefined) throw stillStarting();
+    if (!isInForce("temporarySecrets", registry)) {
+      if (this.areUnknown) throw stillStarting();
+      // A new cluster has the first version until all members have connected. No release with Nacos' API is that old.
+      if (isInForce("versionStored", registry)) return secret;
+    }
+    return seal({ secret, endsAt: Date.now() + lifetimeMs }, digests);
   }
 
   /** Counts a wrong token. Returns `unauthenticated`, or `rate_limited` after too many from the address. */

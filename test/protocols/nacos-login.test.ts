@@ -113,3 +113,9 @@ test("beside older members the login returns the token, and a starting member do
   member.stale = 0;
   expect(await logIn()).toBe(password);
 });
+
+test("a new cluster does not return the token while it waits for its last member", async () => {
+  const { logIn, member } = await serveLogins();
+  vi.spyOn(member.registry, "commandVersion", "get").mockReturnValue(versionBefore("versionStored"));
+  expect(await logIn()).toMatch(/^rollcall-login/);
+});
