@@ -381,6 +381,7 @@ test("a provider reports its own status with write, and undoes neither a drain n
   expect(await after("web", "PUT", "DOWN")).toBe("200 DOWN");
 
   const key = { namespace: "default", service: "web", id: "a" };
+  await register("UP");
   member.commit({ kind: "patch", ...key, changes: { drained: true }, incarnation: null, ifRevision: null });
   expect((await register("UP")).status).toBe(204);
   for (const method of ["PUT", "DELETE"]) expect(await after("web", method, "UP")).toBe("200 OUT_OF_SERVICE");

@@ -35,8 +35,9 @@ export async function register(call: HttpCall): Promise<HttpResponse> {
   const { instance, created } = await call.caller.register({ ...key, declared: latest });
   // In Eureka an override ends with its instance.
   const isOver = hasEurekaOverride(instance) && (created || isKeptUp(instance));
-  // An override wins over a drain, which a provider must not undo by registering.
-  const wanted = overriddenStatus === "up" && instance.drain !== null ? null : overriddenStatus;
+  // An override wins over a drain, which a provider must neither undo nor prevent by registering.
+  const mayKeepUp = instance.drain === null && isOperator(call, key);
+  const wanted = overriddenStatus === "up" && !mayKeepUp ? null : overriddenStatus;
   if (isOver || (!hasOverriddenStatus(instance) && wanted !== null))
     await overrideStatusOf(call, key, isOver && !created ? null : wanted, overrideReason);
   return registered;
