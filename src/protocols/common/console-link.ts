@@ -2,12 +2,13 @@
 
 import { route, type Route } from "../../serving/listeners/http/endpoint.ts";
 import { text } from "../../serving/listeners/http/response.ts";
+import { unknownStaleMs } from "../../serving/member.ts";
 import { policies } from "../../serving/policy.ts";
 import { escapeHtml } from "./escape-html.ts";
 
 /**
- * It responds with 503 until the member runs. It does not redirect, because a health check may be unable to reach the
- * advertised address.
+ * It responds with 503 until the member has caught up once, because start scripts log in and write directly after a 200.
+ * It does not redirect, because a health check may be unable to reach the advertised address.
  */
 export function consoleLink(path: string): Route {
   return route("GET", path, policies.probe, ({ caller }) => {
@@ -19,6 +20,6 @@ export function consoleLink(path: string): Route {
 <p>This registry is Rollcall. Its console is at <a href="${url}">${url}</a>.</p>
 </html>
 `;
-    return text(200, page, "text/html; charset=utf-8");
+    return text(caller.member.staleMs() === unknownStaleMs ? 503 : 200, page, "text/html; charset=utf-8");
   });
 }

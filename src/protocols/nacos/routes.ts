@@ -87,6 +87,7 @@ const adminRoutes: readonly Route[] = [
 export const nacosRoutes: readonly Route[] = [
   ...serverInfoRoutes,
   consoleLink("/nacos"),
+  consoleLink("/nacos/index.html"),
   ...adminRoutes,
 
   ...["v1/core/cluster/nodes", "v2/core/cluster/node/list"].map((path) =>
