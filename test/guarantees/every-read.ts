@@ -216,7 +216,8 @@ function httpRead(route: Route, { session, nid }: Made): Read {
   });
   // Our own endpoints refuse parameters that they do not know.
   const { query: known } = route as Partial<OwnEndpoint>;
-  const given = Object.entries({ ...parameters, nid }).filter(
+  const subject = path.endsWith("/namespace/check") && { namespaceId: word };
+  const given = Object.entries({ ...parameters, nid, ...subject }).filter(
     ([name]) => known === undefined || name in known,
   );
   const query = given.map(([name, value]) => `${name}=${value}`).join("&");
