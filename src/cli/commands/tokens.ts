@@ -57,7 +57,8 @@ export function define(tokens: Command): void {
           options.expires === "never" ? undefined : options.expires,
         );
       const { token, sha256 } = newToken();
-      const isFirst = tokensIn(file) === null;
+      // `changeTokens` reports the doubts.
+      const isFirst = tokensIn(file, () => {}) === null;
       changeTokens(file, (before) => {
         if (before.some((one) => one.name === name))
           throw new CommandFailure(
