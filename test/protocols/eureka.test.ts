@@ -386,3 +386,32 @@ test("a provider reports its own status with write, and undoes neither a drain n
   expect((await register("UP")).status).toBe(204);
   for (const method of ["PUT", "DELETE"]) expect(await after("web", method, "UP")).toBe("200 OUT_OF_SERVICE");
 });
+
+test.each([
+  ["with operate", [aToken("team", { write: ["services"], operate: ["services"] })]],
+  ["without tokens", null],
+])("a provider that recovers %s stays drained, and is up after the drain", async (_, tokens) => {
+  const { url, member } = await serve({ gateways: await gatewayRoutes(defaultConfig()), tokens });
+  const ask = async (method: string, path: string, body: string | null = null): Promise<string> =>
+    (
+      await fetch(`${url}/eureka/apps/WEB${path}`, {
+        method,
+        body,
+        headers: { Authorization: "Bearer team" },
+      })
+    ).text();
+  const patch = {
+    kind: "patch",
+    namespace: "default",
+    service: "web",
+    id: "a",
+    incarnation: null,
+    ifRevision: null,
+  } as const;
+  await ask("POST", "", JSON.stringify({ instance: { ...web, instanceId: "a" } }));
+  member.commit({ ...patch, changes: { drained: true } });
+  for (const value of ["UP", "DOWN", "UP"]) expect(await ask("PUT", `/a/status?value=${value}`)).toBe("");
+  expect(await ask("GET", "/a")).toContain("<status>OUT_OF_SERVICE");
+  member.commit({ ...patch, changes: { drained: false } });
+  expect(await ask("GET", "/a")).toContain("<status>UP");
+});
