@@ -237,6 +237,8 @@ export interface Subscription {
   readonly isRevoked: boolean;
   /** Calls `listener` once; at once if the subscription is over. */
   onEnd(listener: (end: SubscriptionEnd) => void): void;
+  /** Runs before the listeners of `onEnd`, so it can still send a last message. */
+  beforeEnd(listener: () => void): void;
   /** From now on a drain waits until this subscriber has been sent the change. */
   waitInDrains(progress: TrackedStream): void;
   /** From now on the member may ask the client to connect again, so that clients spread out after a restart. */

@@ -67,6 +67,10 @@ class OpenSubscription implements Subscription, InBag {
     else listener(this.#end);
   }
 
+  beforeEnd(listener: () => void): void {
+    this.#listeners.unshift(listener);
+  }
+
   allowMove(move: Move = {}): void {
     this.move = move;
   }

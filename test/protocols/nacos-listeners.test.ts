@@ -45,7 +45,7 @@ async function serveListeners() {
   const backs = async () => (await list()).listeners.map(({ back }) => back);
   const get = (target: string) => served.ask("GET", target, undefined, { accessToken: "shop" });
   for (const dataId of ["shop", "pay"]) await publish(dataId, "one");
-  return { member: served.member, publish, connect, poll, own, list, backs, get };
+  return { ...served, publish, connect, poll, own, list, backs, get };
 }
 
 test.each(["pay", ""])("the refused listener %j does not stop the others of its request", async (refused) => {
@@ -92,6 +92,17 @@ test("Go's client is also told of a change whose push has crossed its request", 
   await client.heard();
   expect((await client.listen({ shop: "one" }))[1].changedConfigs).toMatchObject([{ dataId: "pay" }]);
   expect((await client.listen({ pay: "two" }))[1].changedConfigs).toEqual([]);
+});
+
+test("a stopping member sends Go's client a push for each configuration, so that it listens again elsewhere", async () => {
+  const { connect, server } = await serveListeners();
+  const client = connect("admin", { clientVersion: "Nacos-Go-Client:v2.2.7" });
+  await client.listen({ shop: "one", pay: "one" });
+  const stopped = server.stop(10_000);
+  for (const dataId of ["shop", "pay"])
+    expect(await client.heard()).toMatchObject(["ConfigChangeNotifyRequest", { dataId }]);
+  client.kill();
+  await stopped;
 });
 
 test("a starting member accepts a listener at once, and tells it of a change later, even without a leader", async () => {

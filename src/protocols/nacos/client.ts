@@ -78,6 +78,7 @@ export class Client implements PresentClient {
     connection.waitInDrains(this.pushes);
     this.presence = new Presence(connection, this);
     this.#allowMove();
+    if (this.isGo) connection.beforeEnd(() => this.#askToListenAgain());
   }
 
   get isGo(): boolean {
@@ -89,8 +90,8 @@ export class Client implements PresentClient {
    * which is the whole lease, so it stays, like every unknown client.
    */
   #allowMove(): void {
-    // It ignores a reset while its member is healthy, so its stream ends instead. Before 2.3.0 it takes up to five minutes
-    // to listen to its configurations again, and later releases still call themselves 2.2.7.
+    // It ignores a reset while its member is healthy, so its stream ends instead. Before 2.3.0 it is slow to listen to its
+    // configurations again, and later releases still call themselves 2.2.7.
     if (this.isGo) this.#connection.allowMove({ isSafe: () => this.#listened.size === 0 });
     if (!this.#program.client.startsWith("Nacos-Java-Client:")) return;
     const ask = (): void => {
@@ -98,6 +99,14 @@ export class Client implements PresentClient {
       this.#stream.sendFrame(reset);
     };
     this.#connection.allowMove({ ask });
+  }
+
+  /**
+   * Before 2.3.0, Go's client does not listen again on a new connection. But after a push it repeats its request until a
+   * member accepts it.
+   */
+  #askToListenAgain(): void {
+    for (const listened of this.#listened.values()) listened.push();
   }
 
   /** From now on the client has exactly these instances in the service. */

@@ -19,9 +19,9 @@ import { hasChanged } from "./configurations.ts";
 const remindersMs = [1_000, 4_000, 15_000];
 
 export class ListenedConfiguration {
+  readonly push: () => void;
   readonly #core: Core;
   readonly #name: ConfigurationName;
-  readonly #push: () => void;
   readonly #listener: Listener;
   readonly #following: Following;
   #reminder: NodeJS.Timeout | undefined;
@@ -31,7 +31,7 @@ export class ListenedConfiguration {
     const { address } = caller.request;
     this.#core = caller.core;
     this.#name = name;
-    this.#push = push;
+    this.push = push;
     this.#following = caller.follow(selectKeys({ name: subject }), { changed: () => this.#notify(0) });
     this.#listener = { subject, address, token: caller.name, ...program, md5: "", reportedAtMs: 0 };
     this.#core.shared(ConfigurationListeners).add(this.#listener);
@@ -64,7 +64,7 @@ export class ListenedConfiguration {
 
   #notify(reminded: number): void {
     this.#remind(reminded);
-    this.#push();
+    this.push();
   }
 
   #remind(reminded: number): void {
