@@ -72,6 +72,7 @@ const replies: readonly PeerResponse[] = [
   { kind: "rejected", reason: "expired", leader: null },
   { kind: "unknown" },
   { kind: "done", index: 12 },
+  { kind: "listeners", listeners: null },
   {
     kind: "listeners",
     listeners: [

@@ -195,7 +195,8 @@ export type PeerResponse =
   | { readonly kind: "clusterStatus"; readonly members: readonly PeerView[] }
   | { readonly kind: "watches"; readonly reached: boolean }
   | ({ readonly kind: "clients" } & ClientsReport)
-  | { readonly kind: "listeners"; readonly listeners: readonly SeenListener[] }
+  /** Null from a member that has just restarted. */
+  | { readonly kind: "listeners"; readonly listeners: readonly SeenListener[] | null }
   | { readonly kind: "report"; readonly report: MemberReport };
 
 /** The consumers of this service; null for all clients. */

@@ -151,7 +151,7 @@ export class Replica implements RegistryMember, PeerHandler {
     this.#ownAddresses = new OwnAddresses(options, driver, this.admin);
     this.#upgradeWrites = new UpgradeWrites(driver, applier, this.writes);
     this.#watches = new ClusterWatchProgress(options, driver);
-    this.#clients = new ClusterClients(options, driver);
+    this.#clients = new ClusterClients(options, driver, boot);
   }
 
   // ------------------------------------------------------------------ the life of the member
@@ -583,7 +583,7 @@ export class Replica implements RegistryMember, PeerHandler {
         });
       }
       case "listeners":
-        return respond({ kind: "listeners", listeners: this.#clients.localListeners(request.query) });
+        return respond({ kind: "listeners", listeners: this.#clients.ownListeners(request.query) });
       case "awaitWatches":
         return this.#watches.local(request.revision, request.budgetMs, (reached) =>
           respond({ kind: "watches", reached }),

@@ -1,7 +1,7 @@
 /** Asks every member which clients it has seen. Each member knows only its own, and none of it is in the log. */
 
 import { isInForce } from "../../../state/common/versions.ts";
-import type { NodeId } from "../../raft/types.ts";
+import type { BootState, NodeId } from "../../raft/types.ts";
 import type { RaftDriver } from "../driver/raft-driver.ts";
 import type {
   ClientsQuery,
@@ -20,14 +20,17 @@ export type ClientsByMember = ReadonlyMap<NodeId, ClientsReport | null>;
 
 export type LocalListeners = (query: ListenersQuery) => readonly SeenListener[];
 
-/** Null for a member that did not respond, or runs a release that does not report listeners. */
+/** Null for a member that did not respond, has just restarted, or runs a release that does not report listeners. */
 export type ListenersByMember = ReadonlyMap<NodeId, readonly SeenListener[] | null>;
 
 const budgetMs = 2_000;
 
+/** Nacos' clients pause up to 5 s between attempts to connect, and may take as long again to listen. */
+const returnWithinMs = 15_000;
+
 interface Question<Report> {
   readonly request: PeerRequest;
-  readonly own: Report;
+  readonly own: Report | null;
   mayAsk(id: NodeId): boolean;
   reportIn(response: PeerResponse): Report | null;
 }
@@ -35,13 +38,25 @@ interface Question<Report> {
 export class ClusterClients {
   readonly #options: ReplicaOptions;
   readonly #driver: RaftDriver;
+  readonly #returnedAtMs: number;
   /** Set when the member begins to serve. */
   local: LocalClients = () => ({ clients: [], security: null });
   localListeners: LocalListeners = () => [];
 
-  constructor(options: ReplicaOptions, driver: RaftDriver) {
+  constructor(options: ReplicaOptions, driver: RaftDriver, { hardState }: BootState) {
     this.#options = options;
     this.#driver = driver;
+    // The first election is in term 2. A member that has seen none has had no clients.
+    this.#returnedAtMs = hardState.term > 1 ? options.ports.clock.monotonicMs() + returnWithinMs : -Infinity;
+  }
+
+  /** Whether clients from before this member's restart may still be reconnecting. */
+  get areReturning(): boolean {
+    return this.#options.ports.clock.monotonicMs() < this.#returnedAtMs;
+  }
+
+  ownListeners(query: ListenersQuery): readonly SeenListener[] | null {
+    return this.areReturning ? null : this.localListeners(query);
   }
 
   /** `mayAsk`: false while members of an earlier release may be left, which would refuse the request as malformed. */
@@ -58,7 +73,7 @@ export class ClusterClients {
     const { peers } = this.#options.ports;
     this.#askAll(done, {
       request: { kind: "listeners", query },
-      own: this.localListeners(query),
+      own: this.ownListeners(query),
       mayAsk: (id) =>
         isInForce("listenerReports", { commandVersion: peers.connection(id).commandVersion ?? 0 }),
       reportIn: (response) => (response.kind === "listeners" ? response.listeners : null),

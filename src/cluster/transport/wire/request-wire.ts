@@ -128,7 +128,7 @@ function responseFields(response: PeerResponse): readonly unknown[] {
     case "clients":
       return clientsFields(response);
     case "listeners":
-      return [response.listeners.map(listenerFields)];
+      return [response.listeners?.map(listenerFields) ?? null];
     case "report":
       return [reportFields(response.report)];
   }
@@ -164,7 +164,7 @@ export function readResponse(fields: FieldReader): PeerResponse {
     case "clients":
       return { kind, ...readClients(fields) };
     case "listeners":
-      return { kind, listeners: fields.list("listeners", (item) => item.nested("listener", readListener)) };
+      return { kind, listeners: fields.listOrNull("listeners", (item) => item.nested("listener", readListener)) };
     case "report":
       return { kind, report: fields.nested("report", readReport) };
     default:
