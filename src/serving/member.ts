@@ -35,6 +35,7 @@ export type MemberFacts = Pick<
   | "term"
   | "staleMs"
   | "holdsReads"
+  | "hasJustRestarted"
   | "trouble"
   | "clusterNow"
   | "cluster"

@@ -1,6 +1,6 @@
 /** Listeners of configurations: which are served, how they are reminded, and who has which version. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { ListenerList } from "../../src/api/configurations.ts";
 import { configurationEndpoints } from "../../src/protocols/nacos/endpoints.ts";
 import { md5Of } from "../../src/protocols/nacos/stored-configuration.ts";
@@ -113,6 +113,21 @@ test("a starting member accepts a listener at once, and tells it of a change lat
   member.starting = false;
   expect((await client.heard())[0]).toBe("ConfigChangeNotifyRequest");
   expect((await client.listen({ shop: "old" }))[1].changedConfigs).toMatchObject([{ dataId: "shop" }]);
+});
+
+test("a member that has just restarted delays the connections of Python's client, and no others", async () => {
+  const { connect, member } = await serveListeners();
+  const random = vi.spyOn(Math, "random").mockReturnValue(0.5);
+  onTestFinished(() => random.mockRestore());
+  member.starting = true;
+  const client = connect();
+  const order: string[] = [];
+  const check = async (userAgent: string) => {
+    await Object.assign(client, { userAgent }).ask("ServerCheckRequest");
+    order.push(userAgent);
+  };
+  await Promise.all(["grpc-python-asyncio/1.66.1", "grpc-go/1.56.3"].map(check));
+  expect(order).toEqual(["grpc-go/1.56.3", "grpc-python-asyncio/1.66.1"]);
 });
 
 test("each connection is listed with its version, until it stops listening or ends", async () => {

@@ -236,6 +236,10 @@ export class LocalMember implements RegistryMember {
     );
   }
 
+  hasJustRestarted(): boolean {
+    return this.starting;
+  }
+
   holdsReads(): boolean {
     return this.starting;
   }

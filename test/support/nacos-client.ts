@@ -18,6 +18,7 @@ export class NacosSession {
   readonly #pushes: MessageReader<Said>;
   /** From logging in. */
   accessToken = "";
+  userAgent: string | undefined;
 
   constructor(url: string) {
     this.#session = connect(url);
@@ -68,6 +69,7 @@ export class NacosSession {
       ":method": "POST",
       ":path": path,
       "content-type": "application/grpc",
+      "user-agent": this.userAgent,
       te: "trailers",
     });
     return stream.on("error", () => {});

@@ -97,6 +97,8 @@ export interface RegistryMember {
   staleMs(): number;
   /** Whether local reads still wait for this member to catch up. That ends a few seconds after its start. */
   holdsReads(): boolean;
+  /** Whether clients from before this member's restart may still be reconnecting. */
+  hasJustRestarted(): boolean;
   /** Why this member cannot serve clients; null while it can. */
   trouble(): MemberTrouble | null;
   /** This member's estimate of cluster time, milliseconds. */

@@ -335,6 +335,10 @@ export class Replica implements RegistryMember, PeerHandler {
     return this.core.term;
   }
 
+  hasJustRestarted(): boolean {
+    return this.#clients.areReturning;
+  }
+
   holdsReads(): boolean {
     return this.reads.isStarting;
   }

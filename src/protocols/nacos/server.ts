@@ -1,5 +1,6 @@
 /** The gRPC port, for Nacos 2 and 3 clients. */
 
+import { setTimeout } from "node:timers/promises";
 import { RollcallError } from "../../base/lib/errors.ts";
 import type { ProtocolServer } from "../../serving/listeners/acceptor.ts";
 import type { SharedServer } from "../../serving/listeners/http/http-server.ts";
@@ -58,6 +59,7 @@ async function dispatch(clients: Clients, call: GrpcCall, request: Payload): Pro
   const name = typeOf(request);
   // The client only looks for a server.
   if (name === "ServerCheckRequest") {
+    await staggerPython(call);
     const connectionId = `${call.caller.member.id}_${call.caller.request.address}_${socket.remotePort}`;
     return successOf("ServerCheckResponse", { connectionId });
   }
@@ -81,6 +83,19 @@ async function dispatch(clients: Clients, call: GrpcCall, request: Payload): Pro
     if (client.isGo) return errorResponse(status, codes.forbidden, error.message);
     return refusalOf(name, status, error.message);
   }
+}
+
+/** Clients wait 3 s for the response to their first request. */
+const staggerMsMax = 2_000;
+
+/**
+ * After an outage, Python's client opens two connections at once, and closes the first when the second is ready. If a
+ * request is open at that moment, it stops listening for good. A random delay usually separates the two.
+ */
+async function staggerPython({ caller, headers, stayOpen }: GrpcCall): Promise<void> {
+  if (!caller.member.hasJustRestarted() || headers["user-agent"]?.includes("grpc-python") !== true) return;
+  stayOpen();
+  await setTimeout(Math.random() * staggerMsMax);
 }
 
 /** The responses that are not named after their requests. */

@@ -164,7 +164,10 @@ export function readResponse(fields: FieldReader): PeerResponse {
     case "clients":
       return { kind, ...readClients(fields) };
     case "listeners":
-      return { kind, listeners: fields.listOrNull("listeners", (item) => item.nested("listener", readListener)) };
+      return {
+        kind,
+        listeners: fields.listOrNull("listeners", (item) => item.nested("listener", readListener)),
+      };
     case "report":
       return { kind, report: fields.nested("report", readReport) };
     default:
