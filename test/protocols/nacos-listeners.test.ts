@@ -10,6 +10,7 @@ import { serveHttp } from "./serve-nacos.ts";
 
 const tokens = [admin, aToken("shop", { write: ["configurations:shop"] })];
 const java = { clientVersion: "Nacos-Java-Client:v3.2.1", labels: { AppName: "cart" } };
+const python = { clientVersion: "Nacos-Python-Client:v3.2.0" };
 const patiently = { timeout: 10_000 };
 
 /** The content that a client has, by data id. */
@@ -73,7 +74,7 @@ test("a refusal has the type of the request's response, except for Go's client, 
 
 test("a client that only acknowledges a push is still behind, and gets another push", async () => {
   const { connect, publish, backs } = await serveListeners();
-  const client = connect();
+  const client = connect("shop", python);
   await client.listen({ shop: "one" });
   await publish("shop", "two");
   const [, { requestId }] = await client.heard();
@@ -82,6 +83,19 @@ test("a client that only acknowledges a push is still behind, and gets another p
   expect(await backs()).toEqual([1]);
   await client.listen({ shop: "two" });
   expect(await backs()).toEqual([0]);
+});
+
+test("Java's client is not reminded while it may still be reading", async () => {
+  const { connect, publish } = await serveListeners();
+  const [client, reminded] = [connect("admin"), connect("admin", python)];
+  for (const one of [client, reminded]) await one.listen({ shop: "one", pay: "one" });
+  await publish("shop", "two");
+  const [, { requestId }] = await client.heard();
+  client.say("ConfigChangeNotifyResponse", { requestId, resultCode: 200 });
+  await reminded.heard();
+  await reminded.heard();
+  await publish("pay", "two");
+  expect((await client.heard())[1].dataId).toBe("pay");
 });
 
 test("Go's client is also told of a change whose push has crossed its request", async () => {

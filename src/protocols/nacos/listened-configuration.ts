@@ -32,7 +32,9 @@ export class ListenedConfiguration {
     this.#core = caller.core;
     this.#name = name;
     this.push = push;
-    this.#following = caller.follow(selectKeys({ name: subject }), { changed: () => this.#notify(0) });
+    // Java's client forgets no push. With 3,000 listeners, early reminders doubled the pushes of a change.
+    const skipped = program.client.startsWith("Nacos-Java-Client:") ? remindersMs.length - 1 : 0;
+    this.#following = caller.follow(selectKeys({ name: subject }), { changed: () => this.#notify(skipped) });
     this.#listener = { subject, address, token: caller.name, ...program, md5: "", reportedAtMs: 0 };
     this.#core.shared(ConfigurationListeners).add(this.#listener);
     this.#remind(0);
