@@ -218,7 +218,7 @@ export class View implements MachineView {
   }
 
   ownerOf(key: InstanceKey): string | null {
-    return this.#forCluster.ownerOf(key);
+    return this.#forService(key.namespace, key.service).ownerOf(key);
   }
 
   deadline(key: InstanceKey): number | null {

@@ -108,9 +108,9 @@ export async function setStatus(call: HttpCall): Promise<HttpResponse> {
   const key = keyOf(call);
   if (!isOperator(call, key)) return reportOwnStatus(call, key);
   // A provider may have `operate` too, and the override `UP` would win over its drain.
-  const { view, core, ownNames } = call.caller;
+  const { view, ownNames } = call.caller;
   const present = view.instance(key);
-  if (present?.drain && statusIn(call) === "up" && core.own.view.ownerOf(key) === (ownNames[0] ?? null))
+  if (present?.drain && statusIn(call) === "up" && view.ownerOf(key) === (ownNames[0] ?? null))
     return hasEurekaOverride(present) ? removeStatusOverride(call) : reportOwnStatus(call, key);
   await overrideStatusOf(await asOperator(call), key, statusIn(call) ?? "down", overrideReason);
   return done;
