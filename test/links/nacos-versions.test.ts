@@ -6,7 +6,7 @@ import { countRequests } from "./counting-proxy.ts";
 import { statusOf } from "./in-process.ts";
 import { expectSoon, linkTo, NacosAt, standIn } from "./nacos-round-trip.ts";
 
-type Hidden = readonly [paths: RegExp, status: number];
+type Hidden = readonly [paths: RegExp, status: number, body?: string];
 
 const nacos2: Hidden = [/\/v3\//, 404];
 const nacos30: Hidden = [/\/v1\/.*(catalog|history|show=all|search=|beta=)/, 410];
@@ -17,7 +17,7 @@ async function linked(first: Hidden) {
   const { served, nacos: old } = await standIn("prod");
   const server = { hidden: first };
   const { at } = await countRequests(`127.0.0.1:${served.httpPort}`, undefined, (path) => {
-    if (server.hidden[0].test(path)) return [server.hidden[1], "page not found"];
+    if (server.hidden[0].test(path)) return [server.hidden[1], server.hidden[2] ?? "page not found"];
     return path.includes("/config/beta") ? [404, '{"code":20004,"data":"Config is not in beta."}'] : null;
   });
   return { old, oldMember: served.member, server, ...(await linkTo(new NacosAt(at, "prod"), ["APP/"])) };
@@ -67,4 +67,21 @@ test("a link starts without version 1, and takes only Nacos' own 404 for a delet
   await expectSoon(() => home.configuration(name)).toMatchObject({ content: "2" });
   await old.ask("DELETE", "cs/configs", name);
   await expectSoon(() => home.configuration(name)).toBeNull();
+});
+
+test.for([
+  [404, "service nacos-server not found"],
+  [404, "upstream cluster nacos is not found"],
+  [200, ""],
+] as const)("a proxy's response %i %j deletes no configuration", async ([status, body]) => {
+  const { old, home, server, context } = await linked(nacos32);
+  for (const dataId of ["b", "c"]) await old.ask("POST", "cs/configs", { ...name, dataId, content: "1" });
+  await expectCopied(old, home, { content: "1" });
+
+  server.hidden = [/\/v1\/|\/cs\/config\?.*dataId=a/, status, body];
+  await old.ask("POST", "cs/configs", { ...name, content: "2" });
+  await expectSoon(async () => [
+    (await statusOf(context))?.state,
+    await home.configuration(name),
+  ]).toMatchObject(["stale", { content: "1" }]);
 });

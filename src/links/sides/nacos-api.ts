@@ -132,7 +132,7 @@ function inVersion3({
   };
 }
 
-function isVersion3([{ path }]: Asked): boolean {
+export function isVersion3([{ path }]: Asked): boolean {
   return path.startsWith("/nacos/v3/");
 }
 
@@ -143,14 +143,13 @@ function codeIn({ body }: MemberResponse): number {
 
 /** For a resource, an instance and a service. */
 const notFoundCodes = [20_004, 21_003, 21_008];
+/** Of the catalog in version 1: Nacos' texts and Rollcall's. They are exact, because proxies have similar ones. */
+const notFoundTexts = /\b(?:service \S+@@.+|cluster \S+) is not found!|^service not found: \S+@@/;
 
 /** Whether Nacos says that the subject does not exist. A bare 404 may be about the path, and must remove no copy. */
 export function isAbsent(response: MemberResponse): boolean {
   const { status, body } = response;
-  return (
-    notFoundCodes.includes(codeIn(response)) ||
-    (status === 404 && /\b(?:service|cluster) .*not found/.test(body))
-  );
+  return notFoundCodes.includes(codeIn(response)) || (status === 404 && notFoundTexts.test(body));
 }
 
 function isUnknownPath(response: MemberResponse): boolean {

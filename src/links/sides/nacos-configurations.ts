@@ -12,7 +12,7 @@ import { sorted } from "../instances.ts";
 import { copyOfKey, keyEntry, type Key, type KeyEntry } from "../keys.ts";
 import { bodyOf, isSuccess, refusalOf, unexpected, type Remote } from "../remote.ts";
 import { digestOf, type Listener, type Put, type Refusal, type Target } from "../side.ts";
-import { dataOf, isAbsent, NacosApi } from "./nacos-api.ts";
+import { dataOf, isAbsent, isVersion3, NacosApi } from "./nacos-api.ts";
 
 const text = z.string().nullish();
 const time = z.number().nullish();
@@ -179,7 +179,9 @@ export class NacosConfigurationsSide implements Target<Key> {
   /** From Nacos' database. The read for clients uses a cache, and may return a beta release. */
   async #stored(id: string, signal: AbortSignal): Promise<z.output<typeof configuration> | null> {
     const asked = await this.#api.ask("configuration", this.#nameOf(id), { signal });
-    const isMissing = isSuccess(asked[1]) ? asked[1].body === "" : isAbsent(asked[1]);
+    const isMissing = isVersion3(asked)
+      ? isAbsent(asked[1])
+      : asked[1].status === 200 && asked[1].body === "";
     return isMissing ? null : dataOf(asked, configuration);
   }
 
