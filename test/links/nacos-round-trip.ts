@@ -160,8 +160,6 @@ export async function expectEqualInstances(file: string, runs: number, old: Naco
   onTestFinished(() => void provider.close());
   const [openPort, [closedPort = 0]] = [(provider.address() as AddressInfo).port, await freePorts(1)];
   let services = 0;
-  // The HTTP API of Nacos 3 gives an instance no id.
-  const lackedAtOld = (await old.isVersion3()) && { instanceId: undefined };
 
   await checkAsyncProperty(file, runs, batchOf(10, instance), async (all) => {
     const roundTrips = all.map(async ({ isAtOld, group, name, metadata, ...given }) => {
@@ -177,9 +175,7 @@ export async function expectEqualInstances(file: string, runs: number, old: Naco
         const [original] = await read(from);
         // Nacos' own probe could not know why a persistent original is unhealthy, so its copy is disabled too.
         const isDisabled = !isAtOld && !ephemeral && !healthy;
-        await expectSoon(() => read(to)).toEqual([
-          { ...original, ...(!isAtOld && lackedAtOld), ...(isDisabled && { enabled: false }) },
-        ]);
+        await expectSoon(() => read(to)).toEqual([{ ...original, ...(isDisabled && { enabled: false }) }]);
       } finally {
         await from.ask("DELETE", "ns/instance", fields);
       }

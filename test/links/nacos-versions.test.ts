@@ -16,11 +16,17 @@ const name = { group: "APP", dataId: "a" };
 async function linked(first: Hidden) {
   const { served, nacos: old } = await standIn("prod");
   const server = { hidden: first };
-  const { at } = await countRequests(`127.0.0.1:${served.httpPort}`, undefined, (path) => {
+  const { at, requests } = await countRequests(`127.0.0.1:${served.httpPort}`, undefined, (path) => {
     if (server.hidden[0].test(path)) return [server.hidden[1], server.hidden[2] ?? "page not found"];
     return path.includes("/config/beta") ? [404, '{"code":20004,"data":"Config is not in beta."}'] : null;
   });
-  return { old, oldMember: served.member, server, ...(await linkTo(new NacosAt(at, "prod"), ["APP/"])) };
+  return {
+    old,
+    oldMember: served.member,
+    server,
+    requests,
+    ...(await linkTo(new NacosAt(at, "prod"), ["APP/"])),
+  };
 }
 
 async function expectCopied(from: NacosAt, to: NacosAt, fields: Record<string, string>): Promise<void> {
@@ -85,3 +91,22 @@ test.for([
     await home.configuration(name),
   ]).toMatchObject(["stale", { content: "1" }]);
 });
+
+test.for([
+  ["/v1/", nacos30],
+  ["/v3/client/", nacos32],
+] as const)(
+  "copies are written through %s, because a Nacos cluster does not replicate admin writes",
+  async ([api, hidden]) => {
+    const { old, home, requests } = await linked(hidden);
+    const instance = { serviceName: "G@@web", ip: "127.0.0.1", port: 1 };
+    await home.ask("POST", "ns/instance", instance);
+    await expectSoon(() => old.instances("G@@web")).toMatchObject([instance]);
+    await home.ask("DELETE", "ns/instance", instance);
+    await expectSoon(() => old.instances("G@@web")).toEqual([]);
+
+    const served = requests.filter((path) => !hidden[0].test(path));
+    const apis = served.flatMap((path) => /^\/nacos(.*)ns\/instance(?:$|\?|\/beat)/.exec(path)?.[1] ?? []);
+    expect(new Set(apis)).toEqual(new Set([api]));
+  },
+);

@@ -19,8 +19,8 @@ const operations = {
   services: ["GET v1/ns/catalog/services", "GET v3/admin/ns/service/list"],
   service: ["GET v1/ns/catalog/service", "GET v3/admin/ns/service"],
   instances: ["GET v1/ns/catalog/instances", "GET v3/admin/ns/instance/list"],
-  register: ["POST v1/ns/instance", "POST v3/admin/ns/instance"],
-  deregister: ["DELETE v1/ns/instance", "DELETE v3/admin/ns/instance"],
+  register: ["POST v1/ns/instance", "POST v3/client/ns/instance"],
+  deregister: ["DELETE v1/ns/instance", "DELETE v3/client/ns/instance"],
   heartbeat: ["PUT v1/ns/instance/beat", "POST v3/client/ns/instance heartBeat=true"],
   removeMetadata: ["DELETE v1/ns/instance/metadata/batch", "DELETE v3/admin/ns/instance/metadata/batch"],
   search: ["GET v1/cs/configs", "GET v3/admin/cs/config/list"],
@@ -36,6 +36,12 @@ const operations = {
   delete: ["DELETE v1/cs/configs", "DELETE v3/admin/cs/config"],
   listen: ["POST v1/cs/configs/listener", null],
 } as const;
+
+/**
+ * A Nacos server replicates only the ephemeral instances that it is responsible for. In version 1 the others forward these
+ * writes to it. In version 3 they keep the write to themselves (alibaba/nacos#14992), so version 1 always comes first.
+ */
+const forwarded: readonly Operation[] = ["register", "deregister", "heartbeat"];
 
 export type Operation = keyof typeof operations;
 export type Asked = [Request, MemberResponse];
@@ -80,7 +86,8 @@ export class NacosApi {
 
   async #send(operation: Operation, parameters: Parameters, options: Options): Promise<Asked> {
     const failures: string[] = [];
-    for (const version of [this.version, this.version === 1 ? 3 : 1] as const) {
+    const first = forwarded.includes(operation) ? 1 : this.version;
+    for (const version of [first, first === 1 ? 3 : 1] as const) {
       const line = operations[operation][version === 1 ? 0 : 1];
       if (line === null) continue;
       const request = { ...options, ...requestOf(line, version === 1 ? parameters : inVersion3(parameters)) };
