@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { storeKeysDirection } from "../../src/links/record.ts";
 import { countRequests } from "./counting-proxy.ts";
-import { statusOf } from "./in-process.ts";
+import { linkContext, startLink, statusOf } from "./in-process.ts";
 import { expectSoon, linkTo, NacosAt, standIn } from "./nacos-round-trip.ts";
 
 type Hidden = readonly [paths: RegExp, status: number, body?: string];
@@ -110,3 +110,17 @@ test.for([
     expect(new Set(apis)).toEqual(new Set([api]));
   },
 );
+
+test("a link names its credentials when Nacos 3 refuses a password with status 500", async () => {
+  const { served } = await standIn("prod");
+  const { at } = await countRequests(`127.0.0.1:${served.httpPort}`, undefined, () => [
+    500,
+    "Handle API Compatibility failed",
+  ]);
+  const credentials = { tls: {}, user: "nacos", secret: async () => "wrong" };
+  const context = linkContext(served.url, "old", { credentials });
+  startLink(context, { url: `nacos://${at}` });
+  await expectSoon(async () => (await statusOf(context))?.report?.failures[0]?.reason).toMatch(
+    "Check --remote-user",
+  );
+});

@@ -108,6 +108,11 @@ export class NacosApi {
     if (password === null) return null;
     if (this.#session === null || clock.now() > this.#session.renewAt) {
       const asked = await this.#send("logIn", { username: this.#remote.user, password }, { signal });
+      // Nacos 3 responds to a wrong password with status 500, and a text about API compatibility.
+      if (asked[1].status === 500)
+        throw new Error(
+          `the login failed. Check --remote-user and --remote-secret-file: ${unexpected(...asked).message}`,
+        );
       const { accessToken, tokenTtl } = bodyOf(...asked, login);
       this.#session = { token: accessToken, renewAt: clock.now() + tokenTtl * 500 };
     }
