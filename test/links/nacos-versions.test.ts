@@ -124,3 +124,13 @@ test("a link names its credentials when Nacos 3 refuses a password with status 5
     "Check --remote-user",
   );
 });
+
+test("configurations are copied from a Nacos cluster whose database cannot read beta releases", async () => {
+  const { old, home, notes } = await linked([
+    /beta/,
+    500,
+    "IllegalArgumentException:RowMapper must not be null",
+  ]);
+  await expectCopied(old, home, { content: "1" });
+  await expectSoon(notes).toEqual([{ id: "APP/a", why: expect.stringContaining("cannot say whether") }]);
+});

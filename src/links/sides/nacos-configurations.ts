@@ -172,6 +172,11 @@ export class NacosConfigurationsSide implements Target<Key> {
       return entryOf(id, found, { unsupported: "Nacos encrypts it with a key of its own" });
     if (this.isHome) return entryOf(id, found);
     const asked = await this.#api.ask("beta", this.#nameOf(id), { signal });
+    // A Nacos 3.0.3 cluster with the embedded database serves beta releases, but always fails this request.
+    if (!isSuccess(asked[1]) && asked[1].body.includes("RowMapper must not be null"))
+      return entryOf(id, found, {
+        omitted: "Nacos cannot say whether it has a beta release, which would not be copied",
+      });
     const hasBeta = !isAbsent(asked[1]) && Boolean(bodyOf(...asked, betaRelease).data);
     return entryOf(id, found, hasBeta ? { omitted: "its beta release is not copied" } : {});
   }

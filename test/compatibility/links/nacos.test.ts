@@ -60,6 +60,7 @@ test("a copy takes the kind of its service, and a beta release is reported", asy
   await old.ask("POST", "cs/configs", { ...name, content: "for a few" }, { betaIps: "127.0.0.1" });
   const web = { serviceName: "DEFAULT_GROUP@@web", ip: "10.0.0.1" };
   await old.ask("POST", "ns/instance", { ...web, port: 1 });
+  await expectSoon(() => old.instances(web.serviceName)).toHaveLength(1);
   const { home, notes } = await linkTo(old, ["APP/"]);
   await home.ask("POST", "ns/instance", { ...web, port: 2, ephemeral: false });
 
