@@ -106,6 +106,7 @@ export class Client implements PresentClient {
    * member accepts it.
    */
   #askToListenAgain(): void {
+    if (this.#connection.isRevoked) return;
     for (const listened of this.#listened.values()) listened.push();
   }
 
