@@ -112,8 +112,8 @@ export const bugs: Readonly<Record<Guarantee | ReadGuarantee, Bug>> = {
   withoutToken: {
     name: "a wrong token gets the anonymous grants",
     file: "serving/tokens.ts",
-    find: "this.#withSecret(token);",
-    replace: "(this.#withSecret(token) ?? this.withoutSecret(shown, address));",
+    find: "this.#withSecret(token));",
+    replace: "(this.#withSecret(token) ?? this.withoutSecret(shown, address)));",
     caughtBy: "Eureka",
     error: /a wrong token: expected 'accepted'/,
   },
