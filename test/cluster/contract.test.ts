@@ -202,6 +202,7 @@ function rows(s: string, peerUrl: string): readonly Step[] {
     drop(`/v1/keys/consul/value?key=${s}`),
     put(`/v1/configurations/G/${s}`, { body: { content: "limit: 20", type: "yaml" } }),
     get(`/v1/configurations/G/${s}`),
+    get(`/v1/configurations/G/${s}/listeners`),
     get("/v1/configurations"),
     get("/v1/configurations/export"),
     drop(`/v1/configurations/G/${s}`),
