@@ -5,7 +5,7 @@
  */
 
 export type Layer = {
-  /** What it may import besides itself: folders below src/, or "everything". */
+  /** What it may import besides itself: folders or files below src/, or "everything". */
   readonly imports: readonly string[] | "everything";
   /** Which modules from outside the repository it may import; a list names packages. */
   readonly outside: "nothing" | "node only" | "node and packages" | readonly string[];
@@ -43,6 +43,10 @@ export const layers: Readonly<Record<string, Layer>> = {
   },
 
   "serving/listeners": { imports: ["serving", "state", "api", "base/net", "base/lib"], outside: anything },
+  "serving/prober": {
+    imports: ["serving/listeners/grpc", "cluster/runtime", "state", "base/net", "base/lib"],
+    outside: anything,
+  },
   serving: {
     imports: [
       "cluster/replica",
@@ -138,11 +142,29 @@ export const layers: Readonly<Record<string, Layer>> = {
     ],
     outside: anything,
   },
+  // It runs on every machine, so it imports single files, none of which loads the member or zod.
+  agent: {
+    imports: [
+      "protocols/consul/check-definitions.ts",
+      "protocols/consul/filter",
+      "protocols/consul/go-values.ts",
+      "serving/input/invalid.ts",
+      "serving/input/json.ts",
+      "serving/listeners/http/browsers.ts",
+      "serving/prober",
+      "serving/rights.ts",
+      "cluster/runtime/node-runtime.ts",
+      "state/registry",
+      "base",
+    ],
+    outside: anything,
+  },
   cli: {
     imports: [
       "main.ts",
       "client",
       "links",
+      "agent",
       "cluster/runtime",
       "cluster/storage",
       ...apiWithoutSchemas,

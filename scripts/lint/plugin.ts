@@ -52,10 +52,10 @@ function complaint(file: string, specifier: string): string | undefined {
 
   const target = posix.join("src", posix.dirname(file), specifier);
   if (!target.startsWith("src/")) return `src may import nothing outside src, but "${specifier}" is`;
-  const other = layerOf(target.slice("src/".length));
-  if (other === name || layer.imports === "everything") return undefined;
+  const path = target.slice("src/".length);
+  if (layerOf(path) === name || layer.imports === "everything") return undefined;
   const allowed = ["itself", ...layer.imports].join(", ");
-  if (layer.imports.some((folder) => isWithin(other, folder))) return undefined;
+  if (layer.imports.some((folder) => isWithin(path, folder))) return undefined;
   return `src/${name} may import only: ${allowed}`;
 }
 

@@ -1,6 +1,6 @@
 /** The runners of some members on one registry, with virtual time and targets that a test describes. */
 
-import type { Observation, Prober } from "../../src/member/probes/probe.ts";
+import type { Observation, Prober } from "../../src/serving/prober/probe.ts";
 import { CheckRunner, tickMs } from "../../src/member/probes/runner.ts";
 import type { Command } from "../../src/state/machine/commands.ts";
 import { versionOf } from "../../src/state/machine/versions.ts";

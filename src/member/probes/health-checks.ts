@@ -4,7 +4,7 @@ import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
 import { every, nodeClock, nodeScheduler } from "../../cluster/runtime/node-runtime.ts";
 import { CheckNetworks } from "../../base/net/check-networks.ts";
 import { Migration } from "../../serving/legacy/check-migration.ts";
-import { Prober } from "./probe.ts";
+import { Prober } from "../../serving/prober/probe.ts";
 import { CheckRunner, tickMs, type RunnerParts } from "./runner.ts";
 import { UntypedRunner } from "../../serving/legacy/untyped-runner.ts";
 

@@ -20,7 +20,7 @@ import type { RegistryMember } from "../../cluster/replica/registry-member.ts";
 import { probersOf } from "./assignment.ts";
 import { Controls, controlsMax, controlTimeoutMsMax, type Control } from "./controls.ts";
 import { FairQueue } from "./fair-queue.ts";
-import type { Observation, Prober } from "./probe.ts";
+import type { Observation, Prober } from "../../serving/prober/probe.ts";
 import { nextTurnMs, Schedule, type Planned } from "./schedule.ts";
 import { Streak } from "./streak.ts";
 import { behindMsMax, staleMsMax, Voters } from "./voters.ts";

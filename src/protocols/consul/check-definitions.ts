@@ -1,75 +1,20 @@
 /** Translates Consul's check definitions to the checks of the registry. */
 
 import { unescape } from "node:querystring";
-import { z } from "zod";
 import { hostOfUrl, withoutBrackets } from "../../base/lib/host-and-port.ts";
-import {
-  checkStatuses,
-  type CheckDefinition,
-  type DeclaredCheck,
-  type HttpCheck,
-  type ProbeTls,
+import type {
+  CheckDefinition,
+  DeclaredCheck,
+  HttpCheck,
+  ProbeCheck,
+  ProbeTls,
+  TtlCheck,
 } from "../../state/registry/checks.ts";
 import { registryLimits } from "../../state/registry/limits.ts";
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
-import {
-  durationField,
-  fields,
-  flagField,
-  isZero,
-  numberField,
-  partitionField,
-  textField,
-  textsField,
-  unsupported,
-} from "./fields.ts";
-import { durationMs } from "./go-values.ts";
+import type { CheckFields } from "./check-fields.ts";
+import { durationMs, isZero } from "./go-values.ts";
 import { seenFrom } from "./machine.ts";
-
-export const statusField = z
-  .enum(["", ...checkStatuses], { error: "must be passing, warning or critical" })
-  .nullish();
-
-const otherKind = unsupported("members run only HTTP, TCP, gRPC and TTL checks");
-
-export const checkFields = fields({
-  ID: textField,
-  CheckID: textField,
-  Name: textField,
-  Notes: textField,
-  ServiceID: textField,
-  Namespace: textField,
-  Partition: partitionField,
-  Status: statusField,
-  TTL: durationField,
-  HTTP: textField,
-  Method: textField,
-  Header: z.record(z.string(), textsField).nullish(),
-  Body: textField,
-  DisableRedirects: flagField,
-  TCP: textField,
-  TCPUseTLS: flagField,
-  GRPC: textField,
-  GRPCUseTLS: flagField,
-  TLSServerName: textField,
-  TLSSkipVerify: flagField,
-  Interval: durationField,
-  Timeout: durationField,
-  SuccessBeforePassing: numberField,
-  FailuresBeforeWarning: numberField,
-  FailuresBeforeCritical: numberField,
-  DeregisterCriticalServiceAfter: durationField,
-  Args: otherKind,
-  ScriptArgs: otherKind,
-  Script: otherKind,
-  DockerContainerID: otherKind,
-  UDP: otherKind,
-  H2PING: otherKind,
-  OSService: otherKind,
-  AliasNode: otherKind,
-  AliasService: otherKind,
-});
-export type CheckFields = z.output<typeof checkFields>;
 
 /** Consul's defaults, and the shortest time that it waits before it removes a critical service. */
 const intervalMsDefault = 10_000;
@@ -82,11 +27,19 @@ export function serviceChecks(
   service: { readonly id: string; readonly name: string },
   machine: string,
 ): DeclaredCheck[] {
+  return namedChecks(given, service).map(([check, names]) => checkOf(check, names, machine));
+}
+
+/** Each check of a service, with the id and the name that Consul gives it. */
+export function namedChecks<Given extends CheckFields>(
+  given: readonly (Given | null | undefined)[],
+  service: { readonly id: string; readonly name: string },
+): [Given, Pick<CheckDefinition, "id" | "name">][] {
   // Go clients may send a check without any content, which stands for none.
-  const meant = given.filter((check): check is CheckFields => !isZero(check));
+  const meant = given.filter((check): check is Given => !isZero(check));
   return meant.map((check, i) => {
     const id = check.CheckID || check.ID || `service:${service.id}${meant.length > 1 ? `:${i + 1}` : ""}`;
-    return checkOf(check, { id, name: check.Name || `Service '${service.name}' check` }, machine);
+    return [check, { id, name: check.Name || `Service '${service.name}' check` }];
   });
 }
 
@@ -100,30 +53,47 @@ export function checkOf(
   return given.Status ? { definition, initial: { status: given.Status, output: "" } } : { definition };
 }
 
-function definitionOf(
+function timeOf(
   given: CheckFields,
-  names: Pick<CheckDefinition, "id" | "name">,
-  machine: string,
-): CheckDefinition {
-  const { checkTimeMsMax, checkIntervalMsMin, checkTimeoutMsMax } = registryLimits;
-  const ms = (field: "TTL" | "Interval" | "Timeout" | "DeregisterCriticalServiceAfter"): number =>
-    Math.min(Math.max(durationMs(given[field], `/Check/${field}`) ?? 0, 0), checkTimeMsMax);
-  const criticalMs = ms("DeregisterCriticalServiceAfter");
-  const deregisterAfterMs = criticalMs === 0 ? null : Math.max(criticalMs, deregisterAfterMsMin);
-  const common = { ...names, notes: given.Notes, deregisterAfterMs };
-  if (ms("TTL") > 0) return { kind: "ttl", ...common, ttlMs: ms("TTL") };
+  field: "TTL" | "Interval" | "Timeout" | "DeregisterCriticalServiceAfter",
+): number {
+  return Math.min(
+    Math.max(durationMs(given[field], `/Check/${field}`) ?? 0, 0),
+    registryLimits.checkTimeMsMax,
+  );
+}
 
+/** What checks of all kinds have. */
+export function commonOf(given: CheckFields, names: Pick<CheckDefinition, "id" | "name">) {
+  const criticalMs = timeOf(given, "DeregisterCriticalServiceAfter");
+  const deregisterAfterMs = criticalMs === 0 ? null : Math.max(criticalMs, deregisterAfterMsMin);
+  return { ...names, notes: given.Notes, deregisterAfterMs };
+}
+
+/** When a probe or a script runs, and how many results change its status. */
+export function scheduleOf(given: CheckFields) {
   const failuresBeforeCritical = Math.max(given.FailuresBeforeCritical, 1);
   if (given.FailuresBeforeWarning > failuresBeforeCritical)
     throw wrong("FailuresBeforeWarning", "may not be higher than FailuresBeforeCritical");
-  const probe = {
-    ...common,
-    intervalMs: Math.max(ms("Interval") || intervalMsDefault, checkIntervalMsMin),
-    timeoutMs: Math.min(ms("Timeout") || timeoutMsDefault, checkTimeoutMsMax),
+  return {
+    intervalMs: Math.max(timeOf(given, "Interval") || intervalMsDefault, registryLimits.checkIntervalMsMin),
+    timeoutMs: Math.min(timeOf(given, "Timeout") || timeoutMsDefault, registryLimits.checkTimeoutMsMax),
     successesBeforePassing: Math.max(given.SuccessBeforePassing, 1),
     failuresBeforeWarning: given.FailuresBeforeWarning || failuresBeforeCritical,
     failuresBeforeCritical,
   };
+}
+
+export function definitionOf(
+  given: CheckFields,
+  names: Pick<CheckDefinition, "id" | "name">,
+  machine: string,
+): ProbeCheck | TtlCheck {
+  const common = commonOf(given, names);
+  const ttlMs = timeOf(given, "TTL");
+  if (ttlMs > 0) return { kind: "ttl", ...common, ttlMs };
+
+  const probe = { ...common, ...scheduleOf(given) };
   const tls = { verify: !given.TLSSkipVerify, serverName: given.TLSServerName || null };
   if (given.HTTP !== "") return { kind: "http", ...probe, ...requestOf(given, tls, machine) };
   if (given.TCP !== "")

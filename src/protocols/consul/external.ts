@@ -18,18 +18,18 @@ import { serviceResource } from "../../serving/rights.ts";
 import { finish } from "../../base/lib/steps.ts";
 import { inTurns } from "../../serving/long-work.ts";
 import { checkDatacenter, inNamespace, type ConsulCall } from "./call.ts";
-import { statusField } from "./check-definitions.ts";
+import { statusField } from "./check-fields.ts";
 import { factsOf, nodeAddressesOf } from "./facts.ts";
 import {
   fields,
   lenientBody,
   flagField,
-  isZero,
   pairsField,
   partitionField,
   textField,
   unsupported,
 } from "./fields.ts";
+import { isZero } from "./go-values.ts";
 import { allOn, findOn, nodeRecord } from "./lookup.ts";
 import { mustDescribeNode, mustOwnCheck, withLabelsOfOthers, reachOfNode } from "./node-rights.ts";
 import { isSameName } from "./machine.ts";

@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { parseForeignJson } from "../../serving/input/json.ts";
+import { isZero } from "./go-values.ts";
 
 /** Options for a JSON body. Consul ignores its media type. */
 export const lenientBody = { mediaTypes: [], parse: parseForeignJson };
@@ -56,10 +57,6 @@ export function unsupported(why: string) {
     .unknown()
     .optional()
     .refine(isZero, { error: `is not supported: ${why}` });
-}
-
-export function isZero(value: unknown): boolean {
-  return typeof value === "object" && value !== null ? Object.values(value).every(isZero) : !value;
 }
 
 /** Open-source Consul has only this one. */

@@ -1,4 +1,4 @@
-/** Durations and booleans as Go reads and writes them. */
+/** Durations, booleans and zero values as Go reads and writes them. */
 
 import { invalidArgument, preview } from "../../serving/input/invalid.ts";
 
@@ -40,4 +40,8 @@ export function durationText(ms: number): string {
 export function goFlag(text: string): boolean | null {
   if (/^(?:1|t|true)$/i.test(text)) return true;
   return /^(?:0|f|false)$/i.test(text) ? false : null;
+}
+
+export function isZero(value: unknown): boolean {
+  return typeof value === "object" && value !== null ? Object.values(value).every(isZero) : !value;
 }

@@ -15,7 +15,6 @@ import { storedProxy, type Facts } from "./facts.ts";
 import {
   fields,
   flagField,
-  isZero,
   numberField,
   pairsField,
   partitionField,
@@ -23,6 +22,7 @@ import {
   textsField,
   unsupported,
 } from "./fields.ts";
+import { isZero } from "./go-values.ts";
 
 const noMesh = "there is no service mesh";
 

@@ -2,12 +2,7 @@
 
 import type { LookupAddress } from "node:dns";
 import { connect, isIP, type LookupFunction, type Socket } from "node:net";
-import {
-  checkServerIdentity,
-  connect as connectTls,
-  createSecureContext,
-  type SecureContext,
-} from "node:tls";
+import type { SecureContext } from "node:tls";
 import { LRUCache } from "lru-cache";
 import type { ProbeTls } from "../../state/registry/checks.ts";
 import type { CheckNetworks } from "../../base/net/check-networks.ts";
@@ -23,7 +18,7 @@ export interface Endpoint {
 export const notAllowedCode = "ROLLCALL_NOT_ALLOWED";
 
 export class Connector {
-  readonly #networks: CheckNetworks;
+  readonly #networks: Pick<CheckNetworks, "allows">;
   /** After 10 s a probe waits for a new lookup, because the old address may belong to another program by then. */
   readonly #names = new LRUCache<string, readonly LookupAddress[]>({
     // With `max`, the cache would allocate 4 MiB at once.
@@ -36,7 +31,7 @@ export class Connector {
   /** One for all connections, because making one costs more than a handshake. */
   #secureContext: SecureContext | undefined;
 
-  constructor(networks: CheckNetworks) {
+  constructor(networks: Pick<CheckNetworks, "allows">) {
     this.#networks = networks;
   }
 
@@ -46,6 +41,12 @@ export class Connector {
     if (!isName && !this.#networks.allows(host)) throw notAllowed();
     const options = { host, port, lookup: this.#lookUp, autoSelectFamily: true };
     if (tls === null) return connect(options);
+    // Loaded at its first use, to keep agents small.
+    const {
+      checkServerIdentity,
+      connect: connectTls,
+      createSecureContext,
+    } = process.getBuiltinModule("node:tls");
     // SNI has neither a final dot nor IP addresses (RFC 6066, section 3).
     const servername = (tls.serverName ?? host).replace(/\.$/, "");
     return connectTls({

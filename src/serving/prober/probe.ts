@@ -1,6 +1,6 @@
 /**
- * Runs one check once. The output is made of our own words and a status code: with the text of a page, anyone who may
- * register checks could read pages that only the members can reach.
+ * Runs one check once, for a member or an agent. The output is made of our own words and a status code: with the text of
+ * a page, anyone who may register checks could read pages that only the members can reach.
  */
 
 import { once } from "node:events";
@@ -12,7 +12,6 @@ import type { CheckStatus, ProbeCheck } from "../../state/registry/checks.ts";
 import { refusals } from "../../state/registry/silence.ts";
 import { nodeScheduler } from "../../cluster/runtime/node-runtime.ts";
 import { Connector, notAllowedCode, type Endpoint } from "./connector.ts";
-import { servingStatus } from "./grpc-health.ts";
 import { endOfBody, httpStatus, invalidResponseCode } from "./http-probe.ts";
 import type { CheckNetworks } from "../../base/net/check-networks.ts";
 
@@ -31,7 +30,7 @@ export class Prober {
   readonly #connector: Connector;
   readonly #userAgent: string;
 
-  constructor(member: string, networks: CheckNetworks) {
+  constructor(member: string, networks: Pick<CheckNetworks, "allows">) {
     this.#connector = new Connector(networks);
     this.#userAgent = `Rollcall Health Check (${member})`;
   }
@@ -77,6 +76,8 @@ export class Prober {
       case "http":
         return observationOf(await httpStatus(open, check, this.#userAgent));
       case "grpc": {
+        // Most agents have no gRPC check, and HTTP/2 takes 4 MiB.
+        const { servingStatus } = await import("./grpc-health.ts");
         const status = await servingStatus(open(check, "h2"), check, check.service);
         return { outcome: status === "SERVING" ? "passing" : "critical", output: `gRPC ${status}` };
       }

@@ -3,8 +3,8 @@
 import { connect, type IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import { hostAndPort } from "../../base/lib/host-and-port.ts";
-import { frameOf, onlyMessage } from "../../serving/listeners/grpc/framing.ts";
-import { int, message, text } from "../../serving/listeners/grpc/protobuf.ts";
+import { frameOf, onlyMessage } from "../listeners/grpc/framing.ts";
+import { int, message, text } from "../listeners/grpc/protobuf.ts";
 import type { Endpoint } from "./connector.ts";
 
 const healthCheckRequest = message({ service: [1, text] });
