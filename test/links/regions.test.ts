@@ -2,7 +2,7 @@
 
 import { Resolver } from "node:dns/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { DnsServer } from "../../src/protocols/dns/server.ts";
+import { openDnsPort } from "../../src/protocols/dns/server.ts";
 import { xdsServer } from "../../src/protocols/xds/server.ts";
 import { serveConsul } from "../protocols/serve-consul.ts";
 import { serve } from "../native/harness.ts";
@@ -65,7 +65,7 @@ test("Consul's clients read another region as a data center, and are told how ol
 
 test("DNS has the services of another region under its name", async () => {
   const { east, follow } = await twoRegions();
-  const dns = await DnsServer.open({ core: east.core, listen, domains: ["consul"], datacenter: "dc1" });
+  const dns = await openDnsPort({ core: east.core, listen, domains: ["consul"], datacenter: "dc1" });
   onTestFinished(() => dns.close());
   const resolver = new Resolver();
   resolver.setServers([`127.0.0.1:${dns.port}`]);

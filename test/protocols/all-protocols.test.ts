@@ -4,7 +4,7 @@ import { Resolver } from "node:dns/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { defaultConfig } from "../../src/base/config/options.ts";
 import { consulRoutes } from "../../src/protocols/consul/routes.ts";
-import { DnsServer } from "../../src/protocols/dns/server.ts";
+import { openDnsPort } from "../../src/protocols/dns/server.ts";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { gatewayRoutes } from "../../src/member/gateways.ts";
 import { nacosServer } from "../../src/protocols/nacos/server.ts";
@@ -22,7 +22,7 @@ test("an instance that registered through any protocol is found through all othe
   const etcd = new EtcdClient(
     `http://127.0.0.1:${await server.openProtocol(listen, (shared) => etcdServer(shared, []))}`,
   );
-  const dns = await DnsServer.open({ core, listen, domains: ["consul"], datacenter: "dc1" });
+  const dns = await openDnsPort({ core, listen, domains: ["consul"], datacenter: "dc1" });
   onTestFinished(() => dns.close());
   const resolver = new Resolver();
   resolver.setServers([`127.0.0.1:${dns.port}`]);

@@ -9,7 +9,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { hostLookups } from "../../src/base/net/host-lookups.ts";
 import { AliasAddresses } from "../../src/protocols/dns/alias-addresses.ts";
 import { defaultConfig } from "../../src/base/config/options.ts";
-import { DnsServer } from "../../src/protocols/dns/server.ts";
+import { openDnsPort } from "../../src/protocols/dns/server.ts";
 import type { Core } from "../../src/serving/contract.ts";
 import type { CoreOptions } from "../../src/serving/core.ts";
 import { policies } from "../../src/serving/policy.ts";
@@ -30,7 +30,7 @@ interface Served {
 
 async function serveDns(options: Partial<CoreOptions> = {}): Promise<Served> {
   const { core, member } = localCore({ random: seededRandom(1), ...options });
-  const server = await DnsServer.open({
+  const server = await openDnsPort({
     core,
     listen: { host: "127.0.0.1", port: 0 },
     domains: defaultConfig().dnsDomains,

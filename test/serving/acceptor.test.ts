@@ -9,7 +9,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { options } from "../../src/base/config/options.ts";
 import { tlsModeOf } from "../../src/base/config/tls-modes.ts";
 import { JuteWriter } from "../../src/base/lib/jute.ts";
-import { DnsServer } from "../../src/protocols/dns/server.ts";
+import { openDnsPort } from "../../src/protocols/dns/server.ts";
 import { etcdServer } from "../../src/protocols/etcd/server.ts";
 import { zooKeeperServer } from "../../src/protocols/zookeeper/server.ts";
 import { replaceRecord } from "../../src/protocols/common/records.ts";
@@ -147,7 +147,7 @@ test("a trusted proxy may name the client in every protocol, with and without TL
         expect(last(), name).toEqual({ address, isEncrypted });
       }
 
-  const dns = await DnsServer.open({
+  const dns = await openDnsPort({
     core,
     listen,
     domains: ["consul"],

@@ -1,7 +1,7 @@
 /** The reads of Consul's catalog and health APIs: services, nodes and checks of the whole cluster. */
 
 import { compareText } from "../../base/lib/names.ts";
-import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
+import type { HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { Piece } from "../../serving/listeners/http/encoded-lists.ts";
 import { checkStatuses } from "../../state/registry/checks.ts";
 import { nodesPlace, type Instance } from "../../state/registry/model.ts";
@@ -25,7 +25,7 @@ import {
   sortInSteps,
   type Steps,
 } from "../../base/lib/steps.ts";
-import { respondForAll, respondForService, respondWithServers } from "./blocking.ts";
+import { respondForAll, respondForService, respondNow, respondWithServers } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
 import { shapes } from "./filter/selectors.ts";
@@ -274,8 +274,12 @@ function* describersOf(call: ConsulCall, instances: Iterable<Instance>): Steps<D
   return describers;
 }
 
-export function datacenters({ datacenter, namespace, caller }: ConsulCall): HttpResponse {
-  return json(200, [...new Set([datacenter, ...regionsOf(caller.core, namespace).map(({ name }) => name)])]);
+export function datacenters(call: ConsulCall): HttpResponse {
+  const { datacenter, namespace, caller } = call;
+  // Agents read the health of this member from the headers.
+  return respondNow(call, [
+    ...new Set([datacenter, ...regionsOf(caller.core, namespace).map(({ name }) => name)]),
+  ]);
 }
 
 function serviceIn({ names }: ConsulCall): string {

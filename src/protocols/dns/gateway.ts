@@ -4,8 +4,8 @@ import type { Gateway } from "../gateway.ts";
 
 export const gateway: Gateway = {
   start: async ({ core, config, listen, serveOwn }) => {
-    const { DnsServer } = await import("./server.ts");
+    const { openDnsPort } = await import("./server.ts");
     const { dnsDomains: domains, consulDatacenter: datacenter, trustedProxies } = config;
-    await serveOwn(listen, () => DnsServer.open({ core, listen, domains, datacenter, trustedProxies }));
+    await serveOwn(listen, () => openDnsPort({ core, listen, domains, datacenter, trustedProxies }));
   },
 };

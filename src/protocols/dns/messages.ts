@@ -12,6 +12,7 @@ import {
   type Question,
 } from "dns-packet";
 import { RollcallError } from "../../base/lib/errors.ts";
+import { isQuery, type Origin } from "../../base/net/dns-server.ts";
 import type { Caller, ServingCore } from "../../serving/contract.ts";
 import { policies } from "../../serving/policy.ts";
 import { datagram } from "../../serving/request.ts";
@@ -24,11 +25,6 @@ export interface DnsOptions {
   readonly domains: readonly string[];
   /** May stand before the domain: `web.service.dc1.consul`. */
   readonly datacenter: string;
-}
-
-export interface Origin {
-  readonly transport: "udp" | "tcp";
-  readonly address: string;
 }
 
 /** RFC 1035, 4.1.1. */
@@ -76,8 +72,7 @@ const waitMs = 2_000;
 
 /** Null: no response, because the message is not a query, or after a bug. */
 export async function respond(message: Buffer, from: Origin, options: DnsOptions): Promise<Buffer | null> {
-  // A response to a response could go back and forth forever.
-  if (message.length < headerBytes || message.readUInt16BE(2) >= 0x8000) return null;
+  if (!isQuery(message)) return null;
   const { core } = options;
   let response: Buffer | null = null;
   const request = datagram("dns", from.transport, from.address, (thrown) => {
@@ -92,11 +87,11 @@ export async function respond(message: Buffer, from: Origin, options: DnsOptions
   return response;
 }
 
-async function responseFor(
+export async function responseFor(
   caller: Caller,
   message: Buffer,
-  from: Origin,
-  { domains, datacenter }: DnsOptions,
+  from: Pick<Origin, "transport">,
+  { domains, datacenter }: Omit<DnsOptions, "core">,
 ): Promise<Buffer> {
   const query = decodePacket(message);
   const [question, ...others] = query?.questions ?? [];

@@ -2,6 +2,7 @@
 
 import type { Socket } from "node:net";
 import { TLSSocket, type PeerCertificate } from "node:tls";
+import { tokenIn } from "../../../base/net/authorization.ts";
 import type { Credentials } from "../../identity.ts";
 
 /** `token`: from a place that only this protocol has. It wins over the header `Authorization`, unless it is empty. */
@@ -14,15 +15,4 @@ export function credentialsOf(socket: Socket, authorization?: string, token?: st
     ? (socket.getPeerCertificate() as Partial<PeerCertificate> | null)?.subject?.CN
     : null;
   return { token: shown, certificateName: typeof name === "string" ? name : null };
-}
-
-/**
- * The token, or the password of Basic authentication: clients that know only an address can have the token in it, as
- * `http://any:TOKEN@HOST:PORT`. Any text counts, so that a malformed token is wrong and does not get the anonymous grants.
- */
-function tokenIn(header = ""): string | null {
-  const [, scheme = "", credentials = ""] = /^(Basic|Bearer)\s+(.*)/is.exec(header.trimEnd()) ?? [];
-  if (scheme.toLowerCase() !== "basic") return credentials || null;
-  const userAndPassword = Buffer.from(credentials, "base64").toString().trimEnd();
-  return userAndPassword.replace(/^[^:]*:?/, "") || null;
 }
