@@ -1,0 +1,34 @@
+/** How the parts of the agent send a request to the Consul port of a healthy member. */
+
+import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from "node:http";
+
+export interface MemberRequest {
+  readonly method: string;
+  /** With its query, such as `/v1/kv/a?raw`. */
+  readonly path: string;
+  /** Empty for none. Nothing else gives a request any rights: the agent shows no certificate. */
+  readonly token: string;
+  readonly headers?: OutgoingHttpHeaders;
+  readonly body?: Buffer | string;
+  /** Whether it may go to another member after an unknown outcome. By default only GET and HEAD may. */
+  readonly isRepeatable?: boolean;
+  /** For a blocking query, whose `path` then has no `wait`: each member is asked to wait for the rest of this time. */
+  readonly waitMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+export interface MemberResponse {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: Buffer;
+}
+
+export interface Members {
+  /** Resolves with any status, but with 5xx only if no member did better. Rejects with `NoResponse`. */
+  send(request: MemberRequest): Promise<MemberResponse>;
+  /** The same for a response that stays open. The caller notices its silence, and destroys it. */
+  open(request: MemberRequest): Promise<IncomingMessage>;
+}
+
+/** No member has responded, or the request was aborted. */
+export class NoResponse extends Error {}
