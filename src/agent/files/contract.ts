@@ -14,7 +14,6 @@ export interface Settings {
   /** -1 turns the port off. */
   readonly httpPort?: number;
   readonly dnsPort?: number;
-  readonly retryJoin?: readonly string[];
   readonly caFile?: string;
   /** `verify_outgoing` or the like. The agent must refuse members without TLS. */
   readonly requiresTls?: boolean;

@@ -1,0 +1,203 @@
+/** Reads Consul's configuration: the settings, services and checks of all files. It runs nothing. */
+
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { decodeText } from "../../base/lib/decode-text.ts";
+import { printableLine } from "../../base/lib/printable.ts";
+import { preview } from "../../serving/input/invalid.ts";
+import type { Settings } from "./contract.ts";
+import {
+  faultOfChecks,
+  hasWildcardAddress,
+  kindsOf,
+  machineLimits,
+  readCheck,
+  readService,
+  type DefinedCheck,
+  type DefinedService,
+} from "./definitions.ts";
+import { parseHcl } from "./hcl.ts";
+import { parseJsonTree } from "./json.ts";
+import { fieldsOf, list } from "./readers.ts";
+import { addSetting, definitionKeys, settle, type GivenSettings } from "./settings.ts";
+import { Fault } from "./tree.ts";
+
+export interface ConfigurationSource {
+  /** Folders and files. */
+  readonly paths: readonly string[];
+  /** By a flag. A file can allow them too. */
+  readonly allowsScripts: boolean;
+}
+
+type InFile<Defined> = Defined & { readonly file: string };
+
+export interface Configuration {
+  readonly source: ConfigurationSource;
+  readonly files: readonly string[];
+  readonly settings: Settings;
+  readonly services: readonly InFile<Omit<DefinedService, "checks">>[];
+  /** Of the services and of the node. */
+  readonly checks: readonly InFile<DefinedCheck>[];
+  /** What is ignored, or may not do what was meant. One line each. */
+  readonly notes: readonly string[];
+}
+
+/** Its message has a line `FILE:LINE: what is wrong` for each fault. */
+export class ConfigurationError extends Error {}
+
+const fileBytesMax = 1024 * 1024;
+const linesMax = 50;
+
+/** Throws `ConfigurationError`. */
+export function readConfiguration(source: ConfigurationSource): Configuration {
+  const reading = new Reading();
+  for (const path of source.paths) reading.addPath(path);
+  return reading.finish(source);
+}
+
+class Reading {
+  readonly #files: string[] = [];
+  readonly #settings: GivenSettings = new Map();
+  readonly #services: InFile<DefinedService>[] = [];
+  readonly #checks: InFile<DefinedCheck>[] = [];
+  readonly #faults: string[] = [];
+  readonly #notes: string[] = [];
+  #bytes = 0;
+
+  addPath(path: string): void {
+    this.#attempt(path, () => {
+      if (!statSync(path).isDirectory()) return this.#addFile(path);
+      for (const name of readdirSync(path).toSorted()) {
+        const file = join(path, name);
+        // Emacs and macOS leave these beside a file.
+        if (/^\.[#_]/.test(name)) continue;
+        if (/\.(?:json|hcl)$/.test(name)) this.#attempt(file, () => this.#addFile(file));
+        else if (/\.(?:json|hcl|ya?ml)(?:\.txt)?$/i.test(name))
+          this.#notes.push(`${file}: skipped, because its name does not end in .json or .hcl`);
+      }
+    });
+  }
+
+  #addFile(file: string): void {
+    const stats = statSync(file);
+    if (stats.isDirectory()) return;
+    if (!stats.isFile()) throw new Error("it is not a regular file");
+    if (stats.size > fileBytesMax) throw new Error("it is larger than 1 MiB");
+    this.#bytes += stats.size;
+    if (this.#bytes > machineLimits.chars) throw new Error("the files together are larger than 8 MiB");
+    this.#files.push(file);
+    const parse = file.endsWith(".json") ? parseJsonTree : parseHcl;
+    const tree = parse(decodeText(readFileSync(file)), (line, text) =>
+      this.#notes.push(`${file}:${line}: ${text}`),
+    );
+    for (const [key, value] of fieldsOf([tree], "the file"))
+      this.#attempt(file, () => {
+        const name = key.toLowerCase();
+        if (!definitionKeys.includes(name)) addSetting(this.#settings, file, key, value);
+        else if (name.startsWith("check"))
+          for (const check of list(readCheck)([value], key, "file")) this.#checks.push({ ...check, file });
+        else
+          for (const service of list(readService)([value], key, "file"))
+            this.#addService({ ...service, file });
+      });
+  }
+
+  #addService(service: InFile<DefinedService>): void {
+    const { body } = service;
+    const isWildcard = hasWildcardAddress(body);
+    if (isWildcard)
+      this.#notes.push(
+        `${placeOf(service)}: no client can reach ${body.Address}, so the address of the node is used`,
+      );
+    this.#services.push(isWildcard ? { ...service, body: { ...body, Address: "" } } : service);
+  }
+
+  /** Goes on after a fault, so that one run shows all files that need work. */
+  #attempt(file: string, read: () => void): void {
+    try {
+      read();
+    } catch (error) {
+      const { message } = error as Error;
+      this.#faults.push(
+        error instanceof Fault ? `${file}:${error.line}: ${message}` : `${file}: cannot be read: ${message}`,
+      );
+    }
+  }
+
+  finish(source: ConfigurationSource): Configuration {
+    const { settings, faults, notes } = settle(this.#settings);
+    const services = this.#lastOfEach("service", this.#services, ({ body }) => body.ID);
+    // As in Consul, a service that is defined again keeps the checks that the later definition does not replace.
+    const inServices = this.#services.flatMap(({ checks, file }) =>
+      checks.map((check) => ({ ...check, file })),
+    );
+    const checks = this.#lastOfEach("check", [...inServices, ...this.#checks], ({ fields }) => fields.ID);
+    // What seems to be missing may be in a broken file.
+    if (this.#faults.length === 0)
+      this.#checkWhole(services, checks, source.allowsScripts || settings.allowsScripts === true);
+    const all = [...this.#faults, ...faults];
+    if (all.length > 0) throw new ConfigurationError(firstLines(all).join("\n"));
+    return {
+      source,
+      files: this.#files,
+      settings,
+      services,
+      checks,
+      notes: firstLines([...notes, ...this.#notes]),
+    };
+  }
+
+  #lastOfEach<Defined extends InFile<{ line: number }>>(
+    kind: string,
+    all: readonly Defined[],
+    idOf: (one: Defined) => string,
+  ): Defined[] {
+    const last = new Map(all.map((one) => [idOf(one), one]));
+    for (const one of all) {
+      const winner = last.get(idOf(one))!;
+      if (winner !== one)
+        this.#notes.push(
+          `${placeOf(one)}: the ${kind} ${preview(idOf(one))} is replaced by the one in ${placeOf(winner)}, which has the same id`,
+        );
+    }
+    return [...last.values()];
+  }
+
+  #checkWhole(
+    services: Configuration["services"],
+    checks: Configuration["checks"],
+    allowsScripts: boolean,
+  ): void {
+    const ids = new Set(services.map(({ body }) => body.ID));
+    for (const [id, own] of Map.groupBy(checks, ({ fields }) => fields.ServiceID)) {
+      const fault =
+        id === "" || ids.has(id)
+          ? faultOfChecks(own)
+          : `service_id is ${preview(id)}, but no file has a service with this id`;
+      if (fault !== null) this.#faults.push(`${placeOf(own.at(-1)!)}: ${fault}`);
+    }
+    for (const check of checks) {
+      const [kind, ...others] = kindsOf(check.fields);
+      if (others.length > 0)
+        this.#notes.push(`${placeOf(check)}: this check uses only ${kind}, and not ${others.join(" or ")}`);
+      if (kind === "args" && !allowsScripts)
+        this.#faults.push(
+          `${placeOf(check)}: script checks are off. To allow them, set enable_local_script_checks = true`,
+        );
+    }
+    const excess = services[machineLimits.services] ?? checks[machineLimits.checks];
+    if (excess !== undefined)
+      this.#faults.push(
+        `${placeOf(excess)}: a machine may have at most ${machineLimits.services} services and ${machineLimits.checks} checks`,
+      );
+  }
+}
+
+export function placeOf({ file, line }: InFile<{ line: number }>): string {
+  return `${file}:${line}`;
+}
+
+function firstLines(lines: readonly string[]): string[] {
+  const rest = lines.length > linesMax ? [`and ${lines.length - linesMax} more`] : [];
+  return [...lines.slice(0, linesMax).map(printableLine), ...rest];
+}
