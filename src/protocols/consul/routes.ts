@@ -17,6 +17,7 @@ import * as external from "./external.ts";
 import * as events from "./events.ts";
 import * as keys from "./keys/store.ts";
 import * as sessions from "./keys/sessions.ts";
+import { agentRights } from "./agent-rights.ts";
 import { nothing } from "./blocking.ts";
 import { consulRoute, type ConsulCall } from "./call.ts";
 import { transact } from "./keys/transaction.ts";
@@ -56,6 +57,7 @@ const entries: readonly Entry[] = [
   ["GET", "agent/host", inspectMember, ownProcess.agentHost],
   ["GET", "agent/metrics", inspectMember, ownProcess.agentMetrics],
   ["GET", "agent/service/{id*}", readService, agentReads.agentService],
+  ["GET", "agent/rights", { ...policies.logIn, tokenless: "unrecorded" }, agentRights],
   ["GET", "agent/services", listServices, agentReads.agentServices],
   ["GET", "agent/checks", listServices, agentReads.agentChecks],
   ["GET", "agent/health/service/id/{id*}", readService, agentReads.agentHealthById],

@@ -1,0 +1,91 @@
+/** The writes of Consul's agent API. Each checks its rights and changes the state in one step, or throws. */
+
+import { shorten } from "../../base/lib/characters.ts";
+import { RollcallError } from "../../base/lib/errors.ts";
+import { isName, nameRule } from "../../base/lib/names.ts";
+import { goFlag } from "../../protocols/consul/go-values.ts";
+import { preview } from "../../serving/input/invalid.ts";
+import { clusterResource } from "../../serving/rights.ts";
+import { checkStatuses, type CheckStatus } from "../../state/registry/checks.ts";
+import { registryLimits } from "../../state/registry/limits.ts";
+import { readCheck, readService } from "../files/definitions.ts";
+import { parseJsonTree } from "../files/json.ts";
+import { object, oneOf, text, type Reader } from "../files/readers.ts";
+import { checkToWrite, must, nodesResource, resourceOf, serviceFor, type Call } from "./call.ts";
+
+const bodyBytesMax = 512 * 1024;
+const readUpdate = object({ Status: oneOf(checkStatuses), Output: text });
+
+function bodyOf<Body>({ body }: Call, read: Reader<Body>): Body {
+  if (body.length > bodyBytesMax)
+    throw new RollcallError("too_large", "Request too large: the limit is 512 KiB");
+  // A copy, because each parsed text would keep the whole body in memory.
+  return structuredClone(
+    read([parseJsonTree(body.toString().replace(/^\ufeff/, ""))], "the body", "request"),
+  );
+}
+
+export function register(call: Call): void {
+  const { state, query, headers, rights, token } = call;
+  const given = bodyOf(call, readService);
+  const Namespace =
+    given.body.Namespace ||
+    query.get("ns") ||
+    String(headers["x-consul-namespace"] ?? "") ||
+    rights.defaultNamespace;
+  if (!isName(Namespace)) throw new RollcallError("invalid_argument", `ns must be a name: ${nameRule}`);
+  const service = { ...given, body: { ...given.body, Namespace }, token };
+  must(call, "write", resourceOf(call, service));
+  if (state.services.has(service.body.ID)) serviceFor(call, "write", service.body.ID);
+  for (const { fields } of service.checks) if (state.checks.has(fields.ID)) checkToWrite(call, fields.ID);
+  state.register(service, goFlag(query.get("replace-existing-checks") ?? "false") !== false);
+}
+
+export function deregister(call: Call): void {
+  call.state.deregister(serviceFor(call, "write").body.ID);
+}
+
+export function registerCheck(call: Call): void {
+  const check = bodyOf(call, readCheck);
+  const { ID, ServiceID } = check.fields;
+  if (ServiceID === "") must(call, "write", nodesResource);
+  else serviceFor(call, "write", ServiceID);
+  if (call.state.checks.has(ID)) checkToWrite(call, ID);
+  call.state.registerCheck(check, call.token);
+}
+
+export function deregisterCheck(call: Call): void {
+  call.state.deregisterCheck(checkToWrite(call));
+}
+
+export function report(call: Call, status: CheckStatus, output = call.query.get("note") ?? ""): void {
+  const check = checkToWrite(call);
+  const { definition } = check.defined;
+  if (definition.kind !== "ttl")
+    throw new RollcallError("unavailable", `CheckID ${preview(call.id)} does not have associated TTL`);
+  check.heartbeat({ status, output }, definition.ttlMs);
+}
+
+export function updateCheck(call: Call): void {
+  const { Status, Output } = bodyOf(call, readUpdate);
+  if (Status === "")
+    throw new RollcallError("invalid_argument", "Status must be passing, warning or critical");
+  report(call, Status, Output);
+}
+
+export function maintainService(call: Call): void {
+  maintain(call, serviceFor(call, "write").body.ID);
+}
+
+export function maintainNode(call: Call): void {
+  must(call, "operate", clusterResource);
+  maintain(call, "");
+}
+
+function maintain({ query, state, token }: Call, serviceId: string): void {
+  const isEnabled = goFlag(query.get("enable") ?? "");
+  if (isEnabled === null) throw new RollcallError("invalid_argument", "enable must be true or false");
+  const noReason = `Maintenance mode is enabled for this ${serviceId === "" ? "node" : "service"}, but no reason was provided. This is a default message.`;
+  const reason = shorten(registryLimits.reasonChars - 1, query.get("reason") || noReason);
+  state.setMaintenance(serviceId, isEnabled ? { reason, token } : null);
+}
