@@ -1,6 +1,7 @@
 // What ./scripts/bench runs.
 
 import { parseArgs } from "node:util";
+import { agentFleet } from "./agent-fleet.ts";
 import { baseline } from "./baseline.ts";
 import { checks } from "./checks.ts";
 import { installDelay, snapshotDelay } from "./event-loop-lag.ts";
@@ -23,6 +24,8 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
 
   baseline     throughput and latency of registrations, renewals, reads and watches (the default)
                  --seconds N (10)  --clients N (32)
+  agents       simulated agents with 20 services each: the processor time of each member, a dead machine, an outage
+                 --clients N (2000)  --seconds N (60)
   checks       instances that three members check over HTTP every 10 s: the processor time of each member
                  --count INSTANCES (10000)  --seconds N (30)
   footprint    failover, restart, memory and idle CPU of the built package, beside etcd, ZooKeeper and Consul. Needs Go,
@@ -70,6 +73,7 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
 
 const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> = {
   baseline,
+  agents: agentFleet,
   checks,
   footprint,
   "same-client": sameClient,

@@ -28,3 +28,6 @@ export function shownMetadata(metadata: Readonly<Record<string, string>>): Pairs
 
 /** The service whose instances stand for nodes. Their ids are the names of the nodes. */
 export const nodesPlace = { namespace: "rollcall.consul", service: "nodes" } as const;
+
+/** The check of a node that says whether its agent is alive. */
+export const aliveCheckId = "serfHealth";

@@ -1,6 +1,7 @@
 /** The reads of Consul's agent API. An agent knows only its own services: here those of the caller's machine. */
 
 import { createHash } from "node:crypto";
+import { aliveCheckId } from "../../base/lib/reserved.ts";
 import { json, text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { isNode, type Instance } from "../../state/registry/model.ts";
 import { serviceResource } from "../../serving/rights.ts";
@@ -20,7 +21,7 @@ import { respondForAll, waitUntil } from "./blocking.ts";
 import { filterOf, type ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
 import { shapes } from "./filter/selectors.ts";
-import { aliveCheckId, checksJson, nodeChecksJson, serviceJson, type CheckJson } from "./instances.ts";
+import { checksJson, nodeChecksJson, serviceJson, type CheckJson } from "./instances.ts";
 import { bestOf, findAtAgent, mustFindAtAgent, withNodeSnapshot } from "./lookup.ts";
 
 export function agentServices(call: ConsulCall): Promise<HttpResponse> {

@@ -148,7 +148,8 @@ function namesOf(instance: Instance): string[] {
  * be behind a load balancer or NAT, so its next request may come from yet another address.
  */
 function isFromElsewhere(instance: Instance): boolean {
-  const { id, node, isAtNode, isExternal } = factsOf(instance);
+  const { id, node, isAtNode, isExternal, isOfAgent } = factsOf(instance);
+  if (isOfAgent) return false;
   const { host } = instance.declared;
   return (
     instance.id === id && !isAtNode && !isExternal && !isNode(instance) && host !== node && !isLoopback(host)

@@ -30,8 +30,8 @@ import {
   unsupported,
 } from "./fields.ts";
 import { isZero } from "./go-values.ts";
-import { allOn, findOn, nodeRecord } from "./lookup.ts";
-import { mustDescribeNode, mustOwnCheck, withLabelsOfOthers, reachOfNode } from "./node-rights.ts";
+import { agentNode, allOn, findOn, nodeRecord } from "./lookup.ts";
+import { mustDescribeNode, mustOwnCheck, mustOwnNode, withLabelsOfOthers, reachOfNode } from "./node-rights.ts";
 import { isSameName } from "./machine.ts";
 import {
   changeChecks,
@@ -118,7 +118,12 @@ async function registerAll(
   const name = known ?? given.Node;
   const others = otherIds.map((other) => findOn(call, "service", name, other) ?? missingService(other));
 
-  const isSkipped = given.SkipNodeUpdate && (known !== null || given.Address === "");
+  // An agent describes its node itself. Other tokens may only change their services there, as for `EnableTagOverride`.
+  const ofAgent = agentNode(call, name);
+  const present = Service ? findOn(call, "service", name, id) : null;
+  if (ofAgent !== null && (present === null || checks.has(""))) mustOwnNode(call, ofAgent);
+  const { isOfAgent, maintenance } = present === null ? {} : factsOf(present);
+  const isSkipped = ofAgent !== null || (given.SkipNodeUpdate && (known !== null || given.Address === ""));
   const before = nodeRecord(call, name);
   const labels = withLabelsOfOthers(call, name, given);
   const node = isSkipped
@@ -143,7 +148,7 @@ async function registerAll(
         isNodeWritten && node ? node : before && describedOf(before),
         given.Address,
       ),
-      { id, node: name, isExternal: true, ...(hasNodeLabels && { hasNodeLabels }) },
+      { id, node: name, isExternal: true, isOfAgent, maintenance, ...(hasNodeLabels && { hasNodeLabels }) },
       nodeHost,
     );
 
@@ -158,14 +163,7 @@ async function registerAll(
   // Both go into one entry of the log.
   await Promise.all([
     isNodeWritten && putNode(call, name, changesOf(checks.get("")), node),
-    service &&
-      putService(
-        call,
-        Service.Service,
-        service,
-        findOn(call, "service", name, id),
-        changesOf(checks.get(id)),
-      ),
+    service && putService(call, Service.Service, service, present, changesOf(checks.get(id))),
   ]);
   if (!isNodeWritten && node !== undefined && !isSameNode(nodeRecord(call, name), node)) {
     mustDescribeNode(call, name, nodeHost, labels);

@@ -41,6 +41,19 @@ const storedFacts = z.object({
   isConnectNative: z.boolean().optional(),
   /** When this external service was registered, its node had metadata or tagged addresses. Links cannot read nodes. */
   hasNodeLabels: z.boolean().optional(),
+  /** The agent of its node has registered this service. */
+  isOfAgent: z.boolean().optional(),
+  /** For the node of an agent: see `agents/ownership.ts`. `owner` is the name of a token. */
+  agent: z
+    .object({
+      keyDigest: z.string(),
+      address: z.string(),
+      owner: z.string().nullable(),
+      keepsKey: z.boolean(),
+    })
+    .optional(),
+  /** The reason for maintenance mode at an agent. That mode is the declared status, so it never ends an operator's drain. */
+  maintenance: z.string().optional(),
   /** The `ID` of an external node. */
   nodeId: z.string().optional(),
   /** The services that the token which described an external node may write. */
@@ -55,7 +68,14 @@ const storedFacts = z.object({
     .optional(),
   /** What the program that runs external checks has stored about them. */
   definitions: z
-    .array(z.object({ check: z.string(), type: z.string(), definition: z.record(z.string(), z.unknown()) }))
+    .array(
+      z.object({
+        check: z.string(),
+        type: z.string(),
+        definition: z.record(z.string(), z.unknown()),
+        isOfAgent: z.boolean().optional(),
+      }),
+    )
     .optional(),
 });
 

@@ -2,10 +2,11 @@
 
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
-import { givenMetadata } from "../../base/lib/reserved.ts";
+import { aliveCheckId, givenMetadata } from "../../base/lib/reserved.ts";
 import { checksOf } from "../../serving/legacy/any-version.ts";
 import { isCopy } from "../../base/lib/link-marks.ts";
 import { memoize } from "../../base/lib/memoize.ts";
+import { isAliveCheck } from "../../state/registry/agents.ts";
 import { isProbe, serviceCheckId, type Check, type CheckStatus } from "../../state/registry/checks.ts";
 import { effective, isNode, statusOf, type Declaration, type Instance } from "../../state/registry/model.ts";
 import { nodeAsSeenBy } from "../../state/registry/data/nodes.ts";
@@ -186,9 +187,12 @@ export interface CheckJson {
 const ofNoService = { ServiceID: "", ServiceName: "", ServiceTags: [] };
 const blank = { Notes: "", Output: "", Type: "", Interval: "", Timeout: "", Definition: {} };
 
-export const aliveCheckId = "serfHealth";
+export const aliveOutputs = {
+  passing: "Agent alive and reachable",
+  critical: "Agent not live or unreachable",
+} as const;
 
-/** Every machine that asks or registers counts as an agent that is alive. With `service`, only the checks that apply to it. */
+/** A machine without an agent always counts as alive. With `service`, only the checks that apply to it. */
 export function nodeChecksJson(
   call: Pick<ConsulCall, "caller" | "nodes">,
   node: string,
@@ -196,14 +200,15 @@ export function nodeChecksJson(
 ): CheckJson[] {
   const own = nodeRecord(call, node);
   const checks = own === null ? [] : checksJson(service === undefined ? own : nodeAsSeenBy(own, service));
-  if (own !== null && factsOf(own).isExternal === true) return checks;
+  const { isExternal, agent } = own === null ? {} : factsOf(own);
+  if (isExternal || (agent && checks.some(({ CheckID }) => CheckID === aliveCheckId))) return checks;
   const alive = {
     Node: node,
     CheckID: aliveCheckId,
     Name: "Serf Health Status",
     Status: "passing" as const,
     ...blank,
-    Output: "Agent alive and reachable",
+    Output: aliveOutputs.passing,
     ...ofNoService,
     CreateIndex: 1,
     ModifyIndex: 1,
@@ -231,7 +236,7 @@ export function checksJson(instance: Instance): CheckJson[] {
     const names = isNode(instance)
       ? { CheckID: "_node_maintenance", Name: "Node Maintenance Mode" }
       : { CheckID: `_service_maintenance:${id}`, Name: "Service Maintenance Mode" };
-    const Notes = (instance.drain ?? instance.override)?.reason ?? "";
+    const Notes = (instance.drain ?? instance.override)?.reason ?? factsOf(instance).maintenance ?? "";
     return [...shown, { ...common, ...names, Status: "critical", Notes, Type: "maintenance" }];
   }
   const isWarning = status === "up" && originalOf(instance).isWarning === true;
@@ -258,6 +263,8 @@ function checkJson(instance: Instance, { definition, result }: Check) {
     Notes: definition.notes,
     Output: overridden === "draining" ? result.output : "set by an operator",
     Type: definition.kind === "external" ? (external?.type ?? "") : definition.kind,
+    ...(isAliveCheck({ definition }) && { Type: "" }),
+    ...(isAliveCheck({ definition }) && result.status === "critical" && { Output: aliveOutputs.critical }),
     ...(external !== undefined && { Definition: external.definition }),
     ...(isProbe(definition) && {
       Interval: durationText(definition.intervalMs),

@@ -146,6 +146,12 @@ export function nodeRecord(
   return found?.id === name ? found : null;
 }
 
+/** The node with this name in any case, if an agent has claimed it. */
+export function agentNode(call: Pick<ConsulCall, "caller" | "directory">, name: string): Instance | null {
+  const node = nodeRecord(call, name) ?? nodeRecord(call, call.directory.spelling(name) ?? name);
+  return node !== null && factsOf(node).agent !== undefined ? node : null;
+}
+
 /** The call for a list that is built in turns. */
 export function withNodeSnapshot(call: ConsulCall): ConsulCall {
   return {

@@ -1,32 +1,37 @@
-/** The members of the cluster as Consul's servers, and the machine that asks as an agent. */
+/** The members of the cluster as Consul's servers, and the agents. A machine that asks without an agent counts as one. */
 
+import { aliveCheckId } from "../../base/lib/reserved.ts";
 import { json, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import type { MemberHealth } from "../../serving/member-health.ts";
+import { serviceResource } from "../../serving/rights.ts";
+import { aliveCheckOf, hasLivingAgent } from "../../state/registry/agents.ts";
+import { nodesPlace } from "../../state/registry/model.ts";
 import { respondNow } from "./blocking.ts";
 import { filterOf, hasFlag, type ConsulCall } from "./call.ts";
 import { shapes } from "./filter/selectors.ts";
-import { aliveCheckId, machineId, nodeChecksJson, nodeJson, type CheckJson } from "./instances.ts";
-import { hasInstancesOn } from "./lookup.ts";
+import { aliveOutputs, machineId, nodeChecksJson, nodeJson, type CheckJson } from "./instances.ts";
+import { agentNode, hasInstancesOn, withNodeSnapshot } from "./lookup.ts";
 import { healthOfMachine, portOf, serversOf, version } from "./servers.ts";
 
 /** Programs such as Vault take their own address from it. */
 export async function self(call: ConsulCall): Promise<HttpResponse> {
   const { datacenter, machine: node } = call;
   const { member } = call.caller;
+  const isAgent = agentNode(call, node) !== null;
   const Config = {
     Datacenter: datacenter,
     PrimaryDatacenter: datacenter,
     NodeName: node,
     NodeID: machineId(node),
     Revision: "",
-    Server: true,
+    Server: !isAgent,
     Version: version,
   };
   const servers = await serversOf(call.caller.member);
   const Stats = {
     consul: {
-      server: "true",
-      leader: String(member.leader() === member.id),
+      server: String(!isAgent),
+      leader: String(!isAgent && member.leader() === member.id),
       leader_addr: servers.find(({ isLeader }) => isLeader)?.address ?? "",
       known_servers: String(servers.length),
     },
@@ -37,7 +42,7 @@ export async function self(call: ConsulCall): Promise<HttpResponse> {
     Coord: null,
     Member: memberJson(call, node, "up"),
     Stats,
-    Meta: {},
+    Meta: isAgent ? nodeJson(call, node).Meta : {},
     xDS: {},
   });
 }
@@ -46,8 +51,11 @@ export async function self(call: ConsulCall): Promise<HttpResponse> {
 export async function members(call: ConsulCall): Promise<HttpResponse> {
   const { datacenter, machine } = call;
   const servers = await serversOf(call.caller.member);
-  const names = [...new Set([machine, ...servers.map(({ node }) => node)])];
   const isWide = hasFlag(call, "wan");
+  const { nodes = [] } =
+    !isWide && call.caller.rights.sees(serviceResource(nodesPlace)) ? withNodeSnapshot(call) : {};
+  const agents = nodes.filter((node) => aliveCheckOf(node) !== undefined).map(({ id }) => id);
+  const names = [...new Set([machine, ...servers.map(({ node }) => node), ...agents])];
   const listed = names.map((name) => ({
     ...memberJson(call, name, healthOfMachine(servers, name) ?? "up"),
     Name: isWide ? `${name}.${datacenter}` : name,
@@ -62,13 +70,16 @@ const serfStatuses = {
   down: { code: 4, name: "failed" },
 } as const;
 
-function memberJson({ datacenter }: ConsulCall, node: string, health: MemberHealth) {
-  const Tags = { acls: "0", build: version, dc: datacenter, id: machineId(node), role: "consul", vsn: "2" };
+function memberJson(call: ConsulCall, node: string, ofMembers: MemberHealth) {
+  const agent = agentNode(call, node);
+  const health = agent === null ? ofMembers : hasLivingAgent(agent) ? "up" : "down";
+  const role = agent === null ? "consul" : "node";
+  const Tags = { acls: "0", build: version, dc: call.datacenter, id: machineId(node), role, vsn: "2" };
   const protocol = { ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2 };
   const delegate = { DelegateMin: 2, DelegateMax: 5, DelegateCur: 4 };
   return {
     Name: node,
-    Addr: node,
+    Addr: agent?.declared.host ?? node,
     Port: 8301,
     Tags,
     Status: serfStatuses[health].code,
@@ -101,11 +112,12 @@ export function consulService(call: ConsulCall) {
 const failedChecks = {
   up: {},
   unknown: { Status: "warning", Output: "No leader confirms that this member is alive" },
-  down: { Status: "critical", Output: "Agent not live or unreachable" },
+  down: { Status: "critical", Output: aliveOutputs.critical },
 } as const;
 
 /** The checks of a node, with the health of the members on it. */
 export function machineChecksJson(call: ConsulCall, node: string): CheckJson[] {
+  if (agentNode(call, node) !== null) return nodeChecksJson(call, node);
   const health = healthOfMachine(call.servers ?? [], node) ?? "up";
   // Programs such as Fabio drop the services of a critical node, but these do not depend on the member.
   const hasServices = health === "down" && hasInstancesOn(call, node);

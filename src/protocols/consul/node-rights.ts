@@ -13,11 +13,12 @@ import type { Caller } from "../../serving/contract.ts";
 import { preview } from "../../serving/input/invalid.ts";
 import { allServices, serviceResource, type Rights } from "../../serving/rights.ts";
 import { isInForce } from "../../state/common/versions.ts";
+import { hasAgentReach } from "../../state/registry/agents.ts";
 import { isProbe, reaches, type CheckDefinition, type Reach } from "../../state/registry/checks.ts";
-import { nodesPlace } from "../../state/registry/model.ts";
+import { nodesPlace, type Instance } from "../../state/registry/model.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf, nodeAddressesOf } from "./facts.ts";
-import { nodeRecord, othersOn } from "./lookup.ts";
+import { agentNode, nodeRecord, othersOn } from "./lookup.ts";
 import { hostOfNode } from "./service-definitions.ts";
 
 /** The services that the token may write. Undefined where nothing is recorded, and any token may take the check over. */
@@ -39,9 +40,26 @@ function isMonitor(rights: Rights): boolean {
   return rights.grants.every((grant) => grant.right !== "write" || isOnOwnRecords(grant));
 }
 
+/** Whether the token is that of the node's agent, or may write all services. */
+export function ownsNode({ caller }: ConsulCall, node: Instance): boolean {
+  const owner = factsOf(node).agent?.owner ?? anonymousName;
+  return caller.ownNames.includes(owner) || caller.rights.may("write", allServices);
+}
+
+export function mustOwnNode(call: ConsulCall, node: Instance): void {
+  if (ownsNode(call, node)) return;
+  throw new RollcallError(
+    "forbidden",
+    `The node ${preview(node.id)} belongs to an agent with another token. Use another name, or let an administrator deregister the node.`,
+  );
+}
+
 /** Throws `forbidden` unless the token may replace, report or remove this check of the node. */
-export function mustOwnCheck(call: ConsulCall, node: string, { id, reach }: CheckDefinition): void {
+export function mustOwnCheck(call: ConsulCall, node: string, definition: CheckDefinition): void {
   const { caller } = call;
+  const { id, reach } = definition;
+  const ofAgent = hasAgentReach({ definition }) ? agentNode(call, node) : null;
+  if (ofAgent !== null) return mustOwnNode(call, ofAgent);
   if (reach === undefined || caller.rights.may("write", allServices)) return;
   if (reach.length > 0 && !overlap(reach, reachOf(caller) ?? []))
     throw new RollcallError(

@@ -29,12 +29,12 @@ export interface CheckChanges {
 }
 
 /** `caller.update` for the services and checks of a node. */
-export async function updateNode(
+export function updateNode<Result>(
   call: ConsulCall,
   node: string,
-  attempt: () => Promise<unknown>,
-): Promise<void> {
-  await call.caller.update(`Consul node ${node}`, async () => {
+  attempt: () => Promise<Result>,
+): Promise<Result> {
+  return call.caller.update(`Consul node ${node}`, async () => {
     await call.directory.catchUp();
     return attempt();
   });
@@ -47,7 +47,7 @@ export async function putService(
   described: Described,
   present: Instance | null,
   changes: CheckChanges,
-): Promise<void> {
+): Promise<Instance> {
   const { caller, directory, namespace } = call;
   if (present !== null) caller.must("write", serviceResource(present));
   const key = present?.service === name ? keyOf(present) : freeKey(call, name, described);
@@ -62,6 +62,7 @@ export async function putService(
     .filter(({ incarnation }) => incarnation < written.incarnation);
   const removed = directory.findRemoved("service", namespace, described.facts.node, described.facts.id);
   await removeAll(call, [...older, ...writable(call, removed)]);
+  return written;
 }
 
 /** Another team's removed service is listed nowhere, so it must not make a request fail. */
@@ -71,8 +72,8 @@ export function writable({ caller }: ConsulCall, removed: readonly Instance[]): 
 
 /** The instance gets the plain id if no other machine is likely to use it, and none does. Otherwise `ID@NODE`. */
 function freeKey({ caller, namespace }: ConsulCall, service: string, described: Described): InstanceKey {
-  const { id, node, isExternal } = described.facts;
-  const isPlain = !isExternal && !isAmbiguous(id, service, described.declared.port);
+  const { id, node, isExternal, isOfAgent } = described.facts;
+  const isPlain = !isExternal && !isOfAgent && !isAmbiguous(id, service, described.declared.port);
   for (let turn = isPlain ? 0 : 1; ; turn += 1) {
     const key = { namespace, service, id: [id, `${id}@${node}`][turn] ?? `${id}@${node}#${turn}` };
     const taken = caller.view.instance(key);
@@ -111,6 +112,11 @@ export async function moveServices(call: ConsulCall, node: string, host: string)
 /** The call for a route that needs the right to operate the cluster, which covers all nodes. */
 export function asOperator(call: ConsulCall): ConsulCall {
   call.caller.must("operate", clusterResource);
+  return { ...call, caller: call.caller.unrestricted };
+}
+
+/** The call for an agent that has shown that the node is its own. */
+export function asAgent(call: ConsulCall): ConsulCall {
   return { ...call, caller: call.caller.unrestricted };
 }
 
@@ -174,7 +180,8 @@ async function put(
   const stored = { ...facts, definitions: definitions.length > 0 ? definitions : undefined };
   metadata.set(marks.service, JSON.stringify(stored satisfies Facts));
   // Before the rule `lastingDrains`, a drain is the declared status.
-  const status = present?.declared.status === "draining" ? "draining" : "up";
+  const hasOldDrain = present?.declared.status === "draining" && factsOf(present).maintenance === undefined;
+  const status = hasOldDrain || facts.maintenance !== undefined ? "draining" : "up";
   const replaced = present?.service === key.service ? present : copyAt(call, key);
   const instance = {
     ...key,
@@ -192,7 +199,9 @@ async function put(
 }
 
 function withReach(check: DeclaredCheck, reach: Reach | undefined): DeclaredCheck {
-  return reach === undefined ? check : { ...check, definition: { ...check.definition, reach } };
+  return reach === undefined || check.definition.reach !== undefined
+    ? check
+    : { ...check, definition: { ...check.definition, reach } };
 }
 
 function copyAt({ caller }: ConsulCall, key: InstanceKey): Instance | null {

@@ -10,6 +10,9 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { consoleLink } from "../common/console-link.ts";
 import * as agent from "./agent.ts";
 import * as agentReads from "./agent-reads.ts";
+import { heartbeat } from "./agents/heartbeats.ts";
+import * as agentNode from "./agents/node.ts";
+import * as agentServices from "./agents/services.ts";
 import * as catalog from "./catalog.ts";
 import * as members from "./members.ts";
 import * as ownProcess from "./process.ts";
@@ -62,6 +65,13 @@ const entries: readonly Entry[] = [
   ["GET", "agent/checks", listServices, agentReads.agentChecks],
   ["GET", "agent/health/service/id/{id*}", readService, agentReads.agentHealthById],
   ["GET", "agent/health/service/name/{service*}", readService, agentReads.agentHealthByName],
+
+  ["PUT", "rollcall/alive/{node}", keepInstance, heartbeat],
+  ["PUT", "rollcall/claim/{node}", writeInstance, agentNode.claim],
+  ["PUT", "rollcall/leave/{node}", keepInstance, agentNode.leave],
+  ["PUT", "rollcall/service/{node}", writeInstance, agentServices.registerService],
+  ["PUT", "rollcall/check/{node}", writeInstance, agentServices.registerNodeCheck],
+  ["PUT", "rollcall/changes/{node}", keepInstance, agentServices.applyChanges],
 
   ["PUT", "catalog/register", writeInstance, external.registerInCatalog],
   ["PUT", "catalog/deregister", keepInstance, external.deregisterInCatalog],

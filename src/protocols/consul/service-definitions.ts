@@ -80,7 +80,7 @@ export interface Described {
 /** `nodeHost` is where a service without an address is reached. Throws `invalid_argument`. */
 export function describeService(
   given: ServiceFields,
-  identity: Pick<Facts, "id" | "node" | "isExternal" | "hasNodeLabels">,
+  identity: Pick<Facts, "id" | "node" | "isExternal" | "hasNodeLabels" | "isOfAgent" | "maintenance">,
   nodeHost: string,
 ): Described {
   const { Address, Tags, Weights, Locality, SocketPath: socketPath } = given;

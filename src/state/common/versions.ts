@@ -140,6 +140,8 @@ export const ruleVersions = {
   holds: 9,
   /** A Consul service that was removed only for silence is remembered, and returns. */
   silentServicesReturn: 9,
+  /** The checks of an agent's node: see `registry/agents.ts`. */
+  agents: 9,
 } as const satisfies Record<string, number>;
 
 export type Rule = keyof typeof ruleVersions;

@@ -1,9 +1,10 @@
 /** Queries about expiry, for the leader's decisions and for the diagnosis. Every `now` is a cluster time. */
 
 import { holdCauses } from "../../base/lib/hold-causes.ts";
+import { aliveCheckOf, isLeaving } from "../registry/agents.ts";
 import type { Trouble } from "../registry/commands.ts";
 import type { Hold, Wait } from "../registry/data/holds.ts";
-import { Registration } from "../registry/data/registration.ts";
+import { never, Registration } from "../registry/data/registration.ts";
 import type { Instance } from "../registry/model.ts";
 import { checkWait, leaseWait } from "../registry/waits.ts";
 import { expiring, heldUntil, overdue, providersOf, waitOf, type Stores } from "./due.ts";
@@ -56,13 +57,28 @@ export class ExpiryView {
     const found: Provider[] = [];
     // Many slots may be free, or belong to keys or to probed instances.
     for (const slot of scattered(state.leases.slots).take(100 * size)) {
-      if (found.length === size) break;
+      if (found.length >= size) break;
       const holder = state.leases.holderOf(slot);
       if (!(holder instanceof Registration)) continue;
       const wait = leaseWait(state, holder) ?? checkWait(state, holder);
-      if (wait !== null) found.push({ instance: holder.instance, wait, isAttached: holder.connection !== 0 });
+      if (wait === null || wait.dueAt === never) continue;
+      for (const instance of this.#heardThrough(holder.instance))
+        found.push({ instance, wait, isAttached: holder.connection !== 0 });
     }
-    return found;
+    return found.slice(0, size);
+  }
+
+  /**
+   * An agent's heartbeat stands for its whole machine. So the node counts as a service of its own, and once more for each
+   * of its first two services. An agent that was stopped says nothing about the network.
+   */
+  #heardThrough(instance: Instance): readonly Instance[] {
+    const alive = aliveCheckOf(instance);
+    if (alive === undefined) return [instance];
+    if (isLeaving(alive)) return [];
+    const length = Math.min(3, 1 + this.#stores.state.byNode.on(instance.id).length);
+    const machine = { ...instance, service: instance.id };
+    return Array.from({ length }, () => machine);
   }
 
   /** The holds that keep something now. An instance counts only for the first cause that explains its silence. */

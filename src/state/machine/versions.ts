@@ -1,5 +1,6 @@
 /** Which version of the commands a command needs. The table of versions is in state/common/versions.ts. */
 
+import { hasAgentReach } from "../registry/agents.ts";
 import type { Grant } from "../../base/lib/access-token.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
 import type { AuditAction } from "../../base/lib/audit.ts";
@@ -45,6 +46,7 @@ const needs: { readonly [Kind in CommandKind]: Needs<Extract<Command, { kind: Ki
     probeDetails: ({ monitoring }) => monitoring?.checks.some(hasProbeDetails) === true,
     checksWithReach: ({ monitoring }) =>
       monitoring?.checks.some(({ definition }) => definition.reach) === true,
+    agents: ({ monitoring }) => monitoring?.checks.some(hasAgentReach) === true,
   },
   // Renewals are never refused: before version 2 they leave the load out.
   renew: {},

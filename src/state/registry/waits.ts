@@ -1,5 +1,6 @@
 /** What each deadline of an instance waits for, so that holds and the leader's census treat all protocols alike. */
 
+import { isAliveCheck } from "./agents.ts";
 import { isProbe, type ProbeCheck } from "./checks.ts";
 import type { Wait } from "./data/holds.ts";
 import { never, type Registration } from "./data/registration.ts";
@@ -41,5 +42,7 @@ export function checkWait(
     return { kind: "removal", heardAt: result.since, dueAt, ttlMs: 0, member };
   if (isProbe(definition) && dueAt !== never) return probeWait(definition, dueAt);
   if (definition.kind !== "ttl") return null;
-  return { kind: "heartbeat", heardAt: dueAt - definition.ttlMs, dueAt, ttlMs: definition.ttlMs, member };
+  // Like the client of a lease, an agent has time for a second attempt.
+  const kind = isAliveCheck(check) ? "lease" : "heartbeat";
+  return { kind, heardAt: dueAt - definition.ttlMs, dueAt, ttlMs: definition.ttlMs, member };
 }

@@ -1,15 +1,18 @@
 /** What a session stores in its lease, and the job that ends a session when one of its checks fails. */
 
 import { z } from "zod";
+import { aliveCheckId } from "../../../base/lib/reserved.ts";
 import { checksOf } from "../../../serving/legacy/any-version.ts";
 import { keyRoots, type Lease } from "../../../state/keyspace/model.ts";
+import { hasLivingAgent } from "../../../state/registry/agents.ts";
 import { isNode, nodesPlace, type Instance } from "../../../state/registry/model.ts";
 import type { Caller, ServingCore } from "../../../serving/contract.ts";
 import { serviceResource } from "../../../serving/rights.ts";
 import { Directory } from "../directory.ts";
 import { factsOf } from "../facts.ts";
+import { durationMs } from "../go-values.ts";
+import { nodeRecord } from "../lookup.ts";
 import { parseStored } from "../../../serving/input/json.ts";
-import { aliveCheckId } from "../instances.ts";
 
 const storedData = z.object({
   name: z.string().default(""),
@@ -17,6 +20,7 @@ const storedData = z.object({
   lockDelayMs: z.number().min(0).default(0),
   /** Earlier releases kept none. */
   node: z.string().default("rollcall"),
+  hasAgent: z.boolean().optional(),
   nodeChecks: z.array(z.string()).optional(),
   serviceChecks: z.array(z.string()).optional(),
   /** Where the services of its checks are. Absent unless it has a check that can fail. */
@@ -42,7 +46,9 @@ export function holderOf(instance: Instance): string {
 
 /** Consul's words for the first check of the session that is missing or critical; null if there is none. */
 export function failingCheck(caller: Caller, session: SessionData): string | null {
-  const { node, namespace, nodeChecks = [], serviceChecks = [] } = session;
+  const { node, namespace, hasAgent, nodeChecks = [aliveCheckId], serviceChecks = [] } = session;
+  if (hasAgent && nodeChecks.includes(aliveCheckId) && !hasLivingAgent(nodeRecord({ caller }, node)))
+    return `Check '${aliveCheckId}' is in critical state`;
   if (namespace === undefined) return null;
   const directory = caller.core.shared(Directory);
   for (const id of [...nodeChecks, ...serviceChecks]) {
@@ -63,12 +69,25 @@ export function failingCheck(caller: Caller, session: SessionData): string | nul
   return null;
 }
 
+/** A session without a TTL lasts as long as its agent, but a lease at most a day. */
+async function renewSessionsOfAgents(own: Caller): Promise<boolean> {
+  const lasting = own.view.leases(keyRoots.consul).filter((lease) => {
+    const { hasAgent, ttl, node } = sessionDataOf(lease);
+    return hasAgent && !durationMs(ttl, "TTL") && hasLivingAgent(nodeRecord({ caller: own }, node));
+  });
+  return (await Promise.all(lasting.map(({ id }) => own.renewLease(id)))).every(({ ok }) => ok);
+}
+
 const lookEveryMs = 500;
+const [renewEveryMs, renewAgainMs] = [3_600_000, 60_000];
 
 /** The leader looks at the sessions only after a check has failed. */
 export function endFailedSessions(core: ServingCore): void {
   let seenFailures = -1;
+  let renewAt = 0;
   core.whileLeader("end Consul sessions whose checks fail", lookEveryMs, async (own) => {
+    const now = own.member.clusterNow();
+    if (now >= renewAt) renewAt = now + ((await renewSessionsOfAgents(own)) ? renewEveryMs : renewAgainMs);
     await core.shared(Directory).catchUp();
     const { failures } = core.shared(Directory);
     if (failures === seenFailures) return;

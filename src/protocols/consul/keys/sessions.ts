@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { z } from "zod";
+import { aliveCheckId } from "../../../base/lib/reserved.ts";
 import { keyRoots, type Lease } from "../../../state/keyspace/model.ts";
 import type { LeaseState } from "../../../state/keyspace/view.ts";
 import { compareText } from "../../../base/lib/names.ts";
@@ -19,8 +20,7 @@ import { queryHeaders, waitUntil } from "../blocking.ts";
 import type { ConsulCall } from "../call.ts";
 import { durationField, fields, lenientBody, textField } from "../fields.ts";
 import { durationMs } from "../go-values.ts";
-import { aliveCheckId } from "../instances.ts";
-import { findOn, nodeNamed } from "../lookup.ts";
+import { agentNode, findOn, nodeNamed } from "../lookup.ts";
 import { isSameName } from "../machine.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
 import { lockDelayMsMax } from "./lock-delay.ts";
@@ -72,6 +72,7 @@ export async function createSession(call: ConsulCall): Promise<HttpResponse> {
     node,
     nodeChecks,
     serviceChecks,
+    ...(agentNode(call, node) !== null && { hasAgent: true }),
     ...(hasChecks && { namespace: call.namespace, holders }),
   };
   const failing = failingCheck(call.caller, data);

@@ -7,6 +7,7 @@
  */
 
 import { shorten } from "../../../base/lib/characters.ts";
+import { isLeaving } from "../agents.ts";
 import { definitionFields } from "../check-codec.ts";
 import { isInForce } from "../../common/versions.ts";
 import {
@@ -177,7 +178,12 @@ function becomeSilent(place: Place, output: string, silentFor: readonly string[]
   // `mayExpire` changes the window of the service.
   state.changed.put(service);
   const until = protectionEnd(state, place.registration, wait);
-  if (hasCriticalCheck(instance) || until <= state.now || mayExpire(service, state))
+  if (
+    hasCriticalCheck(instance) ||
+    isLeaving(checkAt(place)) ||
+    until <= state.now ||
+    mayExpire(service, state)
+  )
     return fail(place, output, silentFor);
   const reason = `is silent, kept by mass-expiry protection: ${output}${seenAt(silentFor)}`;
   change(place, { output, silentFor, isHeld: true }, reason);

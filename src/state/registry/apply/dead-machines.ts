@@ -7,6 +7,7 @@
  */
 
 import { isInForce } from "../../common/versions.ts";
+import { isAliveCheck, isLeaving } from "../agents.ts";
 import { isProbe, type Check } from "../checks.ts";
 import type { Register } from "../commands.ts";
 import { nodeAsSeenBy, oldestOf } from "../data/nodes.ts";
@@ -72,7 +73,7 @@ function mayReplace({ state, envelope }: Context, { instance, owner }: Owned): b
 function abandonChecks(context: Context, record: Registration): void {
   const { now, counters } = context.state;
   const silent = silentChecks(record, now, registryLimits.deadAfterMs).filter(
-    ({ result }) => result.abandonedAt === undefined,
+    (check) => check.result.abandonedAt === undefined && !isAliveCheck(check),
   );
   if (silent.length === 0) return;
   const checks = record.instance.checks.map((check) =>
@@ -109,6 +110,8 @@ export function expireOrReap(context: Context, registration: Registration): bool
   const { instance, checkDeadlines } = registration;
   const position = checkDeadlines.indexOf(Math.min(...checkDeadlines));
   const check = instance.checks[position]!;
+  if (check.result.status === "critical" && isAliveCheck(check))
+    return removeAgent(context, registration, position);
   if (check.result.status !== "critical" || check.definition.deregisterAfterMs !== null) {
     const isGone = expireCheck(context, registration);
     if (isGone && isOnlySilent(check)) remember(state, registration);
@@ -155,6 +158,22 @@ export function expireOrReap(context: Context, registration: Registration): bool
   return false;
 }
 
+/** The node goes last, because its services would be up without it. Returns whether it is gone. */
+function removeAgent(context: Context, record: Registration, position: number): boolean {
+  const { byNode, backlog, now } = context.state;
+  const hasLeft = isLeaving(record.instance.checks[position]!);
+  const type = hasLeft ? "deregistered" : "expired";
+  const reason = hasLeft ? "its agent was stopped" : "its agent sent no heartbeat for 72 hours";
+  const left = byNode.on(record.instance.id).filter((one) => endsWithMachine(one.instance));
+  const next = oldestOf(left, Math.max(1, backlog.remaining));
+  backlog.remaining = Math.max(0, backlog.remaining - next.length);
+  const isLast = next.length === left.length;
+  for (const one of isLast ? [...next, record] : next)
+    removeInstance(context, one, type, { type, reason, mayReturn: hasLeft });
+  if (!isLast) setDeadlines(context, record, record.checkDeadlines.with(position, now + 1));
+  return isLast;
+}
+
 function remember(state: RegistryState, { instance, owner }: Registration): void {
   const { node, service, namespace, incarnation, declared } = instance;
   if (
@@ -191,6 +210,7 @@ export function reviewMaintenance(context: Context, record: Registration): boole
   const { instance } = record;
   const onIt = state.byNode.on(instance.id);
   const isIdle =
+    !instance.checks.some(isAliveCheck) &&
     !showsLife(instance) &&
     onIt.every(
       (one) =>

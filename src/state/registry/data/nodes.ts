@@ -4,20 +4,25 @@
  */
 
 import { shorten } from "../../../base/lib/characters.ts";
+import { aliveCheckOf, hasAgentReach } from "../agents.ts";
 import { reaches } from "../checks.ts";
 import { registryLimits } from "../limits.ts";
 import { statusOf, type InheritedStatus, type Instance, type InstanceKey } from "../model.ts";
 import { statusCause } from "../status.ts";
 import type { Registration } from "./registration.ts";
 
-type OnNode = InstanceKey & Pick<Instance, "incarnation">;
+type OnNode = InstanceKey & Pick<Instance, "incarnation" | "node">;
 
 /** The node with only the checks that apply to this instance. */
 export function nodeAsSeenBy(node: Instance, instance: OnNode): Instance {
   const checks = node.checks.filter(
     ({ definition, result }) =>
-      reaches(definition.reach, instance) && instance.incarnation < (result.abandonedAt ?? Infinity),
+      (hasAgentReach({ definition }) ? instance.node !== null : reaches(definition.reach, instance)) &&
+      instance.incarnation < (result.abandonedAt ?? Infinity),
   );
+  // An agent chooses its name, so it must not decide about the instances that only have this name as their host.
+  if (instance.node === null && aliveCheckOf(node) !== undefined)
+    return { ...node, checks, declared: { ...node.declared, status: "up" } };
   return checks.length === node.checks.length ? node : { ...node, checks };
 }
 

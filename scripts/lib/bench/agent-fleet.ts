@@ -1,0 +1,90 @@
+// Many agents at three members: the members' processor time, a dead machine, and the return of all after an outage. The
+// agents run their real uplink and failover in this process, but no checks.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { MemberProcess } from "../../../test/support/member-process.ts";
+import { aResult, aService, SimulatedAgent } from "../../../test/support/simulated-agent.ts";
+import { waitFor } from "../../../test/support/wait-for.ts";
+import { residentBytes, startWithGateways, sumOf, toMiB } from "./cluster.ts";
+import { cpuMsOf } from "./rounds.ts";
+
+const servicesEach = 20;
+const coresMax = 0.2;
+const deadAfterMsMax = 7_400;
+/** Longer than any hold that the start or the outage causes. */
+const calmMs = 70_000;
+
+export async function agentFleet(options: Readonly<Record<string, string | undefined>>): Promise<boolean> {
+  const count = Number(options["clients"] ?? 2_000);
+  const { cluster, ports } = await startWithGateways(["consul"]);
+  const { members } = cluster;
+  const urls = ports.map(({ consul }) => `http://127.0.0.1:${consul}`);
+  const elections = (): Promise<number> => sumOf(members, "rollcall_raft_elections_total");
+  const electionsBefore = await elections();
+  const agents = Array.from({ length: count }, (_, i) => startAgent(urls, i));
+  try {
+    const startMs = await timed(() => Promise.all(agents.map(({ uplink }) => uplink.ready)));
+    console.log(
+      `${count} agents with ${servicesEach} services each start together: all registered after ${inSeconds(startMs)}, with ${(await elections()) - electionsBefore} elections`,
+    );
+    await sleep(calmMs / 2);
+    const cores = await coresOf(members, Number(options["seconds"] ?? 60));
+
+    await agents[0]!.kill();
+    const isDead = async (): Promise<boolean> =>
+      (await (await fetch(`${urls[0]}/v1/health/node/m0`)).text()).includes("Agent not live");
+    const deadMs = await timed(() => waitFor(isDead, { what: "the node is dead", everyMs: 100 }));
+    console.log(`a killed agent's node is critical after ${inSeconds(deadMs)}`);
+
+    const revision = async (): Promise<number> => {
+      const response = await fetch(`${members[0]!.clientUrl}/v1/namespaces/rollcall.consul/services/nodes`);
+      return ((await response.json()) as { revision: number }).revision;
+    };
+    const before = await revision();
+    await Promise.all(members.map((member) => member.kill()));
+    await sleep(10_000);
+    for (const agent of agents) agent.sent.length = 0;
+    for (const member of members) member.start();
+    await sleep(calmMs);
+    const changes = (await revision()) - before;
+    const repeated = agents.flatMap(({ sent }) => sent).filter((route) => route === "service").length;
+    console.log(`all members are killed, and start 10 s later: ${changes} changes of nodes, ${repeated} services registered again`);
+    return cores <= coresMax && deadMs < deadAfterMsMax && changes === 0;
+  } finally {
+    await Promise.all(agents.map((agent) => agent.kill()));
+    await cluster.end();
+  }
+}
+
+function startAgent(urls: readonly string[], i: number): SimulatedAgent {
+  const names = Array.from({ length: servicesEach }, (_, n) => `service-${i % 50}-${n}`);
+  return new SimulatedAgent(
+    urls.map((_, n) => urls[(i + n) % urls.length]!),
+    {
+      name: `m${i}`,
+      address: `127.1.${Math.floor(i / 256)}.${i % 256}`,
+      services: names.map((name, n) => aService(name, "", { Port: 8_000 + n })),
+      checks: names.map((name) => aResult(name)),
+    },
+  );
+}
+
+/** Resolves with the share of the busiest member. */
+async function coresOf(members: readonly MemberProcess[], seconds: number): Promise<number> {
+  const before = members.map(({ pid }) => cpuMsOf([pid]));
+  const ms = await timed(() => sleep(1_000 * seconds));
+  const cores = members.map(({ pid }, i) => (cpuMsOf([pid]) - before[i]!) / ms);
+  for (const [i, { id, pid }] of members.entries())
+    console.log(`${id}: ${cores[i]!.toFixed(3)} cores, ${toMiB(residentBytes(pid))} MiB`);
+  return Math.max(...cores);
+}
+
+async function timed(work: () => Promise<unknown>): Promise<number> {
+  const startedMs = performance.now();
+  await work();
+  return performance.now() - startedMs;
+}
+
+function inSeconds(ms: number): string {
+  return `${(ms / 1_000).toFixed(1)} s`;
+}

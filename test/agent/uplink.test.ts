@@ -1,0 +1,288 @@
+/** Uplinks of agents, and a member whose cluster time only the test moves. */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { RollcallError } from "../../src/base/lib/errors.ts";
+import { Census } from "../../src/cluster/replica/expiry/census.ts";
+import { endFailedSessions } from "../../src/protocols/consul/keys/session-data.ts";
+import { keyRoots } from "../../src/state/keyspace/model.ts";
+import { declarationDefaults } from "../../src/state/registry/declaration.ts";
+import { nodesPlace, statusOf } from "../../src/state/registry/model.ts";
+import { aToken } from "../guarantees/world.ts";
+import { serveConsul } from "../protocols/serve-consul.ts";
+import { aResult, aService, SimulatedAgent, type Simulated } from "../support/simulated-agent.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const nodes = "rollcall.consul/services:nodes";
+const [shopWeb, payWeb] = [aService("shop-web", "shop"), aService("pay-web", "pay")];
+const shopKey = { namespace: "default", service: "shop-web", id: "shop-web@Web-1" };
+const bothUp = ["pay-web up", "shop-web up"];
+const hourMs = 3_600_000;
+
+function soon<Value>(read: () => Value) {
+  return expect.poll(read, { timeout: 20_000, interval: 10 });
+}
+
+async function site() {
+  const teams = ["shop", "pay"].map((team) => aToken(team, { read: ["services"], write: [`services:${team}-`, nodes] }));
+  const consul = await serveConsul({ tokens: [...teams, aToken("admin"), aToken("agent", { write: [nodes] })] });
+  const { member } = consul;
+  endFailedSessions(consul.core);
+  const dataDir = mkdtempSync(join(tmpdir(), "rollcall-uplink-"));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  const launch = (given: Partial<Simulated> = {}) => {
+    const machine = { name: "Web-1", address: "192.0.2.1", token: "agent", dataDir };
+    const local = { services: [shopWeb, payWeb], checks: [aResult("shop-web")] };
+    const agent = new SimulatedAgent([`http://127.0.0.1:${consul.port}`], { ...machine, ...local, ...given });
+    onTestFinished(() => agent.kill());
+    return agent;
+  };
+  const ask = (method: string, path: string, body?: object, token = "admin") =>
+    consul.ask(method, path, body, { "X-Consul-Token": token, "X-Rollcall-Node": "web-1" });
+  return {
+    member,
+    ask,
+    read: async (path: string) => (await ask("GET", path)).json,
+    start: async (given?: Partial<Simulated>) => {
+      const agent = launch(given);
+      await agent.uplink.ready;
+      return agent;
+    },
+    refusalOf: async (given: Partial<Simulated>) => {
+      const agent = launch({ dataDir: null, ...given });
+      const warning = await waitFor(() => agent.warnings[0], { what: "the agent is refused" });
+      await agent.kill();
+      return warning;
+    },
+    statuses: () => member.registry.instancesOn("Web-1").map((one) => `${one.service} ${statusOf(one)}`).sort(),
+    sessions: () => member.registry.leases(keyRoots.consul).length,
+    drain: () => member.commit({ kind: "patch", ...shopKey, changes: { drained: true }, incarnation: null, ifRevision: null }),
+  };
+}
+
+test("a node keeps its name in the catalog, in health, among the members and in sessions", async () => {
+  const { start, read, ask } = await site();
+  expect((await ask("PUT", "/session/create")).text).toMatch(/^Missing node registration/);
+  await start();
+  expect(await read("/health/service/shop-web?passing")).toMatchObject([
+    {
+      Node: { Node: "Web-1", Address: "192.0.2.1", Meta: { rack: "7" } },
+      Service: { ID: "shop-web", Address: "" },
+      Checks: [
+        { CheckID: "serfHealth", Type: "", Output: "Agent alive and reachable" },
+        { CheckID: "service:shop-web", Type: "http", Output: "it is passing" },
+      ],
+    },
+  ]);
+  expect((await read("/agent/self")).Member).toMatchObject({ Name: "Web-1", Addr: "192.0.2.1", Status: 1 });
+  await ask("PUT", "/session/create");
+  expect(await read("/session/node/Web-1")).toHaveLength(1);
+});
+
+test("a dead machine takes down all its services and its default sessions after 6 s, and is reaped after 72 hours", async () => {
+  const { start, member, statuses, sessions, ask, read } = await site();
+  const agent = await start({ checks: [aResult("", "passing", "agent")] });
+  await ask("PUT", "/session/create");
+  await ask("PUT", "/session/create", { Checks: [] });
+  await agent.kill();
+  member.advance(5_900);
+  expect(statuses()).toEqual(bothUp);
+  member.advance(200);
+  expect(statuses()).toEqual(["pay-web down", "shop-web down"]);
+  expect(await read("/health/state/critical")).toMatchObject([{ Output: "Agent not live or unreachable" }]);
+  expect(await read("/agent/members")).toContainEqual(expect.objectContaining({ Name: "Web-1", Status: 4 }));
+  await soon(sessions).toBe(1);
+  expect((await ask("PUT", "/session/create")).text).toMatch("critical state");
+  member.advance(71 * hourMs);
+  expect(statuses()).toHaveLength(2);
+  member.advance(hourMs);
+  expect(member.registry.instanceCount).toBe(0);
+});
+
+test.each(["stop", "kill"] as const)("a quick restart after a %s changes no service and ends no session", async (end) => {
+  const { start, member, sessions, ask } = await site();
+  const first = await start();
+  await ask("PUT", "/session/create");
+  const before = member.registry.instance(shopKey);
+  await first[end]();
+  member.advance(4_000);
+  const second = await start();
+  await soon(() => member.registry.nextDeadline()! - member.clusterNow()).toBe(6_000);
+  member.advance(4_000);
+  expect([member.registry.instance(shopKey), sessions()]).toEqual([before, 1]);
+  await second.stop();
+  member.advance(6_100);
+  expect(member.registry.instanceCount).toBe(0);
+  await soon(sessions).toBe(0);
+});
+
+test("a session without a TTL outlasts a day while its agent lives", async () => {
+  const { start, member, sessions, ask } = await site();
+  await start();
+  await ask("PUT", "/session/create");
+  const beat = { ...nodesPlace, id: "Web-1", incarnation: null, check: "serfHealth", output: "" };
+  const live = (hours: number): void => {
+    for (let ms = 0; ms < hours * hourMs; ms += 5_000) {
+      member.advance(5_000);
+      member.commit({ kind: "reportChecks", reports: [{ ...beat, outcome: "passing" }], voters: [] });
+    }
+  };
+  live(2);
+  await soon(() => member.registry.leases(keyRoots.consul)[0]!.dueAt - member.clusterNow()).toBe(24 * hourMs);
+  live(23);
+  expect(sessions()).toBe(1);
+});
+
+test("after a reboot, nothing is up because of what the machine had before", async () => {
+  const { start, member, statuses } = await site();
+  await (await start()).kill();
+  member.advance(120_000);
+  const seen = new Set<string>();
+  member.onEvents(() => statuses().forEach((status) => seen.add(status)));
+  await start({ services: [shopWeb, aService("shop-new", "shop")], checks: [aResult("shop-web", "critical")] });
+  expect([...seen].filter((status) => status.endsWith(" up"))).toEqual(["shop-new up"]);
+  expect(statuses()).toEqual(["shop-new up", "shop-web down"]);
+});
+
+test("only changes travel, and only the agent's own services are removed", async () => {
+  const { start, statuses, ask } = await site();
+  const agent = await start();
+  await ask("PUT", "/catalog/register", { Node: "web-1", Address: "192.0.2.9", Service: { Service: "db" } });
+  agent.sent.length = 0;
+  agent.change({ checks: [aResult("shop-web", "critical")] });
+  await soon(statuses).toContain("shop-web down");
+  agent.change({ services: [shopWeb] });
+  await soon(statuses).toEqual(["db up", "shop-web down"]);
+  expect(agent.sent).toEqual(["changes", "changes"]);
+  await agent.stop();
+  await start({ services: [], checks: [] });
+  expect(statuses()).toEqual(["db up"]);
+});
+
+test("the agent puts back a service and a node that the members have lost", async () => {
+  const { start, statuses, ask } = await site();
+  const agent = await start();
+  await ask("PUT", "/catalog/deregister", { Node: "Web-1", ServiceID: "shop-web" });
+  agent.sent.length = 0;
+  agent.change({ checks: [aResult("shop-web", "warning")] });
+  await soon(statuses).toEqual(bothUp);
+  expect(agent.sent).toEqual(["changes", "claim", "service"]);
+  expect((await ask("PUT", "/catalog/deregister", { Node: "Web-1" })).status).toBe(200);
+  await soon(statuses).toEqual(bothUp);
+}, 30_000);
+
+test("an operator's drain outlasts the agent's maintenance mode, a new definition and a long stop", async () => {
+  const { start, statuses, drain, member, read } = await site();
+  const agent = await start();
+  drain();
+  const maintenance = { reason: "repair", token: "admin" };
+  agent.change({ services: [shopWeb, payWeb].map((one) => ({ ...one, maintenance })) });
+  await soon(() => read("/health/checks/pay-web")).toMatchObject([{ Type: "maintenance", Notes: "repair" }]);
+  agent.change({ services: [aService("shop-web", "shop", { Port: 81 }), payWeb] });
+  await soon(statuses).toEqual(["pay-web up", "shop-web draining"]);
+  agent.change({ maintenance });
+  await soon(statuses).toEqual(["pay-web draining", "shop-web draining"]);
+  await agent.stop();
+  member.advance(5 * hourMs);
+  await start();
+  expect(statuses()).toEqual(["pay-web up", "shop-web draining"]);
+});
+
+test("tags from the catalog stay only with EnableTagOverride", async () => {
+  const { start, ask, read } = await site();
+  const services = [aService("shop-web", "shop", { EnableTagOverride: true }), payWeb];
+  const agent = await start({ services });
+  for (const team of ["shop", "pay"]) {
+    const body = { Node: "Web-1", Address: "192.0.2.1", Service: { Service: `${team}-web`, Tags: ["primary"] } };
+    expect((await ask("PUT", "/catalog/register", body, team)).status).toBe(200);
+  }
+  await agent.stop();
+  await start({ services });
+  expect(await read("/catalog/services")).toMatchObject({ "shop-web": ["primary"], "pay-web": [] });
+});
+
+test("a registration has only the rights of its own token, and its refusal holds up no other", async () => {
+  const { start, statuses, member } = await site();
+  const refused = [aService("pay-a", "shop"), aService("pay-b", ""), aService("pay-c", "wrong")];
+  const agent = await start({ token: "admin", services: [...refused, shopWeb] });
+  member.refusals.push(new RollcallError("storage_full", "The quota is used up."));
+  agent.change({ services: [...refused, shopWeb, aService("shop-big", "shop"), payWeb] });
+  await soon(statuses).toEqual(bothUp);
+  await soon(() => member.registry.instance({ ...nodesPlace, id: "Web-1" })!.declared.metadata).toContainEqual(["rollcall.agent.refused", "4"]);
+  expect(agent.warnings).toHaveLength(4);
+});
+
+test("a check of the node applies to all its services only with the agent's token", async () => {
+  const { start, statuses } = await site();
+  const agent = await start({ checks: [aResult("", "critical", "shop")] });
+  expect(statuses()).toEqual(["pay-web up", "shop-web down"]);
+  agent.change({ checks: [aResult("", "critical", "agent")] });
+  await soon(statuses).toEqual(["pay-web down", "shop-web down"]);
+  agent.change({ checks: [] });
+  await soon(statuses).toEqual(bothUp);
+});
+
+test("no token takes over or changes another team's node, alive or dead", async () => {
+  const { start, refusalOf, ask, member, statuses } = await site();
+  const agent = await start({ token: "shop", services: [] });
+  const Node = "WEB-1";
+  for (const [path, body] of [
+    ["/catalog/register", { Node, Address: "192.0.2.66" }],
+    ["/catalog/register", { Node, SkipNodeUpdate: true, Check: { Name: "serfHealth" } }],
+    ["/catalog/register", { Node, SkipNodeUpdate: true, Service: { Service: "pay-web", ID: "shop-web" } }],
+    ["/catalog/deregister", { Node }],
+    ["/catalog/deregister", { Node, CheckID: "serfHealth" }],
+    ["/agent/check/fail/serfHealth@Web-1", undefined],
+    ["/agent/check/deregister/serfHealth@Web-1", undefined],
+  ] as const)
+    for (const token of ["pay", "agent"])
+      expect([path, body, (await ask("PUT", path, body, token)).status]).toEqual([path, body, 403]);
+  await ask("PUT", "/agent/service/register", { Name: "pay-web" }, "pay");
+  expect(statuses()).toEqual([]);
+  expect(await refusalOf({ name: Node, token: "pay" })).toMatch("another token");
+  await agent.kill();
+  member.advance(hourMs);
+  expect(await refusalOf({ token: "pay" })).toMatch("another token");
+
+  await ask("PUT", "/catalog/register", { Node: "db", Address: "192.0.2.9" }, "shop");
+  expect(await refusalOf({ name: "db", token: "pay" })).toMatch("may not write");
+  expect(await refusalOf({ name: "192.0.2.7", token: "pay" })).toMatch("may not write");
+});
+
+test("a machine may change its token, and another machine gets its name only when it is dead", async () => {
+  const { start, refusalOf, member, read } = await site();
+  await (await start()).kill();
+  const agent = await start({ token: "shop" });
+  const other = { token: "shop", address: "192.0.2.2", dataDir: null };
+  expect(await refusalOf(other)).toMatch("has a running agent at 192.0.2.1");
+  await agent.kill();
+  member.advance(7_000);
+  await start(other);
+  expect(await read("/health/service/pay-web?passing")).toMatchObject([{ Node: { Address: "192.0.2.2" } }]);
+  expect(member.registry.instance(shopKey)!.declared.host).toBe("192.0.2.2");
+});
+
+test("an agent does not decide about an instance that only has its name as a host", async () => {
+  const { start, member, statuses } = await site();
+  const declared = { ...declarationDefaults, host: "Web-1", port: 1 };
+  member.commit({ kind: "register", ...shopKey, declared, session: null, ifAbsent: false, ifRevision: null });
+  await (await start({ token: "pay", services: [], maintenance: { reason: "", token: "" } })).kill();
+  member.advance(7_000);
+  expect(statuses()).toEqual(["shop-web up"]);
+});
+
+test.each([
+  ["kill", 2, true],
+  ["kill", 1, false],
+  ["stop", 6, false],
+] as const)("after a %s of all %i agents, that the fleet is cut off is %s", async (end, length, isCutOff) => {
+  const { start, member } = await site();
+  const agents = await Promise.all(Array.from({ length }, (_, i) => start({ name: `m${i}`, address: `192.0.2.${i}` })));
+  await Promise.all(agents.map((agent) => agent[end]()));
+  const census = new Census(member.registry.expiry.providers(1_000), member.clusterNow() + 6_001);
+  expect(census.isFleetSilent(null)).toBe(isCutOff);
+  member.advance(6_100);
+  expect(member.registry.instanceCount).toBe(end === "stop" ? 0 : 3 * length);
+});
