@@ -1,5 +1,7 @@
 /** Asks the cluster for the facts that `api/diagnosis/` judges, for `status` and `doctor`. */
 
+import { agentsAmong, type AgentState } from "../api/diagnosis/agents.ts";
+import { nodesPlace } from "../base/lib/reserved.ts";
 import { openAccessInWords, protections } from "../api/diagnosis/clients.ts";
 import type { Cluster, Json, LargestUsers, ServiceJson, ClientList } from "../api/types.ts";
 import { isFromOutside, problemsOf, type Survey, type View } from "../api/diagnosis/cluster.ts";
@@ -150,4 +152,10 @@ export async function examineInstances(
     ];
   });
   return (await Promise.all(problems)).flat();
+}
+
+export async function examineAgents(api: Api, services: readonly ServiceJson[]): Promise<readonly AgentState[]> {
+  const { namespace, service } = nodesPlace;
+  if (!services.some((one) => one.namespace === namespace && one.name === service)) return [];
+  return agentsAmong((await instancesOf(api, namespace, service)).instances);
 }

@@ -11,13 +11,14 @@ export function SummaryRow(props: {
   readonly counts: Counts;
   /** Its versions or zones. */
   readonly labels: readonly string[];
+  readonly remark?: string | undefined;
 }) {
-  const { href, name, state, counts, labels } = props;
+  const { href, name, state, counts, labels, remark } = props;
   return (
     <a class="summary" href={href}>
       <Mark sign={state.sign} />
       <span class="name">{name}</span>
-      <span class="remark">{remarksOn(counts)}</span>
+      <span class="remark">{[remark, remarksOn(counts)].filter(Boolean).join(", ")}</span>
       <Labels names={labels} />
       <Bar counts={counts} />
       <span class="word">{state.word}</span>

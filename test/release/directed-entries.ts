@@ -5,6 +5,8 @@ import { isInForce, type Rule } from "../../src/state/common/versions.ts";
 import { keyspaceLimits } from "../../src/state/keyspace/limits.ts";
 import { stepsToCreate } from "../../src/state/keyspace/node-writes.ts";
 import type { Command } from "../../src/state/machine/commands.ts";
+import { agentReach } from "../../src/state/registry/agents.ts";
+import { nodesPlace } from "../../src/state/registry/model.ts";
 import { serviceCheckId } from "../../src/state/registry/checks.ts";
 import { registryLimits as limits } from "../../src/state/registry/limits.ts";
 import { aNode, bytes, put, transaction } from "../keyspace/keys.ts";
@@ -54,6 +56,16 @@ function createNode(path: string): Command {
   return transaction(steps.map(({ operation }) => operation));
 }
 
+/** The node of an agent, and a service on it. */
+function agentMachine(node: string, deregisterAfterMs: number | null): readonly Command[] {
+  const definition = ttlCheck({ id: "serfHealth", ttlMs: 6_000, deregisterAfterMs, reach: agentReach });
+  const checks = [{ definition, initial: { status: "passing", output: "" } }] as const;
+  return [
+    { ...register(node), ...nodesPlace, monitoring: { checks, hasLease: false, node: null } },
+    { ...register(node), monitoring: { checks: [], hasLease: false, node } },
+  ];
+}
+
 export function directedEntries(commandVersion: number): readonly RandomEntry[] {
   const grants = [{ right: "write", on: "services", namespace: null, prefix: "" }] as const;
   const check = tcpCheck({ id: serviceCheckId });
@@ -61,6 +73,10 @@ export function directedEntries(commandVersion: number): readonly RandomEntry[] 
     checkedCommands: isInForce("checkedCommands", { commandVersion })
       ? []
       : [entry([checked("huge-port", [tcpCheck({ port: 8e19 })])])],
+    agents: isInForce("agents", { commandVersion }) ? [
+      entry([...agentMachine("killed", null), ...agentMachine("stopped", 1)]),
+      ...[6_000, 1, limits.reapedAfterMs].map((passMs) => entry([{ kind: "expire" }], { passMs })),
+    ] : [],
     storedTokensApart: [
       entry([{ kind: "addToken", name: "shop-old", digest: "a".repeat(64), grants, lifetimeMs: null }]),
       entry([register("owned")], { by: "shop-old" }),

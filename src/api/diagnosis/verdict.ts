@@ -58,6 +58,9 @@ export const codes = {
   service_protected: "warning",
   version_left_out: "warning",
   instance_overridden: "info",
+  // agents
+  agent_down: "warning",
+  agent_refused: "warning",
   // a link
   link_stopped: "critical",
   link_stale: "warning",

@@ -1,5 +1,6 @@
 import { rollcall } from "../../base/lib/own-command.ts";
 import { helpAddress, isTrouble, worstFirst, type Code, type Verdict } from "../../api/diagnosis/verdict.ts";
+import { problemsOfAgents } from "../../api/diagnosis/agents.ts";
 import { learnersInWords } from "../../api/diagnosis/cluster.ts";
 import type { Cluster } from "../../api/types.ts";
 import { withServices } from "../../api/diagnosis/holds.ts";
@@ -9,6 +10,7 @@ import type { Command } from "commander";
 import { contextOf } from "../context.ts";
 import {
   examine,
+  examineAgents,
   examineInstances,
   examineServices,
   examineTeams,
@@ -49,14 +51,16 @@ export function define(command: Command): void {
     const general = [...(await nameLargestUsers(api, ofCluster)), ...ofTeams].filter(
       (one) => !isUnasked(one),
     );
+    const agents = await examineAgents(api, services).catch(orNone);
     const problems = worstFirst([
-      ...withServices(general, cluster, services, Date.now()),
+      ...withServices([...general, ...problemsOfAgents(agents)], cluster, services, Date.now()),
       ...(await examineInstances(api, services).catch(orNone)),
     ]);
     // It waits for every member, and a member that does not respond is the finding then.
     const isWhole = cluster.members.every(({ reachable }) => reachable);
     const openAccess = isWhole ? await examineAccess(api, await caller) : [];
-    const looked = `Looked at ${counted(cluster.members.length, "member")} and ${counted(services.length, "service")}.${unread}`;
+    const ofAgents = agents.length === 0 ? "" : `, ${counted(agents.length, "agent")}`;
+    const looked = `Looked at ${counted(cluster.members.length, "member")}${ofAgents} and ${counted(services.length, "service")}.${unread}`;
     const isServerTyped = command.getOptionValueSourceWithGlobals("server") === "cli";
     const server = isServerTyped
       ? `\n\nThese commands need --server ${connection.servers.join(",")} too.`
@@ -82,6 +86,7 @@ export function define(command: Command): void {
     const json = {
       members: cluster.members.length,
       services: services.length,
+      ...(agents.length > 0 && { agents: agents.length }),
       problems,
       ...(notAsked.length > 0 && { notAsked }),
       ...(learners.length > 0 && { learners }),

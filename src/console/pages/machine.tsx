@@ -1,10 +1,12 @@
 /** One machine: its instances of all services in the namespace, and their drain. */
 
 import { useState } from "preact/hooks";
+import { agentInWords } from "../../api/diagnosis/agents.ts";
 import type { InstanceJson } from "../../api/types.ts";
 import { counted } from "../../base/lib/in-words.ts";
 import { ActionDialog } from "../action-dialog.tsx";
 import { machineActions, type Action } from "../actions.ts";
+import { signOfAgent, useAgents } from "../agents.ts";
 import type { App } from "../app.ts";
 import { InstanceList } from "../instance-list.tsx";
 import { machineOf, machinesIn, servicesOnlyOn } from "../machines.ts";
@@ -21,6 +23,7 @@ export function MachinePage({ app }: { readonly app: App }) {
   const { registry } = app.live;
   const host = machineOf(item[0] ?? "");
   const [opened, open] = useState<Action | null>(null);
+  const agent = useAgents().get(host);
   if (!registry.isLoaded) return <p class="quiet">Loading the machine …</p>;
   const present = (): readonly InstanceJson[] => machinesIn(registry).get(host) ?? [];
   const instances = present();
@@ -35,6 +38,11 @@ export function MachinePage({ app }: { readonly app: App }) {
         {namespace !== "default" && <> in {namespace}</>}
       </p>
       <h1>{host}</h1>
+      {agent !== undefined && (
+        <p class="state">
+          <Mark sign={signOfAgent(agent)} /> Node {agent.node} · {agentInWords(agent, Date.now())} · version {agent.version}
+        </p>
+      )}
       {counts.total === 0 ? (
         <p class="state">No instance of this namespace is registered at this address.</p>
       ) : (

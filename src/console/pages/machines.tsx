@@ -1,12 +1,14 @@
 /** The machines on which the instances of a namespace run, the worst first. */
 
+import { agentInWords } from "../../api/diagnosis/agents.ts";
 import { counted } from "../../base/lib/in-words.ts";
+import { signOfAgent, useAgents } from "../agents.ts";
 import type { App } from "../app.ts";
 import { machinesIn } from "../machines.ts";
 import { stateOfMachine, type Sign } from "../marks.tsx";
 import { count } from "../registry.ts";
 import { writeRoute } from "../route.ts";
-import { findsInstance, parseQuery } from "../search.ts";
+import { findsInstance, findsName, parseQuery } from "../search.ts";
 import { SummaryRow } from "../summary-row.tsx";
 import { VirtualList } from "../virtual-list.tsx";
 import { NamespaceChoice } from "./namespace-choice.tsx";
@@ -19,13 +21,23 @@ const byName = new Intl.Collator("en", { numeric: true });
 export function MachinesPage({ app }: { readonly app: App }) {
   const { registry } = app.live;
   const { namespace, search } = app.route;
+  const agents = useAgents();
   if (!registry.isLoaded) return <p class="quiet">Loading the machines …</p>;
-  const machines = machinesIn(registry);
+  // Agents have no namespace. One without instances is listed in the default namespace.
+  const idle = namespace === "default" ? [...agents.keys()].map((host) => [host, []] as const) : [];
+  const machines = new Map([...idle, ...machinesIn(registry)]);
   const query = parseQuery(search);
   const found = [...machines]
-    .filter(([, instances]) => instances.some((one) => findsInstance(query, one)))
-    .map(([name, instances]) => ({ name, counts: count(instances) }))
-    .map((machine) => ({ ...machine, state: stateOfMachine(machine.counts) }))
+    .flatMap(([host, instances]) => {
+      const agent = agents.get(host);
+      const name = agent === undefined ? host : `${agent.node} (${host})`;
+      if (!findsName(query, name) && !instances.some((one) => findsInstance(query, one))) return [];
+      const counts = count(instances);
+      const { sign, word } = stateOfMachine(counts);
+      const worst = worstFirst.find((one) => one === sign || one === (agent && signOfAgent(agent))) ?? sign;
+      const state = { sign: worst, word: counts.total === 0 ? "no instances" : word };
+      return { host, name, counts, state, remark: agent && agentInWords(agent, Date.now()) };
+    })
     .toSorted(
       (left, right) =>
         worstFirst.indexOf(left.state.sign) - worstFirst.indexOf(right.state.sign) ||
@@ -54,7 +66,7 @@ export function MachinesPage({ app }: { readonly app: App }) {
         row={(machine) => (
           <SummaryRow
             {...machine}
-            href={writeRoute({ page: "machines", namespace, item: [machine.name] })}
+            href={writeRoute({ page: "machines", namespace, item: [machine.host] })}
             labels={machine.counts.zones}
           />
         )}
