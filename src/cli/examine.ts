@@ -154,7 +154,10 @@ export async function examineInstances(
   return (await Promise.all(problems)).flat();
 }
 
-export async function examineAgents(api: Api, services: readonly ServiceJson[]): Promise<readonly AgentState[]> {
+export async function examineAgents(
+  api: Api,
+  services: readonly ServiceJson[],
+): Promise<readonly AgentState[]> {
   const { namespace, service } = nodesPlace;
   if (!services.some((one) => one.namespace === namespace && one.name === service)) return [];
   return agentsAmong((await instancesOf(api, namespace, service)).instances);

@@ -12,11 +12,14 @@ const askEveryMs = 5_000;
 
 /** By machine. Empty if the token may not read nodes. */
 export function useAgents(): ReadonlyMap<string, AgentState> {
-  const listed = useList<Json<"namespaces">>("/v1/namespaces?limit=10000", askEveryMs).response?.namespaces ?? [];
+  const listed =
+    useList<Json<"namespaces">>("/v1/namespaces?limit=10000", askEveryMs).response?.namespaces ?? [];
   const path = listed.some(({ name }) => name === nodesPlace.namespace) ? nodesPath : null;
   const nodes = useResponse<Json<"discovered">>(path, Math.floor(Date.now() / askEveryMs))?.instances ?? [];
   // The address of a dead machine may belong to a new one by now, and the later entry wins.
-  const agents = agentsAmong(nodes).toSorted((a, b) => Number(b.state === "down") - Number(a.state === "down"));
+  const agents = agentsAmong(nodes).toSorted(
+    (a, b) => Number(b.state === "down") - Number(a.state === "down"),
+  );
   return new Map(agents.map((agent) => [machineOf(agent.host), agent]));
 }
 

@@ -26,8 +26,12 @@ function soon<Value>(read: () => Value) {
 }
 
 async function site() {
-  const teams = ["shop", "pay"].map((team) => aToken(team, { read: ["services"], write: [`services:${team}-`, nodes] }));
-  const consul = await serveConsul({ tokens: [...teams, aToken("admin"), aToken("agent", { write: [nodes] })] });
+  const teams = ["shop", "pay"].map((team) =>
+    aToken(team, { read: ["services"], write: [`services:${team}-`, nodes] }),
+  );
+  const consul = await serveConsul({
+    tokens: [...teams, aToken("admin"), aToken("agent", { write: [nodes] })],
+  });
   const { member } = consul;
   endFailedSessions(consul.core);
   const dataDir = mkdtempSync(join(tmpdir(), "rollcall-uplink-"));
@@ -56,9 +60,20 @@ async function site() {
       await agent.kill();
       return warning;
     },
-    statuses: () => member.registry.instancesOn("Web-1").map((one) => `${one.service} ${statusOf(one)}`).sort(),
+    statuses: () =>
+      member.registry
+        .instancesOn("Web-1")
+        .map((one) => `${one.service} ${statusOf(one)}`)
+        .sort(),
     sessions: () => member.registry.leases(keyRoots.consul).length,
-    drain: () => member.commit({ kind: "patch", ...shopKey, changes: { drained: true }, incarnation: null, ifRevision: null }),
+    drain: () =>
+      member.commit({
+        kind: "patch",
+        ...shopKey,
+        changes: { drained: true },
+        incarnation: null,
+        ifRevision: null,
+      }),
   };
 }
 
@@ -101,22 +116,25 @@ test("a dead machine takes down all its services and its default sessions after 
   expect(member.registry.instanceCount).toBe(0);
 });
 
-test.each(["stop", "kill"] as const)("a quick restart after a %s changes no service and ends no session", async (end) => {
-  const { start, member, sessions, ask } = await site();
-  const first = await start();
-  await ask("PUT", "/session/create");
-  const before = member.registry.instance(shopKey);
-  await first[end]();
-  member.advance(4_000);
-  const second = await start();
-  await soon(() => member.registry.nextDeadline()! - member.clusterNow()).toBe(6_000);
-  member.advance(4_000);
-  expect([member.registry.instance(shopKey), sessions()]).toEqual([before, 1]);
-  await second.stop();
-  member.advance(6_100);
-  expect(member.registry.instanceCount).toBe(0);
-  await soon(sessions).toBe(0);
-});
+test.each(["stop", "kill"] as const)(
+  "a quick restart after a %s changes no service and ends no session",
+  async (end) => {
+    const { start, member, sessions, ask } = await site();
+    const first = await start();
+    await ask("PUT", "/session/create");
+    const before = member.registry.instance(shopKey);
+    await first[end]();
+    member.advance(4_000);
+    const second = await start();
+    await soon(() => member.registry.nextDeadline()! - member.clusterNow()).toBe(6_000);
+    member.advance(4_000);
+    expect([member.registry.instance(shopKey), sessions()]).toEqual([before, 1]);
+    await second.stop();
+    member.advance(6_100);
+    expect(member.registry.instanceCount).toBe(0);
+    await soon(sessions).toBe(0);
+  },
+);
 
 test("a session without a TTL outlasts a day while its agent lives", async () => {
   const { start, member, sessions, ask } = await site();
@@ -141,7 +159,10 @@ test("after a reboot, nothing is up because of what the machine had before", asy
   member.advance(120_000);
   const seen = new Set<string>();
   member.onEvents(() => statuses().forEach((status) => seen.add(status)));
-  await start({ services: [shopWeb, aService("shop-new", "shop")], checks: [aResult("shop-web", "critical")] });
+  await start({
+    services: [shopWeb, aService("shop-new", "shop")],
+    checks: [aResult("shop-web", "critical")],
+  });
   expect([...seen].filter((status) => status.endsWith(" up"))).toEqual(["shop-new up"]);
   expect(statuses()).toEqual(["shop-new up", "shop-web down"]);
 });
@@ -195,7 +216,11 @@ test("tags from the catalog stay only with EnableTagOverride", async () => {
   const services = [aService("shop-web", "shop", { EnableTagOverride: true }), payWeb];
   const agent = await start({ services });
   for (const team of ["shop", "pay"]) {
-    const body = { Node: "Web-1", Address: "192.0.2.1", Service: { Service: `${team}-web`, Tags: ["primary"] } };
+    const body = {
+      Node: "Web-1",
+      Address: "192.0.2.1",
+      Service: { Service: `${team}-web`, Tags: ["primary"] },
+    };
     expect((await ask("PUT", "/catalog/register", body, team)).status).toBe(200);
   }
   await agent.stop();
@@ -210,7 +235,9 @@ test("a registration has only the rights of its own token, and its refusal holds
   member.refusals.push(new RollcallError("storage_full", "The quota is used up."));
   agent.change({ services: [...refused, shopWeb, aService("shop-big", "shop"), payWeb] });
   await soon(statuses).toEqual(bothUp);
-  await soon(() => member.registry.instance({ ...nodesPlace, id: "Web-1" })!.declared.metadata).toContainEqual(["rollcall.agent.refused", "4"]);
+  await soon(
+    () => member.registry.instance({ ...nodesPlace, id: "Web-1" })!.declared.metadata,
+  ).toContainEqual(["rollcall.agent.refused", "4"]);
   expect(agent.warnings).toHaveLength(4);
 });
 
@@ -279,7 +306,9 @@ test.each([
   ["stop", 6, false],
 ] as const)("after a %s of all %i agents, that the fleet is cut off is %s", async (end, length, isCutOff) => {
   const { start, member } = await site();
-  const agents = await Promise.all(Array.from({ length }, (_, i) => start({ name: `m${i}`, address: `192.0.2.${i}` })));
+  const agents = await Promise.all(
+    Array.from({ length }, (_, i) => start({ name: `m${i}`, address: `192.0.2.${i}` })),
+  );
   await Promise.all(agents.map((agent) => agent[end]()));
   const census = new Census(member.registry.expiry.providers(1_000), member.clusterNow() + 6_001);
   expect(census.isFleetSilent(null)).toBe(isCutOff);

@@ -13,7 +13,8 @@ test("the page of machines and doctor name a dead agent, and one whose service w
   const cluster = await TestCluster.start({ size: 1, flags: { "consul-listen": consul } });
   const { clientUrl } = cluster.member("n1");
   const agents = [[aService("web")], [aService("web")], [aService("web", "", { Address: "0.0.0.0" })]].map(
-    (services, i) => new SimulatedAgent([`http://${consul}`], { name: `web-${i}`, address: `127.0.1.${i}`, services }),
+    (services, i) =>
+      new SimulatedAgent([`http://${consul}`], { name: `web-${i}`, address: `127.0.1.${i}`, services }),
   );
   for (const agent of agents) onTestFinished(() => agent.kill());
   await Promise.all(agents.map(({ uplink }) => uplink.ready));

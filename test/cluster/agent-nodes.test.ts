@@ -50,13 +50,21 @@ test("while a member is frozen, only the dead machine leaves, and a cut of all o
   const { cluster, agents, resolve, sessions } = await fleet(3);
   expect(await resolve("M2.node.consul")).toEqual(["127.0.1.2"]);
   cluster.member("n2").pause();
-  await soon(async () => (await cluster.request(cluster.member("n1"), "PUT", "/v1/services/x/instances/x", { host: "x", port: 1 })).status).toBeLessThan(300);
+  await soon(
+    async () =>
+      (
+        await cluster.request(cluster.member("n1"), "PUT", "/v1/services/x/instances/x", {
+          host: "x",
+          port: 1,
+        })
+      ).status,
+  ).toBeLessThan(300);
   await agents[0]!.kill();
   await soon(sessions).toEqual(["m1", "m2", "m3"]);
   cluster.member("n2").resume();
 
   for (const agent of agents) agent.isCutOff = true;
-  const holds = async () => (await cluster.request(cluster.member("n1"), "GET", "/v1/cluster")).body["holds"];
+  const holds = async () => (await cluster.request(cluster.member("n1"), "GET", "/v1/holds")).body["holds"];
   await soon(holds).toContainEqual(expect.objectContaining({ cause: "silence", instances: 3 }));
   expect(await resolve("web.service.consul")).toEqual(["127.0.1.1", "127.0.1.2", "127.0.1.3"]);
   expect(await sessions()).toEqual(["m1", "m2", "m3"]);

@@ -58,7 +58,7 @@ function createNode(path: string): Command {
 
 /** The node of an agent, and a service on it. */
 function agentMachine(node: string, deregisterAfterMs: number | null): readonly Command[] {
-  const definition = ttlCheck({ id: "serfHealth", ttlMs: 6_000, deregisterAfterMs, reach: agentReach });
+  const definition = { ...ttlCheck("serfHealth", 6_000), deregisterAfterMs, reach: agentReach };
   const checks = [{ definition, initial: { status: "passing", output: "" } }] as const;
   return [
     { ...register(node), ...nodesPlace, monitoring: { checks, hasLease: false, node: null } },
@@ -73,10 +73,12 @@ export function directedEntries(commandVersion: number): readonly RandomEntry[] 
     checkedCommands: isInForce("checkedCommands", { commandVersion })
       ? []
       : [entry([checked("huge-port", [tcpCheck({ port: 8e19 })])])],
-    agents: isInForce("agents", { commandVersion }) ? [
-      entry([...agentMachine("killed", null), ...agentMachine("stopped", 1)]),
-      ...[6_000, 1, limits.reapedAfterMs].map((passMs) => entry([{ kind: "expire" }], { passMs })),
-    ] : [],
+    agents: isInForce("agents", { commandVersion })
+      ? [
+          entry([...agentMachine("killed", null), ...agentMachine("stopped", 1)]),
+          ...[6_000, 1, limits.reapedAfterMs].map((passMs) => entry([{ kind: "expire" }], { passMs })),
+        ]
+      : [],
     storedTokensApart: [
       entry([{ kind: "addToken", name: "shop-old", digest: "a".repeat(64), grants, lifetimeMs: null }]),
       entry([register("owned")], { by: "shop-old" }),

@@ -48,7 +48,9 @@ export async function agentFleet(options: Readonly<Record<string, string | undef
     await sleep(calmMs);
     const changes = (await revision()) - before;
     const repeated = agents.flatMap(({ sent }) => sent).filter((route) => route === "service").length;
-    console.log(`all members are killed, and start 10 s later: ${changes} changes of nodes, ${repeated} services registered again`);
+    console.log(
+      `all members are killed, and start 10 s later: ${changes} changes of nodes, ${repeated} services registered again`,
+    );
     return cores <= coresMax && deadMs < deadAfterMsMax && changes === 0;
   } finally {
     await Promise.all(agents.map((agent) => agent.kill()));

@@ -25,7 +25,14 @@ export function agentsAmong(nodes: readonly InstanceJson[]): readonly AgentState
     const alive = checks?.find(({ id }) => id === aliveCheckId);
     if (version === undefined || alive === undefined) return [];
     const state = alive.status === "critical" ? "down" : alive.held ? "silent" : "up";
-    return { node, host, version, state, since: alive.since, refused: Number(metadata[agentMarks.refused] ?? 0) };
+    return {
+      node,
+      host,
+      version,
+      state,
+      since: alive.since,
+      refused: Number(metadata[agentMarks.refused] ?? 0),
+    };
   });
 }
 

@@ -40,7 +40,8 @@ export function MachinePage({ app }: { readonly app: App }) {
       <h1>{host}</h1>
       {agent !== undefined && (
         <p class="state">
-          <Mark sign={signOfAgent(agent)} /> Node {agent.node} · {agentInWords(agent, Date.now())} · version {agent.version}
+          <Mark sign={signOfAgent(agent)} /> Node {agent.node} · {agentInWords(agent, Date.now())} · version{" "}
+          {agent.version}
         </p>
       )}
       {counts.total === 0 ? (

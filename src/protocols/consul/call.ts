@@ -4,7 +4,6 @@
  */
 
 import type { IncomingMessage } from "node:http";
-import { unescape } from "node:querystring";
 import { RollcallError } from "../../base/lib/errors.ts";
 import { isName, nameRule } from "../../base/lib/names.ts";
 import {
@@ -17,7 +16,7 @@ import {
 import { queryOf } from "../../serving/listeners/http/parameters.ts";
 import { text, type HttpResponse } from "../../serving/listeners/http/response.ts";
 import { problemKinds } from "../../serving/listeners/http/problem.ts";
-import { invalidArgument, preview } from "../../serving/input/invalid.ts";
+import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Policy } from "../../serving/policy.ts";
 import { regionsOf, type Region } from "../common/regions.ts";
 import { type Instance } from "../../state/registry/model.ts";
@@ -25,7 +24,6 @@ import { Directory } from "./directory.ts";
 import { filterFor, type Filter } from "./filter/filter.ts";
 import type { Shape } from "./filter/selectors.ts";
 import { durationMs, goFlag } from "./go-values.ts";
-import { agentNode } from "./lookup.ts";
 import { machineOf } from "./machine.ts";
 import type { Server } from "./servers.ts";
 
@@ -80,28 +78,9 @@ export function consulRoute(
     );
     if (exchange.isRead && !isLocal(call)) await caller.read({ consistency: "linearizable" });
     await call.directory.catchUp();
-    const node = headers["x-rollcall-node"];
-    return handle(
-      inDatacenter(node === undefined ? call : await throughAgent(call, path, unescape(String(node)))),
-    );
+    return handle(inDatacenter(call));
   };
   return { ...route(method, path, policy, open), tokenOf, refusal };
-}
-
-/** Anybody can name a node, so the name counts only where a client could also give it in the request itself. */
-async function throughAgent(call: ConsulCall, path: string, name: string): Promise<ConsulCall> {
-  const isSession = path === "/v1/session/create";
-  if (!isSession && !call.exchange.isRead) return call;
-  if (isSession) await call.caller.read({ consistency: "linearizable" });
-  const node = agentNode(call, name);
-  if (node !== null) return { ...call, machine: node.id };
-  // The session would not end with its machine, and a program would take a wrong name for its own.
-  if (isSession || path === "/v1/agent/self")
-    throw new RollcallError(
-      "unavailable",
-      `Missing node registration: the agent of ${preview(name)} has not joined. See its log.`,
-    );
-  return call;
 }
 
 function tokenOf({ headers, url = "" }: IncomingMessage): string {

@@ -31,7 +31,13 @@ import {
 } from "./fields.ts";
 import { isZero } from "./go-values.ts";
 import { agentNode, allOn, findOn, nodeRecord } from "./lookup.ts";
-import { mustDescribeNode, mustOwnCheck, mustOwnNode, withLabelsOfOthers, reachOfNode } from "./node-rights.ts";
+import {
+  mustDescribeNode,
+  mustOwnCheck,
+  mustOwnNode,
+  withLabelsOfOthers,
+  reachOfNode,
+} from "./node-rights.ts";
 import { isSameName } from "./machine.ts";
 import {
   changeChecks,

@@ -10,6 +10,7 @@ import { rollcall } from "../../base/lib/own-command.ts";
 import { consoleLink } from "../common/console-link.ts";
 import * as agent from "./agent.ts";
 import * as agentReads from "./agent-reads.ts";
+import { onAgentNode } from "./agents/forwarded.ts";
 import { heartbeat } from "./agents/heartbeats.ts";
 import * as agentNode from "./agents/node.ts";
 import * as agentServices from "./agents/services.ts";
@@ -140,7 +141,8 @@ const refusals = Object.entries(missing).flatMap(([path, [status, why]]) =>
 
 /** `datacenter`: the name that clients know the cluster by. */
 export function consulRoutes(datacenter: string): readonly Route[] {
-  const api = [...entries, ...refusals].map(([method, path, policy, handle]) => {
+  const api = [...entries, ...refusals].map(([method, path, policy, given]) => {
+    const handle = onAgentNode(method, path, given);
     const served = method === "GET" ? withoutToken(path, policy, handle) : ([policy, handle] as const);
     return consulRoute(method, `/v1/${path}`, ...served, datacenter);
   });

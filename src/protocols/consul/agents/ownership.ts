@@ -34,7 +34,8 @@ export function mustBeFree(call: ConsulCall, name: string, present: Instance | n
     // Every team's clients on the machine with this address register on this node.
     if (isIP(name) !== 0) caller.must("write", allServices);
     // An external node belongs to the team that has described it.
-    for (const { namespace, prefix } of reach) caller.must("write", { kind: "services", namespace, name: prefix });
+    for (const { namespace, prefix } of reach)
+      caller.must("write", { kind: "services", namespace, name: prefix });
     for (const other of othersOn(call, name))
       if (other.node !== null && !factsOf(other).isOfAgent) caller.must("write", serviceResource(other));
     return;
