@@ -36,10 +36,14 @@ async function site() {
   endFailedSessions(consul.core);
   const dataDir = mkdtempSync(join(tmpdir(), "rollcall-uplink-"));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
-  const launch = (given: Partial<Simulated> = {}) => {
+  const launch = (given: Partial<Simulated> = {}, servers = 1) => {
     const machine = { name: "Web-1", address: "192.0.2.1", token: "agent", dataDir };
     const local = { services: [shopWeb, payWeb], checks: [aResult("shop-web")] };
-    const agent = new SimulatedAgent([`http://127.0.0.1:${consul.port}`], { ...machine, ...local, ...given });
+    const agent = new SimulatedAgent(Array(servers).fill(`http://127.0.0.1:${consul.port}`), {
+      ...machine,
+      ...local,
+      ...given,
+    });
     onTestFinished(() => agent.kill());
     return agent;
   };
@@ -49,8 +53,8 @@ async function site() {
     member,
     ask,
     read: async (path: string) => (await ask("GET", path)).json,
-    start: async (given?: Partial<Simulated>) => {
-      const agent = launch(given);
+    start: async (given?: Partial<Simulated>, servers?: number) => {
+      const agent = launch(given, servers);
       await agent.uplink.ready;
       return agent;
     },
@@ -315,3 +319,21 @@ test.each([
   member.advance(6_100);
   expect(member.registry.instanceCount).toBe(end === "stop" ? 0 : 3 * length);
 });
+
+test.each([
+  [3, "n2", 7],
+  [3, "n1", 18],
+  [1, "n1", 300],
+])(
+  "a silent agent at n1 with %i servers, while %s has trouble, is dead in second %i",
+  async (servers, troubled, expected) => {
+    const { start, member, statuses } = await site();
+    await (await start({}, servers)).kill();
+    let seconds = 0;
+    for (; statuses().includes("pay-web up") && seconds < 400; seconds += 1) {
+      member.commit({ kind: "noteTrouble", cause: "member", member: troubled });
+      member.advance(1_000);
+    }
+    expect(seconds).toBe(expected);
+  },
+);

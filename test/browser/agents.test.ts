@@ -8,7 +8,6 @@ import { expectAccessible, expectShown, openPage, useBrowser } from "./browser.t
 useBrowser();
 
 test("the page of machines and doctor name a dead agent, and one whose service was refused", async (context) => {
-  const page = await openPage(context);
   const consul = `127.0.0.1:${(await freePorts(1))[0]}`;
   const cluster = await TestCluster.start({ size: 1, flags: { "consul-listen": consul } });
   const { clientUrl } = cluster.member("n1");
@@ -20,18 +19,17 @@ test("the page of machines and doctor name a dead agent, and one whose service w
   await Promise.all(agents.map(({ uplink }) => uplink.ready));
   await agents[1]!.kill();
 
+  const page = await openPage(context);
   await page.goto(`${clientUrl}/#/machines`);
   await expectShown(page.getByRole("link", { name: /web-0 \(127.0.1.0\).*agent up/ }));
   await expectShown(page.getByRole("link", { name: /web-2 .*1 registration refused.*no instances/ }));
   const dead = page.getByRole("link", { name: /web-1 .*agent down for/ });
   await expectShown(dead);
   await expectAccessible(page);
-  await page.screenshot({ path: "/tmp/w/node-shot.png" });
   await dead.click();
   await expectShown(page.getByText(/Node web-1 · agent down for .* · version 1.2.3/));
 
   const { stdout } = await rollcall(["doctor", "--server", clientUrl]);
-  console.log(stdout);
   expect(stdout).toContain("Looked at 1 member, 3 agents and");
   expect(stdout).toContain("No heartbeat comes from 1 of 3 agents: web-1 (127.0.1.1).");
   expect(stdout).toContain("refused services or checks of 1 agent: web-2 (127.0.1.2).");

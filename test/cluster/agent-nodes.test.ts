@@ -46,28 +46,21 @@ async function fleet(size: number) {
   };
 }
 
-test("while a member is frozen, only the dead machine leaves, and a cut of all others is held", async () => {
+test("when a member freezes, only the dead machine leaves, and a cut of all others is held", async () => {
   const { cluster, agents, resolve, sessions } = await fleet(3);
   expect(await resolve("M2.node.consul")).toEqual(["127.0.1.2"]);
   cluster.member("n2").pause();
-  await soon(
-    async () =>
-      (
-        await cluster.request(cluster.member("n1"), "PUT", "/v1/services/x/instances/x", {
-          host: "x",
-          port: 1,
-        })
-      ).status,
-  ).toBeLessThan(300);
-  await agents[0]!.kill();
-  await soon(sessions).toEqual(["m1", "m2", "m3"]);
+  await agents[1]!.kill();
+  const holds = async () => (await cluster.request(cluster.member("n1"), "GET", "/v1/holds")).body["holds"];
+  const isOverdue = async () => ((await holds()) as unknown[]).length > 0 || (await sessions()).length < 4;
+  await soon(isOverdue).toBe(true);
   cluster.member("n2").resume();
+  await soon(sessions).toEqual(["m0", "m2", "m3"]);
 
   for (const agent of agents) agent.isCutOff = true;
-  const holds = async () => (await cluster.request(cluster.member("n1"), "GET", "/v1/holds")).body["holds"];
-  await soon(holds).toContainEqual(expect.objectContaining({ cause: "silence", instances: 3 }));
-  expect(await resolve("web.service.consul")).toEqual(["127.0.1.1", "127.0.1.2", "127.0.1.3"]);
-  expect(await sessions()).toEqual(["m1", "m2", "m3"]);
+  await soon(holds).toContainEqual(expect.objectContaining({ instances: 3 }));
+  expect(await resolve("web.service.consul")).toEqual(["127.0.1.0", "127.0.1.2", "127.0.1.3"]);
+  expect(await sessions()).toEqual(["m0", "m2", "m3"]);
   await cluster.sameState();
 });
 

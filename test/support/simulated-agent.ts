@@ -37,6 +37,7 @@ export class SimulatedAgent {
     };
     this.uplink = new Uplink({
       members: { send },
+      failsOver: urls.length > 1,
       local: { snapshot: () => this.#snapshot, onChange: (listener) => void (this.#listener = listener) },
       node: { name, address, meta: { rack: "7" } },
       token,

@@ -13,6 +13,8 @@ import { nodeKeyIn, type NodeKey } from "./node-key.ts";
 
 export interface UplinkOptions {
   readonly members: Pick<Members, "send">;
+  /** Whether the agent has the addresses of several members. The failure of one then holds its node only briefly. */
+  readonly failsOver: boolean;
   readonly local: LocalView;
   readonly node: {
     readonly name: string;
@@ -171,6 +173,7 @@ export class Uplink {
       Maintenance: this.#maintenance,
       Version: version,
       KeepsKey: this.#key.isKept,
+      FailsOver: this.#options.failsOver,
       Refused: this.#ledger.refusedCount,
     };
   }

@@ -31,3 +31,6 @@ export const nodesPlace = { namespace: "rollcall.consul", service: "nodes" } as 
 
 /** The check of a node that says whether its agent is alive. */
 export const aliveCheckId = "serfHealth";
+
+/** A metadata key of a node whose agent knows several members. */
+export const failsOverMark = "rollcall.agent.failsOver";

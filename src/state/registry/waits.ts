@@ -1,5 +1,6 @@
 /** What each deadline of an instance waits for, so that holds and the leader's census treat all protocols alike. */
 
+import { failsOverMark } from "../../base/lib/reserved.ts";
 import { isAliveCheck } from "./agents.ts";
 import { isProbe, type ProbeCheck } from "./checks.ts";
 import type { Wait } from "./data/holds.ts";
@@ -42,7 +43,10 @@ export function checkWait(
     return { kind: "removal", heardAt: result.since, dueAt, ttlMs: 0, member };
   if (isProbe(definition) && dueAt !== never) return probeWait(definition, dueAt);
   if (definition.kind !== "ttl") return null;
+  const { ttlMs } = definition;
+  const heardAt = dueAt - ttlMs;
+  if (!isAliveCheck(check)) return { kind: "heartbeat", heardAt, dueAt, ttlMs, member };
   // Like the client of a lease, an agent has time for a second attempt.
-  const kind = isAliveCheck(check) ? "lease" : "heartbeat";
-  return { kind, heardAt: dueAt - definition.ttlMs, dueAt, ttlMs: definition.ttlMs, member };
+  const failsOver = instance.declared.metadata.some(([key]) => key === failsOverMark);
+  return { kind: "lease", heardAt, dueAt, ttlMs, member, failsOver };
 }

@@ -1,7 +1,7 @@
 /** An agent claims its node, and says when it stops. */
 
 import { isDeepStrictEqual } from "node:util";
-import { aliveCheckId } from "../../../base/lib/reserved.ts";
+import { aliveCheckId, failsOverMark } from "../../../base/lib/reserved.ts";
 import { agentMarks, agentTtlMs, type Inventory } from "../../../base/lib/agent-protocol.ts";
 import { anonymousName } from "../../../base/lib/anonymous.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
@@ -31,6 +31,7 @@ const claimBody = body(
     Maintenance: maintenanceField,
     Version: textField,
     KeepsKey: flagField,
+    FailsOver: flagField,
     Refused: numberField,
   }),
   lenientBody,
@@ -87,6 +88,7 @@ function describe(call: ConsulCall, name: string, given: Claim): Described {
     keepsKey: given.KeepsKey,
   };
   const metadata = new Map(declared.metadata).set(agentMarks.version, given.Version);
+  if (given.FailsOver) metadata.set(failsOverMark, "true");
   if (given.Refused > 0) metadata.set(agentMarks.refused, String(given.Refused));
   return {
     declared: { ...declared, metadata: [...metadata] },

@@ -49,6 +49,8 @@ export interface Wait {
   readonly ttlMs: number;
   /** The member that heard it last. */
   readonly member: string | null;
+  /** The client is known to leave a failed member within its TTL. */
+  readonly failsOver?: boolean;
 }
 
 export class Holds extends Recorded {
@@ -149,6 +151,8 @@ function longestDelayMs({ cause, member, since }: Hold, wait: Wait, settings: Se
     // Unlike a lease, a TTL check seldom has time for a second attempt: Spring reports every 20 s for a TTL of 30 s.
     return kind === "heartbeat" && wait.heardAt < since + holdLimits.balancerMs ? ttlMs : 0;
   }
+  // An agent often dies together with the member on its machine, and its locks must pass on.
+  if (cause === "member" && wait.failsOver) return 2 * ttlMs;
   // One voter says that its probes are cut off. That holds nothing until all do.
   if (cause === "probes" && member !== null) return 0;
   if (isOwnTrouble(cause)) return kind === "lock" ? ttlMs : Infinity;
