@@ -145,6 +145,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   // It runs on every machine, so it imports single files, none of which loads the member or zod.
   agent: {
     imports: [
+      "client/own-address.ts",
       "protocols/consul/check-definitions.ts",
       "protocols/consul/filter",
       "protocols/consul/go-values.ts",

@@ -22,8 +22,9 @@ async function main(): Promise<void> {
   const [command = "", action] = process.argv.slice(2);
   if (["serve", "dev"].includes(command) || (/^links?$/.test(command) && action === "run"))
     (await import("./member-process.ts")).useMemberSettings();
+  if (command === "agent") (await import("./member-process.ts")).useAgentSettings();
   // A reload must not end a member that is still loading its code. It will read its certificates and tokens anyway.
-  if (command === "serve" && !process.stdout.isTTY) process.on("SIGHUP", () => {});
+  if (["serve", "agent"].includes(command) && !process.stdout.isTTY) process.on("SIGHUP", () => {});
 
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     // The reader has closed the pipe, as in `rollcall services | head`.

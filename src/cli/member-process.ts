@@ -1,14 +1,15 @@
-/** How Node runs members. */
+/** How Node runs members and agents. */
 
-import { setFlagsFromString } from "node:v8";
+/** Both read bytes from the network, so they run without __proto__ and without eval. */
+const guards = ["--disable-proto=delete"];
+// Node's older reader of CommonJS packages needs eval.
+if ("merve" in process.versions) guards.push("--disallow-code-generation-from-strings");
 
 /**
- * A member reads bytes from the network, so it runs without __proto__ and without eval. New objects get half of the room
- * that Node gives them: this saves memory at the same speed. With a quarter, registrations are slower.
+ * New objects get half of the room that Node gives them: this saves memory at the same speed. With a quarter,
+ * registrations are slower.
  */
-const flags = ["--disable-proto=delete", "--max-semi-space-size=16"];
-// Node's older reader of CommonJS packages needs eval.
-if ("merve" in process.versions) flags.push("--disallow-code-generation-from-strings");
+const flags = [...guards, "--max-semi-space-size=16"];
 
 /**
  * Several threads allocate memory, and glibc keeps what each of them has freed. These settings keep a member smaller
@@ -34,10 +35,30 @@ export const earlyOptimization = "--invocation-count-for-turbofan=1000";
  * cannot do that, and run it without them. Only the option of V8 needs no new start.
  */
 export function useMemberSettings(): void {
-  const hasThem = flags.every((flag) => process.execArgv.includes(flag));
+  restartWith(flags, { ...environment, ...threads });
+  process.getBuiltinModule("node:v8").setFlagsFromString(earlyOptimization);
+}
+
+/** An agent is mostly idle, and runs on every machine. So it trades speed for memory: `./scripts/bench agent`. */
+export function useAgentSettings(): void {
+  restartWith(
+    [
+      ...guards,
+      "--max-semi-space-size=1",
+
+      "--no-opt",
+      "--no-maglev",
+      "--no-sparkplug",
+      "--v8-pool-size=1",
+    ],
+    {},
+  );
+}
+
+function restartWith(wanted: readonly string[], variables: Readonly<Record<string, string>>): void {
+  const hasThem = wanted.every((flag) => process.execArgv.includes(flag));
   if (!hasThem && process.platform !== "win32" && "execve" in process) {
-    const args = [process.execPath, ...flags, ...process.execArgv, ...process.argv.slice(1)];
-    process.execve(process.execPath, args, { ...environment, ...threads, ...process.env });
+    const args = [process.execPath, ...wanted, ...process.execArgv, ...process.argv.slice(1)];
+    process.execve(process.execPath, args, { ...variables, ...process.env });
   }
-  setFlagsFromString(earlyOptimization);
 }

@@ -133,6 +133,11 @@ const occasional: Groups = {
       summary: "removes services that have no instances, with their history",
       load: () => import("./commands/forget.ts"),
     },
+    agent: {
+      summary: "takes the place of Consul's agent on a machine",
+      ignores: ["namespace", "timeout", "output"],
+      load: () => import("./commands/agent.ts"),
+    },
     bootstrap: {
       summary: "prints an xDS bootstrap file for gRPC or Envoy",
       ignores: ["server", "timeout"],
@@ -268,7 +273,7 @@ const otherNames = new Map(
     "move-leader": "transfer",
     snapshot: "backup FILE",
     start: "serve, or dev",
-    agent: "serve",
+    validate: "agent validate",
     config: "configurations, settings SERVICE, or options",
     ps: "instances",
     find: "instances",
@@ -320,7 +325,8 @@ function buildProgram(): Command {
     .hook("preAction", (_program, command) => {
       warnOfIgnoredOptions(program);
       const { caFile } = command.optsWithGlobals<GlobalOptions>();
-      if (caFile !== undefined) trustCa(caFile);
+      // The agent trusts its CA for the members alone.
+      if (caFile !== undefined && program.args[0] !== "agent") trustCa(caFile);
     });
   addGlobalOptions(program);
   for (const groups of [everyday, occasional])

@@ -105,10 +105,12 @@ test("a write of unknown outcome is sent once", async () => {
   expect([first.requests.length, second.requests.length]).toEqual([2, 0]);
 });
 
-test("a write that has changed nothing goes to another member", async () => {
+test("a write that has changed nothing goes to another member, and so do the next ones", async () => {
   const { first, ask } = await start();
   first.respond = (response) => response.writeHead(500).end("No cluster leader");
   expect(await ask("PUT", "/v1/kv/a")).toBe("200 second");
+  expect(await ask("PUT", "/v1/kv/a")).toBe("200 second");
+  expect(first.requests).toHaveLength(1);
 });
 
 test("a transaction is repeated only if it just reads", async () => {

@@ -124,7 +124,7 @@ test("a cluster starts, is used with the command and the client, and starts agai
 });
 
 test("the built program serves an instance in every protocol", async () => {
-  const names = ["api", "peer", ...gatewaysWithPort.map(({ name }) => name)] as const;
+  const names = ["api", "peer", "agent", ...gatewaysWithPort.map(({ name }) => name)] as const;
   const first = await freePortRun([...names.keys(), names.indexOf("nacos") + 1_000]);
   const port = (name: (typeof names)[number]): number => first + names.indexOf(name);
   const at = (name: (typeof names)[number]): string => `127.0.0.1:${port(name)}`;
@@ -173,6 +173,13 @@ test("the built program serves an instance in every protocol", async () => {
   const zooKeeper = connect(port("zookeeper"), "127.0.0.1");
   zooKeeper.write("ruok");
   expect(await text(zooKeeper)).toBe("imok");
+
+  const settings = { advertise_addr: "127.0.0.7", ports: { http: -1, dns: port("agent") } };
+  writeFileSync(join(app, "agent.json"), JSON.stringify({ ...settings, service: { name: "db" } }));
+  const agent = `${rollcall} agent --config-file ${app}/agent.json --server ${at("consul")}`;
+  await new ShellProcess(agent).printed("node registered");
+  resolver.setServers([at("agent")]);
+  expect(await resolver.resolve4("db.service.consul")).toEqual(["127.0.0.7"]);
 });
 
 /** Such as "22.12". */

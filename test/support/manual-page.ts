@@ -4,6 +4,7 @@
  *
  * - `rollcall serve` and `rollcall dev` run in the background until the test ends. `dev` is waited for.
  * - So does `rollcall links run NAME`, which is waited for until it is in sync. `stops NAME-link` stops it.
+ * - So does `rollcall agent`, which is waited for until its node is registered.
  * - Assignments and `export` hold for the lines that follow. A line that ends in a backslash continues.
  * - A `text` block right after a block is its output: each of its lines must be printed, with any numbers.
  *
@@ -84,6 +85,9 @@ export async function runPage(name: string, heading = ""): Promise<PageRun> {
         const link = start(command);
         members.set(`${command.split(" ")[3]}-link`, link);
         await link.printed("in sync");
+      } else if (command.startsWith("rollcall agent --")) {
+        const [http, dns] = [8500, 8600].map((port) => port + base - usualBasePort);
+        await start(`${command} --http-port ${http} --dns-port ${dns}`).printed("node registered");
       } else if (command.startsWith("rollcall dev")) {
         const cluster = start(`${command} --port ${base}`);
         await cluster.printed("Ctrl-C stops all members");

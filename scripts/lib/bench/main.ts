@@ -2,6 +2,7 @@
 
 import { parseArgs } from "node:util";
 import { agentFleet } from "./agent-fleet.ts";
+import { agent } from "./agent.ts";
 import { baseline } from "./baseline.ts";
 import { checks } from "./checks.ts";
 import { installDelay, snapshotDelay } from "./event-loop-lag.ts";
@@ -26,6 +27,9 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
                  --seconds N (10)  --clients N (32)
   agents       simulated agents with 20 services each: the processor time of each member, a dead machine, an outage
                  --clients N (2000)  --seconds N (60)
+  agent        memory and processor time of the built package's agent beside Consul's, with an HTTP check for each service.
+               Needs consul
+                 --count SERVICES (20)  --seconds N (120, of rest before and during the measurement)
   checks       instances that three members check over HTTP every 10 s: the processor time of each member
                  --count INSTANCES (10000)  --seconds N (30)
   footprint    failover, restart, memory and idle CPU of the built package, beside etcd, ZooKeeper and Consul. Needs Go,
@@ -74,6 +78,7 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
 const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> = {
   baseline,
   agents: agentFleet,
+  agent,
   checks,
   footprint,
   "same-client": sameClient,

@@ -1,6 +1,6 @@
 /** How the parts of the agent send a request to the Consul port of a healthy member. */
 
-import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from "node:http";
+import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
 
 export interface MemberRequest {
   readonly method: string;
@@ -26,8 +26,6 @@ export interface MemberResponse {
 export interface Members {
   /** Resolves with any status, but with 5xx only if no member did better. Rejects with `NoResponse`. */
   send(request: MemberRequest): Promise<MemberResponse>;
-  /** The same for a response that stays open. The caller notices its silence, and destroys it. */
-  open(request: MemberRequest): Promise<IncomingMessage>;
 }
 
 /** No member has responded, or the request was aborted. */

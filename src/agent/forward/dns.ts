@@ -28,7 +28,7 @@ interface Query {
 }
 
 export class DnsForwarder {
-  readonly #members: Pick<Members, "send">;
+  readonly #members: Members;
   readonly #logger: Logger;
   /** The oldest first. As text, because a small Buffer keeps a whole pool alive. */
   readonly #last = new Map<string, { readonly answer: string; readonly atMs: number }>();
@@ -37,7 +37,7 @@ export class DnsForwarder {
   #warnedAtMs = Number.NEGATIVE_INFINITY;
   #isAway = false;
 
-  constructor(members: Pick<Members, "send">, logger: Logger) {
+  constructor(members: Members, logger: Logger) {
     this.#members = members;
     this.#logger = logger;
   }

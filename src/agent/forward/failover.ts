@@ -3,7 +3,6 @@
  * it is well, so that indexes do not go back and forth. An agent without open requests probes no member.
  */
 
-import type { IncomingMessage } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../../base/observability/logger.ts";
 import { NoResponse, type MemberRequest, type MemberResponse, type Members } from "./contract.ts";
@@ -15,16 +14,16 @@ const pauseMs = 250;
 /** The longest time for a response, after the wait of a blocking query. */
 const responseMs = 30_000;
 /** A frozen member looks like a blocking query without news. So a member with open requests is probed after this much silence. */
-const probeAfterMs = { blocking: 3_000, other: 500 };
+const probeAfterMs = { blocking: 3_000, other: 600 };
 /** How often an agent tries to return to its first member, so that agents spread out again after a restart of it. */
 const returnEveryMs = 60_000;
-
-type Responded = Extract<Outcome, { response: unknown }>;
 
 export class Failover implements Members {
   readonly #members: readonly Member[];
   readonly #logger: Logger;
   #current: Member;
+  /** Set when the first member fails in use, so that an unsteady one is not chosen again at once. */
+  #returnAtMs = 0;
   #logged = "";
   #isClosed = false;
 
@@ -39,27 +38,17 @@ export class Failover implements Members {
     for (const member of this.#members) member.trust(ca);
   }
 
-  async send(request: MemberRequest): Promise<MemberResponse> {
-    return (await this.#deliver(request, false)).response;
-  }
-
-  async open(request: MemberRequest): Promise<IncomingMessage> {
-    const { response, stream } = await this.#deliver(request, true);
-    if (response.status >= 500) throw new NoResponse(response.body.toString());
-    return stream;
-  }
-
   close(): void {
     this.#isClosed = true;
     for (const member of this.#members) member.close();
   }
 
-  async #deliver(request: MemberRequest, staysOpen: boolean): Promise<Responded> {
+  async send(request: MemberRequest): Promise<MemberResponse> {
     const { waitMs = 0, isRepeatable = ["GET", "HEAD"].includes(request.method) } = request;
     const waitEndsAtMs = performance.now() + waitMs;
     const tried = new Set<Member>();
     let giveUpAtMs = performance.now() + holdMs;
-    let fallback: Responded | null = null;
+    let fallback: MemberResponse | null = null;
     let isWorthAnotherRound = false;
     let lastFailure = "";
     // A write to a frozen member would end as unknown, so the member must have responded just now.
@@ -80,7 +69,7 @@ export class Failover implements Members {
       const leftMs = Math.max(1, Math.ceil(waitEndsAtMs - sentAtMs));
       const path = waitMs === 0 ? request.path : `${request.path}&wait=${leftMs}ms`;
       const timeoutMs = leftMs + responseMs;
-      const outcome = await watched(member, { ...request, path, isRepeatable, staysOpen, timeoutMs });
+      const outcome = await watched(member, { ...request, path, isRepeatable, timeoutMs });
       if (waitMs > 0 && sentAtMs < waitEndsAtMs && performance.now() - sentAtMs > holdMs) {
         // The query has waited as it should, so earlier failures are over.
         tried.clear();
@@ -98,18 +87,20 @@ export class Failover implements Members {
         isWorthAnotherRound = true;
         continue;
       }
-      const { status, headers, body } = outcome.response;
+      const { status, headers, body } = outcome;
       if (status < 500) {
-        if (!isRepeatable || staysOpen || !isStale(headers) || !(await this.#hasBetterThan(member)))
-          return outcome;
+        // A member that hears the leader but cannot reach it passes its probes.
+        if (fallback !== null && tried.has(this.#current) && member.health === healths.well)
+          this.#moveTo(member);
+        if (!isRepeatable || !isStale(headers) || !(await this.#hasBetterThan(member))) return outcome;
       } else {
-        void member.probe(pauseMs);
+        for (const one of this.#members) void one.probe(pauseMs);
         // A member says this only of a request that has changed nothing.
         const lacksLeader = body.toString().trim() === "No cluster leader";
         if (!isRepeatable && !lacksLeader) return outcome;
         isWorthAnotherRound ||= lacksLeader;
       }
-      if (fallback === null || status <= fallback.response.status) fallback = outcome;
+      if (fallback === null || status <= fallback.status) fallback = outcome;
     } while (performance.now() < giveUpAtMs);
 
     if (fallback !== null) return fallback;
@@ -145,13 +136,21 @@ export class Failover implements Members {
 
   #onHealth(member: Member): void {
     if (this.#isClosed) return;
-    const isBack = member === this.#members[0] && member.health === healths.well;
-    if (isBack || member.health > this.#current.health) this.#current = member;
+    const isBack =
+      member === this.#members[0] && member.health === healths.well && performance.now() >= this.#returnAtMs;
+    if (isBack || member.health > this.#current.health) this.#moveTo(member);
     else if (member === this.#current && member.health !== healths.well)
       for (const other of this.#members) if (other !== member) void other.probe(0);
     for (const other of this.#members)
       if (other.health < this.#current.health && (member === other || member === this.#current))
         other.recall();
+    this.#logChange();
+  }
+
+  #moveTo(member: Member): void {
+    const wasInUse = this.#logged === this.#members[0]!.url.origin;
+    if (wasInUse && member !== this.#current) this.#returnAtMs = performance.now() + returnEveryMs;
+    this.#current = member;
     this.#logChange();
   }
 

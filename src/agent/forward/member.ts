@@ -1,6 +1,6 @@
 /** The connections to one member, and what is known of its health. */
 
-import http, { type IncomingHttpHeaders, type IncomingMessage } from "node:http";
+import http, { type IncomingHttpHeaders } from "node:http";
 import type { Agent as TlsAgent } from "node:https";
 import { connectionFailure } from "../../base/lib/connection-failure.ts";
 import { readBody } from "../../base/net/read-body.ts";
@@ -21,14 +21,10 @@ const arrivingBytesMax = 256 * 1024 * 1024;
 /** It needs no token, and the member responds from its own memory. */
 const probeRequest = { method: "GET", path: "/v1/catalog/datacenters?stale", token: "" };
 
-export type Outcome =
-  | { readonly response: MemberResponse; readonly stream: IncomingMessage }
-  | { readonly failure: string; readonly wasSent: boolean };
+export type Outcome = MemberResponse | { readonly failure: string; readonly wasSent: boolean };
 
 export interface Attempt extends MemberRequest {
   readonly timeoutMs: number;
-  /** The body of a response below 500 is left in its stream. */
-  readonly staysOpen?: boolean;
 }
 
 export class Member {
@@ -80,7 +76,7 @@ export class Member {
       if (outcome.failure === timedOut) for (const end of this.#attempts.keys()) end(timedOut);
       return;
     }
-    const { status, headers } = outcome.response;
+    const { status, headers } = outcome;
     if (status >= 500 || isStale(headers)) this.#report(healths.stale, "it has no leader, or is behind");
     else if (status === 200 || status === 429) this.#report(healths.well, "");
     else
@@ -132,15 +128,11 @@ export class Member {
       // A write needs a leader. So the agent's heartbeats save the members nearly all probes.
       if (method === "PUT" && head.status === 200 && this.health === healths.well)
         this.#probedAtMs = performance.now();
-      if (rules.staysOpen && head.status < 500)
-        return settle({ stream, response: { ...head, body: Buffer.alloc(0) } });
       readBody(
         stream,
         { bytesMax: Number.POSITIVE_INFINITY, timeoutMs: null },
         (failure, whole) =>
-          failure === null
-            ? settle({ stream, response: { ...head, body: whole } })
-            : fail("its response broke off"),
+          failure === null ? settle({ ...head, body: whole }) : fail("its response broke off"),
         (arrived) => {
           if (!this.#attempts.has(fail)) return;
           bytes += arrived;

@@ -1,0 +1,164 @@
+/** The agent's process: wiring, start, reload and stop. */
+
+import { ownVersion } from "../base/config/package.ts";
+import { folderError, openPort, StartError } from "../base/config/start-error.ts";
+import { readPem } from "../base/config/text-file.ts";
+import { hostAndPort } from "../base/lib/host-and-port.ts";
+import { DnsServer, type Origin } from "../base/net/dns-server.ts";
+import type { Logger } from "../base/observability/logger.ts";
+import { ownAddress } from "../client/own-address.ts";
+import { ConfigurationError, readConfiguration, type Configuration } from "./files/folder.ts";
+import { reportOf } from "./files/report.ts";
+import { Callers } from "./forward/callers.ts";
+import type { Members } from "./forward/contract.ts";
+import { DnsForwarder } from "./forward/dns.ts";
+import { Failover, within } from "./forward/failover.ts";
+import { HttpFront } from "./forward/http.ts";
+import type { LocalRequest } from "./local/contract.ts";
+import { Machine } from "./local/machine.ts";
+import { createLog } from "./log.ts";
+import { setupOf, type AgentFlags } from "./setup.ts";
+import { Uplink } from "./uplink/uplink.ts";
+
+/** A disk that hangs must not keep the process from ending. */
+const stopMs = 5_000;
+
+/** Says what the agent would do. Throws a StartError if it would not start. */
+export function validate(flags: AgentFlags): string {
+  const configuration = readFiles(flags);
+  const { warnings, caFile } = setupOf(flags, configuration.settings);
+  if (caFile !== null) readCa(caFile);
+  return [reportOf(configuration), ...warnings].join("\n");
+}
+
+/** Resolves when a signal has stopped the agent. */
+export async function runAgent(flags: AgentFlags): Promise<void> {
+  const log = createLog();
+  const stopSignal = new Promise((resolve) => process.on("SIGTERM", resolve).on("SIGINT", resolve));
+  const starting = start(flags, log);
+  process.on(
+    "SIGHUP",
+    () =>
+      void starting.then(
+        ({ reload }) => reload(),
+        () => {},
+      ),
+  );
+  try {
+    const { stop } = await starting;
+    log.info({ signal: await stopSignal }, "agent stopping");
+    await within(stopMs, stop());
+  } finally {
+    await log.written();
+  }
+}
+
+async function start(flags: AgentFlags, log: Logger) {
+  const configuration = readFiles(flags);
+  const { settings } = configuration;
+  const { nodeName, dataDir, token, ...setup } = setupOf(flags, settings);
+  for (const warning of setup.warnings) log.warn({}, warning);
+  const members = new Failover(shuffled(flags.server), log);
+  const callers = new Callers(flags.clientNetworks ?? []);
+  const onReload = (next: Configuration): void => {
+    const { caFile } = setupOf(flags, next.settings);
+    if (caFile !== null) members.trust(readCa(caFile));
+    callers.useTokens(next.settings);
+  };
+  onReload(configuration);
+  const address = setup.address ?? (await ownAddress(flags.server));
+
+  // The ports open first, so that a second agent on this machine ends before it touches the data folder or the node.
+  const wired = Promise.withResolvers<void>();
+  const handleLocally = async (request: LocalRequest) => {
+    await wired.promise;
+    const response = await machine.handle(request);
+    // A program may look its service up right after it has registered.
+    if (response?.status === 200 && request.method === "PUT") await uplink.settled();
+    return response;
+  };
+  const dns = new DnsForwarder(members, log);
+  const respond = (message: Buffer, from: Origin) =>
+    dns.respond(message, from, callers.admits(from.address) ? callers.dnsToken : null);
+  const listeners: (HttpFront | DnsServer)[] = [];
+  for (const listen of setup.http) {
+    const front = new HttpFront({ members, callers, nodeName, handleLocally, logger: log });
+    await openPort("The HTTP address", listen, () => front.listen(listen));
+    listeners.push(front);
+  }
+  for (const listen of setup.dns)
+    listeners.push(
+      await openPort("The DNS address", listen, () => DnsServer.open({ listen, respond, logger: log })),
+    );
+
+  const common = { members, dataDir, log };
+  const machine = await Machine.start({
+    ...common,
+    configuration,
+    node: nodeName,
+    agentToken: token,
+    onReload,
+  }).catch((error: NodeJS.ErrnoException) => Promise.reject(folderError(dataDir ?? "", error) ?? error));
+  const node = { name: nodeName, address, meta: settings.nodeMeta ?? {} };
+  const uplink = new Uplink({
+    ...common,
+    local: machine.state,
+    node,
+    token,
+    version: ownVersion(),
+    failsOver: flags.server.length > 1,
+  });
+  wired.resolve();
+  const ports = { http: setup.http.map(hostAndPort).join(), dns: setup.dns.map(hostAndPort).join() };
+  log.info({ node: nodeName, address, ...ports }, "agent started");
+  void uplink.ready.then(() => {
+    log.info({ node: nodeName }, "node registered");
+    return warnOfOtherDatacenter(members, settings.datacenter, log);
+  });
+
+  return {
+    reload: () => machine.reload(),
+    stop: async () => {
+      await Promise.all([uplink.stop(), machine.stop(), ...listeners.map((one) => one.close())]);
+      members.close();
+    },
+  };
+}
+
+function readFiles({ paths, enableLocalScriptChecks = false }: AgentFlags): Configuration {
+  try {
+    return readConfiguration({ paths, allowsScripts: enableLocalScriptChecks });
+  } catch (error) {
+    throw error instanceof ConfigurationError ? new StartError(error.message) : error;
+  }
+}
+
+function readCa(file: string): string {
+  const pem = readPem(`The CA file ${file}`, file);
+  // With an empty text, Node would trust the public authorities.
+  if (!pem.includes("-----END CERTIFICATE")) throw new StartError(`The CA file ${file} has no certificate.`);
+  return pem;
+}
+
+/** All machines have the same list, and must not all prefer the same member. */
+function shuffled(urls: readonly string[]): string[] {
+  const left = [...urls];
+  return urls.flatMap(() => left.splice(Math.floor(Math.random() * left.length), 1));
+}
+
+/** Programs that name the data center, in `?dc=` or in DNS, would find nothing. */
+async function warnOfOtherDatacenter(
+  members: Members,
+  datacenter: string | undefined,
+  log: Logger,
+): Promise<void> {
+  if (datacenter === undefined) return;
+  const response = await members
+    .send({ method: "GET", path: "/v1/catalog/datacenters?stale", token: "" })
+    .catch(() => null);
+  if (response?.status === 200 && !response.body.toString().startsWith(`["${datacenter.toLowerCase()}"`))
+    log.warn(
+      { datacenter },
+      "the members have another data center than the files: set their --consul-datacenter",
+    );
+}

@@ -1,0 +1,84 @@
+/** Joins the flags and Consul's settings. A flag wins. Running and validating both go through here. */
+
+import { isIP } from "node:net";
+import { hostname } from "node:os";
+import { ConfigError } from "../base/config/start-error.ts";
+import type { HostAndPort } from "../base/lib/host-and-port.ts";
+import { isLoopback } from "../base/net/ip-address.ts";
+import type { Settings } from "./files/contract.ts";
+
+export interface AgentFlags {
+  /** Folders and files, in the order in which they are read. */
+  readonly paths: readonly string[];
+  /** The URLs of the members' Consul ports. */
+  readonly server: readonly string[];
+  readonly token?: string;
+  readonly caFile?: string;
+  readonly dataDir?: string;
+  readonly node?: string;
+  readonly advertise?: string;
+  readonly client?: string;
+  readonly clientNetworks?: readonly string[];
+  readonly httpPort?: number;
+  readonly dnsPort?: number;
+  readonly enableLocalScriptChecks?: boolean;
+}
+
+export interface Setup {
+  readonly nodeName: string;
+  /** Null: the address from which this machine reaches the members. */
+  readonly address: string | null;
+  readonly http: readonly HostAndPort[];
+  readonly dns: readonly HostAndPort[];
+  readonly dataDir: string | null;
+  readonly token: string;
+  readonly caFile: string | null;
+  readonly warnings: readonly string[];
+}
+
+/** Throws a ConfigError with everything that would not work. */
+export function setupOf(flags: AgentFlags, settings: Settings): Setup {
+  const problems = new Set<string>();
+  const ip = (text: string, what: string, flag: string): string => {
+    const plain = text.replace(/^\[(.*)\]$/, "$1");
+    if (isIP(plain) === 0)
+      problems.add(
+        `${what} is ${JSON.stringify(text)}, which is no IP address. Address templates and Unix sockets are not supported. Give the address with ${flag}.`,
+      );
+    return plain;
+  };
+  const listeners = (own: string | undefined, port: number): HostAndPort[] => {
+    const text = (flags.client || own || settings.clientAddr || "127.0.0.1").trim();
+    const hosts = port <= 0 ? [] : text.includes("{{") ? [text] : [...new Set(text.split(/[\s,]+/))];
+    return hosts.map((host) => ({ host: ip(host, "The client address", "--client"), port }));
+  };
+  const http = listeners(settings.httpAddr, flags.httpPort ?? settings.httpPort ?? 8500);
+  const dns = listeners(settings.dnsAddr, flags.dnsPort ?? settings.dnsPort ?? 8600);
+  const advertised = flags.advertise || settings.advertiseAddr || settings.bindAddr || "0.0.0.0";
+  const address = ip(advertised, "The address of the node", "--advertise");
+
+  const plain = flags.server.filter((url) => url.startsWith("http:"));
+  if (settings.requiresTls && plain.length > 0)
+    problems.add(`The files ask for TLS to the servers, but --server has ${plain[0]}. Use https://.`);
+  const token = flags.token || settings.agentToken || settings.defaultToken || "";
+  if (/[^ -~]/.test([token, settings.defaultToken, settings.dnsToken].join("")))
+    problems.add("A token has a character that is not printable ASCII.");
+  if (problems.size > 0) throw new ConfigError([...problems]);
+
+  const dataDir = flags.dataDir || settings.dataDir || null;
+  const warnings = [];
+  if (dataDir === null)
+    warnings.push("Without --data-dir, a restart loses the services that registered through the API.");
+  if (flags.clientNetworks === undefined && [...http, ...dns].some(({ host }) => !isLoopback(host)))
+    warnings.push("Containers and other machines are refused until --client-networks names them.");
+  return {
+    nodeName: flags.node || settings.nodeName || hostname(),
+    address: ["0.0.0.0", "::"].includes(address) ? null : address,
+    http,
+    dns,
+    dataDir,
+    token,
+    caFile: plain.length === flags.server.length ? null : flags.caFile || settings.caFile || null,
+    warnings,
+  };
+}
