@@ -12,7 +12,7 @@ import { nacos } from "./nacos.ts";
 import { overload } from "./overload.ts";
 import { protocols } from "./protocols/protocols.ts";
 import { reconnect } from "./reconnect/reconnect.ts";
-import { footprint, sameClient } from "./same-client.ts";
+import { fleet, footprint, release, sameClient } from "./same-client.ts";
 import { scale } from "./scale/scale.ts";
 import { storage } from "./storage.ts";
 import { turns } from "./turns/turns.ts";
@@ -30,6 +30,12 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
   agent        memory and processor time of the built package's agent beside Consul's, with an HTTP check for each service.
                Needs consul
                  --count SERVICES (20)  --seconds N (120, of rest before and during the measurement)
+  fleet        a running fleet with tokens, in each protocol, beside etcd, ZooKeeper and Consul: CPU, memory, syncs and the
+               delay of a change. Needs Linux, Go, those servers, and an open file for each instance and watcher
+                 --requests PROTOCOL,... (native,etcd,zookeeper,consul,nacos,eureka)  --etcd PATH (etcd)
+                 --count INSTANCES (10000)  --watchers N (1000)  --seconds N (30, of the warm-up and of the measurement)
+  release      the working copy beside the last release, in paired rounds. It marks what has become slower. Needs Linux and Go
+                 --commit COMMIT (the last release)  --rounds N (7)  --seconds N (1)  --requests PROTOCOL/KIND,...
   checks       instances that three members check over HTTP every 10 s: the processor time of each member
                  --count INSTANCES (10000)  --seconds N (30)
   footprint    failover, restart, memory and idle CPU of the built package, beside etcd, ZooKeeper and Consul. Needs Go,
@@ -80,6 +86,8 @@ const benches: Readonly<Record<string, (options: Options) => Promise<boolean>>> 
   agents: agentFleet,
   agent,
   checks,
+  fleet,
+  release,
   footprint,
   "same-client": sameClient,
   compare: (options) => sameClient({ protocol: "native", ...options }),
@@ -108,6 +116,7 @@ const { values, positionals } = parseArgs({
   options: {
     seconds: text,
     clients: text,
+    commit: text,
     cpu: text,
     etcd: text,
     factor: text,

@@ -1,11 +1,13 @@
-// Rollcall beside the real etcd, ZooKeeper and Consul. The load is written in Go, as their clients are, and uses both
-// cores.
+// Rollcall beside the real etcd, ZooKeeper and Consul, or beside an earlier release. The load is written in Go, as their
+// clients are, and uses both cores.
 
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import manifest from "../../../package.json" with { type: "json" };
+import { grpcPortOffset } from "../../../src/protocols/nacos/server.ts";
+import { releaseNames, releases } from "../../../test/release/releases.ts";
 import { freePortRun } from "../../../test/support/free-ports.ts";
 
 type Options = Readonly<Record<string, string | undefined>>;
@@ -43,19 +45,92 @@ export function footprint({ etcd = "etcd", ...options }: Options): Promise<boole
   );
 }
 
-/** Returns the command of the built package. */
-function build(): string {
-  execFileSync("npm", ["run", "build"], { cwd: project, stdio: "pipe" });
-  return join(project, manifest.bin.rollcall);
+/** The real server of each protocol, where three of its members run on a small machine. */
+const peers: Readonly<Record<string, readonly string[]>> = {
+  native: [],
+  etcd: ["etcd"],
+  zookeeper: ["zookeeper"],
+  consul: ["consul"],
+  nacos: [],
+  eureka: [],
+};
+
+/** One cluster after the other, so that each has the machine to itself. */
+export function fleet({ etcd = "etcd", ...options }: Options): Promise<boolean> {
+  const { seconds = "30", count = "10000", watchers = "1000", requests } = options;
+  const runs = (requests?.split(",") ?? Object.keys(peers)).flatMap((protocol) => {
+    if (!Object.hasOwn(peers, protocol))
+      throw new Error(`${protocol} is not one of ${Object.keys(peers).join(", ")}.`);
+    return ["rollcall", ...peers[protocol]!].map((server) => ({ server, protocol }));
+  });
+  for (const server of new Set(runs.map((run) => run.server)))
+    console.log(`${server} ${versionOf(server, etcd)}`);
+  const environment = { ETCD: etcd, PACKAGE_BIN: build() };
+  const work = [
+    `-length=${seconds}s`,
+    `-instances=${count}`,
+    `-watchers=${watchers}`,
+    `-member=${sources}/member`,
+  ];
+  return withLoad((load, base, folder) => {
+    console.log(`
+${count} instances, ${watchers} watchers, five changes a second. CPU, memory and syncs are for one of three members.
+CPU a renewal is the whole CPU of all three. Syncs include those of other programs on the disk.
+
+protocol   server     renewals/s       CPU   CPU a renewal    memory  syncs/s   delay of a change: median, p99`);
+    const args = ["fleet", ...work, `-base=${base}`, `-folder=${folder}`];
+    return runs
+      .map(({ server, protocol }) => succeeds(load, [...args, server, protocol], environment))
+      .every(Boolean);
+  });
 }
 
-/** `run` gets the compiled load, a port after which 18 are free, and a temporary folder. */
+/** The working copy beside the last release, or beside another commit. */
+export function release({ rounds = "7", seconds = "1", requests, commit }: Options): Promise<boolean> {
+  const last = releaseNames.at(-1)!;
+  const builds = [buildCommit(commit ?? releases[last]), build()];
+  const work = [`-rounds=${rounds}`, `-seconds=${seconds}`, `-member=${sources}/member`];
+  return withLoad((load, base, folder) => {
+    console.log(
+      `The working copy divided by ${commit ?? last}: the median of ${rounds} pairs of rounds, and its quartiles`,
+    );
+    const rows = requests?.split(",") ?? [];
+    return succeeds(load, ["release", ...work, `-base=${base}`, `-folder=${folder}`, ...builds, ...rows], {});
+  });
+}
+
+/** Returns the command of the built package. */
+function build(folder = project): string {
+  execFileSync("npm", ["run", "build"], { cwd: folder, stdio: "pipe" });
+  return join(folder, manifest.bin.rollcall);
+}
+
+/** As `build`. The result is kept for the next run. */
+function buildCommit(name: string): string {
+  const git = (...args: string[]): Buffer => execFileSync("git", args, { cwd: project, maxBuffer: Infinity });
+  const commit = git("rev-parse", "--verify", "--end-of-options", `${name}^{commit}`).toString().trim();
+  // Not below node_modules, where Node runs no TypeScript.
+  const kept = join(homedir(), ".cache/rollcall-bench", commit);
+  if (!existsSync(kept)) {
+    console.log(`Building ${name} in ${kept} ...`);
+    const cwd = `${kept}.partial`;
+    mkdirSync(cwd, { recursive: true });
+    execFileSync("tar", ["x"], { cwd, input: git("archive", commit) });
+    execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--prefer-offline"], { cwd, stdio: "pipe" });
+    build(cwd);
+    renameSync(cwd, kept);
+  }
+  return join(kept, manifest.bin.rollcall);
+}
+
+/** `run` gets the compiled load, a port after which 30 are free, and a temporary folder. */
 async function withLoad(run: (load: string, base: string, folder: string) => boolean): Promise<boolean> {
   const folder = mkdtempSync(join(tmpdir(), "rollcall-bench-"));
   try {
     const load = join(folder, "load");
     execFileSync("go", ["build", "-o", load, "."], { cwd: sources, stdio: "inherit" });
-    const base = await freePortRun(Array.from({ length: 19 }, (_, i) => i));
+    const ofNacos = [7, 8, 9].map((offset) => offset + grpcPortOffset);
+    const base = await freePortRun([...Array.from({ length: 31 }, (_, i) => i), ...ofNacos]);
     return run(load, String(base), folder);
   } finally {
     rmSync(folder, { recursive: true, force: true });

@@ -10,14 +10,10 @@ import (
 	"log"
 	"net"
 	"net/http"
-	"os"
-	"os/exec"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -75,31 +71,20 @@ var registries = map[string]registry{
 	},
 }
 
-type cluster struct {
-	registry
-	name, script, folder string
-	base                 int
-	members              [3]*exec.Cmd
-}
-
 func footprint(args []string) {
 	var c cluster
 	flags := flag.NewFlagSet("footprint", flag.ExitOnError)
 	kills := flags.Int("kills", 5, "how often the leader is killed")
 	rest := flags.Duration("rest", 10*time.Second, "the pause before an idle measurement, and its length")
 	instances := flags.Int("instances", 10_000, "instances of the second idle measurement")
-	flags.StringVar(&c.script, "member", "./member", "the script that starts a member")
-	flags.StringVar(&c.folder, "folder", ".", "for the data and the log")
-	flags.IntVar(&c.base, "base", 12370, "the members use the nine ports after this one")
+	c.addFlags(flags)
 	flags.Parse(args)
 	c.name = flags.Arg(0)
 	c.registry = registries[c.name]
 	if len(c.options) > 0 {
 		fmt.Printf("  with %s\n", strings.Join(c.options, " "))
 	}
-	for member := range c.members {
-		c.start(member)
-	}
+	c.startEmpty()
 	for member := range c.members {
 		c.untilWrite(member)
 	}
@@ -122,36 +107,7 @@ func footprint(args []string) {
 	c.load(*instances)
 	c.printIdle(fmt.Sprintf("%d instances", *instances), *rest)
 	fmt.Printf("  An instance is %s.\n", c.instance)
-	for member := range c.members {
-		c.kill(member)
-	}
-}
-
-func (c *cluster) address(member int) string { return fmt.Sprintf("127.0.0.1:%d", c.base+1+member) }
-func (c *cluster) logPath() string           { return c.folder + "/" + c.name + ".log" }
-
-func (c *cluster) start(member int) {
-	output, err := os.OpenFile(c.logPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	c.must(err)
-	defer output.Close()
-	process := exec.Command(c.script, append([]string{c.name, strconv.Itoa(member + 1), c.folder, strconv.Itoa(c.base)}, c.options...)...)
-	process.Stdout, process.Stderr = output, output
-	// No member outlives a failed run.
-	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	c.must(process.Start())
-	c.members[member] = process
-}
-
-func (c *cluster) kill(member int) {
-	c.must(c.members[member].Process.Kill())
-	c.members[member].Wait()
-}
-
-func (c *cluster) must(err error) {
-	if err != nil {
-		output, _ := os.ReadFile(c.logPath())
-		log.Fatalf("%s: %v\n%s", c.name, err, output[max(0, len(output)-2000):])
-	}
+	c.killAll()
 }
 
 func (c *cluster) leader() int {
@@ -205,24 +161,12 @@ func (c *cluster) load(instances int) {
 	group.Wait()
 }
 
-// Memory is the proportional set size: a page that the three members share counts a third for each.
 func (c *cluster) printIdle(state string, rest time.Duration) {
-	var pids []string
-	for _, process := range c.members {
-		pids = append(pids, strconv.Itoa(process.Process.Pid))
-	}
 	time.Sleep(rest)
-	before := cpuMs(pids)
+	before := cpuMs(c.pids())
 	time.Sleep(rest)
-	percent := 100 * (cpuMs(pids) - before) / float64(rest.Milliseconds())
-	var kib int
-	for _, pid := range pids {
-		memory, err := os.ReadFile("/proc/" + pid + "/smaps_rollup")
-		c.must(err)
-		own, _ := strconv.Atoi(string(regexp.MustCompile(`\nPss: +(\d+)`).FindSubmatch(memory)[1]))
-		kib += own
-	}
-	fmt.Printf("  %-38s %7.1f MiB a member (PSS)\n", "memory, "+state, float64(kib)/1024/3)
+	percent := 100 * (cpuMs(c.pids()) - before) / float64(rest.Milliseconds())
+	fmt.Printf("  %-38s %7.1f MiB a member (PSS)\n", "memory, "+state, c.memoryMiB())
 	fmt.Printf("  %-38s %7.2f %% of a core a member\n", "idle CPU, "+state, percent/3)
 }
 
