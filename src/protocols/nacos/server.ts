@@ -95,7 +95,7 @@ const staggerMsMax = 2_000;
 async function staggerPython({ caller, headers, stayOpen }: GrpcCall): Promise<void> {
   if (!caller.member.hasJustRestarted() || headers["user-agent"]?.includes("grpc-python") !== true) return;
   stayOpen();
-  await setTimeout(Math.random() * staggerMsMax);
+  await setTimeout(caller.core.random() * staggerMsMax);
 }
 
 /** The responses that are not named after their requests. */
