@@ -43,7 +43,8 @@ export function releaseTwins(context: Context, service: Service, added: Registra
   if (!isInForce("holds", state.counters) || service.instanceCount > holdLimits.twinSearchInstances) return;
   if (!service.isProtected && !state.holds.mayKeepAny(state.now)) return;
   for (const other of service.registrations()) {
-    if (other === added || !isTwin(other, added)) continue;
+    const isReleased = other.via === replacedByTwin && !service.isProtected;
+    if (isReleased || other === added || !isTwin(other, added)) continue;
     state.leases.move(other, other.dueAt, replacedByTwin);
     endProtection(context, other);
   }
