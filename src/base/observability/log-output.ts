@@ -14,6 +14,8 @@ export interface LogOutputOptions {
   readonly onRecovered: (dropped: number) => void;
 }
 
+/** While lines keep coming, they gather for this long: each write wakes another thread. */
+const gatherMs = 10;
 /** How soon a failed write is repeated, milliseconds. */
 const retryMs = 100;
 /** The longest wait for the last lines when the process ends, milliseconds. */
@@ -87,7 +89,7 @@ export class LogOutput {
       this.#waitingBytes -= bytes.length - rest.length;
       if (rest.length > 0) this.#waiting.unshift(rest);
       if (error !== null) setTimeout(() => this.#writeNext(), retryMs).unref();
-      else if (this.#waiting.length > 0) this.#writeNext();
+      else if (this.#waiting.length > 0) setTimeout(() => this.#writeNext(), rest.length > 0 ? 0 : gatherMs);
       else this.#recovered();
     });
   }
