@@ -1,6 +1,7 @@
 /** A running member, with its subscribers. */
 
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
+import { every } from "../cluster/runtime/node-runtime.ts";
 import { CatchUp } from "./catch-up.ts";
 import { ConfigurationListeners } from "./configuration-listeners.ts";
 import { Cursor } from "./follow/cursor.ts";
@@ -20,9 +21,7 @@ export class RunningMember {
   readonly catchUp: CatchUp;
   readonly sendingAway: SendingAway;
   readonly #tokens: Tokens;
-  readonly #timer: NodeJS.Timeout;
-  readonly #spreadTimer: NodeJS.Timeout;
-  readonly #stopEvents: () => void;
+  readonly #stops: readonly (() => void)[];
 
   constructor(core: ServingCore, member: RegistryMember, tokens: Tokens) {
     this.#tokens = tokens;
@@ -31,7 +30,7 @@ export class RunningMember {
     this.cursor = new Cursor(core, member);
     this.catchUp = new CatchUp(member);
     this.sendingAway = new SendingAway(core, member, this.subscriptions);
-    this.#stopEvents = member.onEvents((events) => {
+    const stopEvents = member.onEvents((events) => {
       this.cursor.wake(events.length);
       // Open connections get a new grant before their next request, but outside the turn of Raft.
       if (events.length === 0) queueMicrotask(() => this.#reviewTokens());
@@ -46,18 +45,16 @@ export class RunningMember {
       subscriptions: this.subscriptions.count,
     }));
     const spreading = new Spreading(core, this.subscriptions);
-    this.#spreadTimer = setInterval(() => {
+    const spreadTimer = setInterval(() => {
       const reports = member.servingReports();
       core.clients.noteMembers([...reports.keys()]);
       spreading.step(reports);
     }, spreadEveryMs).unref();
-    this.#timer = setInterval(() => this.#check(), checkEveryMs).unref();
+    this.#stops = [stopEvents, () => clearInterval(spreadTimer), every(checkEveryMs, () => this.#check())];
   }
 
   stop(): void {
-    clearInterval(this.#timer);
-    clearInterval(this.#spreadTimer);
-    this.#stopEvents();
+    for (const stop of this.#stops) stop();
     this.subscriptions.stop();
   }
 

@@ -1,6 +1,9 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { EventLoopMonitor } from "../../src/cluster/runtime/event-loop.ts";
 
+// Every test begins on the grid of wake-ups.
+vi.mock("../../src/cluster/runtime/wake-ups.ts", () => ({ sharedDelayMs: (ms: number) => ms }));
+
 let now = 0;
 beforeEach(() => {
   vi.useFakeTimers();

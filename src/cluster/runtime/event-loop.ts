@@ -3,6 +3,8 @@
  * threshold.
  */
 
+import { sharedDelayMs } from "./wake-ups.ts";
+
 const probeMs = 10;
 /** A member without requests probes less often, because the probes would be half of its work. */
 const idleProbeMs = 100;
@@ -29,6 +31,8 @@ export class EventLoopMonitor {
   readonly #listeners = new Set<Listener>();
   #timer: NodeJS.Timeout | null = null;
   #intervalMs = idleProbeMs;
+  /** The delay of the timer, which is near the interval. */
+  #delayMs = idleProbeMs;
   #checkedAtMs = -Infinity;
   #probedAtMs = 0;
   #cpuMs = 0;
@@ -66,7 +70,8 @@ export class EventLoopMonitor {
   #probeEvery(intervalMs: number): void {
     this.#stop();
     this.#intervalMs = intervalMs;
-    this.#timer = setInterval(() => this.#probe(), intervalMs).unref();
+    this.#delayMs = sharedDelayMs(intervalMs);
+    this.#timer = setInterval(() => this.#probe(), this.#delayMs).unref();
   }
 
   #stop(): void {
@@ -78,14 +83,14 @@ export class EventLoopMonitor {
     const nowMs = performance.now();
     const cpuMs = threadCpuMs();
     const elapsedMs = nowMs - this.#probedAtMs;
-    const lateMs = Math.max(0, elapsedMs - this.#intervalMs);
+    const lateMs = Math.max(0, elapsedMs - this.#delayMs);
     // A pause may have begun right after the last probe. An idle member must not take it for a shorter one.
     const lagMs = lateMs < overdueMs ? lateMs : elapsedMs - probeMs;
     const lag = { lagMs, workMs: Math.min(lateMs, cpuMs - this.#cpuMs), elapsedMs };
     this.#probedAtMs = nowMs;
     this.#cpuMs = cpuMs;
     const intervalMs = nowMs - this.#checkedAtMs < idleAfterMs ? probeMs : idleProbeMs;
-    if (intervalMs !== this.#intervalMs) this.#probeEvery(intervalMs);
+    if (intervalMs === idleProbeMs || intervalMs !== this.#intervalMs) this.#probeEvery(intervalMs);
     for (const { fromMs, report } of this.#listeners) if (lagMs >= fromMs) report(lag);
   }
 }

@@ -1,6 +1,7 @@
 /** The clock and scheduler of a real member. The simulator has its own. */
 
 import type { Clock, Scheduler } from "../replica/ports.ts";
+import { sharedDelayMs } from "./wake-ups.ts";
 
 export const nodeClock: Clock = {
   monotonicMs: () => performance.now(),
@@ -35,7 +36,7 @@ export const nodeScheduler: Scheduler = {
 export function every(ms: number, task: () => void): () => void {
   let cancel = (): void => {};
   const next = (): void => {
-    cancel = nodeScheduler.after(ms, () => {
+    cancel = nodeScheduler.after(sharedDelayMs(ms), () => {
       next();
       task();
     });

@@ -25,23 +25,28 @@ export class EmptyWaits {
   readonly #changes: RecentChanges;
   readonly #waiters = new Set<Waiter>();
   #allowance: number = limits.burst;
+  /** Undefined while there is no waiter and the allowance is full. */
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(core: Core) {
     this.#changes = core.shared(RecentChanges);
-    const timer = setInterval(() => this.#tick(), tickMs).unref();
-    core.onStop(() => clearInterval(timer));
+    core.onStop(() => clearInterval(this.#timer));
   }
 
   /** Calls `end` some time after any key has changed since the revision `seen`. Returns a function that cancels this. */
   add(seen: number, end: () => void): () => void {
     const waiter = { seen, end };
     this.#waiters.add(waiter);
+    this.#timer ??= setInterval(() => this.#tick(), tickMs).unref();
     return () => void this.#waiters.delete(waiter);
   }
 
   #tick(): void {
     this.#allowance = Math.min(this.#allowance + limits.refill, limits.burst);
-    if (this.#waiters.size === 0) return;
+    if (this.#waiters.size === 0 && this.#allowance === limits.burst) {
+      clearInterval(this.#timer);
+      this.#timer = undefined;
+    }
     const { storeRevision } = this.#changes;
     const due = this.#waiters.values().filter(({ seen }) => seen < storeRevision);
     for (const waiter of due.take(Math.min(this.#allowance, limits.tick))) {
