@@ -13,6 +13,13 @@ import type { Caller, WriteLimits } from "./contract.ts";
 /** A write has met another change. This member has applied that change by now, so a new attempt decides differently. */
 export class Conflict extends RollcallError {}
 
+/** The conflict of a change that shares its write with others. They all try again at once, and share the next write. */
+export class SharedConflict extends Conflict {
+  constructor() {
+    super("conflict", "It was modified concurrently.");
+  }
+}
+
 /** The failures of a command whose condition no longer holds. */
 const conflicts: readonly ErrorCode[] = ["precondition_failed", "not_registered", "superseded"];
 
@@ -43,7 +50,7 @@ export async function writeIf(
 
 /**
  * Each round of simultaneous attempts has one winner. So the losers queue up by subject, and try again one at a time.
- * First attempts never wait, because most of them meet no other write.
+ * The first two attempts never wait. Most meet no other write, or have only lost the race to create what they all need.
  */
 export class Retries {
   /** By subject: resolves when the last request in its queue has left. */
@@ -56,6 +63,7 @@ export class Retries {
     timeoutMs: number,
   ): Promise<Result> {
     const endsAtMs = performance.now() + timeoutMs;
+    let losses = 0;
     let leave: (() => void) | null = null;
     try {
       do {
@@ -63,8 +71,9 @@ export class Retries {
           return await attempt();
         } catch (error) {
           if (!(error instanceof Conflict)) throw error;
+          if (!(error instanceof SharedConflict)) losses += 1;
         }
-        leave ??= await this.#enter(subject, endsAtMs);
+        if (losses > 1) leave ??= await this.#enter(subject, endsAtMs);
         caller.signal.throwIfAborted();
       } while (performance.now() < endsAtMs);
     } finally {

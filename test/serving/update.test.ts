@@ -7,19 +7,19 @@ import { Conflict, Retries } from "../../src/serving/update.ts";
 const waiting = { signal: signalOf(noOutput) };
 const conflict = (): Promise<never> => Promise.reject(new Conflict("conflict", "changed"));
 
-/** An attempt that meets a conflict first, and then waits until `finish` is called. */
+/** An attempt that meets two conflicts first, and then waits until `finish` is called. */
 function slowRetry() {
   const [begun, finished] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   let attempts = 0;
   const attempt = (): Promise<void> => {
-    if ((attempts += 1) === 1) return conflict();
+    if ((attempts += 1) <= 2) return conflict();
     begun.resolve();
     return finished.promise;
   };
   return { attempt, begun: begun.promise, finish: finished.resolve };
 }
 
-test("writers that meet each other all succeed, in the order of their arrival, with two attempts each", async () => {
+test("writers that meet each other all succeed, in the order of their arrival, with three attempts each", async () => {
   const retries = new Retries();
   const written: number[] = [];
   let attempts = 0;
@@ -33,7 +33,7 @@ test("writers that meet each other all succeed, in the order of their arrival, w
   const writers = Array.from({ length: 200 }, (_, writer) => writer);
   await Promise.all(writers.map((writer) => retries.run(waiting, "list", append(writer), 60_000)));
   expect(written).toEqual(writers);
-  expect(attempts).toBe(1 + 2 * 199);
+  expect(attempts).toBe(1 + 2 + 3 * 198);
 });
 
 test("any other refusal is final", async () => {

@@ -1,7 +1,7 @@
 /** The records that gateways keep for themselves. They are keys below a root that no client sees, and need no right. */
 
 import type { Caller, WriteLimits } from "../../serving/contract.ts";
-import { writeIf, isUnchanged } from "../../serving/update.ts";
+import { writeIf } from "../../serving/update.ts";
 import { keyRoots, type Key } from "../../state/keyspace/model.ts";
 
 export function readRecord(caller: Caller, name: string): Key | null {
@@ -15,10 +15,21 @@ export async function changeRecord(
   change: (present: Key | null) => Uint8Array,
 ): Promise<void> {
   await caller.update(name, () => {
-    const key = keyRoots.members + name;
-    const put = { kind: "put", name: key, value: change(readRecord(caller, name)) } as const;
-    return writeIf(caller.unrestricted, [isUnchanged(caller.core.own.view, key)], [put]);
+    const present = readRecord(caller, name);
+    return writeRecordOver(caller, name, present, change(present));
   });
+}
+
+/** Throws a Conflict if the record is no longer `present`. */
+export async function writeRecordOver(
+  caller: Caller,
+  record: string,
+  present: Key | null,
+  value: Uint8Array,
+): Promise<void> {
+  const name = keyRoots.members + record;
+  const isUnchanged = { name, target: "modRevision", is: "=", value: present?.modRevision ?? 0 } as const;
+  await writeIf(caller.unrestricted, [isUnchanged], [{ kind: "put", name, value }]);
 }
 
 /** Replaces the record, whatever it was. */

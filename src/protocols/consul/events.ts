@@ -12,7 +12,9 @@ import { readBytes } from "../../serving/listeners/http/body.ts";
 import { invalidArgument } from "../../serving/input/invalid.ts";
 import type { Resource } from "../../serving/rights.ts";
 import { finish } from "../../base/lib/steps.ts";
-import { changeRecord, readRecord } from "../common/records.ts";
+import type { Caller } from "../../serving/contract.ts";
+import { SharedWrites } from "../../serving/shared-writes.ts";
+import { readRecord, writeRecordOver } from "../common/records.ts";
 import { queryHeaders, waitUntil } from "./blocking.ts";
 import { filterOf, type ConsulCall } from "./call.ts";
 import { factsOf } from "./facts.ts";
@@ -67,11 +69,22 @@ export async function fireEvent(call: ConsulCall): Promise<HttpResponse> {
   };
   if (event.TagFilter !== "" && event.ServiceFilter === "")
     throw invalidArgument([{ pointer: "tag", detail: "needs service" }]);
-  await changeRecord(call.caller, record, (present) => {
-    const before = eventsIn(present);
-    return newest([...before, { ...event, LTime: (before.at(-1)?.LTime ?? 0) + 1 }]);
-  });
+  await call.caller.update(record, () => append(call.caller, event));
   return json(200, { ...event, LTime: 0 });
+}
+
+type NewEvent = Omit<Event, "LTime">;
+
+class EventWrites extends SharedWrites<NewEvent, void> {}
+
+function append(caller: Caller, event: NewEvent): Promise<void> {
+  const present = readRecord(caller, record);
+  return caller.core.shared(EventWrites).join(record, present?.modRevision, event, (added) => {
+    const before = eventsIn(present);
+    const firstTime = (before.at(-1)?.LTime ?? 0) + 1;
+    const all = [...before, ...added.map((one, i) => ({ ...one, LTime: firstTime + i }))];
+    return writeRecordOver(caller, record, present, newest(all));
+  });
 }
 
 /** As many of the last events as the limits allow, encoded. */

@@ -166,9 +166,11 @@ async function registerAll(
     if (replaced.has(definition.id)) mustOwnCheck(call, name, definition);
   if (Service)
     call.caller.must("write", serviceResource({ namespace: call.namespace, service: Service.Service }));
+  // The node's checks come first, because they decide whether the service is up.
+  if (checks.has("")) await putNode(call, name, changesOf(checks.get("")), node);
   // Both go into one entry of the log.
   await Promise.all([
-    isNodeWritten && putNode(call, name, changesOf(checks.get("")), node),
+    isNodeWritten && !checks.has("") && putNode(call, name, { checks: [] }, node),
     service && putService(call, Service.Service, service, present, changesOf(checks.get(id))),
   ]);
   if (!isNodeWritten && node !== undefined && !isSameNode(nodeRecord(call, name), node)) {

@@ -15,6 +15,7 @@ import {
 } from "../../state/registry/checks.ts";
 import { isNode, nodesPlace, type Instance, type InstanceKey } from "../../state/registry/model.ts";
 import { serviceResource, clusterResource } from "../../serving/rights.ts";
+import { SharedWrites } from "../../serving/shared-writes.ts";
 import type { ConsulCall } from "./call.ts";
 import { factsOf, isAmbiguous, type Facts } from "./facts.ts";
 import { nodeRecord, allOn } from "./lookup.ts";
@@ -90,7 +91,7 @@ export function putNode(
 ): Promise<Instance> {
   const present = nodeRecord(call, name);
   const node = described ?? (present === null ? describeMachine(name) : describedOf(present));
-  return put(call, { ...nodesPlace, id: name }, node, present, changes);
+  return putShared(call, { ...nodesPlace, id: name }, node, present, changes);
 }
 
 /** The services without an address of their own follow their node, and the token was allowed to move them. */
@@ -122,7 +123,7 @@ export function asAgent(call: ConsulCall): ConsulCall {
 
 /** Registers a service or a node again with other checks. */
 export function changeChecks(call: ConsulCall, present: Instance, changes: CheckChanges): Promise<Instance> {
-  return put(call, keyOf(present), describedOf(present), present, changes);
+  return putShared(call, keyOf(present), describedOf(present), present, changes);
 }
 
 /** The caller that reports this check of a node. Throws `forbidden` unless the check is the token's. */
@@ -141,6 +142,37 @@ export async function reporterOn(
 
 export function describedOf(instance: Instance): Described {
   return { declared: instance.declared, facts: factsOf(instance) };
+}
+
+class CheckWrites extends SharedWrites<CheckChanges, Instance> {}
+
+/** As `put`. The requests of one client that only differ in their checks share a write. */
+function putShared(
+  call: ConsulCall,
+  key: InstanceKey,
+  described: Described,
+  present: Instance | null,
+  changes: CheckChanges,
+): Promise<Instance> {
+  if (changes.checks.length === 0 && changes.isRemoved === undefined)
+    return put(call, key, described, present, changes);
+  const { name, rights, request, core } = call.caller;
+  const subject = JSON.stringify([name, rights.isLimited, request.address, key, described]);
+  return core
+    .shared(CheckWrites)
+    .join(subject, present?.revision, changes, (all) => put(call, key, described, present, merged(all)));
+}
+
+/** Simultaneous requests may take effect in any order: here the removals come first. */
+function merged(all: readonly CheckChanges[]): CheckChanges {
+  const lastWith = new Map(all.flatMap((one) => one.checks.map(({ definition }) => [definition.id, one])));
+  return {
+    checks: all.flatMap(({ checks }) => checks),
+    definitions: all.flatMap(
+      (one) => one.definitions?.filter(({ check }) => lastWith.get(check) === one) ?? [],
+    ),
+    isRemoved: (id) => all.some(({ isRemoved }) => isRemoved?.(id) === true),
+  };
 }
 
 async function put(

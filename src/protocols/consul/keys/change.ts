@@ -3,20 +3,30 @@
 import type { Caller } from "../../../serving/contract.ts";
 import { keyResource } from "../../../serving/key-resources.ts";
 import { RollcallError } from "../../../base/lib/errors.ts";
-import { writeIf } from "../../../serving/update.ts";
+import { isUnchanged, writeIf } from "../../../serving/update.ts";
 import {
   keyRoots,
   prefixRange,
   type Comparison,
   type Key,
   type Operation,
+  type Put,
 } from "../../../state/keyspace/model.ts";
 import { describedInstance } from "../../common/keys/described-instance.ts";
 import { stillDrained } from "../../common/keys/drained-providers.ts";
 import { ReadBudget } from "../../common/read-budget.ts";
 import { compareText } from "../../../base/lib/names.ts";
 import { fromIndex } from "../blocking.ts";
-import { entriesOf, entryOf, keysIn, nameText, packContent, type Content, type Entry } from "./entry.ts";
+import {
+  entriesOf,
+  entryOf,
+  keysIn,
+  nameText,
+  packContent,
+  sameHeadAs,
+  type Content,
+  type Entry,
+} from "./entry.ts";
 import { LockDelays } from "./lock-delay.ts";
 import { sessionDataOf } from "./session-data.ts";
 
@@ -51,6 +61,8 @@ export interface Change {
 
 /** An error says why the present key does not allow the change. `after`: the key then, null if it is gone. */
 type Decision = { readonly operations: readonly Operation[]; readonly after: Entry | null } | RollcallError;
+
+type KeyPut = Put & { readonly value: Uint8Array };
 
 export interface ChangeResult {
   /** The changes that their keys do not allow. If there is one, nothing is changed. */
@@ -104,6 +116,29 @@ export async function changeKeys(caller: Caller, changes: readonly Change[]): Pr
     return { refused, shown: shown.map((entries) => entries.map(at(revision))), hasWritten: true };
   };
   return caller.update(keyRoots.consul + changes[0]?.name, attempt);
+}
+
+/**
+ * A `set` by itself. After a conflict it depends only on the key's flags and lock, so that simultaneous ones share a
+ * commit. The first attempt does not, because that condition holds a second copy of the value.
+ */
+export async function setKey(caller: Caller, change: Change): Promise<void> {
+  checkRight(caller, change);
+  const name = keyRoots.consul + change.name;
+  const putNow = (): KeyPut | undefined => write(caller, change, find(caller, change.name)).operations[0];
+  let attempts = 0;
+  await caller.update(name, async () => {
+    attempts += 1;
+    // Without a write, nothing would show that this member's state is old.
+    const put = putNow() ?? (await caller.read({ consistency: "linearizable" }).then(putNow));
+    if (put === undefined) return;
+    // Whether an instance stays drained depends on the value before.
+    const hasSameHead = attempts > 1 && put.instance === undefined ? sameHeadAs(caller.view.key(name)) : null;
+    if (hasSameHead === null) return void (await writeIf(caller, [isUnchanged(caller.view, name)], [put]));
+    // As in Consul, the same value keeps its index.
+    const differs = { name, target: "value", is: "!=", value: put.value } as const;
+    await writeIf(caller, hasSameHead, [{ kind: "branch", compare: [differs], success: [put], failure: [] }]);
+  });
 }
 
 /** Also for changes that turn out to write nothing. `get-tree` leaves out the keys that the token does not cover. */
@@ -266,7 +301,7 @@ function write(
   { name, value, flags }: Change,
   present: Entry | null,
   changes: Partial<Content & Pick<Entry, "session">> = {},
-): Decision {
+): { readonly operations: readonly KeyPut[]; readonly after: Entry } {
   const wanted = { ...(present ?? nothing), ...changes, flags, value, name };
   const { session } = wanted;
   if (present?.session === session && packContent(present).equals(packContent(wanted)))

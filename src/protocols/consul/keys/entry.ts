@@ -5,7 +5,7 @@
 
 import { RollcallError } from "../../../base/lib/errors.ts";
 import { keyspaceLimits } from "../../../state/keyspace/limits.ts";
-import { keyRoots, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
+import { keyRoots, type Comparison, type Key, type KeyRange } from "../../../state/keyspace/model.ts";
 import type { MachineView } from "../../../state/machine/view.ts";
 import { readKeys, shownService } from "../../common/keys/consumer-keys.ts";
 import { readLimits } from "../../common/read-budget.ts";
@@ -57,6 +57,25 @@ export function entryOf({ name, createRevision, modRevision, lease, value }: Key
     lockDelayMs: bytes.readUInt32BE(12),
     value: bytes.subarray(headBytes),
   };
+}
+
+/**
+ * Comparisons that hold while the key has this session and this head, with any value. Null if the key has no head, or
+ * a lock delay, which counts from its last change.
+ */
+export function sameHeadAs(key: Key | null): readonly Comparison[] | null {
+  if (key === null || key.value.length < headBytes) return null;
+  if (key.lease === "" && entryOf(key).lockDelayMs > 0) return null;
+  const { name, lease } = key;
+  const head = Buffer.from(key.value.subarray(0, headBytes));
+  // Values compare byte by byte. The lower bound lacks the last byte of the lock delay, which the session determines.
+  const next = Buffer.from(head);
+  next.writeUInt32BE(head.readUInt32BE(12) + 1, 12);
+  return [
+    { name, target: "lease", is: "=", value: lease },
+    { name, target: "value", is: ">", value: head.subarray(0, headBytes - 1) },
+    { name, target: "value", is: "<", value: next },
+  ];
 }
 
 /** The flags of keys with a lock, in all of HashiCorp's and libkv's clients. They touch no other keys. */

@@ -11,7 +11,7 @@ import { anyKey } from "../../../serving/follow/selection.ts";
 import { queryHeaders, reaches, seenRevision, waitMsOf } from "../blocking.ts";
 import { hasFlag, type ConsulCall } from "../call.ts";
 import { longJson } from "../../../serving/listeners/http/long-response.ts";
-import { changeKeys, revisionOf, treeOf, type Change } from "./change.ts";
+import { changeKeys, setKey, revisionOf, treeOf, type Change } from "./change.ts";
 import { EmptyWaits } from "./empty-waits.ts";
 import { entriesOf, entryJson, entryOf, keysIn, nameText, valueBytesMax } from "./entry.ts";
 import { RecentChanges } from "./recent-changes.ts";
@@ -131,6 +131,10 @@ async function change(
     revision: revisionOf(index),
     session: "",
   };
+  if (given.verb === "set") {
+    await setKey(call.caller, { ...defaults, ...given });
+    return json(200, true);
+  }
   const [refusal] = (await changeKeys(call.caller, [{ ...defaults, ...given }])).refused;
   if (refusal?.why.code === "unavailable") throw refusal.why;
   return json(200, refusal === undefined);
