@@ -153,6 +153,7 @@ export class Member {
       metrics: this.#metrics,
       memberId: config.id,
       tokens: access.tokens,
+      hasRenewalRounds: config.renewalWindowMs > 0,
       tlsOptional: protocolsWithOptionalTls(config),
       processChecks: () =>
         [this.#rejoining, certificates, cpu, this.#backups, wiped].flatMap((part) => part?.checks() ?? []),

@@ -42,6 +42,8 @@ import { timeouts } from "./limits.ts";
 import type { Identity, HeldIdentity } from "./identity.ts";
 import type { Tokens } from "./tokens.ts";
 import { errorOfFailure, type Retries } from "./update.ts";
+import { hasTimeToSpare, RenewalRounds, roundMs } from "./renewal-rounds.ts";
+import type { Deadline } from "../state/registry/view.ts";
 import { View } from "./view.ts";
 import { notAllowed, type RefusalLog } from "./refusals.ts";
 
@@ -60,6 +62,8 @@ export interface CallerHost {
     token?: string,
   ): AdmittedCaller | Promise<AdmittedCaller>;
   readonly retries: Retries;
+  /** Whether renewals may wait for each other. */
+  readonly hasRounds: boolean;
   readonly refusals: RefusalLog;
   /** Records the refusal, and returns the error. */
   refused(request: IncomingRequest, token: AccessToken | null, error: RollcallError): RollcallError;
@@ -215,6 +219,8 @@ export class AdmittedCaller implements Caller {
     { timeoutMs = timeouts.writeMsDefault, idempotencyKey = null }: WriteLimits = {},
   ): Promise<CommandResult> {
     const limited = this.rights === Rights.all ? command : this.#permitted(command);
+    // A renewal that followed its deregistration would fail, and its client would register again.
+    this.core.shared(RenewalRounds).hurry(this.request.address);
     if (this.#host.pause.isRecent) await this.#mustStillWait();
     const { protocol, address } = this.request;
     const options = { timeoutMs, idempotencyKey, by: this.name, origin: { protocol, address } };
@@ -262,19 +268,41 @@ export class AdmittedCaller implements Caller {
   ): Promise<RenewalResult[]> {
     if (this.rights !== Rights.all)
       for (const { key } of renewals) this.must(this.#onServices, serviceResource(key));
-    if (this.#host.pause.isRecent) await this.#mustStillWait();
-    return this.#host.running().member.renew(renewals, timeoutMs);
+    const { member } = this.#host.running();
+    const deadlines = renewals.map(({ key, status }) =>
+      status === null ? member.registry.plainDeadline(key) : null,
+    );
+    return this.inRound(deadlines, timeoutMs, async () => {
+      if (this.#host.pause.isRecent) await this.#mustStillWait();
+      return member.renew(renewals, timeoutMs);
+    });
   }
 
   renewLease(id: string, timeoutMs: number = timeouts.writeMsDefault): Promise<RenewalResult> {
     const { member } = this.#host.running();
-    if (this.rights === Rights.all || mayUseLease(this, member.registry.lease(id)?.owner ?? null))
-      return member.renewLease(id, timeoutMs);
+    const lease = member.registry.lease(id);
+    if (this.rights === Rights.all || mayUseLease(this, lease?.owner ?? null))
+      return this.inRound([lease], timeoutMs, () => member.renewLease(id, timeoutMs));
     const error = new RollcallError(
       "forbidden",
       `The token "${this.name}" may not renew the lease of another token.`,
     );
     return Promise.reject(this.#host.refused(this.request, this.token, error));
+  }
+
+  inRound<Result>(
+    deadlines: readonly (Deadline | null)[],
+    timeoutMs: number,
+    renew: () => Promise<Result>,
+  ): Promise<Result> {
+    // The member times its own renewals.
+    if (this.request === this.core.own.request || !this.#host.hasRounds) return renew();
+    const now = this.member.clusterNow();
+    const mayWait = timeoutMs >= 10 * roundMs && deadlines.every((deadline) => hasTimeToSpare(deadline, now));
+    return this.core.shared(RenewalRounds).join(this.request, mayWait, (waitedMs) => {
+      this.#slot?.waited(waitedMs);
+      return renew();
+    });
   }
 
   get #onServices(): AccessRight {

@@ -7,6 +7,7 @@ import type { ReadinessCheck } from "../api/types.ts";
 import type { AccessRight, AccessToken } from "../base/lib/access-token.ts";
 import type { RollcallError } from "../base/lib/errors.ts";
 import type { Command, CommandResult } from "../state/machine/commands.ts";
+import type { Deadline } from "../state/registry/view.ts";
 import type { MachineView } from "../state/machine/view.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { Metrics } from "../base/observability/metrics.ts";
@@ -137,6 +138,12 @@ export interface Caller extends Identity {
   renewAll(renewals: readonly Renewal[], timeoutMs?: number): Promise<RenewalResult[]>;
   /** Renews a lease of keys. `not_found`: it has ended. */
   renewLease(id: string, timeoutMs?: number): Promise<RenewalResult>;
+  /** For a heartbeat of another kind: calls `renew` together with other renewals, if the deadlines that it moves can wait. */
+  inRound<Result>(
+    deadlines: readonly (Deadline | null)[],
+    timeoutMs: number,
+    renew: () => Promise<Result>,
+  ): Promise<Result>;
 
   // ------------------------------------------------------------------ follow
 

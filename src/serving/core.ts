@@ -7,6 +7,7 @@ import { anonymousName } from "../base/lib/anonymous.ts";
 import { RollcallError } from "../base/lib/errors.ts";
 import type { Logger } from "../base/observability/logger.ts";
 import type { RegistryMember } from "../cluster/replica/registry-member.ts";
+import { sharedDelayMs } from "../cluster/runtime/wake-ups.ts";
 import { RecentPause } from "../cluster/runtime/recent-pause.ts";
 import { clientGone, noOutput, type IncomingRequest, type ServedRequest } from "./request.ts";
 import { AdmittedCaller, type CallerHost } from "./caller.ts";
@@ -40,6 +41,8 @@ export interface CoreOptions extends OverloadOptions {
   /** The protocols whose port takes connections with and without TLS. */
   readonly tlsOptional?: readonly string[];
   readonly random?: () => number;
+  /** Whether renewals may wait for each other. Default: true. */
+  readonly hasRenewalRounds?: boolean;
   readonly watchLimits?: Partial<WatchLimits>;
   readonly presenceLimits?: Partial<PresenceLimits>;
   /** The checks of the process around the replica, such as for a certificate that expires soon. */
@@ -97,6 +100,7 @@ export class MemberCore implements ServingCore {
       tokens: this.#tokens,
       refusals: new RefusalLog(this.logger),
       retries: new Retries(),
+      hasRounds: options.hasRenewalRounds ?? true,
       running: () => this.#mustRun(),
       callerOf: (...admitted) => this.#callerOf(...admitted),
       refused: (...refusal) => this.#refused(...refusal),
@@ -238,9 +242,10 @@ export class MemberCore implements ServingCore {
       } catch (error) {
         if (!(error instanceof RollcallError)) this.reportBug(`the job "${name}" failed`, error);
       }
-      if (this.#atStop !== null) timer.refresh();
+      if (this.#atStop !== null) timer = runLater();
     };
-    const timer = setTimeout(() => void run(), everyMs).unref();
+    const runLater = (): NodeJS.Timeout => setTimeout(() => void run(), sharedDelayMs(everyMs)).unref();
+    let timer = runLater();
     this.onStop(() => clearTimeout(timer));
   }
 

@@ -30,6 +30,8 @@ export interface IncomingRequest {
   /** What the client calls its program, in a protocol that has this. */
   readonly userAgent?: string | undefined;
   readonly output: Output;
+  /** The connection, which tells clients at one address apart. */
+  readonly socket?: object;
   /** Called only if a token is needed. Null for a protocol without tokens, whose clients may read everything. */
   credentials(): Credentials | null;
   /** Whether the client has given up, for a transport that knows it before `output` closes. */

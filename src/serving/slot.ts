@@ -21,7 +21,7 @@ export class Slot {
   isTokenCounted = false;
   readonly #overload: Overload;
   readonly #request: ServedRequest;
-  readonly #startedAtMs = performance.now();
+  #startedAtMs = performance.now();
   #priority: Priority | null = null;
   #releasedAtMs: number | null = null;
   #leave: (() => void) | null = null;
@@ -56,6 +56,11 @@ export class Slot {
   release(): void {
     this.#releasedAtMs ??= performance.now();
     this.#leave?.();
+  }
+
+  /** Leaves a deliberate wait out of the request's latency. */
+  waited(ms: number): void {
+    if (this.#releasedAtMs === null) this.#startedAtMs += ms;
   }
 
   end(metrics: Metrics): void {

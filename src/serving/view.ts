@@ -225,6 +225,10 @@ export class View implements MachineView {
     return this.#found(this.#forService(key.namespace, key.service).deadline(key));
   }
 
+  plainDeadline(key: InstanceKey, check?: string) {
+    return this.#forService(key.namespace, key.service).plainDeadline(key, check);
+  }
+
   load(key: InstanceKey): number | null {
     return this.#forService(key.namespace, key.service).load(key);
   }

@@ -56,6 +56,19 @@ const listed = (id: string): string[] => {
     .map((instance) => instance.id);
 };
 
+test("a deregistration does not overtake a renewal that came before it", () => {
+  const leader = cluster.waitForLeader();
+  cluster.submit(leader, register("a"));
+  const replica = cluster.replica(leader);
+  const results: boolean[] = [];
+  replica.renewals.renew({ key: aKey("a"), incarnation: null, status: null }, 1_000, ({ ok }) =>
+    results.push(ok),
+  );
+  void replica.submit(deregister("a"), { timeoutMs: 1_000, idempotencyKey: null, by: null });
+  cluster.time.runUntil(() => results.length > 0 && listed(leader).length === 0, 1_000, "both are applied");
+  expect(results).toEqual([true]);
+});
+
 test("a client can read its own write at the member that took it", () => {
   cluster.waitForLeader();
   for (const id of cluster.ids) {

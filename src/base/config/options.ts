@@ -137,7 +137,7 @@ export const options = {
     fallback: 5,
     min: 0,
     max: 1_000,
-    help: "The longest time that a member collects lease renewals into a batch while the previous batch is in flight. Otherwise it waits 1 ms. A longer time makes renewals cheaper under load, and can delay each by this time.",
+    help: "The longest time that a member collects lease renewals into a batch while the previous batch is in flight. Otherwise it waits 1 ms. A longer time makes renewals cheaper under load, and can delay each by this time. Before that, a renewal whose lease has time to spare may wait up to 100 ms for others. With 0 it does not.",
   }),
   flushIntervalMs: milliseconds({
     fallback: 5_000,

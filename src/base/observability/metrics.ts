@@ -76,7 +76,7 @@ export class Metrics {
 
   readonly #httpRequests = this.#histogram(
     "rollcall_http_request_duration_seconds",
-    "Duration of client requests in every protocol, without the time that they waited for a change.",
+    "Duration of client requests in every protocol, without the time that they waited for a change or for other renewals.",
     ["protocol", "route", "method", "status"],
   );
   readonly #rejected = this.#counter(

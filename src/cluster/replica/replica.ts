@@ -17,6 +17,7 @@ import type { RaftCore } from "../raft/raft-core.ts";
 import { stalenessUnknownMs } from "../raft/staleness.ts";
 import type { BootState, EntryId, LogBase, Membership, NodeId, Term } from "../raft/types.ts";
 import type { Command, CommandResult } from "../../state/machine/commands.ts";
+import { hasPriority } from "../../state/machine/command-facts.ts";
 import type { Machine } from "../../state/machine/machine.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import { Admin } from "./members/admin.ts";
@@ -396,6 +397,7 @@ export class Replica implements RegistryMember, PeerHandler {
 
   submit(command: Command, options: WriteOptions): Promise<CommandResult> {
     if (this.#stateHashes.isWrong) return Promise.reject(stateDiffers());
+    if (hasPriority(command)) this.renewals.flush();
     const written = new Promise<CommandResult>((resolve, reject) => {
       this.writes.submit(command, options, (response) =>
         response.kind === "result" ? resolve(response.result) : reject(response.error),

@@ -30,6 +30,7 @@ import { Output } from "./output.ts";
 import { Pipeline } from "./pipeline.ts";
 import { serveRead } from "./reads.ts";
 import { SaslExchange, SaslRefusals } from "./sasl.ts";
+import { RenewalRounds } from "../../serving/renewal-rounds.ts";
 import { Session } from "./session.ts";
 import { pathOf } from "../../state/keyspace/node-names.ts";
 import { Watches, type Watcher } from "./watches.ts";
@@ -73,6 +74,7 @@ export class Connection implements Watcher {
   #lastRequest = Promise.resolve(true);
   /** Lets the next request begin. */
   #proceed: () => void = () => {};
+  #isPinging = false;
   #isEnding = false;
 
   /** Throws a RollcallError if this member cannot serve another client. */
@@ -109,7 +111,10 @@ export class Connection implements Watcher {
     const held = this.#core.overload.bodyMemory("read").hold(socket, () => socket.destroy());
     try {
       for await (const request of requestsFrom(socket, (bytes) => held.add(bytes))) {
-        if (this.#pipeline.isFull || !writes.has(operationOf(request))) await this.#lastRequest;
+        // Responses keep their order, so a ping must not wait for its round any longer.
+        if (this.#isPinging) this.#core.shared(RenewalRounds).hurry(this.#login.request.address);
+        if (this.#isPinging || this.#pipeline.isFull || !writes.has(operationOf(request)))
+          await this.#lastRequest;
         if (this.#isEnding) break;
         await this.#begin(request);
         if (this.#isEnding) break;
@@ -129,7 +134,7 @@ export class Connection implements Watcher {
     }
   }
 
-  /** Resolves when the request is over, or is a write that has its place in the pipeline. */
+  /** Resolves when the request is over, is a ping, or is a write that has its place in the pipeline. */
   #begin(request: Buffer): Promise<void> {
     return new Promise((proceed) => {
       this.#proceed = proceed;
@@ -296,7 +301,9 @@ export class Connection implements Watcher {
       await this.#claim(session, await this.#login.withoutToken());
     switch (operation) {
       case operations.ping:
-        return session.ping();
+        this.#isPinging = true;
+        this.#proceed();
+        return session.ping().finally(() => (this.#isPinging = false));
       case operations.auth: {
         const request = new JuteReader(bytes);
         request.int();

@@ -43,6 +43,7 @@ export class Login {
       address,
       isEncrypted: socket instanceof TLSSocket,
       output: socket,
+      socket,
       credentials: () => credentialsOf(socket, undefined, this.#token),
     };
     this.identities = { all: [{ scheme: "ip", id: address }], creator: [], isSuper: false };

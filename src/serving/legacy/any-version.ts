@@ -21,6 +21,7 @@ import { registryLimits } from "../../state/registry/limits.ts";
 import type { Instance } from "../../state/registry/model.ts";
 import type { Caller } from "../contract.ts";
 import { isInForce } from "../../state/common/versions.ts";
+import { timeouts } from "../limits.ts";
 import { Conflict } from "../update.ts";
 import { declaredResults, isUntyped, markOf, marks, readUntyped, writeUntyped } from "./untyped-checks.ts";
 
@@ -114,7 +115,10 @@ export async function reportCheck(
   const { namespace, service, id } = instance;
   const report = { namespace, service, id, incarnation: null, check, outcome: status };
   const reports = [{ ...report, output: shorten(registryLimits.checkOutputChars, output) }];
-  const { accepted } = await caller.write({ kind: "reportChecks", reports, voters: [] });
+  const deadline = status === "passing" ? caller.core.own.view.plainDeadline(instance, check) : null;
+  const { accepted } = await caller.inRound([deadline], timeouts.writeMsDefault, () =>
+    caller.write({ kind: "reportChecks", reports, voters: [] }),
+  );
   if (accepted[0] === true) return;
   throw new Conflict("not_registered", `${service}/${id} has no check ${JSON.stringify(check)}.`);
 }

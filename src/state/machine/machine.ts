@@ -35,6 +35,7 @@ import { confirmationsOfSoleKeys } from "./sole-key.ts";
 import { MachineState } from "./state.ts";
 import type { KeyQuery, KeysFound, KeyspaceUse, LeaseState } from "../keyspace/view.ts";
 import type {
+  Deadline,
   HistoryEvent,
   HistoryQuery,
   InstanceFilter,
@@ -162,6 +163,18 @@ export class Machine implements MachineView {
   deadline(key: InstanceKey): number | null {
     const registration = this.#state.registry.catalog.find(key);
     return registration?.instance.hasLease === true ? registration.dueAt : null;
+  }
+
+  plainDeadline(key: InstanceKey, check?: string): Deadline | null {
+    const registration = this.#state.registry.catalog.find(key);
+    if (registration === null || registration.connection !== 0 || registration.suspicion !== null)
+      return null;
+    const { instance, dueAt, checkDeadlines } = registration;
+    if (check === undefined) return instance.hasLease ? { dueAt, ttlMs: instance.declared.ttlMs } : null;
+    const position = instance.checks.findIndex(({ definition }) => definition.id === check);
+    const { definition, result } = instance.checks[position] ?? {};
+    if (definition?.kind !== "ttl" || result?.status !== "passing" || result.isHeld) return null;
+    return { dueAt: checkDeadlines[position]!, ttlMs: definition.ttlMs };
   }
 
   load(key: InstanceKey): number | null {

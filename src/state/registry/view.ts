@@ -92,6 +92,13 @@ export interface HistoryQuery {
   readonly limit: number;
 }
 
+/** The end of a lease or of a TTL check. */
+export interface Deadline {
+  /** Cluster time. */
+  readonly dueAt: number;
+  readonly ttlMs: number;
+}
+
 export interface RegistryView {
   /** Registry-wide revision. */
   readonly revision: number;
@@ -104,6 +111,11 @@ export interface RegistryView {
   ownerOf(key: InstanceKey): string | null;
   /** Cluster time at which the lease ends unless renewed; null when not registered, or without a lease. */
   deadline(key: InstanceKey): number | null;
+  /**
+   * The deadline that a renewal moves: of the lease, or of this TTL check. Null unless that is all it can do. For
+   * example, a renewal that follows the end of a presence connection clears the instance's suspicion.
+   */
+  plainDeadline(key: InstanceKey, check?: string): Deadline | null;
   /** The share of its capacity that the instance uses, 0 to 1; null when its last renewal did not say. */
   load(key: InstanceKey): number | null;
   /** By id, without those that are unknown. */

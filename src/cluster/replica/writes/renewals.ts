@@ -87,6 +87,11 @@ export class Renewals {
     }
   }
 
+  /** Submits the collected renewals now, so that the next write does not overtake them. */
+  flush(): void {
+    if (this.#collected.length > 0) this.#submitCollected();
+  }
+
   #collect(collected: CollectedRenewal): void {
     const { renewalsPerCommandMax, renewalWindowMs } = this.#options.settings;
     this.#collected.push(collected);

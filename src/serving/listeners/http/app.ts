@@ -123,6 +123,10 @@ class ServedExchange implements Exchange, ServedRequest {
     this.choosesFreshness = target?.choosesFreshness === true;
   }
 
+  get socket(): object {
+    return this.request.socket;
+  }
+
   get status(): number {
     return this.measuredStatus ?? this.response.statusCode;
   }
