@@ -51,6 +51,7 @@ async function site() {
     consul.ask(method, path, body, { "X-Consul-Token": token, "X-Rollcall-Node": "web-1" });
   return {
     member,
+    launch,
     ask,
     read: async (path: string) => (await ask("GET", path)).json,
     start: async (given?: Partial<Simulated>, servers?: number) => {
@@ -337,3 +338,12 @@ test.each([
     expect(seconds).toBe(expected);
   },
 );
+
+test("a heartbeat that hangs does not hold up the next", async () => {
+  const { launch, member } = await site();
+  const agent = launch();
+  agent.heartbeatsToLose = 1;
+  await agent.uplink.ready;
+  member.advance(3_000);
+  await soon(() => member.registry.nextDeadline()! - member.clusterNow()).toBe(6_000);
+}, 30_000);

@@ -19,6 +19,8 @@ export class SimulatedAgent {
   readonly sent: string[] = [];
   readonly warnings: string[] = [];
   isCutOff = false;
+  /** This many of its next heartbeats get no response. */
+  heartbeatsToLose = 0;
   readonly #members: Failover;
   #snapshot: LocalSnapshot;
   #listener = (): void => {};
@@ -33,6 +35,7 @@ export class SimulatedAgent {
       if (this.isCutOff) return Promise.reject(new Error("cut off"));
       const route = request.path.split("/")[3]!;
       if (route !== "alive") this.sent.push(route);
+      else if (this.heartbeatsToLose-- > 0) return new Promise<never>(() => {});
       return this.#members.send(request);
     };
     this.uplink = new Uplink({

@@ -23,7 +23,11 @@ export async function agentFleet(options: Readonly<Record<string, string | undef
   const electionsBefore = await elections();
   const agents = Array.from({ length: count }, (_, i) => startAgent(urls, i));
   try {
-    const startMs = await timed(() => Promise.all(agents.map(({ uplink }) => uplink.ready)));
+    let ready = 0;
+    for (const { uplink } of agents) void uplink.ready.then(() => (ready += 1));
+    const startMs = await timed(() =>
+      waitFor(() => ready === count, { what: "all agents are registered", withinMs: 240_000 }),
+    );
     console.log(
       `${count} agents with ${servicesEach} services each start together: all registered after ${inSeconds(startMs)}, with ${(await elections()) - electionsBefore} elections`,
     );

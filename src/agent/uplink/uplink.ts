@@ -32,6 +32,11 @@ export interface UplinkOptions {
 /** Each pause lasts between half of its time and all of it, so that agents do not act in step. */
 const pausesMs = { compare: 60_000, afterReconnect: 8_000, firstRetry: 1_000, longestRetry: 16_000 } as const;
 
+/** After a slow response, the next registration waits a multiple of the delay. That keeps the members' queues short. */
+const pace = { quickMs: 100, factor: 20, pauseMsMax: 10_000, lookEveryMs: 500 } as const;
+
+const openHeartbeatsMax = 3;
+
 /** How long a local client, or a stop, waits for the members. */
 const patienceMs = 1_000;
 
@@ -55,6 +60,10 @@ export class Uplink {
   #compareAtMs = 0;
   #syncing: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
+  #heartbeatTimer: NodeJS.Timeout | undefined;
+  #openHeartbeats = 0;
+  #wasAway = false;
+  #registerAtMs = 0;
   #failures = 0;
   #loggedFailure = "";
 
@@ -66,7 +75,7 @@ export class Uplink {
       this.#wake();
     });
     this.#wake();
-    void this.#sendHeartbeats();
+    this.#sendHeartbeatIn(this.#key.isKept ? 0 : spread(heartbeatPauseMs));
   }
 
   /** Resolves when the members first have everything. */
@@ -83,30 +92,36 @@ export class Uplink {
   /** The node leaves, unless the agent is back within its TTL. */
   async stop(): Promise<void> {
     this.#stopping.abort();
+    clearTimeout(this.#heartbeatTimer);
     clearTimeout(this.#timer);
     await this.#send("leave", { signal: AbortSignal.timeout(patienceMs) }).catch(() => {});
   }
 
-  async #sendHeartbeats(): Promise<void> {
-    const { signal } = this.#stopping;
-    let hasFailed = false;
-    while (!signal.aborted) {
-      const sentAtMs = performance.now();
-      try {
-        if (this.#isAlive) {
-          await this.#send("alive");
-          // The cluster may have been restored from a backup meanwhile.
-          if (hasFailed || performance.now() - sentAtMs > heartbeatPauseMs)
-            this.#compareWithin(pausesMs.afterReconnect);
-        }
-        hasFailed = false;
-      } catch (error) {
-        hasFailed = !(error instanceof Refusal);
-        if (error instanceof Refusal && this.#claimed !== null) this.#compareWithin(0);
-      }
-      await sleep(hasFailed ? spread(pausesMs.firstRetry) : heartbeatPauseMs, null, { signal }).catch(
-        () => {},
-      );
+  /** A heartbeat without a response does not hold up the next: its connection may be dead, or paused by the member. */
+  #sendHeartbeatIn(ms: number): void {
+    clearTimeout(this.#heartbeatTimer);
+    if (this.#stopping.signal.aborted) return;
+    this.#heartbeatTimer = setTimeout(() => {
+      this.#sendHeartbeatIn(heartbeatPauseMs);
+      if (this.#isAlive && this.#openHeartbeats < openHeartbeatsMax) void this.#sendHeartbeat();
+    }, ms);
+  }
+
+  async #sendHeartbeat(): Promise<void> {
+    this.#wasAway ||= this.#openHeartbeats > 0;
+    this.#openHeartbeats += 1;
+    const timer = this.#heartbeatTimer;
+    try {
+      await this.#send("alive");
+      // The cluster may have been restored from a backup meanwhile.
+      if (this.#wasAway) this.#compareWithin(pausesMs.afterReconnect);
+      this.#wasAway = false;
+      if (timer === this.#heartbeatTimer) this.#sendHeartbeatIn(heartbeatPauseMs);
+    } catch (error) {
+      if (!(error instanceof Refusal)) this.#wasAway = true;
+      else if (this.#claimed !== null) this.#compareWithin(0);
+    } finally {
+      this.#openHeartbeats -= 1;
     }
   }
 
@@ -194,6 +209,10 @@ export class Uplink {
   }
 
   async #register(registration: Registration): Promise<void> {
+    const pauseMs = this.#registerAtMs - performance.now();
+    // Results go first, also during the pause.
+    if (pauseMs > 0)
+      return sleep(Math.min(pauseMs, pace.lookEveryMs), undefined, { signal: this.#stopping.signal });
     const { kind, id, body, token } = registration;
     try {
       const { Incarnation } = await this.#send<{ Incarnation: number }>(kind, { body, token });
@@ -210,6 +229,7 @@ export class Uplink {
     given: { readonly body?: object; readonly token?: string; readonly signal?: AbortSignal } = {},
   ): Promise<Result> {
     const { members, node } = this.#options;
+    const sentAtMs = performance.now();
     const { status, body } = await members.send({
       method: "PUT",
       path: `/v1/rollcall/${route}/${encodeURIComponent(node.name)}`,
@@ -219,6 +239,10 @@ export class Uplink {
       isRepeatable: true,
       signal: given.signal ?? this.#stopping.signal,
     });
+    const delayMs = performance.now() - sentAtMs - pace.quickMs;
+    if (route !== "alive")
+      this.#registerAtMs =
+        performance.now() + Math.random() * Math.min(pace.factor * delayMs, pace.pauseMsMax);
     if (status === 200) return JSON.parse(body.toString()) as Result;
     const why = status === 404 ? "The member does not know agents. Upgrade it." : body.toString().trim();
     if (status === 409) throw new Outdated(why);

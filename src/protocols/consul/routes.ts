@@ -114,7 +114,7 @@ const entries: readonly Entry[] = [
 
 const noAcls = [401, "ACL support disabled"] as const;
 const noMesh = [500, "Connect must be enabled in order to use this endpoint"] as const;
-const noAgent = [404, `The members are one cluster, without agents. See ${rollcall} member`] as const;
+const noAgent = [404, `A member is not an agent, and has no gossip. See ${rollcall} member`] as const;
 /**
  * Parts of Consul that are missing here, and the errors that clients get. For ACLs and the mesh it is the error of a
  * Consul that is set up without them, which clients know.

@@ -50,7 +50,8 @@ class Rounds {
   }
 
   async #commit(callers: ReadonlyMap<string, Caller>): Promise<void> {
-    await sleep(heartbeatRoundMs - (Math.floor(performance.now()) % heartbeatRoundMs));
+    // By the wall clock, so that the rounds of all members share their syncs.
+    await sleep(heartbeatRoundMs - (Date.now() % heartbeatRoundMs));
     if (this.#next?.callers === callers) this.#next = null;
     // A member that was frozen reads old heartbeats, whose agents may have died since.
     const reports = [...callers]
