@@ -7,7 +7,7 @@ import type { Hold, Wait } from "../registry/data/holds.ts";
 import { never, Registration } from "../registry/data/registration.ts";
 import type { Instance } from "../registry/model.ts";
 import { checkWait, leaseWait } from "../registry/waits.ts";
-import { expiring, heldUntil, overdue, providersOf, waitOf, type Stores } from "./due.ts";
+import { expiring, firstDue, heldUntil, overdue, providersOf, waitOf, type Stores } from "./due.ts";
 
 export interface Provider {
   readonly instance: Instance;
@@ -84,7 +84,7 @@ export class ExpiryView {
   /** The holds that keep something now. An instance counts only for the first cause that explains its silence. */
   holdsInEffect(now: number): readonly HoldInEffect[] {
     const stores = this.#stores;
-    if (!stores.state.holds.mayKeepAny(now)) return [];
+    if (!stores.state.holds.mayKeepAny(now) || (firstDue(stores.state)?.at ?? Infinity) > now) return [];
     const found = stores.state.holds.all
       .toSorted((left, right) => holdCauses.indexOf(left.cause) - holdCauses.indexOf(right.cause))
       .map((hold) => ({ hold, kept: new Set<Registration>(), until: 0 }));
