@@ -55,7 +55,8 @@ function faultOf(line: string): string | null {
     if (below === undefined) break;
     command = below;
   }
-  if (command.commands.length > 0) return `${line}: no such command`;
+  // `agent` runs by itself, and also has a verb.
+  if (command.commands.length > 0 && !line.startsWith("agent --")) return `${line}: no such command`;
   const options = [...command.options, ...program.options];
   const unknown = words.find(
     (word) => word.startsWith("-") && !options.some(({ short, long }) => word === short || word === long),

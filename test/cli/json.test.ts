@@ -247,7 +247,7 @@ const cases: Readonly<Record<string, readonly (readonly [args: readonly string[]
 };
 
 /** They print the lines of a member or a program. `watch` has a test of its own. */
-const withoutJson = ["serve", "dev", "run", "watch"];
+const withoutJson = ["serve", "dev", "agent", "run", "watch"];
 
 test("every command has a schema", () => {
   expect([...Object.keys(cases), ...withoutJson].toSorted()).toEqual(commandNames.toSorted());
