@@ -14,6 +14,8 @@ export interface MemberRequest {
   readonly isRepeatable?: boolean;
   /** For a blocking query, whose `path` then has no `wait`: each member is asked to wait for the rest of this time. */
   readonly waitMs?: number;
+  /** No caller waits, and the sender tries again. It causes few probes, because a whole fleet may send it at once. */
+  readonly isBackground?: boolean;
   readonly signal?: AbortSignal;
 }
 

@@ -15,6 +15,8 @@ const pauseMs = 250;
 const responseMs = 30_000;
 /** A frozen member looks like a blocking query without news. So a member with open requests is probed after this much silence. */
 const probeAfterMs = { blocking: 3_000, other: 600 };
+/** Below the pause between heartbeats, so that one that hangs causes a probe at once. */
+const backgroundProbeAgeMs = 1_500;
 /** How often an agent tries to return to its first member, so that agents spread out again after a restart of it. */
 const returnEveryMs = 60_000;
 
@@ -46,6 +48,7 @@ export class Failover implements Members {
   async send(request: MemberRequest): Promise<MemberResponse> {
     const { waitMs = 0, isRepeatable = ["GET", "HEAD"].includes(request.method) } = request;
     const waitEndsAtMs = performance.now() + waitMs;
+    const probeAgeMs = request.isBackground ? backgroundProbeAgeMs : pauseMs;
     const tried = new Set<Member>();
     let giveUpAtMs = performance.now() + holdMs;
     let fallback: MemberResponse | null = null;
@@ -55,11 +58,11 @@ export class Failover implements Members {
     if (!isRepeatable) await within(lateMs + 1, this.#current.probe(pauseMs));
 
     do {
-      await this.#findWellMember();
+      await this.#findWellMember(probeAgeMs);
       if (request.signal?.aborted || this.#isClosed) throw new NoResponse("The request was cancelled.");
       const member = this.#bestExcept(tried);
       if (member === undefined) {
-        if (!isWorthAnotherRound) break;
+        if (!isWorthAnotherRound || request.isBackground) break;
         isWorthAnotherRound = false;
         tried.clear();
         await sleep(pauseMs);
@@ -94,7 +97,7 @@ export class Failover implements Members {
           this.#moveTo(member);
         if (!isRepeatable || !isStale(headers) || !(await this.#hasBetterThan(member))) return outcome;
       } else {
-        for (const one of this.#members) void one.probe(pauseMs);
+        for (const one of this.#members) void one.probe(probeAgeMs);
         // A member says this only of a request that has changed nothing.
         const lacksLeader = body.toString().trim() === "No cluster leader";
         if (!isRepeatable && !lacksLeader) return outcome;
@@ -119,14 +122,14 @@ export class Failover implements Members {
   }
 
   /** Waits briefly for probes, unless the current member is well. */
-  async #findWellMember(): Promise<void> {
+  async #findWellMember(probeAgeMs = pauseMs): Promise<void> {
     if (this.#isClosed) return;
     const [first] = this.#members;
     if (first !== this.#current) void first!.probe(returnEveryMs);
     if (this.#current.health === healths.well) return;
     const found = Promise.withResolvers<void>();
     const probes = this.#members.map(async (member) => {
-      await member.probe(pauseMs);
+      await member.probe(probeAgeMs);
       if (member.health === healths.well) found.resolve();
     });
     // In a long outage every request passes here, so known trouble gets little time.
@@ -174,7 +177,8 @@ export class Failover implements Members {
 /** Probes the member for as long as the attempt is open. */
 async function watched(member: Member, attempt: Attempt): Promise<Outcome> {
   const afterMs = attempt.waitMs ? probeAfterMs.blocking : probeAfterMs.other;
-  const timer = setInterval(() => void member.probe(afterMs - pauseMs), afterMs);
+  const ageMs = attempt.isBackground ? backgroundProbeAgeMs : afterMs - pauseMs;
+  const timer = setInterval(() => void member.probe(ageMs), afterMs);
   try {
     return await member.attempt(attempt);
   } finally {

@@ -237,6 +237,7 @@ export class Uplink {
       headers: { [agentHeader]: `${this.#key.key} ${encodeURIComponent(node.address)}` },
       body: given.body === undefined ? "" : JSON.stringify(given.body),
       isRepeatable: true,
+      isBackground: true,
       signal: given.signal ?? this.#stopping.signal,
     });
     const delayMs = performance.now() - sentAtMs - pace.quickMs;
