@@ -35,7 +35,7 @@ test("only files that end in .json and .hcl are read, also through a link", () =
     "web.txt": 'service { name = "web" }\nservice { name = "db" }',
     "old.json.bak": "{",
     "._a.json": "\0",
-    "empty.hcl": "",
+    "empty.json": "",
     "B.JSON": "{",
   });
   mkdirSync(`${folder}/sub.json`);
@@ -43,7 +43,10 @@ test("only files that end in .json and .hcl are read, also through a link", () =
   symlinkSync("nowhere", `${folder}/.#web.hcl`);
   const { services, notes } = readFolder(folder);
   expect(services.map(({ body }) => body.ID)).toEqual(["web", "db"]);
-  expect(notes).toEqual([expect.stringContaining("B.JSON: skipped")]);
+  expect(notes).toEqual([
+    expect.stringContaining("B.JSON: skipped"),
+    expect.stringContaining("empty.json:1: this file is empty"),
+  ]);
   expect(() => readFolder(`${folder}/gone`)).toThrow("gone: cannot be read");
 });
 

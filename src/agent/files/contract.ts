@@ -27,5 +27,4 @@ export interface Settings {
   /** With `deny`, no remembered rights count while the cluster is away. */
   readonly downPolicy?: string;
   readonly allowsScripts?: boolean;
-  readonly leavesOnTerminate?: boolean;
 }

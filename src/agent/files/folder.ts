@@ -20,7 +20,7 @@ import { parseHcl } from "./hcl.ts";
 import { parseJsonTree } from "./json.ts";
 import { fieldsOf, list } from "./readers.ts";
 import { addSetting, definitionKeys, settle, type GivenSettings } from "./settings.ts";
-import { Fault } from "./tree.ts";
+import { Fault, type Field, type Note } from "./tree.ts";
 
 export interface ConfigurationSource {
   /** Folders and files. */
@@ -86,11 +86,13 @@ class Reading {
     this.#bytes += stats.size;
     if (this.#bytes > machineLimits.chars) throw new Error("the files together are larger than 8 MiB");
     this.#files.push(file);
-    const parse = file.endsWith(".json") ? parseJsonTree : parseHcl;
-    const tree = parse(decodeText(readFileSync(file)), (line, text) =>
-      this.#notes.push(`${file}:${line}: ${text}`),
-    );
-    for (const [key, value] of fieldsOf([tree], "the file"))
+    const content = decodeText(readFileSync(file));
+    const note: Note = (line, text) => this.#notes.push(`${file}:${line}: ${text}`);
+    if (content.trim() === "") return note(1, "this file is empty");
+    const fields = fieldsOf([(file.endsWith(".json") ? parseJsonTree : parseHcl)(content, note)], "the file");
+    // With the same id, `service` wins over `services`, as in Consul.
+    const rank = ([key]: Field): number => Number(/^(?:service|check)$/i.test(key));
+    for (const [key, value] of fields.toSorted((left, right) => rank(left) - rank(right)))
       this.#attempt(file, () => {
         const name = key.toLowerCase();
         if (!definitionKeys.includes(name)) addSetting(this.#settings, file, key, value);
@@ -104,6 +106,8 @@ class Reading {
 
   #addService(service: InFile<DefinedService>): void {
     const { body } = service;
+    if (body.Name !== body.Name.trim())
+      this.#notes.push(`${placeOf(service)}: the name ${preview(body.Name)} begins or ends with a space`);
     const isWildcard = hasWildcardAddress(body);
     if (isWildcard)
       this.#notes.push(

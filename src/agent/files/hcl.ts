@@ -85,6 +85,8 @@ class Parser {
     while (this.#token(/\]/y) === null) {
       items.push(this.#value(depth + 1));
       if (this.#token(/,|(?=\])/y) === null) this.#expected("a comma or ]");
+      // Templates leave commas without an item, which HCL skips.
+      while (this.#token(/,/y) !== null);
     }
     return items;
   }

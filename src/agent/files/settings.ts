@@ -45,7 +45,6 @@ const used: { readonly [Name in keyof Settings]-?: readonly [Reader<Settings[Nam
   defaultPolicy: [oneOf(["allow", "deny"]), "acl_default_policy", "acl.default_policy"],
   downPolicy: [oneOf(["allow", "deny", "extend-cache", "async-cache"]), "acl_down_policy", "acl.down_policy"],
   allowsScripts: [flag, "enable_script_checks", "enable_local_script_checks"],
-  leavesOnTerminate: [flag, "leave_on_terminate"],
 };
 const readers = new Map<string, Reader<unknown>>(
   Object.values(used).flatMap(([read, ...paths]) => paths.map((path) => [path, read] as const)),

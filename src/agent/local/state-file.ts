@@ -4,7 +4,7 @@
  */
 
 import { readFileSync } from "node:fs";
-import { mkdir, open, readFile, rename, rm, stat, utimes, writeFile } from "node:fs/promises";
+import { mkdir, open, readdir, readFile, rename, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { uptime } from "node:os";
 import { join } from "node:path";
 import type { Logger } from "../../base/observability/logger.ts";
@@ -73,6 +73,11 @@ export class StateFile {
       if (error.code !== "ENOENT") throw error;
     });
     const content = stats && (await readFile(this.#path, "utf8"));
+    if (!stats && (await readdir(join(this.#folder, "services")).catch(() => [])).length > 0)
+      this.#log.warn(
+        { folder: this.#folder },
+        "Consul's data is not read: programs that used its API must register again",
+      );
     loadFiles();
     try {
       if (stats)
