@@ -144,6 +144,15 @@ export class Rights {
   }
 }
 
+export function isOnOwnRecords({ on, namespace, prefix }: Grant): boolean {
+  return on === "services" && (isReserved(namespace ?? "") || prefix === nodesPlace.service);
+}
+
+/** A token that writes nothing but nodes belongs to no team. Its one purpose is to report on whole machines. */
+export function isMonitor(rights: Rights): boolean {
+  return rights.grants.every((grant) => grant.right !== "write" || isOnOwnRecords(grant));
+}
+
 function isLinkSecret({ kind, namespace }: Resource): boolean {
   return kind === "services" && namespace === linkSecretsNamespace;
 }

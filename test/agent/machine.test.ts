@@ -213,6 +213,14 @@ test.for(["there", "away"])("with the cluster %s, a token reaches only its own s
   ]);
 });
 
+test("a team's failing check of the node leaves the services of other teams healthy", async () => {
+  const { put, ask } = await start({ "a.json": probed() });
+  await put("service/register", "pay", { Name: "pay" });
+  await put("check/register", "pay", { Name: "own", TTL: "1h" });
+  expect(await ask("GET", "health/service/id/pay")).toMatchObject({ status: 503 });
+  expect(await ask("GET", "health/service/id/db")).toMatchObject({ status: 200 });
+});
+
 test("a removed token ends within 30 s, and an outage does not bring it back", async () => {
   const { put, grants, clock, world } = await start();
   await put("service/register", "web", web);

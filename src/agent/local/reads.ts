@@ -2,6 +2,7 @@
 
 import { isIP } from "node:net";
 import { durationMs, durationText } from "../../protocols/consul/go-values.ts";
+import { isMonitor } from "../../serving/rights.ts";
 import { must, nodesResource, plain, resourceOf, serviceFor, type Call } from "./call.ts";
 import type { LocalResponse } from "./contract.ts";
 import type { Service } from "./state.ts";
@@ -90,7 +91,13 @@ export function healthByName(call: Call): LocalResponse {
 }
 
 function healthJson(call: Call, one: Service) {
-  const Checks = [...checksJson(call), ...checksJson(call, one)];
+  // As at the members, a team's check of the node applies only to the services of that team.
+  const ofNode = checksJson(call).filter(({ CheckID }) => {
+    const check = call.state.checks.get(CheckID);
+    const rights = check && call.tokens.known(check.token)?.rights;
+    return rights === undefined || isMonitor(rights) || rights.may("write", resourceOf(call, one));
+  });
+  const Checks = [...ofNode, ...checksJson(call, one)];
   const AggregatedStatus = worstOf(
     Checks.map(({ Status, Type }) => (Type === "maintenance" ? Type : Status)),
   );

@@ -8,10 +8,10 @@ import { isIP } from "node:net";
 import { includes, type Grant } from "../../base/lib/access-token.ts";
 import { anonymousName } from "../../base/lib/anonymous.ts";
 import { RollcallError } from "../../base/lib/errors.ts";
-import { givenMetadata, isReserved } from "../../base/lib/reserved.ts";
+import { givenMetadata } from "../../base/lib/reserved.ts";
 import type { Caller } from "../../serving/contract.ts";
 import { preview } from "../../serving/input/invalid.ts";
-import { allServices, serviceResource, type Rights } from "../../serving/rights.ts";
+import { allServices, isMonitor, isOnOwnRecords, serviceResource } from "../../serving/rights.ts";
 import { isInForce } from "../../state/common/versions.ts";
 import { hasAgentReach } from "../../state/registry/agents.ts";
 import { isProbe, reaches, type CheckDefinition, type Reach } from "../../state/registry/checks.ts";
@@ -29,15 +29,6 @@ export function reachOf({ name, rights, view }: Caller): Reach | undefined {
   return rights.grants
     .filter((grant) => grant.right === "write" && grant.on === "services" && !isOnOwnRecords(grant))
     .map(({ namespace, prefix, isExact }) => ({ namespace, prefix, ...(isExact && { isExact }) }));
-}
-
-function isOnOwnRecords({ on, namespace, prefix }: Grant): boolean {
-  return on === "services" && (isReserved(namespace ?? "") || prefix === nodesPlace.service);
-}
-
-/** A token that writes nothing but nodes belongs to no team. Its one purpose is to report on whole machines. */
-function isMonitor(rights: Rights): boolean {
-  return rights.grants.every((grant) => grant.right !== "write" || isOnOwnRecords(grant));
 }
 
 /** Whether the token is that of the node's agent, or may write all services. */
