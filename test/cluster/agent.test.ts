@@ -92,6 +92,10 @@ test("the agent lends no rights, reloads at SIGHUP, and ends at SIGTERM", async 
   await agent.printed("node registered");
   for (const path of ["kv/a", "agent/service/deregister/web", "agent/reload", "rollcall/leave/m1"])
     expect((await ask(path, { method: "PUT", headers: {} })).status, path).toBe(403);
+  const asReader = { headers: { "X-Consul-Token": reader } };
+  expect(await (await ask("agent/services", asReader)).json()).toMatchObject({ web: { Datacenter: "dc1" } });
+  expect((await ask("agent/service/deregister/web", { method: "PUT", ...asReader })).status).toBe(403);
+  expect((await ask("agent/services", { headers: { "X-Consul-Token": "wrong" } })).status).toBe(403);
   await run().printed("another process uses this port");
 
   write("db.hcl", 'service {\n  name = "db"\n  prot = 1\n}');
