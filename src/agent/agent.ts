@@ -16,6 +16,7 @@ import { Failover, within } from "./forward/failover.ts";
 import { HttpFront } from "./forward/http.ts";
 import type { LocalRequest } from "./local/contract.ts";
 import { Machine } from "./local/machine.ts";
+import { realRunner } from "./local/runner.ts";
 import { createLog } from "./log.ts";
 import { setupOf, type AgentFlags } from "./setup.ts";
 import { Uplink } from "./uplink/uplink.ts";
@@ -92,13 +93,17 @@ async function start(flags: AgentFlags, log: Logger) {
     );
 
   const common = { members, dataDir, log };
-  const machine = await Machine.start({
-    ...common,
-    configuration,
-    node: nodeName,
-    agentToken: token,
-    onReload,
-  }).catch((error: NodeJS.ErrnoException) => Promise.reject(folderError(dataDir ?? "", error) ?? error));
+  const runner = { ...realRunner(nodeName), sinceOutageMs: () => members.sinceOutageMs() };
+  const machine = await Machine.start(
+    {
+      ...common,
+      configuration,
+      node: nodeName,
+      agentToken: token,
+      onReload,
+    },
+    runner,
+  ).catch((error: NodeJS.ErrnoException) => Promise.reject(folderError(dataDir ?? "", error) ?? error));
   const node = { name: nodeName, address, meta: settings.nodeMeta ?? {} };
   const uplink = new Uplink({
     ...common,

@@ -55,7 +55,7 @@ async function start(files: Files = {}, isOpen = false) {
     const log = { ...silentLogger, warn: record, error: record };
     return Machine.start(
       { configuration, dataDir, node: "n1", agentToken: "admin", members: { send }, log },
-      { time: clock, run },
+      { time: clock, run, sinceOutageMs: () => (world.cluster === "there" ? Infinity : 0) },
     );
   };
   let machine = await open();
@@ -142,6 +142,20 @@ test("a TTL expires on time, and a service that stays critical is removed", asyn
   expect(statuses()).toEqual(["service:web critical"]);
   await clock.advance(1);
   expect(await put("check/pass/service:web", "web")).toBe(404);
+});
+
+test("a critical service is not removed while the cluster is away", async () => {
+  const { clock, put, statuses, world } = await start();
+  await put("service/register", "web", {
+    ...web,
+    Check: { TTL: "20s", DeregisterCriticalServiceAfter: "1m" },
+  });
+  world.cluster = "away";
+  await clock.advance(600_000);
+  expect(statuses()).toEqual(["service:web critical"]);
+  world.cluster = "there";
+  await clock.advance(120_000);
+  expect(statuses()).toEqual([]);
 });
 
 test("a reload keeps results, schedules, maintenance and registrations, and a broken one changes nothing", async () => {

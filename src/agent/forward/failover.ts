@@ -26,6 +26,7 @@ export class Failover implements Members {
   #current: Member;
   /** Set when the first member fails in use, so that an unsteady one is not chosen again at once. */
   #returnAtMs = 0;
+  #outageAtMs = Number.NEGATIVE_INFINITY;
   #logged = "";
   #isClosed = false;
 
@@ -38,6 +39,11 @@ export class Failover implements Members {
 
   trust(ca: string): void {
     for (const member of this.#members) member.trust(ca);
+  }
+
+  /** The time since a request last failed because no member was well. */
+  sinceOutageMs(): number {
+    return performance.now() - this.#outageAtMs;
   }
 
   close(): void {
@@ -106,6 +112,7 @@ export class Failover implements Members {
       if (fallback === null || status <= fallback.status) fallback = outcome;
     } while (performance.now() < giveUpAtMs);
 
+    if (this.#current.health !== healths.well) this.#outageAtMs = performance.now();
     if (fallback !== null) return fallback;
     throw new NoResponse(`No member responds. ${this.#troubles() || lastFailure}.`);
   }

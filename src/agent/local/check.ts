@@ -21,6 +21,8 @@ export interface Result {
 
 export interface Runner {
   readonly time: Time;
+  /** The time since the cluster was last away. */
+  readonly sinceOutageMs?: () => number;
   /** Null if the agent could not try, which says nothing about the service. Never rejects. */
   run(definition: ProbeCheck | ScriptCheck, source: Source, signal: AbortSignal): Promise<Result | null>;
 }
@@ -35,6 +37,8 @@ export interface CheckOwner {
 const outputEveryMs = 300_000;
 /** Consul spreads first runs over the interval, so a new service may be critical for minutes. */
 const firstRunWithinMs = 1_000;
+/** After an outage of the cluster, a critical service has this long to pass before it is deregistered. */
+const recoveryMs = 120_000;
 const timerMsMax = 2 ** 31 - 1;
 
 /** `time.after` for any length. Node runs a timer of more than 24 days at once. */
@@ -181,6 +185,15 @@ export class Check {
     this.#cancelGivingUp();
     const { deregisterAfterMs } = this.defined.definition;
     if (this.status === "critical" && deregisterAfterMs !== null && this.serviceId !== "")
-      this.#cancelGivingUp = later(this.#runner.time, deregisterAfterMs, () => this.#owner.gaveUp(this));
+      this.#giveUpAfter(deregisterAfterMs);
+  }
+
+  /** Programs such as Spring's report themselves as down while the cluster is away, and register only once. */
+  #giveUpAfter(ms: number): void {
+    this.#cancelGivingUp = later(this.#runner.time, ms, () => {
+      const leftMs = recoveryMs - (this.#runner.sinceOutageMs?.() ?? recoveryMs);
+      if (leftMs > 0) this.#giveUpAfter(leftMs);
+      else this.#owner.gaveUp(this);
+    });
   }
 }
