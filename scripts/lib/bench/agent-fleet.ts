@@ -9,6 +9,8 @@ import { residentBytes, startWithGateways, sumOf, toMiB } from "./cluster.ts";
 import { cpuMsOf } from "./rounds.ts";
 
 const servicesEach = 20;
+/** This one process opens the connections of all machines. */
+const startEveryMs = 5;
 const coresMax = 0.2;
 const deadAfterMsMax = 7_400;
 /** Longer than any hold that the start or the outage causes. */
@@ -21,15 +23,11 @@ export async function agentFleet(options: Readonly<Record<string, string | undef
   const urls = ports.map(({ consul }) => `http://127.0.0.1:${consul}`);
   const elections = (): Promise<number> => sumOf(members, "rollcall_raft_elections_total");
   const electionsBefore = await elections();
-  const agents = Array.from({ length: count }, (_, i) => startAgent(urls, i));
+  const agents: SimulatedAgent[] = [];
   try {
-    let ready = 0;
-    for (const { uplink } of agents) void uplink.ready.then(() => (ready += 1));
-    const startMs = await timed(() =>
-      waitFor(() => ready === count, { what: "all agents are registered", withinMs: 240_000 }),
-    );
+    const startMs = await timed(() => startAll(agents, urls, count));
     console.log(
-      `${count} agents with ${servicesEach} services each start together: all registered after ${inSeconds(startMs)}, with ${(await elections()) - electionsBefore} elections`,
+      `${count} agents with ${servicesEach} services each start within ${inSeconds(count * startEveryMs)}: all registered after ${inSeconds(startMs)}, with ${(await elections()) - electionsBefore} elections`,
     );
     await sleep(calmMs / 2);
     const cores = await coresOf(members, Number(options["seconds"] ?? 60));
@@ -60,6 +58,18 @@ export async function agentFleet(options: Readonly<Record<string, string | undef
     await Promise.all(agents.map((agent) => agent.kill()));
     await cluster.end();
   }
+}
+
+async function startAll(agents: SimulatedAgent[], urls: readonly string[], count: number): Promise<void> {
+  const startedMs = performance.now();
+  let ready = 0;
+  for (let i = 0; i < count; i += 1) {
+    const earlyMs = startedMs + i * startEveryMs - performance.now();
+    if (earlyMs > 0) await sleep(earlyMs);
+    agents.push(startAgent(urls, i));
+    void agents[i]!.uplink.ready.then(() => (ready += 1));
+  }
+  await waitFor(() => ready === count, { what: "all agents are registered", withinMs: 240_000 });
 }
 
 function startAgent(urls: readonly string[], i: number): SimulatedAgent {
