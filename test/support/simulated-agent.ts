@@ -11,6 +11,8 @@ export interface Simulated extends Partial<LocalSnapshot> {
   readonly address: string;
   readonly token?: string;
   readonly dataDir?: string | null;
+  /** In place of the real failover. */
+  readonly wire?: Pick<Failover, "send" | "close">;
 }
 
 export class SimulatedAgent {
@@ -21,16 +23,19 @@ export class SimulatedAgent {
   isCutOff = false;
   /** This many of its next heartbeats get no response. */
   heartbeatsToLose = 0;
-  readonly #members: Failover;
+  readonly #members: Pick<Failover, "send" | "close">;
   #snapshot: LocalSnapshot;
   #listener = (): void => {};
 
   /** `urls`: the members' Consul ports. */
-  constructor(urls: readonly string[], { name, address, token = "", dataDir = null, ...local }: Simulated) {
+  constructor(
+    urls: readonly string[],
+    { name, address, token = "", dataDir = null, wire, ...local }: Simulated,
+  ) {
     const warn = (...parts: unknown[]): void => void this.warnings.push(JSON.stringify(parts));
     const log = { info: () => {}, warn } as unknown as Logger;
     this.#snapshot = { services: [], checks: [], maintenance: null, ...local };
-    this.#members = new Failover(urls, log);
+    this.#members = wire ?? new Failover(urls, log);
     const send = (request: MemberRequest) => {
       if (this.isCutOff) return Promise.reject(new Error("cut off"));
       const route = request.path.split("/")[3]!;

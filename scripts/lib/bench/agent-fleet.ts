@@ -1,14 +1,14 @@
 // Many agents at three members: the members' processor time, a dead machine, and the return of all after an outage. The
-// agents run their real uplink and failover in this process, but no checks.
+// agents run their real uplink in this process, but no checks.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberProcess } from "../../../test/support/member-process.ts";
 import { aResult, aService, SimulatedAgent } from "../../../test/support/simulated-agent.ts";
 import { waitFor } from "../../../test/support/wait-for.ts";
+import { AgentWire } from "./agent-wire.ts";
 import { residentBytes, startWithGateways, sumOf, toMiB } from "./cluster.ts";
 import { cpuMsOf } from "./rounds.ts";
 
-const servicesEach = 20;
 /** This one process opens the connections of all machines. */
 const startEveryMs = 5;
 const coresMax = 0.2;
@@ -18,6 +18,7 @@ const calmMs = 70_000;
 
 export async function agentFleet(options: Readonly<Record<string, string | undefined>>): Promise<boolean> {
   const count = Number(options["clients"] ?? 2_000);
+  const servicesEach = Number(options["count"] ?? 20);
   const { cluster, ports } = await startWithGateways(["consul"]);
   const { members } = cluster;
   const urls = ports.map(({ consul }) => `http://127.0.0.1:${consul}`);
@@ -25,7 +26,7 @@ export async function agentFleet(options: Readonly<Record<string, string | undef
   const electionsBefore = await elections();
   const agents: SimulatedAgent[] = [];
   try {
-    const startMs = await timed(() => startAll(agents, urls, count));
+    const startMs = await timed(() => startAll(agents, count, (i) => startAgent(urls, i, servicesEach)));
     console.log(
       `${count} agents with ${servicesEach} services each start within ${inSeconds(count * startEveryMs)}: all registered after ${inSeconds(startMs)}, with ${(await elections()) - electionsBefore} elections`,
     );
@@ -60,29 +61,34 @@ export async function agentFleet(options: Readonly<Record<string, string | undef
   }
 }
 
-async function startAll(agents: SimulatedAgent[], urls: readonly string[], count: number): Promise<void> {
+async function startAll(
+  agents: SimulatedAgent[],
+  count: number,
+  start: (i: number) => SimulatedAgent,
+): Promise<void> {
   const startedMs = performance.now();
   let ready = 0;
   for (let i = 0; i < count; i += 1) {
     const earlyMs = startedMs + i * startEveryMs - performance.now();
     if (earlyMs > 0) await sleep(earlyMs);
-    agents.push(startAgent(urls, i));
+    agents.push(start(i));
     void agents[i]!.uplink.ready.then(() => (ready += 1));
   }
   await waitFor(() => ready === count, { what: "all agents are registered", withinMs: 240_000 });
 }
 
-function startAgent(urls: readonly string[], i: number): SimulatedAgent {
+function startAgent(urls: readonly string[], i: number, servicesEach: number): SimulatedAgent {
   const names = Array.from({ length: servicesEach }, (_, n) => `service-${i % 50}-${n}`);
-  return new SimulatedAgent(
-    urls.map((_, n) => urls[(i + n) % urls.length]!),
-    {
-      name: `m${i}`,
-      address: `127.1.${Math.floor(i / 256)}.${i % 256}`,
-      services: names.map((name, n) => aService(name, "", { Port: 8_000 + n })),
-      checks: names.map((name) => aResult(name)),
-    },
-  );
+  return new SimulatedAgent(urls, {
+    wire: new AgentWire(
+      urls.map((url) => Number(new URL(url).port)),
+      i,
+    ),
+    name: `m${i}`,
+    address: `127.1.${Math.floor(i / 256)}.${i % 256}`,
+    services: names.map((name, n) => aService(name, "", { Port: 8_000 + n })),
+    checks: names.map((name) => aResult(name)),
+  });
 }
 
 /** Resolves with the share of the busiest member. */

@@ -25,8 +25,8 @@ Measures real members on this machine. Exits with status 1 if a result is outsid
 
   baseline     throughput and latency of registrations, renewals, reads and watches (the default)
                  --seconds N (10)  --clients N (32)
-  agents       simulated agents with 20 services each: the processor time of each member, a dead machine, an outage
-                 --clients N (2000)  --seconds N (60)
+  agents       simulated agents: the processor time of each member, a dead machine, an outage
+                 --clients N (2000)  --count SERVICES (20 each)  --seconds N (60)
   agent        memory and processor time of the built package's agent beside Consul's, with an HTTP check for each service.
                Needs consul
                  --count SERVICES (20)  --seconds N (120, of rest before and during the measurement)

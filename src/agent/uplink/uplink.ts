@@ -37,6 +37,9 @@ const pace = { quickMs: 100, factor: 20, pauseMsMax: 10_000, lookEveryMs: 500 } 
 
 const openHeartbeatsMax = 3;
 
+/** Overloaded members fail many heartbeats, and a comparison after each would add to their load. */
+const returnsApartMs = 20_000;
+
 /** How long a local client, or a stop, waits for the members. */
 const patienceMs = 1_000;
 
@@ -56,13 +59,14 @@ export class Uplink {
   /** The body of the last claim; null while the node must be claimed before anything else. */
   #claimed: string | null = null;
   /** As the last claim found the node. A restarted agent sends heartbeats even before that. */
-  #isAlive = true;
+  #isAlive: boolean;
   #compareAtMs = 0;
   #syncing: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
   #heartbeatTimer: NodeJS.Timeout | undefined;
   #openHeartbeats = 0;
   #wasAway = false;
+  #returnedAtMs = -Infinity;
   #registerAtMs = 0;
   #failures = 0;
   #loggedFailure = "";
@@ -70,12 +74,13 @@ export class Uplink {
   constructor(options: UplinkOptions) {
     this.#options = options;
     this.#key = nodeKeyIn(options.dataDir);
+    this.#isAlive = this.#key.isKept;
     options.local.onChange(() => {
       this.#hasLocalChanges = true;
       this.#wake();
     });
     this.#wake();
-    this.#sendHeartbeatIn(this.#key.isKept ? 0 : spread(heartbeatPauseMs));
+    this.#sendHeartbeatIn(0);
   }
 
   /** Resolves when the members first have everything. */
@@ -108,14 +113,15 @@ export class Uplink {
   }
 
   async #sendHeartbeat(): Promise<void> {
-    this.#wasAway ||= this.#openHeartbeats > 0;
     this.#openHeartbeats += 1;
     const timer = this.#heartbeatTimer;
     try {
       await this.#send("alive");
       // The cluster may have been restored from a backup meanwhile.
-      if (this.#wasAway) this.#compareWithin(pausesMs.afterReconnect);
-      this.#wasAway = false;
+      if (this.#wasAway && performance.now() - this.#returnedAtMs > returnsApartMs) {
+        [this.#wasAway, this.#returnedAtMs] = [false, performance.now()];
+        this.#compareWithin(pausesMs.afterReconnect);
+      }
       if (timer === this.#heartbeatTimer) this.#sendHeartbeatIn(heartbeatPauseMs);
     } catch (error) {
       if (!(error instanceof Refusal)) this.#wasAway = true;
