@@ -346,4 +346,5 @@ test("a heartbeat that hangs does not hold up the next", async () => {
   await agent.uplink.ready;
   member.advance(3_000);
   await soon(() => member.registry.nextDeadline()! - member.clusterNow()).toBe(6_000);
+  expect(agent.warnings).toEqual([]);
 }, 30_000);
