@@ -10,6 +10,7 @@ import (
 	"crypto/sha256"
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -104,6 +105,11 @@ func fleet(args []string) {
 	fmt.Printf("%-10s %-10s %10.0f %7.1f %% %12.2f ms %5.0f MiB %8s   %s\n", f.protocol, f.name,
 		float64(renewals)/seconds, cpu/seconds/30, cpu/float64(renewals), f.memoryMiB(), syncs, delay)
 	f.killAll()
+	// A renewal that hangs reports no error, and makes the server look cheap. Their times are random.
+	due := float64(*instances) * seconds / fleetProtocols[f.protocol].renewEvery.Seconds()
+	if renewals == 0 || float64(renewals) < due-4*math.Sqrt(due) {
+		f.failures = append(f.failures, fmt.Errorf("%d of about %.0f renewals succeeded", renewals, due))
+	}
 	if len(f.failures) > 0 {
 		fmt.Printf("  %d failures. The first: %.200v\n", len(f.failures), f.failures[0])
 		os.Exit(1)

@@ -8,6 +8,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"log"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -34,6 +35,9 @@ func release(args []string) {
 	seconds := flags.Float64("seconds", 1, "length of a round")
 	first.addFlags(flags)
 	flags.Parse(args)
+	if *pairs < 1 {
+		log.Fatal("--rounds must be at least 1.")
+	}
 	builds := []cluster{first, first}
 	for i := range builds {
 		c := &builds[i]
@@ -73,6 +77,8 @@ func compareBuilds(builds []cluster, row string, pairs int, seconds float64) boo
 		for _, i := range []int{pair & 1, 1 - pair&1} {
 			if rounds[i] = runs[i](seconds); rounds[i].failed > 0 && pair >= 0 {
 				verdict = fmt.Sprintf("FAILED in the %s: %.90s", []string{"release", "working copy"}[i], rounds[i].firstError)
+			} else if rounds[i].cpuMs <= 0 && pair >= 0 && verdict == "" {
+				verdict = "NOT MEASURED: a round was too short"
 			}
 		}
 		if pair >= 0 {
