@@ -81,6 +81,7 @@ export async function changeKeys(caller: Caller, changes: readonly Change[]): Pr
   // The comparisons of a write show whether this member's state was current. Any other outcome must ask the leader.
   let isCurrent = !changes.every(({ verb }) => ["set", "cas", "delete", "delete-cas"].includes(verb));
   if (isCurrent) await caller.read({ consistency: "linearizable" });
+  let hasLost = false;
   const attempt = async (): Promise<ChangeResult> => {
     const draft = new Draft(caller);
     const shown: IteratorObject<Entry>[] = [];
@@ -104,18 +105,35 @@ export async function changeKeys(caller: Caller, changes: readonly Change[]): Pr
     }
     // A deletion is right whatever the key has.
     const single = changes.filter(({ verb }) => verb !== "delete" && !verb.endsWith("-tree"));
-    const compare = [...new Set(single.map(({ name }) => name))].map((name): Comparison => ({
-      name: keyRoots.consul + name,
-      target: "modRevision",
-      is: "=",
-      value: find(caller, name)?.modRevision ?? 0,
-    }));
+    const compare = [...Map.groupBy(single, ({ name }) => keyRoots.consul + name)].flatMap(
+      ([name, ofKey]) =>
+        (hasLost ? withAnyValue(caller.view.key(name), ofKey, success) : null) ??
+        isUnchanged(caller.view, name),
+    );
     // After a conflict this member has applied the transaction, so the next attempt sees the new state.
-    isCurrent = true;
+    [isCurrent, hasLost] = [true, true];
     const revision = await writeIf(caller, compare, success);
     return { refused, shown: shown.map((entries) => entries.map(at(revision))), hasWritten: true };
   };
   return caller.update(keyRoots.consul + changes[0]?.name, attempt);
+}
+
+/**
+ * A condition that other writes of the key's value do not break, so that they neither starve a lock nor take a commit
+ * each. Null if the changes depend on the value or the index.
+ */
+function withAnyValue(
+  key: Key | null,
+  changes: readonly Change[],
+  operations: readonly Operation[],
+): readonly Comparison[] | null {
+  if (key === null || !changes.every(({ verb }) => ["set", "lock", "unlock"].includes(verb))) return null;
+  const { name, createRevision } = key;
+  const puts = operations.filter(
+    (one) => one.kind === "put" && one.name === name && one.instance === undefined,
+  );
+  const hasSameHead = puts.length === changes.length ? sameHeadAs(key) : null;
+  return hasSameHead && [...hasSameHead, { name, target: "createRevision", is: "=", value: createRevision }];
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { keyRoots, prefixRange, type Key, type Put } from "../../../state/keyspace/model.ts";
 import type { Caller } from "../../../serving/contract.ts";
-import { entryOf, packContent } from "../../consul/keys/entry.ts";
+import { entryOf, packContent, sameHeadAs } from "../../consul/keys/entry.ts";
 import { describedInstance } from "../../common/keys/described-instance.ts";
 import { stillDrained } from "../../common/keys/drained-providers.ts";
 import { rangeAfter, type Entry, type Store } from "./store.ts";
@@ -55,8 +55,9 @@ function flatStore(
     put: (caller, key, value, present) => {
       const put = putKeepingLease(caller, { name: root + key, key, value }, present);
       // Consul packs flags and locks into the value, and whether a key announces an instance depends on its lease.
-      const isBlind = root === keyRoots.etcd && describedInstance(key, value, true) === undefined;
-      return { operations: [{ ...put, value: stored(value, present) }], isBlind };
+      const compare = root === keyRoots.etcd ? [] : sameHeadAs(present);
+      const isBlind = compare !== null && describedInstance(key, value, true) === undefined;
+      return { operations: [{ ...put, value: stored(value, present) }], compare: compare ?? [], isBlind };
     },
     remove: (_caller, key) => ({ operations: [{ kind: "delete", name: root + key }] }),
   };

@@ -36,7 +36,7 @@ export interface Change {
   /** What the decision relied on, besides the key itself. */
   readonly compare?: readonly Comparison[];
   readonly operations: readonly Operation[];
-  /** The decision is right whatever the key has, so the key is compared only for `ifRevision`. */
+  /** The decision relies on `compare` alone, so the key's revision is compared only for `ifRevision`. */
   readonly isBlind?: boolean;
   /** If the change includes records of the gateway that the token does not cover. */
   readonly by?: Caller;
