@@ -10,8 +10,18 @@ interface Group<Change, Result> {
   readonly base: unknown;
   readonly changes: Change[];
   readonly written: Promise<Result>;
+  /** Resolves when the next group may open. */
+  readonly ended: Promise<unknown>;
   isSent: boolean;
+  /** The requests that have joined it, or wait for its end. */
+  requests: number;
 }
+
+/**
+ * The leader learns of each commit first, so its groups would win every time. After a success among several requests, a
+ * member therefore leaves the record to the other members for a few commits.
+ */
+const pause = { commits: 3, msMax: 500 } as const;
 
 /** Extend it for each kind of record, and get that class with `core.shared`. */
 export class SharedWrites<Change, Result> {
@@ -29,8 +39,9 @@ export class SharedWrites<Change, Result> {
     write: (changes: readonly Change[]) => Promise<Result>,
   ): Promise<Result> {
     const group = this.#groups.get(subject) ?? this.#open(subject, base, write);
+    group.requests += 1;
     if (group.isSent || group.base !== base) {
-      await group.written.catch(() => {});
+      await group.ended;
       throw new SharedConflict();
     }
     group.changes.push(change);
@@ -56,8 +67,16 @@ export class SharedWrites<Change, Result> {
       group.isSent = true;
       return write(group.changes);
     };
-    const written = send().finally(() => this.#groups.delete(subject));
-    const group: Group<Change, Result> = { base, changes: [], written, isSent: false };
+    const openedAtMs = performance.now();
+    const letOthersWrite = async (): Promise<void> => {
+      const ms = Math.min((performance.now() - openedAtMs) * pause.commits, pause.msMax);
+      if (group.requests > 1) await new Promise((resolve) => setTimeout(resolve, ms));
+      close();
+    };
+    const close = (): void => void this.#groups.delete(subject);
+    const written = send();
+    const ended = written.then(letOthersWrite, close);
+    const group: Group<Change, Result> = { base, changes: [], written, ended, isSent: false, requests: 0 };
     this.#groups.set(subject, group);
     return group;
   }
